@@ -369,7 +369,7 @@ static int64_t read_clocks(struct sampler *sampler, int64_t now)
 
 /* ---- Each second ---- */
 
-static void take_sample(struct sampler *sampler, int64_t now)
+static void record_sample(struct sampler *sampler, int64_t now)
 {
     struct server *server = sampler->server;
     struct arena *arena = arena_new_sized(8000);
@@ -406,7 +406,7 @@ static void on_second(struct loop *loop, struct loop_timer *timer)
     struct sampler *sampler = CONTAINER(timer, struct sampler, timer);
     int64_t now = clock_monotonic();
     (void)loop;
-    take_sample(sampler, now);
+    record_sample(sampler, now);
     schedule(sampler, now);
 }
 
@@ -435,7 +435,7 @@ void sampler_stop(struct sampler *sampler)
     if (sampler == NULL) return;
     loop_timer_clear(sampler->server->control, &sampler->timer);
     sampler->due = clock_monotonic();
-    take_sample(sampler, sampler->due);
+    record_sample(sampler, sampler->due);
 }
 
 void sampler_free(struct sampler *sampler)

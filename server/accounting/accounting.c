@@ -422,10 +422,10 @@ static void on_effect(void *context, struct node *node, const struct node_effect
     else if (effect->change_count > 0 && !is_doubtful)
         authors_add_user(accounting->authors, effect->revision, effect->user);
     if (effect->kind == NODE_APPLY_TXN || (effect->kind != NODE_APPLY_PUT && accounting->locks.keys != NULL))
-        client_waits_take_changes(accounting, effect, has_author ? author.caller : NULL);
+        client_waits_apply_changes(accounting, effect, has_author ? author.caller : NULL);
 
     if (accounting->audit == NULL) return;
-    bool is_due = audit_take_entry(accounting->audit, effect->proposal, effect->index, effect->revision) !=
+    bool is_due = audit_note_entry(accounting->audit, effect->proposal, effect->index, effect->revision) !=
                   AUDIT_NOT_DUE;
     if (effect->kind == NODE_APPLY_ALARM)
         audit_alarm(accounting, effect, has_author ? &author : NULL, is_due);
@@ -442,7 +442,7 @@ static void on_member_change(void *context, uint64_t proposal, uint64_t index,
 {
     struct accounting *accounting = context;
     if (accounting->audit == NULL ||
-        audit_take_entry(accounting->audit, proposal, index, 0) != AUDIT_DUE_FROM_BEFORE)
+        audit_note_entry(accounting->audit, proposal, index, 0) != AUDIT_DUE_FROM_BEFORE)
         return;
 
     const struct cluster_member *member = &change->member;
@@ -476,7 +476,7 @@ static void on_position(void *context, struct node *node, const struct node_posi
         ledger_forget_keys(accounting->ledger);
     }
     if (position->event != NODE_STOPPING) client_waits_find_locks(accounting, node);
-    if (accounting->audit != NULL) audit_take_position(accounting->audit, position);
+    if (accounting->audit != NULL) audit_note_position(accounting->audit, position);
 }
 
 /* ---- watches ---- */
@@ -572,7 +572,7 @@ static void count_login(struct accounting *accounting, struct node *node, const 
     name_connection(accounting, connection, BYTES_EMPTY, note->agent);
 }
 
-void accounting_take_note(struct accounting *accounting, struct node *node, const struct note *note)
+void accounting_apply_note(struct accounting *accounting, struct node *node, const struct note *note)
 {
     struct connection *connection = note->connection;
     const struct accounting_end *end = &note->end;

@@ -99,13 +99,13 @@ struct accounting {
 /* Whether the call has certainly had no effect. Any thread. */
 bool accounting_end_is_refusal(const struct accounting_end *end);
 /* Enters a note from an I/O loop into the tables. `node` is NULL once the node has stopped. */
-void accounting_take_note(struct accounting *accounting, struct node *node, const struct note *note);
+void accounting_apply_note(struct accounting *accounting, struct node *node, const struct note *note);
 
 /* ---- client_waits.c ---- */
 
 /* Updates the lock queues from an applied entry. `author` is NULL unless a client of this member wrote it. */
-void client_waits_take_changes(struct accounting *accounting, const struct node_effect *effect,
-                               struct caller *author);
+void client_waits_apply_changes(struct accounting *accounting, const struct node_effect *effect,
+                                struct caller *author);
 /* Rebuilds the lock queues from the store, after a start or after installing a snapshot. */
 void client_waits_find_locks(struct accounting *accounting, struct node *node);
 void client_waits_on_tick(void *context, struct node *node);

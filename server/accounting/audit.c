@@ -572,7 +572,7 @@ static void mark_gap(struct audit *audit, int64_t from, int64_t to, const char *
     audit_file_add(audit->file, buf_bytes(&audit->line), gap);
 }
 
-void audit_take_position(struct audit *audit, const struct node_position *position)
+void audit_note_position(struct audit *audit, const struct node_position *position)
 {
     const struct audit_past *past = &audit->past;
     int64_t recorded =
@@ -593,7 +593,7 @@ void audit_take_position(struct audit *audit, const struct node_position *positi
     audit->now = (struct audit_mark){position->index, position->revision};
 }
 
-enum audit_entry_status audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index,
+enum audit_entry_status audit_note_entry(struct audit *audit, uint64_t proposal, uint64_t index,
                                          int64_t revision)
 {
     /* Skip entries that an earlier run has audited. After a crash, the entries that the database had not

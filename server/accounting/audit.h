@@ -56,7 +56,7 @@ struct audit_record {
 };
 
 /* Reports that the node has started, installed a snapshot or is stopping. Logs a gap if entries were skipped. */
-void audit_take_position(struct audit *audit, const struct node_position *position);
+void audit_note_position(struct audit *audit, const struct node_position *position);
 
 enum audit_entry_status {
     AUDIT_NOT_DUE, /* another member has proposed the entry, or an earlier run has recorded it */
@@ -65,7 +65,7 @@ enum audit_entry_status {
 };
 /* Returns whether this member must log an entry. Call it for every applied entry, with the store's revision
  * afterwards, or 0 if that is unchanged. */
-enum audit_entry_status audit_take_entry(struct audit *audit, uint64_t proposal, uint64_t index,
+enum audit_entry_status audit_note_entry(struct audit *audit, uint64_t proposal, uint64_t index,
                                          int64_t revision);
 
 /* Whether --audit-log-events includes this event. `audit` may be NULL. */

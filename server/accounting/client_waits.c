@@ -25,8 +25,8 @@ static bool is_contender(struct bytes encoded, struct mvcc_key_value *row)
            locks_key_is_of(row->key, row->lease);
 }
 
-void client_waits_take_changes(struct accounting *accounting, const struct node_effect *effect,
-                               struct caller *author)
+void client_waits_apply_changes(struct accounting *accounting, const struct node_effect *effect,
+                                struct caller *author)
 {
     for (size_t i = 0; i < effect->change_count; i++) {
         const struct mvcc_change *change = &effect->changes[i];

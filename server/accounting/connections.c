@@ -54,12 +54,12 @@ struct accounting_loop {
 
 /* ---- notes ---- */
 
-static void take_batch(struct engine *engine, struct node *node, struct engine_task *task)
+static void apply_batch(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct batch *batch = CONTAINER(task, struct batch, task);
     (void)engine;
     for (const struct note *note = batch->first; note != NULL; note = note->next)
-        accounting_take_note(batch->loop->accounting, node, note);
+        accounting_apply_note(batch->loop->accounting, node, note);
     atomic_fetch_sub(&batch->loop->batches_posted, 1);
     arena_free(batch->arena);
 }
@@ -87,7 +87,7 @@ static struct note *add_note(struct connection *connection)
         struct arena *arena = arena_new();
         loop->batch = arena_alloc(arena, sizeof(*loop->batch));
         *loop->batch =
-            (struct batch){.task.run = take_batch, .loop = loop, .arena = arena, .end = &loop->batch->first};
+            (struct batch){.task.run = apply_batch, .loop = loop, .arena = arena, .end = &loop->batch->first};
         if (!loop->is_closed) loop_timer_set(loop->loop, &loop->flush, loop_now(loop->loop) + BATCH_TIME);
     }
 
@@ -339,7 +339,7 @@ void accounting_free_loops(struct accounting *accounting)
 {
     struct accounting_loop *loop;
     while ((loop = accounting->loops) != NULL) {
-        if (loop->batch != NULL) take_batch(NULL, NULL, &loop->batch->task);
+        if (loop->batch != NULL) apply_batch(NULL, NULL, &loop->batch->task);
         accounting->loops = loop->next;
         free(loop);
     }

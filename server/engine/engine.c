@@ -547,7 +547,7 @@ static void run_here(struct engine *engine)
 /* Call this after adding tasks for the node. If nobody runs it, it is run here or by the node thread. */
 static void offer_run(struct engine *engine, bool here)
 {
-    if (!claim_take(&engine->node_claim)) {
+    if (!claim_acquire(&engine->node_claim)) {
         if (run_is_long(&engine->stand_in)) worker_wake(&engine->stand_in.worker);
         return;
     }

@@ -6,7 +6,7 @@
 #include <strings.h>
 
 /* Removes the text up to the separator from *text and returns it without surrounding blanks. */
-static struct bytes take(struct bytes *text, char separator)
+static struct bytes next_item(struct bytes *text, char separator)
 {
     struct bytes part = bytes_split(text, separator);
     while (part.size > 0 && part.data[0] <= ' ') part = bytes_skip(part, 1);
@@ -22,10 +22,10 @@ static bool is(struct bytes text, const char *word)
 /* Returns a parameter of an item such as "text/plain; version=0.0.4; q=0.5", or no bytes if it is missing. */
 static struct bytes parameter(struct bytes item, const char *name)
 {
-    take(&item, ';');
+    next_item(&item, ';');
     while (item.size > 0) {
-        struct bytes value = take(&item, ';'), found = take(&value, '=');
-        if (is(found, name)) return take(&value, ';');
+        struct bytes value = next_item(&item, ';'), found = next_item(&value, '=');
+        if (is(found, name)) return next_item(&value, ';');
     }
     return BYTES_EMPTY;
 }
@@ -42,7 +42,7 @@ static double weight(struct bytes item)
 static bool is_protobuf(struct bytes item)
 {
     struct bytes type = item;
-    return is(take(&type, ';'), "application/vnd.google.protobuf") &&
+    return is(next_item(&type, ';'), "application/vnd.google.protobuf") &&
            is(parameter(item, "proto"), "io.prometheus.client.MetricFamily") &&
            is(parameter(item, "encoding"), "delimited");
 }
@@ -50,7 +50,7 @@ static bool is_protobuf(struct bytes item)
 static bool is_text(struct bytes item)
 {
     struct bytes type = item, version = parameter(item, "version");
-    return is(take(&type, ';'), "text/plain") && (version.size == 0 || is(version, "0.0.4"));
+    return is(next_item(&type, ';'), "text/plain") && (version.size == 0 || is(version, "0.0.4"));
 }
 
 static bool wants_protobuf(const struct http_exchange *exchange)
@@ -60,7 +60,7 @@ static bool wants_protobuf(const struct http_exchange *exchange)
     bool wants = false;
     if (!http_request_header(exchange, "accept", &list)) return false;
     while (list.size > 0) {
-        struct bytes item = take(&list, ',');
+        struct bytes item = next_item(&list, ',');
         if (weight(item) <= best || (!is_protobuf(item) && !is_text(item))) continue;
         best = weight(item);
         wants = is_protobuf(item);
@@ -68,13 +68,13 @@ static bool wants_protobuf(const struct http_exchange *exchange)
     return wants;
 }
 
-static bool takes_gzip(const struct http_exchange *exchange)
+static bool accepts_gzip(const struct http_exchange *exchange)
 {
     struct bytes list;
     if (!http_request_header(exchange, "accept-encoding", &list)) return false;
     while (list.size > 0) {
-        struct bytes item = take(&list, ','), coding = item;
-        if (is(take(&coding, ';'), "gzip") && weight(item) > 0) return true;
+        struct bytes item = next_item(&list, ','), coding = item;
+        if (is(next_item(&coding, ';'), "gzip") && weight(item) > 0) return true;
     }
     return false;
 }
@@ -84,7 +84,7 @@ void scrape_serve(struct http_exchange *exchange, struct metrics_sources *source
     struct buf body = {0}, packed = {0};
     bool protobuf = wants_protobuf(exchange);
     metrics_write(&body, sources, protobuf);
-    if (takes_gzip(exchange)) {
+    if (accepts_gzip(exchange)) {
         struct grpc_part part = grpc_part_of_bytes(buf_bytes(&body));
         grpc_gzip_compress(&part, 1, &packed);
         http_add_header(exchange, "Content-Encoding", "gzip");

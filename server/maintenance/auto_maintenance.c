@@ -274,7 +274,7 @@ static void report_loss(struct auto_maintenance *maintenance, const struct reten
     buf_deinit(&text);
 }
 
-static void take_result(struct loop *loop, struct loop_task *task)
+static void on_thread_ended(struct loop *loop, struct loop_task *task)
 {
     struct auto_maintenance *maintenance = CONTAINER(task, struct auto_maintenance, thread_ended);
     struct backup_made made;
@@ -471,7 +471,7 @@ struct error *auto_maintenance_new(const struct auto_maintenance_config *config,
     const struct maintainer_policy policy = read_settings(maintenance);
     maintenance->started_at = clock_monotonic();
     maintenance->node = engine_node_metrics(config->engine);
-    maintenance->thread_ended.run = take_result;
+    maintenance->thread_ended.run = on_thread_ended;
     *out = maintenance;
     if (policy.backup_interval > 0) {
         struct error *error = look_at_backups(maintenance, &newest);

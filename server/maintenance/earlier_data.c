@@ -8,7 +8,7 @@ struct search {
     bool is_found;
 };
 
-static void take_member(void *context, struct bytes key, struct bytes value)
+static void match_member(void *context, struct bytes key, struct bytes value)
 {
     struct search *search = context;
     struct cluster_member member = {0};
@@ -22,7 +22,7 @@ static void take_member(void *context, struct bytes key, struct bytes value)
 
 static struct error *search_members(const struct backend_reader *reader, void *search)
 {
-    return buckets_visit(reader, BUCKET_MEMBERS, take_member, search);
+    return buckets_visit(reader, BUCKET_MEMBERS, match_member, search);
 }
 
 static bool lists_self(struct fs *fs, const char *snapshot, const struct earlier_data_owner *self)
@@ -32,7 +32,7 @@ static bool lists_self(struct fs *fs, const char *snapshot, const struct earlier
     return search.is_found;
 }
 
-static void take_state(struct earlier_data *data, const struct changes_mark *mark)
+static void keep_if_newer(struct earlier_data *data, const struct changes_mark *mark)
 {
     if (mark->position.revision <= data->revision) return;
     data->revision = mark->position.revision;
@@ -55,7 +55,7 @@ struct earlier_data earlier_data_find(struct fs *fs, const char *directory,
         const char *base = all[i].base_count == 0 ? NULL : all[i].bases[all[i].base_count - 1].path;
         if (all[i].cluster != self->cluster && (base == NULL || !lists_self(fs, base, self))) continue;
         error_free(series_find_end(fs, &all[i], &end));
-        take_state(&data, &end);
+        keep_if_newer(&data, &end);
     }
 
     error_free(backup_list(fs, directory, arena, &backups));
@@ -63,7 +63,7 @@ struct earlier_data earlier_data_find(struct fs *fs, const char *directory,
         struct changes_mark mark = {0};
         if (!lists_self(fs, backups.paths[i], self)) continue;
         error_free(rows_read_file_mark(fs, backups.paths[i], &mark));
-        take_state(&data, &mark);
+        keep_if_newer(&data, &mark);
         data.last_backup = backup_time(backups.names[i]);
     }
 

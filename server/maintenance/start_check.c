@@ -56,7 +56,7 @@ struct member_scan {
 };
 
 /* Marks a stored member as present. Its name or its address must match, because either may have changed. */
-static void take_member(void *context, struct bytes key, struct bytes value)
+static void mark_present(void *context, struct bytes key, struct bytes value)
 {
     struct member_scan *scan = context;
     const struct cluster_initial *initial = &scan->check->initial;
@@ -74,7 +74,7 @@ static void take_member(void *context, struct bytes key, struct bytes value)
     cluster_member_deinit(&member);
 }
 
-static void take_removed(void *context, struct bytes key, struct bytes value)
+static void note_removed(void *context, struct bytes key, struct bytes value)
 {
     (void)key, (void)value;
     ((struct member_scan *)context)->has_removed = true;
@@ -86,8 +86,8 @@ static struct error *list_missing(const struct start_check *check, const struct 
                                   struct buf *names)
 {
     struct member_scan scan = {check, .is_present = mem_zalloc(check->initial.count, sizeof(bool))};
-    struct error *error = buckets_visit(reader, BUCKET_MEMBERS, take_member, &scan);
-    if (error == NULL) error = buckets_visit(reader, BUCKET_MEMBERS_REMOVED, take_removed, &scan);
+    struct error *error = buckets_visit(reader, BUCKET_MEMBERS, mark_present, &scan);
+    if (error == NULL) error = buckets_visit(reader, BUCKET_MEMBERS_REMOVED, note_removed, &scan);
 
     for (size_t i = 0; error == NULL && scan.has_self && !scan.has_removed && i < check->initial.count; i++)
         if (!scan.is_present[i])

@@ -132,8 +132,8 @@ static const struct option *value_option(const struct option *option)
     return option->use == OPTION_RENAMED ? option_find(bytes_from_string(option->other)) : option;
 }
 
-static struct error *take(struct file *file, const struct option *option, const char *key,
-                          const struct document_value *value)
+static struct error *apply_value(struct file *file, const struct option *option, const char *key,
+                                 const struct document_value *value)
 {
     union option_value read;
     struct buf reason = {0};
@@ -260,8 +260,8 @@ static struct error *check_unknown(struct file *file, const char *prefix, const 
 }
 
 /* The depth of the table's paths limits the recursion. */
-static struct error *take_block(struct file *file, const char *prefix, const struct document_value *block,
-                                int depth)
+static struct error *apply_block(struct file *file, const char *prefix, const struct document_value *block,
+                                 int depth)
 {
     for (size_t i = 0; i < block->count; i++) {
         const struct document_entry *entry = &block->entries[i];
@@ -272,11 +272,11 @@ static struct error *take_block(struct file *file, const char *prefix, const str
             TRY(check_unknown(file, prefix, entry));
         } else if (value->kind != DOCUMENT_NULL) {
             if (option != NULL)
-                TRY(take(file, option, key, value));
+                TRY(apply_value(file, option, key, value));
             else if (value->kind != DOCUMENT_BLOCK || depth == DEPTH_MAX)
                 return value_error(file, value->line, key, "expected a YAML mapping");
             else
-                TRY(take_block(file, arena_printf(file->memory, "%s/", key), value, depth + 1));
+                TRY(apply_block(file, arena_printf(file->memory, "%s/", key), value, depth + 1));
         }
     }
     return NULL;
@@ -311,7 +311,7 @@ struct error *options_read_file(struct option_parser *parser, const char *path)
     buf_deinit(&content);
     if (error_is(error, ERROR_INVALID)) error = error_wrap(error, "%s", path);
     if (error != NULL) return error;
-    if (root->kind == DOCUMENT_BLOCK) return take_block(&file, "", root, 0);
+    if (root->kind == DOCUMENT_BLOCK) return apply_block(&file, "", root, 0);
     return root->kind == DOCUMENT_NULL
                ? NULL
                : value_error(&file, root->line, "the file", "expected keys and values");

@@ -205,7 +205,7 @@ static void send_report(struct peer *peer, struct bytes report, int64_t now)
     post_report(link->client, peer->peers->cluster_id_text, report, now + TELL_TIMEOUT, &handler, link);
 }
 
-static bool takes_reports(const struct peer *peer)
+static bool accepts_reports(const struct peer *peer)
 {
     return peer->takes_renewals && peer->readers[PEER_STREAM_MESSAGE].attached && peer->urls.count > 0;
 }
@@ -226,7 +226,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     LIST_FOREACH (peer, &peers->list, link) {
         test_link(peer, wants_handshakes, now);
         if (peer->has_streams && count < CLUSTER_MEMBERS_MAX) links[count++] = measure(peer, now, arena);
-        if (takes_reports(peer))
+        if (accepts_reports(peer))
             buf_printf(&listeners, "%s%s", listeners.size > 0 ? "," : "",
                        peer->urls.items[peer->url % peer->urls.count]);
     }
@@ -234,7 +234,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
 
     if (listeners.size > 0) message_pack(&report, &conditions_report(arena)->base);
     LIST_FOREACH (peer, &peers->list, link)
-        if (takes_reports(peer)) send_report(peer, buf_bytes(&report), now);
+        if (accepts_reports(peer)) send_report(peer, buf_bytes(&report), now);
     peer_rules_tell(peers, arena);
 
     buf_deinit(&report);

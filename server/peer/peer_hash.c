@@ -29,7 +29,7 @@ static bool parse_answer(struct bytes body, struct corruption_hash *hash)
 }
 
 /* Returns false if another URL of the member should be tried. */
-static bool take(void *context, uint64_t member_id, int status, struct bytes body)
+static bool handle_answer(void *context, uint64_t member_id, int status, struct bytes body)
 {
     struct hash_round *round = context;
     struct corruption_answer answer = {.member_id = member_id,
@@ -58,7 +58,7 @@ static void done(void *context)
 
 void peers_ask_hashes(struct peers *peers, int64_t revision, peers_hashes_done *on_done, void *context)
 {
-    static const struct peer_round_kind kind = {"/members/hashkv", take, done};
+    static const struct peer_round_kind kind = {"/members/hashkv", handle_answer, done};
     struct hash_round *round = mem_zalloc(1, sizeof(*round));
     struct buf body = {0};
     *round = (struct hash_round){.revision = revision, .done = on_done, .context = context};

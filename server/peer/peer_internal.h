@@ -416,7 +416,7 @@ struct peer_round_kind {
     const char *target;
     /* Handles the response of one member. Status 0 means that the member did not respond at all. Otherwise,
      * returning false tries its next URL. */
-    bool (*take)(void *context, uint64_t member_id, int status, struct bytes body);
+    bool (*handle_answer)(void *context, uint64_t member_id, int status, struct bytes body);
     void (*done)(void *context); /* all members are done; may run before peer_round_begin returns */
 };
 

@@ -98,7 +98,7 @@ static bool is_connected(const struct roll_call *call, uint64_t member_id)
     return peer->writers[PEER_STREAM_MESSAGE].exchange != NULL && (is_heard || is_refused);
 }
 
-static bool take_probe(void *context, uint64_t member_id, int status, struct bytes body)
+static bool handle_probe_answer(void *context, uint64_t member_id, int status, struct bytes body)
 {
     struct roll_call *call = context;
     (void)body;
@@ -111,7 +111,7 @@ static bool take_probe(void *context, uint64_t member_id, int status, struct byt
     return true;
 }
 
-static bool take_read(void *context, uint64_t member_id, int status, struct bytes body)
+static bool handle_read_answer(void *context, uint64_t member_id, int status, struct bytes body)
 {
     struct roll_call *call = context;
     (void)body;
@@ -133,8 +133,8 @@ static void done(void *context)
 
 void peer_roll_call(struct peers *peers, struct node_request *request)
 {
-    static const struct peer_round_kind probe = {"/raft/probing", take_probe, done};
-    static const struct peer_round_kind read = {"/downgrade/enabled", take_read, done};
+    static const struct peer_round_kind probe = {"/raft/probing", handle_probe_answer, done};
+    static const struct peer_round_kind read = {"/downgrade/enabled", handle_read_answer, done};
     struct roll_call *call = mem_zalloc(1, sizeof(*call));
     call->peers = peers;
     call->rpc = CONTAINER(request, struct rpc, request);

@@ -43,8 +43,8 @@ static void on_done(struct http1_client_request *request, const struct error *er
     struct round_question *question = http1_client_request_context(request);
     struct peer_round *round = question->round;
     if (error == NULL &&
-        round->kind->take(round->context, question->member_id, http1_client_request_status(request),
-                          http1_client_request_body(request))) {
+        round->kind->handle_answer(round->context, question->member_id, http1_client_request_status(request),
+                                   http1_client_request_body(request))) {
         finish_one(round);
     } else {
         question->url++;
@@ -90,7 +90,7 @@ static void ask(struct round_question *question)
     if (question->client != NULL) {
         send_question(question, peer);
     } else {
-        round->kind->take(round->context, question->member_id, 0, BYTES_EMPTY);
+        round->kind->handle_answer(round->context, question->member_id, 0, BYTES_EMPTY);
         finish_one(round);
     }
 }

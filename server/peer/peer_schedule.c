@@ -74,7 +74,7 @@ struct schedule_round {
     struct schedule_answer answers[CLUSTER_MEMBERS_MAX];
 };
 
-static bool take(void *context, uint64_t member_id, int status, struct bytes body)
+static bool handle_answer(void *context, uint64_t member_id, int status, struct bytes body)
 {
     struct schedule_round *round = context;
     struct schedule_answer answer = {.member_id = member_id, .reply = SCHEDULE_SILENT};
@@ -99,7 +99,7 @@ static void done(void *context)
 void peers_ask_schedule(struct peers *peers, const struct schedule_question *question, int64_t deadline,
                         peers_schedule_done *on_done, void *context)
 {
-    static const struct peer_round_kind kind = {PEER_SCHEDULE_PATH, take, done};
+    static const struct peer_round_kind kind = {PEER_SCHEDULE_PATH, handle_answer, done};
     struct schedule_round *round = mem_zalloc(1, sizeof(*round));
     struct buf body = {0};
     round->done = on_done;

@@ -137,7 +137,7 @@ static void put_into(struct feed_readers *list, struct feed_reader *reader)
     TAILQ_INSERT_TAIL(list, reader, of_list);
 }
 
-static void take_out(struct feed_reader *reader)
+static void unlink_reader(struct feed_reader *reader)
 {
     TAILQ_REMOVE(reader->list, reader, of_list);
     reader->list = NULL;
@@ -154,7 +154,7 @@ static void remove_reader(struct feed_reader *reader)
 {
     struct feed *feed = reader->feed;
     if (feed->cursor == reader) feed->cursor = TAILQ_NEXT(reader, of_list);
-    take_out(reader);
+    unlink_reader(reader);
     reader->feed = NULL;
     metric_gauge_add(&feed->feeds->metrics.readers, -1);
 }
@@ -282,7 +282,7 @@ static void end_readers(struct feed *feed, const Etcdserverpb__WatchResponse *ca
     }
     detach(feed); /* no reader may attach to it from here on */
     while ((reader = TAILQ_FIRST(&feeds->ending)) != NULL) {
-        take_out(reader);
+        unlink_reader(reader);
         if (may_go_on(reader, feed, canceled, error))
             feed_join(feeds, reader);
         else
@@ -368,7 +368,7 @@ void feed_leave(struct feed_reader *reader)
 {
     struct feed *feed = reader->feed;
     if (feed == NULL) {
-        if (reader->list != NULL) take_out(reader);
+        if (reader->list != NULL) unlink_reader(reader);
         return;
     }
     remove_reader(reader);

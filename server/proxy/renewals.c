@@ -66,7 +66,7 @@ static void drop_oldest(struct renewer *session)
     free(waiter);
 }
 
-static bool takes_more(const struct renewer *session)
+static bool accepts_more(const struct renewer *session)
 {
     return session->waiting < WAITING_MAX && grpc_call_pending(session->call) < GRPC_SEND_HIGH;
 }
@@ -79,7 +79,7 @@ static void advance(struct renewer *session)
         grpc_call_send_blob(session->call, blob_ref(STAILQ_FIRST(&session->waiters)->answer));
         drop_oldest(session);
     }
-    if (takes_more(session)) grpc_call_resume(session->call);
+    if (accepts_more(session)) grpc_call_resume(session->call);
     if (session->asks_no_more && session->waiting == 0) grpc_call_finish(session->call, GRPC_OK, BYTES_EMPTY);
 }
 
@@ -239,7 +239,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     arena_free(arena);
     if (request == NULL) return;
     renew(session, lease);
-    if (!takes_more(session)) grpc_call_pause(call);
+    if (!accepts_more(session)) grpc_call_pause(call);
 }
 
 static void call_on_half_close(struct grpc_call *call)

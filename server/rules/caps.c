@@ -213,7 +213,7 @@ static struct cap_slot *slot_of(const struct cap *cap, const void *connection)
 }
 
 /* Returns NULL if the connection has no slot, and none is free. */
-static struct cap_slot *take_slot(struct active_rule *active, const void *connection)
+static struct cap_slot *acquire_slot(struct active_rule *active, const void *connection)
 {
     struct cap_slot *slot = slot_of(&active->cap, connection);
     if (slot != NULL || HASH_COUNT(active->cap.slots) >= rule_limit(active->rule, RULE_CONNECTIONS))
@@ -257,7 +257,7 @@ static bool may_stay(void *context, const struct connection *connection, const s
     if (!rule_matches_client(active->rule, &client)) return true;
 
     active->cap.used.of[RULE_CONNECTIONS]++;
-    slot = take_slot(active, connection);
+    slot = acquire_slot(active, connection);
     if (slot != NULL) slot->is_taken = true;
     return slot != NULL || active->rule->observe;
 }
@@ -318,7 +318,8 @@ static int64_t room_for(const struct active_rule *active, const struct footprint
 static enum fit fit_as_measured(struct active_rule *active, const struct attempt *attempt,
                                 const struct footprint *growth)
 {
-    if (rule_limits(active->rule, RULE_CONNECTIONS) && take_slot(active, attempt->origin->connection) == NULL)
+    if (rule_limits(active->rule, RULE_CONNECTIONS) &&
+        acquire_slot(active, attempt->origin->connection) == NULL)
         return FITS_NOT;
 
     /* The other members may still use their part of a room that was larger, so the parts add up to about half. */

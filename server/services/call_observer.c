@@ -198,7 +198,7 @@ static bool should_be_quick(struct grpc_call *call)
 static bool may_log(struct loop *loop)
 {
     static const char key;
-    return log_quota_take(loop_local(loop, &key, sizeof(struct log_quota)), loop_now(loop) / SECOND);
+    return log_quota_spend(loop_local(loop, &key, sizeof(struct log_quota)), loop_now(loop) / SECOND);
 }
 
 void call_observer_end(struct call_observer *observer, struct grpc_call *call)

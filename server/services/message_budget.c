@@ -22,7 +22,7 @@ static struct message_budget *budget_of(struct loop *loop)
     return budget;
 }
 
-bool message_budget_take(struct loop *loop)
+bool message_budget_spend(struct loop *loop)
 {
     struct message_budget *budget = budget_of(loop);
     int64_t turn = loop_now(loop);

@@ -24,7 +24,7 @@ enum { MESSAGE_BUDGET = 128 };
 
 /* Counts one message against the budget of this loop iteration. Returns false if the budget is used up. The
  * caller should then defer its remaining messages with message_budget_wait. */
-bool message_budget_take(struct loop *loop);
+bool message_budget_spend(struct loop *loop);
 /* Counts further work that has been done in this iteration. */
 void message_budget_add(struct loop *loop, size_t count);
 /* Reserves budget for up to `wanted` messages, and returns the number reserved. Use it for a stream whose

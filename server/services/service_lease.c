@@ -48,7 +48,7 @@ struct renewal_stream {
     struct bytes undecodable; /* ends the call when its turn comes */
 };
 
-static bool takes_more(const struct renewal_stream *stream)
+static bool accepts_more(const struct renewal_stream *stream)
 {
     if (stream->waiter.waits != NULL) return false;
     if (stream->has_last_request || grpc_call_pending(stream->call) >= GRPC_SEND_HIGH) return false;
@@ -59,7 +59,7 @@ static bool takes_more(const struct renewal_stream *stream)
 /* Resumes the stream, or ends it after the last response. */
 static void advance(struct renewal_stream *stream)
 {
-    if (takes_more(stream)) grpc_call_resume(stream->call);
+    if (accepts_more(stream)) grpc_call_resume(stream->call);
     if (!stream->has_last_request || stream->count > 0) return;
     if (stream->undecodable.size == 0)
         grpc_call_finish(stream->call, GRPC_OK, BYTES_EMPTY);
@@ -156,9 +156,9 @@ static void keep_alive_message(struct grpc_call *call, struct bytes message)
                                      NULL);
     if (decoded != NULL) {
         renew(stream, decoded->id);
-        if (*stream->busy_streams > STREAMS_MANY && !message_budget_take(grpc_call_loop(call)))
+        if (*stream->busy_streams > STREAMS_MANY && !message_budget_spend(grpc_call_loop(call)))
             message_budget_wait(grpc_call_loop(call), &stream->waiter);
-        if (!takes_more(stream)) grpc_call_pause(call);
+        if (!accepts_more(stream)) grpc_call_pause(call);
     } else {
         stream->undecodable = arena_copy(grpc_call_arena(call), message);
         stream->has_last_request = true;

@@ -315,7 +315,7 @@ static bool pace_first(struct session *session)
 static void send_messages(struct session *session)
 {
     while (session->taken != NULL && !loop_timer_is_set(&session->delay)) {
-        if (!message_budget_take(session->loop)) {
+        if (!message_budget_spend(session->loop)) {
             message_budget_wait(session->loop, &session->waiter);
             break;
         }
@@ -397,7 +397,7 @@ static void count_request(struct session *session)
 {
     session->requests++;
     if (session->reserved > 0) session->reserved--;
-    if (session->reserved > 0 || message_budget_take(session->loop)) return;
+    if (session->reserved > 0 || message_budget_spend(session->loop)) return;
     session->is_paused = true;
     grpc_call_pause(session->call);
     message_budget_wait(session->loop, &session->waiter);

@@ -60,7 +60,7 @@ static bool has_failed(const struct broadcast *broadcast, const char *endpoint)
 }
 
 /* Records a call's response or failure. `member` is the id that must have answered, or 0 for any. */
-static void take_result(struct broadcast *broadcast, const struct call *call, uint64_t member)
+static void record_result(struct broadcast *broadcast, const struct call *call, uint64_t member)
 {
     struct broadcast_failure failure = {.endpoint = call->options.endpoint, .code = GRPC_UNAVAILABLE};
     if (call->error != NULL) {
@@ -98,14 +98,14 @@ static void ask_given(const struct broadcast_options *options, struct broadcast 
     for (size_t i = 0; i < count; i++) calls[i] = call_of(options, blocking_endpoint(broadcast->client, i));
     calls[count] = (struct call){.rpc = CLIENT_MEMBER_LIST, .request = EMPTY_REQUEST};
     make_calls(broadcast, calls, count + 1, options->timeout);
-    for (size_t i = 0; i < count; i++) take_result(broadcast, &calls[i], 0);
+    for (size_t i = 0; i < count; i++) record_result(broadcast, &calls[i], 0);
     if (calls[count].error == NULL) {
         broadcast->members = (const void *)calls[count].response;
     } else if (broadcast->failure_count > 0 || options->only_given) {
         client_error_free(calls[count].error);
     } else {
         calls[count].options.endpoint = "the other members";
-        take_result(broadcast, &calls[count], 0);
+        record_result(broadcast, &calls[count], 0);
     }
 }
 
@@ -123,7 +123,7 @@ static void ask_others(const struct broadcast_options *options, struct broadcast
         calls[count++] = call_of(options, member->clienturls[0]);
     }
     make_calls(broadcast, calls, count, options->timeout);
-    for (size_t i = 0; i < count; i++) take_result(broadcast, &calls[i], ids[i]);
+    for (size_t i = 0; i < count; i++) record_result(broadcast, &calls[i], ids[i]);
 }
 
 struct broadcast broadcast_call(struct blocking_client *client, const struct broadcast_options *options,

@@ -138,7 +138,7 @@ static void add_segments(struct completions *completions, const Etcdserverpb__Ra
         completions->from = completions->part_end;
 }
 
-void completions_take_keys(struct completions *completions, const Etcdserverpb__RangeResponse *page)
+void completions_add_page(struct completions *completions, const Etcdserverpb__RangeResponse *page)
 {
     if (page == NULL) {
         completions->is_cut = completions->count > 0;

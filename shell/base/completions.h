@@ -4,7 +4,7 @@
  * the first page. There is no I/O here, so the caller reads the pages:
  *
  *     while (completions_want_keys(&completions, access, &request))
- *         completions_take_keys(&completions, response or NULL);
+ *         completions_add_page(&completions, response or NULL);
  */
 #ifndef SHELL_BASE_COMPLETIONS_H
 #define SHELL_BASE_COMPLETIONS_H
@@ -57,6 +57,6 @@ struct next_word completions_next_word(const struct words *before, struct bytes 
 bool completions_want_keys(struct completions *completions, const struct access *access,
                            Etcdserverpb__RangeRequest *request);
 /* Adds the keys of a response. Pass NULL if the request failed. */
-void completions_take_keys(struct completions *completions, const Etcdserverpb__RangeResponse *page);
+void completions_add_page(struct completions *completions, const Etcdserverpb__RangeResponse *page);
 
 #endif

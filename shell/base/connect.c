@@ -248,7 +248,7 @@ static int check_limits(struct shell *shell, const struct flag_set *flags)
     return SHELL_OK;
 }
 
-int shell_take_format(struct shell *shell, const struct flag_set *flags)
+int shell_set_format(struct shell *shell, const struct flag_set *flags)
 {
     if (!output_format_parse(flag_string(flags, "write-out"), &shell->style.format))
         return shell_fail(shell, SHELL_BAD_FEATURE,
@@ -293,7 +293,7 @@ struct error *shell_open_stored(struct shell *shell, const char *path, struct so
 static int prepare_stored(struct shell *shell, const struct flag_set *flags, const char *path)
 {
     struct source *source = NULL;
-    int status = shell_take_format(shell, flags);
+    int status = shell_set_format(shell, flags);
     if (status != SHELL_OK) return status;
     if (!flag_changed(flags, "command-timeout")) shell->command_timeout = HOUR;
     struct error *error = shell_open_stored(shell, path, &source, &shell->options);
@@ -335,7 +335,7 @@ static int prepare(struct shell *shell, const struct invocation *line)
     if (options->user != NULL && options->password[0] == 0 && shell->streams.manner == SHELL_CONVERSING &&
         !shell->interrupted)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: not logged in as %s", options->user);
-    status = shell_take_format(shell, flags);
+    status = shell_set_format(shell, flags);
     if (status == SHELL_OK) status = check_tls_files(shell, flags, &options->tls);
     if (status == SHELL_OK) status = check_limits(shell, flags);
     if (status != SHELL_OK) return status;

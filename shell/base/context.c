@@ -225,7 +225,7 @@ static struct error *set_options(struct shell *shell, struct flag_set *flags, co
 }
 
 /* Applies the named context. If `name` is NULL, applies the current context, if any. */
-static struct error *take_context(struct shell *shell, struct flag_set *flags, const char *name)
+static struct error *apply_context(struct shell *shell, struct flag_set *flags, const char *name)
 {
     struct contexts contexts;
     TRY(contexts_read(&contexts, shell->arena, shell->environment));
@@ -240,7 +240,7 @@ static struct error *take_context(struct shell *shell, struct flag_set *flags, c
     return error == NULL ? NULL : error_wrap(error, "%s: %s", contexts.path, context->name);
 }
 
-static struct error *take_local(struct shell *shell, struct flag_set *flags, bool is_asked)
+static struct error *apply_local_member(struct shell *shell, struct flag_set *flags, bool is_asked)
 {
     struct host host;
     struct host_access access;
@@ -304,14 +304,14 @@ static struct error *apply(struct shell *shell, const struct invocation *line)
 
     /* Options on the command line override the environment. */
     if (names_context && (is_typed(shell, context) || !(has_endpoints || is_typed(shell, local))))
-        return take_context(shell, flags, context->string);
-    if (wants_local && !has_endpoints) return take_local(shell, flags, true);
+        return apply_context(shell, flags, context->string);
+    if (wants_local && !has_endpoints) return apply_local_member(shell, flags, true);
 
     bool finds = (invocation_traits(line).properties & COMMAND_FINDS_CLUSTER) != 0 &&
                  shell->session == NULL && shell->streams.manner != SHELL_SCRIPTED;
     if (!finds || is_any_changed(flags, deciding)) return NULL;
-    TRY(take_context(shell, flags, NULL));
-    return shell->found.note != NULL || local->changed ? NULL : take_local(shell, flags, false);
+    TRY(apply_context(shell, flags, NULL));
+    return shell->found.note != NULL || local->changed ? NULL : apply_local_member(shell, flags, false);
 }
 
 int context_apply(struct shell *shell, const struct invocation *line)

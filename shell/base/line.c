@@ -192,7 +192,7 @@ static enum line_outcome refuse_operator(struct reader *reader)
     return LINE_MISTAKE;
 }
 
-static bool takes_quote(const struct buf *word, bool after_quoted)
+static bool may_open_quote(const struct buf *word, bool after_quoted)
 {
     if (word->size == 0 || after_quoted) return true;
     return word->data[0] == '-' && word->data[word->size - 1] == '=';
@@ -231,7 +231,7 @@ static enum line_outcome read_word(struct reader *reader, struct buf *word)
 
     while (outcome == LINE_COMPLETE && !ends_word(peek(reader, 0))) {
         int byte = peek(reader, 0);
-        bool quotes = (byte == '"' || byte == '\'') && takes_quote(word, after_quoted);
+        bool quotes = (byte == '"' || byte == '\'') && may_open_quote(word, after_quoted);
         bool has_operators = reader->form == LINE_STATEMENTS;
         if ((has_operators && byte == ';' && ends_word(peek(reader, 1))) ||
             (byte == ')' && reader->in_parentheses))
@@ -305,7 +305,7 @@ static bool at_keyword(const struct reader *reader, const char *keyword)
            (ends_word(behind) || behind == ';');
 }
 
-static bool take_keyword(struct reader *reader, const char *keyword)
+static bool accept_keyword(struct reader *reader, const char *keyword)
 {
     bool found = at_keyword(reader, keyword);
     if (found) reader->at += strlen(keyword);
@@ -456,7 +456,7 @@ static enum line_outcome read_comparisons(struct reader *reader, struct line_par
 {
     for (skip_space(reader); peek(reader, 0) >= 0; skip_space(reader)) {
         if (part->count > 0 && at_keyword(reader, "then")) break;
-        if (part->count > 0 && (take_keyword(reader, "and") || take_keyword(reader, "&&")))
+        if (part->count > 0 && (accept_keyword(reader, "and") || accept_keyword(reader, "&&")))
             skip_space(reader);
         if (peek(reader, 0) < 0) break;
         if (part->count > 0 && (at_keyword(reader, "or") || at_keyword(reader, "||")))
@@ -476,12 +476,12 @@ static enum line_outcome read_transaction(struct reader *reader, struct buf *wor
     struct line_part *parts = arena_zalloc(reader->arena, LINE_PARTS * sizeof(*parts));
     reader->statement->parts = parts;
     enum line_outcome outcome =
-        take_keyword(reader, "if") ? read_comparisons(reader, &parts[LINE_IF], word) : LINE_COMPLETE;
+        accept_keyword(reader, "if") ? read_comparisons(reader, &parts[LINE_IF], word) : LINE_COMPLETE;
     for (enum line_part_name part = LINE_IF; outcome == LINE_COMPLETE;) {
         skip_space(reader);
         if (peek(reader, 0) < 0) return stays_open(reader, 't', reader->statement->at);
-        if (take_keyword(reader, "end")) break;
-        if (part != LINE_ELSE && take_keyword(reader, part == LINE_IF ? "then" : "else"))
+        if (accept_keyword(reader, "end")) break;
+        if (part != LINE_ELSE && accept_keyword(reader, part == LINE_IF ? "then" : "else"))
             part++;
         else if (at_any_keyword(reader))
             outcome = mistake(reader, "a transaction has one `then`, and after it at most one `else`");

@@ -111,7 +111,7 @@ static bool is_of_etcd(const char *path)
         bytes_of(path, strcspn(path, " ")), false);
 }
 
-static const char *what_it_takes(const struct invocation *line, struct arena *arena)
+static const char *describe_arguments(const struct invocation *line, struct arena *arena)
 {
     return arena_printf(arena, "%s takes %s", line->path,
                         command_words_most(line->command) > 0 ? line->command->usage : "only options");
@@ -123,7 +123,7 @@ void shell_warn_of_surplus(struct shell *shell, const struct invocation *line, s
     if (count == 0) return;
     const char *words = count == 1 ? "argument is" : arena_printf(shell->arena, "%zu arguments are", count);
     shell_hint(shell, arena_printf(shell->arena, "the last %s ignored: %s", words,
-                                   what_it_takes(line, shell->arena)));
+                                   describe_arguments(line, shell->arena)));
 }
 
 int shell_invoke(struct shell *shell, const struct invocation *line)
@@ -139,7 +139,7 @@ int shell_invoke(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", command->wrong_count);
     if (surplus > 0 && command->surplus == SURPLUS_REFUSED)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "too many arguments: %s",
-                          what_it_takes(line, shell->arena));
+                          describe_arguments(line, shell->arena));
     if (command->surplus == SURPLUS_WARNS) shell_warn_of_surplus(shell, line, surplus);
     return command->run(shell, line);
 }

@@ -276,7 +276,7 @@ void shell_warn_of_surplus(struct shell *shell, const struct invocation *line, s
 /* Adds an explanation to an error. Where a program may read etcd's texts, it is a line of the log. */
 void shell_hint(struct shell *shell, const char *hint);
 /* For a command that does not connect: takes the output format from the options. Returns a shell status. */
-int shell_take_format(struct shell *shell, const struct flag_set *flags);
+int shell_set_format(struct shell *shell, const struct flag_set *flags);
 /* Prints a response in the format of this command. If the response does not support the format, prints an
  * error and returns SHELL_BAD_FEATURE. */
 int shell_show(struct shell *shell, const struct presentation *presentation, const void *response,

@@ -213,7 +213,8 @@ struct error *member_check_trust(struct shell *shell, const struct trust *joiner
     return NULL;
 }
 
-static void take_answers(struct shell *shell, const struct broadcast *broadcast, struct ca_rotation *rotation)
+static void record_answers(struct shell *shell, const struct broadcast *broadcast,
+                           struct ca_rotation *rotation)
 {
     for (size_t i = 0; i < broadcast->failure_count; i++)
         shell_print_error(shell, "Failed to query %s (%s)\n", broadcast->failures[i].endpoint,
@@ -262,7 +263,7 @@ static int run_status(struct shell *shell, const struct invocation *line)
 
     struct ca_rotation rotation = {.kept = flag_string(&line->flags, "keep"),
                                    .targets = flag_string(&line->flags, "to")};
-    take_answers(shell, &broadcast, &rotation);
+    record_answers(shell, &broadcast, &rotation);
     if (rotation.count == 0) return shell_fail(shell, SHELL_FAILED, "no member has reported its CAs");
 
     qsort(rotation.members, rotation.count, sizeof(*rotation.members), compare_members);

@@ -107,7 +107,7 @@ static double rank_of(const struct order *order, const Cetcdpb__Load *message)
 }
 
 /* Sorts the items, stores up to --limit of them in the pointer array `list`, and returns their number. */
-static size_t take_first(const struct order *order, struct weighed *items, size_t count, void *list)
+static size_t select_top(const struct order *order, struct weighed *items, size_t count, void *list)
 {
     weighed_sort(items, count);
     if (order->limit != 0 && count > order->limit) count = order->limit;
@@ -142,7 +142,7 @@ static void sort_clients(const struct order *order, Cetcdpb__ClientListResponse 
     struct weighed *items = arena_alloc(arena, count * sizeof(*items));
     for (size_t i = 0; i < count; i++)
         items[i] = (struct weighed){.weight = rank_of(order, sum->clients[i]->load), .item = sum->clients[i]};
-    sum->n_clients = take_first(order, items, count, sum->clients);
+    sum->n_clients = select_top(order, items, count, sum->clients);
     sum->clients_left_out += count - sum->n_clients;
 }
 
@@ -202,7 +202,7 @@ static int run_requests(struct shell *shell, const struct invocation *line)
     for (size_t i = 0; i < sum->n_requests; i++)
         items[i] =
             (struct weighed){.weight = rank_of(&order, sum->requests[i]->load), .item = sum->requests[i]};
-    sum->n_requests = take_first(&order, items, sum->n_requests, sum->requests);
+    sum->n_requests = select_top(&order, items, sum->n_requests, sum->requests);
     sum->n_clients = sum->clients_left_out = 0;
     status = show(shell, &present_request_kinds, sum, &broadcast);
     if (sum->prefixes_merged && shell->style.format != OUTPUT_JSON)

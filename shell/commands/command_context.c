@@ -60,7 +60,7 @@ static int run_list(struct shell *shell, const struct invocation *line)
 
 /* Copies an option from the command line into the context. Paths are made absolute, because the context may
  * be used from any directory. */
-static struct error *take_option(struct arena *arena, const struct flag_value *value,
+static struct error *copy_option(struct arena *arena, const struct flag_value *value,
                                  enum context_option option, struct context *context)
 {
     struct buf text = {0};
@@ -99,7 +99,7 @@ static struct error *set_context(struct shell *shell, const struct invocation *l
     if (context == NULL) *(context = &contexts->items[contexts->count++]) = (struct context){.name = name};
     for (enum context_option i = 0; i < CONTEXT_OPTIONS; i++)
         if (flag_changed(&line->flags, context_options[i]))
-            TRY(take_option(shell->arena, flag_find(&line->flags, context_options[i]), i, context));
+            TRY(copy_option(shell->arena, flag_find(&line->flags, context_options[i]), i, context));
     if (flag_changed(&line->flags, "password") || flag_changed(&line->flags, "auth-jwt-token") ||
         (context->values[CONTEXT_USER] != NULL && strchr(context->values[CONTEXT_USER], ':') != NULL))
         return error_new(

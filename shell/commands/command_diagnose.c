@@ -42,7 +42,7 @@ struct diagnosis {
     struct buf out;
 };
 
-static bool take_progress(void *context, uint64_t done, uint64_t total)
+static bool on_progress(void *context, uint64_t done, uint64_t total)
 {
     struct diagnosis *diagnosis = context;
     if (done > 0) progress_set(&diagnosis->progress, done, total);
@@ -235,7 +235,7 @@ static int run_diagnose(struct shell *shell, const struct invocation *line)
 {
     if (flag_changed(&line->flags, "explain")) return explain(shell, flag_string(&line->flags, "explain"));
     struct words files = line->words;
-    int status = files.count > 0 ? shell_take_format(shell, &line->flags) : shell_prepare(shell, line);
+    int status = files.count > 0 ? shell_set_format(shell, &line->flags) : shell_prepare(shell, line);
     /* The session or the environment may have a file in place of the cluster. */
     if (status == SHELL_OK && files.count == 0 && shell->options.dial_file != NULL)
         words_add(&files, shell->arena, bytes_from_string(endpoint_file(shell->options.endpoints[0])));
@@ -254,7 +254,7 @@ static int run_diagnose(struct shell *shell, const struct invocation *line)
                                   .is_json = shell->style.format == OUTPUT_JSON,
                                   .is_verbose = flag_bool(&line->flags, "verbose"),
                                   .wants_timeline = asks_for_past(line)};
-    diagnosis.incident = incident_new(wanted, take_progress, &diagnosis);
+    diagnosis.incident = incident_new(wanted, on_progress, &diagnosis);
     status = files.count > 0 ? diagnose_files(&diagnosis, &files) : diagnose_cluster(&diagnosis);
 
     /* Print nothing after an interrupt: a partial timeline would look complete. */

@@ -151,7 +151,7 @@ static struct error *open_stored(struct shell *shell, struct key_reader_origin *
     struct client_options options;
     struct client_error *no_login = NULL;
     int64_t oldest, newest, wanted = origin->revision;
-    if (origin->file == NULL || !opener_takes(origin->file)) return NULL;
+    if (origin->file == NULL || !opener_accepts(origin->file)) return NULL;
     TRY(shell_open_stored(shell, origin->file, &side->source, &options));
     source_revisions(side->source, &oldest, &newest);
     if (wanted != 0 && (wanted < oldest || wanted > newest))
@@ -225,7 +225,7 @@ static int finish(struct comparison *comparison, struct error *error)
 }
 
 /* --from replaces the cluster on both sides. If nothing else tells the sides apart, it names only the first. */
-static void take_from_as_first(const struct invocation *line)
+static void use_from_as_first(const struct invocation *line)
 {
     static const char *const sides[] = {"rev",       "at",      "to-rev",      "to-at",
                                         "from-file", "to-file", "to-endpoints"};
@@ -244,7 +244,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "diff takes two prefixes, or one and a flag that says what to compare it with");
 
-    take_from_as_first(line);
+    use_from_as_first(line);
     struct comparison comparison = {.shell = shell, .keys_only = flag_bool(&line->flags, "keys-only")};
     comparison.is_json = strcmp(flag_string(&line->flags, "write-out"), "json") == 0;
     comparison.prefixes[0] = line->words.items[0];

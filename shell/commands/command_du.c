@@ -99,7 +99,7 @@ static struct client_error *read_pages(struct shell *shell, struct usage_pages *
         int64_t start = client_now();
         error = blocking_call(shell->client, CLIENT_RANGE, &range->base, &options, arena, &page);
         took = client_now() - start;
-        if (error == NULL) usage_pages_take(pages, page);
+        if (error == NULL) usage_pages_add(pages, page);
         arena_reset(arena);
 
         uint64_t done, total;

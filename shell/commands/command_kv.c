@@ -284,8 +284,8 @@ const struct command command_get = {
 
 /* ---- del ---- */
 
-/* A prefix is no folder: /tmp also takes /tmpl/a. */
-static void note_what_a_prefix_takes(struct shell *shell, struct bytes prefix)
+/* A prefix is no folder: /tmp also matches /tmpl/a. */
+static void note_what_a_prefix_matches(struct shell *shell, struct bytes prefix)
 {
     enum { SHOWN_MAX = 8 };
     struct completions *found = arena_alloc(shell->arena, sizeof(*found));
@@ -294,7 +294,7 @@ static void note_what_a_prefix_takes(struct shell *shell, struct bytes prefix)
          found->count <= SHOWN_MAX && completions_want_keys(found, NULL, &request);) {
         ProtobufCMessage *page = NULL;
         client_error_free(shell_call(shell, CLIENT_RANGE, &request.base, SHELL_BOUNDED, NULL, &page));
-        completions_take_keys(found, (const Etcdserverpb__RangeResponse *)page);
+        completions_add_page(found, (const Etcdserverpb__RangeResponse *)page);
     }
     struct buf names = {0};
     for (size_t i = 0; i < found->count && i < SHOWN_MAX; i++) {
@@ -319,7 +319,7 @@ bool command_confirm_deletion(struct shell *shell, const Etcdserverpb__DeleteRan
     bool to_the_end = bytes_equal(end, KEY_OPEN_END);
     bool is_prefix = !to_the_end && key_is_prefix_range(message_bytes(request->key), end);
     if (is_prefix && request->key.data[request->key.len - 1] != '/')
-        note_what_a_prefix_takes(shell, message_bytes(request->key));
+        note_what_a_prefix_matches(shell, message_bytes(request->key));
     if (is_prefix)
         return shell_confirm(shell, "Delete %s beginning with %s%s?", all, shown_key(shell, request->key),
                              when);

@@ -87,11 +87,11 @@ static void add_sentence(struct words *list, struct arena *arena, const char *se
 }
 
 /* Turns a yes into a no while another member has the turn, and into "unknown" if the reservation cannot be read. */
-static void take_turn(const struct flag_set *flags, struct stop_turn turn, struct tolerance_answer *answer,
-                      struct arena *arena)
+static void check_turn(const struct flag_set *flags, struct stop_turn turn, struct tolerance_answer *answer,
+                       struct arena *arena)
 {
     if (flag_bool(flags, "reserve")) turn.reserve_for = flag_int(flags, "reserve-for");
-    struct error *error = stop_turn_take(&turn, arena);
+    struct error *error = stop_turn_acquire(&turn, arena);
     if (error_is(error, ERROR_LOCKED)) {
         answer->may_stop = MODEL_NO;
         add_sentence(&answer->reasons, arena, error->text);
@@ -146,7 +146,7 @@ static int confirm(struct shell *shell, const struct flag_set *flags, const stru
                                    .model = model,
                                    .stopped = stopped,
                                    .sound = answer->remaining};
-    if (answer->may_stop == MODEL_YES) take_turn(flags, turn, answer, arena);
+    if (answer->may_stop == MODEL_YES) check_turn(flags, turn, answer, arena);
     blocking_free(bulk.client);
     return SHELL_OK;
 }
@@ -229,7 +229,7 @@ static int run_ok_to_stop(struct shell *shell, const struct invocation *line)
     if (flag_changed(&line->flags, "reserve-for") &&
         (!flag_bool(&line->flags, "reserve") || flag_int(&line->flags, "reserve-for") < SECOND))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--reserve-for needs --reserve, and at least 1s");
-    int status = shell_take_format(shell, &line->flags);
+    int status = shell_set_format(shell, &line->flags);
     bool is_json = shell->style.format == OUTPUT_JSON;
     for (bool has_printed = false;; has_printed = true) {
         if (status == SHELL_OK) status = examine(shell, line, &outcome);

@@ -60,7 +60,7 @@ static struct error *require_space(const struct download *download, uint64_t siz
     return error;
 }
 
-static struct error *take_chunk(struct download *download, const Etcdserverpb__SnapshotResponse *response)
+static struct error *save_chunk(struct download *download, const Etcdserverpb__SnapshotResponse *response)
 {
     struct bytes chunk = bytes_of(response->blob.data, response->blob.len);
     if (download->version == NULL && response->version[0] != 0) download->version = strdup(response->version);
@@ -129,7 +129,7 @@ static struct error *receive(struct shell *shell, struct download *download,
         }
         more = event.kind == CLIENT_EVENT_MESSAGE;
         if (more)
-            error = take_chunk(download, (const Etcdserverpb__SnapshotResponse *)event.response);
+            error = save_chunk(download, (const Etcdserverpb__SnapshotResponse *)event.response);
         else if (event.error != NULL) {
             error = client_error_convert(event.error, ERROR_OTHER);
             event.error = NULL;

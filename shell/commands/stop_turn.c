@@ -120,7 +120,7 @@ static bool has_no_leases(const struct stop_turn *turn, struct arena *arena)
            list->n_leases == 0;
 }
 
-struct error *stop_turn_take(const struct stop_turn *turn, struct arena *arena)
+struct error *stop_turn_acquire(const struct stop_turn *turn, struct arena *arena)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     Etcdserverpb__RangeResponse *found;

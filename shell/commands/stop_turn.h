@@ -23,7 +23,7 @@ struct stop_turn {
 };
 
 /* ERROR_LOCKED: another member has the turn. Any other error: that is unknown, or the reservation has failed. */
-struct error *stop_turn_take(const struct stop_turn *turn, struct arena *arena)
+struct error *stop_turn_acquire(const struct stop_turn *turn, struct arena *arena)
     __attribute__((warn_unused_result));
 
 /* ---- its decisions, which do no I/O ---- */

@@ -28,7 +28,7 @@ static void propose(struct blocking_inbox *inbox, struct trial *trial)
 }
 
 /* Counts an entry, unless a balancer has led the request to another member. etcd 3.4 does not say who answers. */
-static void take_answer(struct trial *trial, const Etcdserverpb__AlarmResponse *response, int64_t timeout)
+static void count_answer(struct trial *trial, const Etcdserverpb__AlarmResponse *response, int64_t timeout)
 {
     uint64_t answerer = response->header != NULL ? response->header->member_id : 0;
     if (answerer != 0 && answerer != trial->member->id) return;
@@ -63,7 +63,7 @@ static void test_directly(struct bulk_client bulk, struct storing_member *member
     struct blocking_event event;
     while (open > 0 && blocking_next(inbox, 0, &event) == BLOCKING_EVENT) {
         if (event.kind == CLIENT_EVENT_MESSAGE)
-            take_answer(event.tag, (const Etcdserverpb__AlarmResponse *)event.response, bulk.timeout);
+            count_answer(event.tag, (const Etcdserverpb__AlarmResponse *)event.response, bulk.timeout);
         else if (goes_on(bulk, event.tag, event.error))
             propose(inbox, event.tag);
         else

@@ -345,7 +345,7 @@ static const struct {
 
 enum { FOREIGN_OPTIONS = sizeof(foreign_options) / sizeof(foreign_options[0]) };
 
-bool txn_takes_option(const char *name)
+bool txn_accepts_option(const char *name)
 {
     for (size_t i = 0; i < FOREIGN_OPTIONS; i++)
         if (strcmp(foreign_options[i].name, name) == 0) return false;

@@ -54,6 +54,6 @@ int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__Re
                         struct txn_operation *operation, struct buf *usage, struct buf *reason);
 
 /* Whether an operation may have this option of its command. */
-bool txn_takes_option(const char *name);
+bool txn_accepts_option(const char *name);
 
 #endif

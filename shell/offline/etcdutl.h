@@ -28,8 +28,8 @@ int etcdutl_misuse(struct shell *shell, const struct invocation *line, const cha
     __attribute__((format(printf, 3, 4)));
 /* Returns SHELL_OK if all the flags (NULL terminated) were given. Otherwise like etcdutl_misuse. */
 int etcdutl_require(struct shell *shell, const struct invocation *line, const char *const *flags);
-/* Like shell_take_format, for commands that have only the formats simple and json. */
-int etcdutl_take_text_format(struct shell *shell, const struct invocation *line);
+/* Like shell_set_format, for commands that have only the formats simple and json. */
+int etcdutl_set_text_format(struct shell *shell, const struct invocation *line);
 /* NULL, or ERROR_NOT_FOUND with the text of stat(2) in Go's form. */
 struct error *etcdutl_stat(const char *path) __attribute__((warn_unused_result));
 

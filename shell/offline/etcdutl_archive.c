@@ -723,7 +723,7 @@ int etcdutl_verify_archive(struct shell *shell, const struct invocation *line,
 {
     if (flag_changed(&line->flags, "max-age") && flag_int(&line->flags, "max-age") <= 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--max-age takes a duration above 0, such as 1h");
-    int status = shell_take_format(shell, &line->flags);
+    int status = shell_set_format(shell, &line->flags);
     if (status != SHELL_OK) return status;
 
     if (flag_changed(&line->flags, "fetch-command"))

@@ -211,7 +211,7 @@ static int run_hashkv(struct shell *shell, const struct invocation *line)
     struct mvcc_hash hash;
     if (line->words.count != 1)
         return etcdutl_misuse(shell, line, "accepts 1 arg(s), received %zu", line->words.count);
-    int status = shell_take_format(shell, &line->flags);
+    int status = shell_set_format(shell, &line->flags);
     int64_t time = 0, revision = 0;
     if (status == SHELL_OK) status = time_flag_read(shell, line, "at", "rev", &time, &revision);
     if (status != SHELL_OK) return status;

@@ -17,7 +17,7 @@ struct job {
 
 static const struct command cert_init, cert_add, cert_renew, cert_rotate;
 
-static struct error *take_holder(struct job *job, const char *word)
+static struct error *add_holder(struct job *job, const char *word)
 {
     struct cert_holder holder;
     TRY(cert_holder_parse(word, job->shell->arena, &holder));
@@ -35,7 +35,7 @@ static struct error *take_holder(struct job *job, const char *word)
     return NULL;
 }
 
-static struct error *take_line(struct job *job)
+static struct error *parse_arguments(struct job *job)
 {
     const struct command *command = job->line->command;
     const struct words *words = &job->line->words;
@@ -57,11 +57,11 @@ static struct error *take_line(struct job *job)
                                        .omits_common_name = command == &cert_add &&
                                                             flag_bool(&job->line->flags, "no-common-name")};
     for (size_t i = 1; i < words->count && command != &cert_rotate; i++)
-        TRY(take_holder(job, word_string(words, i)));
+        TRY(add_holder(job, word_string(words, i)));
     if (command != &cert_init) return NULL;
 
     for (size_t i = 0; i < job->count; i++)
-        if (job->holders[i].host_count > 0) return take_holder(job, "root");
+        if (job->holders[i].host_count > 0) return add_holder(job, "root");
     return error_new(ERROR_INVALID, "write each member as NAME=HOST, such as m1=10.0.0.1");
 }
 
@@ -160,7 +160,7 @@ static struct error *rotate(struct job *job)
 {
     static const struct {
         const char *name, *result;
-        struct error *(*take)(struct cert_folder *folder);
+        struct error *(*perform)(struct cert_folder *folder);
     } steps[] = {
         {"trust", "Each ca.crt now has the old CA and a new one", cert_folder_trust},
         {"reissue", "Each tls.crt is now signed by the new CA", cert_folder_reissue},
@@ -168,7 +168,7 @@ static struct error *rotate(struct job *job)
     };
     for (size_t i = 0; i < ARRAY_COUNT(steps); i++) {
         if (strcmp(steps[i].name, word_string(&job->line->words, 1)) != 0) continue;
-        TRY(steps[i].take(&job->folder));
+        TRY(steps[i].perform(&job->folder));
         shell_print(job->shell,
                     "%s.\nHand out the files to all members and clients, then run `etcdctl cert status`.\n",
                     steps[i].result);
@@ -180,7 +180,7 @@ static struct error *rotate(struct job *job)
 static int run(struct shell *shell, const struct invocation *line)
 {
     struct job job = {.shell = shell, .line = line};
-    struct error *error = take_line(&job);
+    struct error *error = parse_arguments(&job);
     if (error != NULL) return etcdutl_fail(shell, SHELL_BAD_ARGUMENTS, error);
     error = cert_folder_open(&job.folder, line->command == &cert_init);
     if (error == NULL)

@@ -52,9 +52,9 @@ int etcdutl_fail(struct shell *shell, int code, struct error *error)
     return code;
 }
 
-int etcdutl_take_text_format(struct shell *shell, const struct invocation *line)
+int etcdutl_set_text_format(struct shell *shell, const struct invocation *line)
 {
-    int status = shell_take_format(shell, &line->flags);
+    int status = shell_set_format(shell, &line->flags);
     if (status != SHELL_OK || shell->style.format == OUTPUT_SIMPLE || shell->style.format == OUTPUT_JSON)
         return status;
     return shell_fail(shell, SHELL_BAD_FEATURE, "%s not supported as output format; use simple or json",

@@ -230,7 +230,7 @@ static int run_log(struct shell *shell, const struct invocation *line)
     uint64_t first_index;
     if (!text_parse_uint64(flag_string(&line->flags, "from"), 0, &first_index, NULL))
         return etcdutl_misuse(shell, line, "beside a directory, --from takes the index of an entry");
-    int status = etcdutl_take_text_format(shell, line);
+    int status = etcdutl_set_text_format(shell, line);
     if (status != SHELL_OK) return status;
     struct stored_input input;
     stored_input_init(&input, shell, NULL);

@@ -596,7 +596,7 @@ static int check_line(struct shell *shell, const struct invocation *line)
     if (line->words.count == 0) return etcdutl_misuse(shell, line, "name a data directory or a snapshot");
     if (flag_find(&line->flags, "wal-dir")->list_size > line->words.count)
         return etcdutl_misuse(shell, line, "there are more --wal-dir values than directories");
-    return etcdutl_take_text_format(shell, line);
+    return etcdutl_set_text_format(shell, line);
 }
 
 static int run_doctor(struct shell *shell, const struct invocation *line)

@@ -58,7 +58,7 @@ static int run_status(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot status requires exactly one argument");
-    int result = shell_take_format(shell, &line->flags);
+    int result = shell_set_format(shell, &line->flags);
     if (result != SHELL_OK) return result;
     struct stored_input input;
     struct snapshot_status status;
@@ -146,7 +146,7 @@ static int run_verify(struct shell *shell, const struct invocation *line)
 
     struct stored_input input;
     stored_input_init(&input, shell, NULL);
-    int status = shell_take_format(shell, &line->flags);
+    int status = shell_set_format(shell, &line->flags);
     if (status == SHELL_OK) status = etcdutl_open(&input, line, flag_string(&line->flags, "wal-dir"));
     if (status == SHELL_OK) status = verify_input(&input, line);
     stored_input_deinit(&input);

@@ -76,7 +76,7 @@ static struct error *choose_member(const struct restore_site *site, const struct
     return NULL;
 }
 
-static struct error *take_user(struct restore_site *site, const char *user)
+static struct error *look_up_user(struct restore_site *site, const char *user)
 {
     char *end;
     unsigned long number = strtoul(user, &end, 10);
@@ -104,11 +104,11 @@ static struct error *find_owner(struct restore_site *site, const char *configure
         site->group = status.st_gid;
         return NULL;
     }
-    return configured_user[0] == '\0' ? NULL : take_user(site, configured_user);
+    return configured_user[0] == '\0' ? NULL : look_up_user(site, configured_user);
 }
 
-static struct error *take_member(struct restore_site *site, const struct host *host,
-                                 const struct host_member *member)
+static struct error *fill_from_member(struct restore_site *site, const struct host *host,
+                                      const struct host_member *member)
 {
     if (member->denied[0] != '\0')
         return error_new(ERROR_INVALID, "%s cannot be read: run this as root", member->denied);
@@ -187,7 +187,7 @@ static struct error *find_in_host(struct restore_site *site, const struct host *
 {
     const struct host_member *member = NULL;
     TRY(choose_member(site, host, &member));
-    if (member != NULL) TRY(take_member(site, host, member));
+    if (member != NULL) TRY(fill_from_member(site, host, member));
     if (site->data[0] == '\0' && host->denied != NULL)
         return error_new(ERROR_NOT_FOUND,
                          "%s cannot be read: run this as root, or give --name and --data-dir", host->denied);

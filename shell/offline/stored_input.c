@@ -147,7 +147,7 @@ static void open_client(struct shell *shell, const struct archive_place *names, 
     struct client_options options;
     struct client_error *no_login = NULL;
     for (size_t i = 0; i < names->count; i++)
-        if (!opener_takes(names->directories[i])) return;
+        if (!opener_accepts(names->directories[i])) return;
     const char *path = arena_join(shell->arena, names->directories, names->count, ",");
     if (call_succeeds(shell_open_stored(shell, path, source, &options)))
         error_free(blocking_new(&options, client, &no_login));

@@ -110,7 +110,7 @@ static int run(struct repl *repl, const struct words *words, const struct repl_f
     int status = shell_connect(repl->shell, words);
     if (status != SHELL_OK) return status;
     if (!repl_terminal_open(repl)) return SHELL_FAILED;
-    repl_take_streams(repl);
+    repl_redirect_streams(repl);
     if (repl->has_terminal)
         converse(repl);
     else

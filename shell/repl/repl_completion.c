@@ -83,7 +83,7 @@ static enum word_kind offer_for_command(struct completions *completions, const s
 
 static enum word_kind offer_for_meta(struct completions *completions, const struct words *words)
 {
-    enum word_kind kind = words->count == 1 ? repl_meta_takes(word_string(words, 0)) : WORD_TEXT;
+    enum word_kind kind = words->count == 1 ? repl_meta_argument_kind(word_string(words, 0)) : WORD_TEXT;
     if (kind == WORD_TEXT) offer_choices(completions, "", repl_meta_choices(word_string(words, 0)));
     repl_add_names(completing, completions, kind);
     return kind;
@@ -193,7 +193,7 @@ static void complete_item(enum line_part_name part, size_t start)
         const ProtobufCMessage *response = NULL;
         client_error_free(repl_call(completing, (enum client_rpc)read.method, &read.message,
                                     REPL_TAB_PATIENCE, arena, &response));
-        txn_completion_take(completion, response);
+        txn_completion_handle_response(completion, response);
     }
     struct buf completed = {0}, choices = {0};
     txn_completion_finish(completion, &completed, &choices);

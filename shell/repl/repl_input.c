@@ -155,7 +155,7 @@ static void refuse_paste(void)
     rl_forced_update_display();
 }
 
-static void take_marked_paste(struct buf *text)
+static void read_marked_paste(struct buf *text)
 {
     buf_consume(&input.queue, PASTE_BEGIN.size);
     const uint8_t *end = NULL;
@@ -210,7 +210,7 @@ static bool begins_unmarked_paste(void)
     return true;
 }
 
-static void take_unmarked_paste(void)
+static void read_unmarked_paste(void)
 {
     while (input.queue.size <= PASTE_MAX && fill(QUIET_MILLISECONDS)) {
     }
@@ -254,10 +254,10 @@ void repl_input_feed(void)
     bool is_between_keys = begins_key();
     if (is_between_keys && begins_with(PASTE_BEGIN)) {
         struct buf text = {0};
-        take_marked_paste(&text);
+        read_marked_paste(&text);
         insert_text(&text);
     } else if (is_between_keys && begins_unmarked_paste()) {
-        take_unmarked_paste();
+        read_unmarked_paste();
     } else if (is_between_keys && input.queue.data[0] == '\t' &&
                (is_slow_paste() || input.has_unmarked_paste)) {
         insert(1);
@@ -302,7 +302,7 @@ enum repl_key repl_input_key(struct buf *pasted)
 {
     if (input.queue.size == 0 && !fill(0)) return input.has_ended ? REPL_KEY_END : REPL_KEY_NONE;
     if (begins_key() && begins_with(PASTE_BEGIN)) {
-        take_marked_paste(pasted);
+        read_marked_paste(pasted);
         return REPL_KEY_PASTE;
     }
     if (begins_key() && typed_text_size() > 0 && rl_get_keymap() != vi_movement_keymap) {

@@ -126,7 +126,7 @@ bool repl_confirm(void *context, const char *question);
 /* ---- repl_session.c ---- */
 
 /* Points the shell's streams at the session and its frontend. */
-void repl_take_streams(struct repl *repl);
+void repl_redirect_streams(struct repl *repl);
 void repl_deinit(struct repl *repl);
 /* Connects to the route of repl->line, if there is one. */
 int repl_follow_route(struct repl *repl);

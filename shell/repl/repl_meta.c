@@ -328,7 +328,8 @@ static int run_command(struct repl *repl, const struct words *words)
     struct words renamed = {0};
     words_add(&renamed, arena, bytes_from_string(repl_meta_command(word_string(words, 0))->name));
     /* A key may begin with a dash. */
-    if (repl_meta_takes(word_string(words, 0)) == WORD_KEY) words_add(&renamed, arena, BYTES_LITERAL("--"));
+    if (repl_meta_argument_kind(word_string(words, 0)) == WORD_KEY)
+        words_add(&renamed, arena, BYTES_LITERAL("--"));
     for (size_t i = 1; i < words->count; i++) words_add(&renamed, arena, words->items[i]);
     int status = shell_run(repl->shell, &renamed);
     arena_free(arena);
@@ -458,7 +459,7 @@ const char *repl_meta_full_name(const char *name)
     return meta != NULL ? meta->name : "";
 }
 
-enum word_kind repl_meta_takes(const char *name)
+enum word_kind repl_meta_argument_kind(const char *name)
 {
     size_t matches;
     const struct meta *meta = find(name, &matches);

@@ -24,7 +24,7 @@ struct client_error *repl_add_keys(struct repl *repl, struct completions *comple
     for (Etcdserverpb__RangeRequest request; completions_want_keys(completions, access, &request);) {
         const Etcdserverpb__RangeResponse *page = NULL;
         error = repl_call(repl, CLIENT_RANGE, &request.base, patience, completions->arena, &page);
-        completions_take_keys(completions, page);
+        completions_add_page(completions, page);
         if (page != NULL && page->more && completions->count > 0 && client_now() > deadline)
             completions->is_cut = true;
     }

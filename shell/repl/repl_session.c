@@ -110,7 +110,7 @@ int repl_follow_route(struct repl *repl)
 
 /* ---- Beginning and end ---- */
 
-void repl_take_streams(struct repl *repl)
+void repl_redirect_streams(struct repl *repl)
 {
     const struct repl_frontend *frontend = repl->frontend;
     bool owns_terminal = frontend->write == NULL;
@@ -154,7 +154,7 @@ struct repl *repl_new(struct shell *shell, const struct repl_frontend *frontend,
     }
 
     shell->needs_contact = frontend->on_switch != NULL;
-    repl_take_streams(repl);
+    repl_redirect_streams(repl);
     undo_journal_begin(shell);
     return repl;
 }
@@ -175,7 +175,7 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line)
     repl->line = *line;
     repl->has_logged = repl->has_missed_cluster = shell->comparisons_failed = false;
     shell->hashes.count = 0;
-    repl_take_streams(repl);
+    repl_redirect_streams(repl);
     if (line->columns == 0) shell->streams.confirm = NULL;
     undo_journal_name(shell->journal, "");
 

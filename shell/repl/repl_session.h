@@ -93,7 +93,7 @@ const char *repl_meta_name(size_t index);
 /* The full name of the command that `name` abbreviates; "" if there is not exactly one. */
 const char *repl_meta_full_name(const char *name);
 /* Returns the kind of argument that the shell's own command `name` takes. */
-enum word_kind repl_meta_takes(const char *name);
+enum word_kind repl_meta_argument_kind(const char *name);
 /* Returns the allowed values of the command's argument, separated by spaces; or NULL. */
 const char *repl_meta_choices(const char *name);
 

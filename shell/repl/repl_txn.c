@@ -60,14 +60,14 @@ static bool ask_for_keys(struct form *form)
 }
 
 /* Returns false if nothing has come up to the deadline. */
-static bool take_keys(struct form *form, int64_t deadline)
+static bool await_response(struct form *form, int64_t deadline)
 {
     struct blocking_event event;
     if (blocking_next(form->inbox, deadline, &event) != BLOCKING_EVENT) return false;
     struct buf failure = {0};
     if (event.error != NULL) client_error_format(&failure, event.error);
     if (event.response != NULL || event.error != NULL)
-        txn_editor_take(&form->editor, event.response, buf_string(&failure));
+        txn_editor_handle_response(&form->editor, event.response, buf_string(&failure));
     buf_deinit(&failure);
     blocking_event_deinit(&event);
     return true;
@@ -76,7 +76,7 @@ static bool take_keys(struct form *form, int64_t deadline)
 static void wait_for_keys(struct form *form, int64_t patience)
 {
     int64_t deadline = client_now() + patience;
-    while (ask_for_keys(form) && take_keys(form, deadline)) {
+    while (ask_for_keys(form) && await_response(form, deadline)) {
     }
 }
 
@@ -169,7 +169,7 @@ static void notify(struct form *form, const char *notice)
     buf_append_string(&form->editor.notice, notice);
 }
 
-static void take_line(struct form *form)
+static void sync_line(struct form *form)
 {
     txn_editor_type(&form->editor, bytes_of(rl_line_buffer, (size_t)rl_end), (size_t)rl_point);
 }
@@ -265,7 +265,7 @@ static void obey(struct form *form, enum repl_key key, struct bytes pasted)
     case REPL_KEY_TAB:
         txn_editor_complete(editor);
         for (int64_t deadline = client_now() + REPL_TAB_PATIENCE;
-             editor->completion != NULL && ask_for_keys(form) && take_keys(form, deadline);) {
+             editor->completion != NULL && ask_for_keys(form) && await_response(form, deadline);) {
         }
         break;
     case REPL_KEY_UP:
@@ -323,7 +323,7 @@ static void handle_input(struct form *form)
     if (has_lost_line) give_line(form);
     has_lost_line = 0;
     if (key != REPL_KEY_NONE) {
-        take_line(form);
+        sync_line(form);
         obey(form, key, buf_bytes(&pasted));
         if (form->outcome == FORM_OPEN) give_line(form);
     }
@@ -345,7 +345,7 @@ static void wait_for_news(struct form *form)
     }
     bool completes = form->editor.completion != NULL;
     if (ready[2].revents != 0) wait_for_keys(form, FRAME_INTERVAL);
-    while (take_keys(form, client_now())) {
+    while (await_response(form, client_now())) {
     }
     if (completes) give_line(form);
 }
@@ -377,13 +377,13 @@ static void converse(struct form *form)
             handle_input(form);
         } else {
             int64_t start = client_now();
-            take_line(form);
+            sync_line(form);
             draw(form, true);
             frame_milliseconds = (int)((client_now() - start) / MILLISECOND);
             wait_for_news(form);
         }
     }
-    take_line(form);
+    sync_line(form);
 }
 
 static void edit_in_place(struct form *form)

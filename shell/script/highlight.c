@@ -31,14 +31,14 @@ static struct bytes rest_of(const struct lexer *lexer)
     return bytes_skip(lexer->text, lexer->at);
 }
 
-static void take_while(struct lexer *lexer, const char *set, enum colour colour)
+static void lex_while(struct lexer *lexer, const char *set, enum colour colour)
 {
     size_t start = lexer->at;
     while (is_at(lexer, set)) lexer->at++;
     coloured_paint(lexer->coloured, start, lexer->at, colour);
 }
 
-static void take_until(struct lexer *lexer, const char *set, enum colour colour)
+static void lex_until(struct lexer *lexer, const char *set, enum colour colour)
 {
     size_t start = lexer->at;
     while (lexer->at < lexer->text.size && !is_at(lexer, set)) lexer->at++;
@@ -46,19 +46,19 @@ static void take_until(struct lexer *lexer, const char *set, enum colour colour)
 }
 
 /* Colours one word and advances past it. The word ends at white space or at a character in `ends`. */
-static void take_word(struct lexer *lexer, const char *ends)
+static void lex_word(struct lexer *lexer, const char *ends)
 {
     size_t start = lexer->at;
     lexer->at = coloured_paint_json(lexer->coloured, start);
     enum colour colour = is_at(lexer, "-$") ? COLOUR_NAME : COLOUR_PLAIN;
-    for (bool takes_quote = true;
+    for (bool may_open_quote = true;
          lexer->at < lexer->text.size && !is_at(lexer, " \t\n") && !is_at(lexer, ends);) {
-        bool is_quoted = takes_quote && is_at(lexer, "\"'");
+        bool is_quoted = may_open_quote && is_at(lexer, "\"'");
         size_t size = is_quoted ? line_quoted_size(rest_of(lexer)) : is_at(lexer, "\\") ? 2 : 1;
         if (size == 0 || size > rest_of(lexer).size) size = rest_of(lexer).size;
-        takes_quote = is_quoted || (lexer->text.data[start] == '-' && is_at(lexer, "="));
+        may_open_quote = is_quoted || (lexer->text.data[start] == '-' && is_at(lexer, "="));
         coloured_paint(lexer->coloured, lexer->at, lexer->at + size, is_quoted ? COLOUR_STRING : colour);
-        if (takes_quote || is_at(lexer, "/")) colour = COLOUR_PLAIN;
+        if (may_open_quote || is_at(lexer, "/")) colour = COLOUR_PLAIN;
         lexer->at += size;
     }
 }
@@ -68,16 +68,16 @@ static const char *word_ends(const struct lexer *lexer)
     return lexer->has_operators ? ";" : "";
 }
 
-static void take_comparison(struct lexer *lexer)
+static void lex_comparison(struct lexer *lexer)
 {
-    take_until(lexer, "( \t\n", COLOUR_KEYWORD);
+    lex_until(lexer, "( \t\n", COLOUR_KEYWORD);
     if (!is_at(lexer, "(")) return;
-    take_while(lexer, "( ", COLOUR_PLAIN);
-    take_word(lexer, ")");
-    take_while(lexer, ") ", COLOUR_PLAIN);
-    take_while(lexer, "=!<>", COLOUR_KEYWORD);
-    take_while(lexer, " ", COLOUR_PLAIN);
-    take_word(lexer, word_ends(lexer));
+    lex_while(lexer, "( ", COLOUR_PLAIN);
+    lex_word(lexer, ")");
+    lex_while(lexer, ") ", COLOUR_PLAIN);
+    lex_while(lexer, "=!<>", COLOUR_KEYWORD);
+    lex_while(lexer, " ", COLOUR_PLAIN);
+    lex_word(lexer, word_ends(lexer));
 }
 
 static bool begins_a_name(const struct command *group, struct bytes word)
@@ -110,7 +110,7 @@ static void begin_item(struct lexer *lexer)
     lexer->end.item = lexer->at;
 }
 
-static bool take_keyword(struct lexer *lexer)
+static bool lex_keyword(struct lexer *lexer)
 {
     static const struct {
         const char *names;
@@ -123,7 +123,7 @@ static bool take_keyword(struct lexer *lexer)
     for (size_t i = 0; i < ARRAY_COUNT(keywords); i++) {
         bool fits = i > 0 || lexer->end.part == LINE_IF || lexer->end.part == LINE_PARTS;
         if (!fits || !word_is_listed(keywords[i].names, since(&ahead, lexer->at), true)) continue;
-        take_until(lexer, " \t\n;", COLOUR_KEYWORD);
+        lex_until(lexer, " \t\n;", COLOUR_KEYWORD);
         lexer->end.part = keywords[i].opens;
         begin_item(lexer);
         if (lexer->end.part == LINE_PARTS) lexer->command = NULL;
@@ -132,28 +132,28 @@ static bool take_keyword(struct lexer *lexer)
     return false;
 }
 
-static bool take_operator(struct lexer *lexer)
+static bool lex_operator(struct lexer *lexer)
 {
     if (!lexer->has_operators || !is_at(lexer, ";&|<>\n")) return false;
     size_t start = lexer->at;
     bool redirects = is_at(lexer, "<>");
-    take_while(lexer, ";&|<>\n", COLOUR_KEYWORD);
+    lex_while(lexer, ";&|<>\n", COLOUR_KEYWORD);
     if (!redirects) begin_item(lexer);
     if (bytes_equal(since(lexer, start), BYTES_LITERAL("|"))) lexer->command = NULL;
     return true;
 }
 
-static void take_next(struct lexer *lexer)
+static void lex_next(struct lexer *lexer)
 {
     size_t start = lexer->at;
     bool is_name = lexer->command != NULL && lexer->command->children != NULL;
     if (is_at(lexer, "#") && (is_name || bytes_starts_with(rest_of(lexer), BYTES_LITERAL("# ")))) {
-        take_until(lexer, "\n", COLOUR_DIM);
+        lex_until(lexer, "\n", COLOUR_DIM);
     } else if (lexer->end.part == LINE_IF) {
         lexer->end.item = start;
-        take_comparison(lexer);
+        lex_comparison(lexer);
     } else {
-        take_word(lexer, word_ends(lexer));
+        lex_word(lexer, word_ends(lexer));
         if (is_name) paint_command_name(lexer, start);
     }
 }
@@ -164,7 +164,7 @@ static struct highlight_end highlight(struct coloured *text, enum line_part_name
     begin_item(&lexer);
     while (lexer.at < lexer.text.size) {
         size_t start = lexer.at;
-        if (!is_at(&lexer, " \t") && !take_keyword(&lexer) && !take_operator(&lexer)) take_next(&lexer);
+        if (!is_at(&lexer, " \t") && !lex_keyword(&lexer) && !lex_operator(&lexer)) lex_next(&lexer);
         if (lexer.at == start) lexer.at++;
     }
     return lexer.end;

@@ -133,9 +133,9 @@ static size_t count_logins(struct script_parser *parser, const struct words *wor
             asks_to_log_in(parser, flag_string(flags, "user"), flag_changed(flags, "password")));
 }
 
-/* Takes the lines after a command in a file as the answers to its password prompts. Refuses a line that is
+/* Reads the lines after a command in a file as the answers to its password prompts. Refuses a line that is
  * blank or looks like a command, since the author has probably forgotten the password. */
-static bool take_passwords(struct script_parser *parser, struct script_statement *statement,
+static bool read_passwords(struct script_parser *parser, struct script_statement *statement,
                            const struct invocation *line)
 {
     size_t start = parser->at;
@@ -182,7 +182,7 @@ static bool complete_statement(struct script_parser *parser, struct script_state
     struct invocation line;
     arena_reset(parser->scratch);
     if (!script_check_command(parser, typed, &line)) return false;
-    if (!parser->context->is_typed && !take_passwords(parser, statement, &line)) return false;
+    if (!parser->context->is_typed && !read_passwords(parser, statement, &line)) return false;
     parser->asks = parser->context->is_typed &&
                    count_logins(parser, &typed->words, &line) + invocation_traits(&line).new_passwords > 0;
     bool is_edited = parser->context->is_typed && parser->script->is_one_line;

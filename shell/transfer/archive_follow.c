@@ -195,11 +195,11 @@ static void dispatch_event(struct client_archive *follow, const struct blocking_
         (is_snapshot ? client_archive_end_snapshot
                      : client_archive_end_watch)(follow, error_of(client_error_copy(event->error)));
     else if (is_snapshot)
-        client_archive_take_snapshot(follow,
-                                     message_bytes(
-                                         ((const Etcdserverpb__SnapshotResponse *)event->response)->blob));
+        client_archive_write_snapshot(follow,
+                                      message_bytes(
+                                          ((const Etcdserverpb__SnapshotResponse *)event->response)->blob));
     else
-        client_archive_take_events(follow, (const void *)event->response);
+        client_archive_add_events(follow, (const void *)event->response);
 }
 
 /* ---- Messages and metrics ---- */

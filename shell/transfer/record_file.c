@@ -126,7 +126,8 @@ static bool decode(struct bytes *text, struct arena *arena)
 }
 
 /* Stores one field of a record, borrowing the value. Returns NULL, or what is wrong. */
-static const char *take_field(struct draft *draft, struct bytes name, struct bytes value, struct arena *arena)
+static const char *store_field(struct draft *draft, struct bytes name, struct bytes value,
+                               struct arena *arena)
 {
     const struct field_name *known = field_names;
     while (known->name != NULL && !bytes_equal(bytes_from_string(known->name), name)) known++;
@@ -338,8 +339,8 @@ static void skip_value(struct bytes *rest, struct bytes token)
     }
 }
 
-static const char *take_json_field(struct draft *draft, struct bytes name, struct bytes token,
-                                   struct arena *arena)
+static const char *store_json_field(struct draft *draft, struct bytes name, struct bytes token,
+                                    struct arena *arena)
 {
     struct bytes value = token;
     bool is_string = token.data[0] == '"';
@@ -353,7 +354,7 @@ static const char *take_json_field(struct draft *draft, struct bytes name, struc
         !(has(draft, FIELD_VALUE) && has(draft, FIELD_VERSION)))
         draft->is_from_get = true;
     if (is_lease) draft->lease_is_number = !is_string;
-    return take_field(draft, name, value, arena);
+    return store_field(draft, name, value, arena);
 }
 
 static struct error *read_json_value(struct reader *reader, struct bytes *rest, struct bytes token,
@@ -375,7 +376,7 @@ static struct error *read_object(struct reader *reader, struct bytes *rest, bool
         } else if (bytes_equal(name, BYTES_LITERAL("header")) || bytes_equal(name, BYTES_LITERAL("count"))) {
             skip_value(rest, token);
         } else {
-            const char *mistake = take_json_field(&draft, name, token, reader->arena);
+            const char *mistake = store_json_field(&draft, name, token, reader->arena);
             if (mistake != NULL) return error_at(reader, line, mistake);
             continue;
         }
@@ -485,8 +486,8 @@ static const char *check_scalar(struct reader *reader, const yaml_event_t *event
     return NULL;
 }
 
-static const char *take_yaml_field(struct reader *reader, struct draft *draft, const char *name,
-                                   const yaml_event_t *event)
+static const char *store_yaml_field(struct reader *reader, struct draft *draft, const char *name,
+                                    const yaml_event_t *event)
 {
     bool is_binary = false;
     const char *problem = check_scalar(reader, event, &is_binary);
@@ -494,7 +495,7 @@ static const char *take_yaml_field(struct reader *reader, struct draft *draft, c
     if (is_binary) name = arena_printf(reader->arena, "%s_base64", name);
     struct bytes value =
         arena_copy(reader->arena, bytes_of(event->data.scalar.value, event->data.scalar.length));
-    return take_field(draft, bytes_from_string(name), value, reader->arena);
+    return store_field(draft, bytes_from_string(name), value, reader->arena);
 }
 
 /* Reads the fields up to the end of the mapping. */
@@ -511,7 +512,7 @@ static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, 
         } else if (name == NULL) {
             name = arena_string(reader->arena, bytes_of(event.data.scalar.value, event.data.scalar.length));
         } else {
-            mistake = take_yaml_field(reader, &draft, name, &event);
+            mistake = store_yaml_field(reader, &draft, name, &event);
             name = NULL;
         }
         yaml_event_delete(&event);

@@ -128,7 +128,7 @@ static void want_option(struct txn_completion *completion, size_t start, const s
 {
     want(completion, start, (const char *const[]){NULL});
     for (const struct flag *flag = command->flags; flag->name != NULL; flag++)
-        if (txn_takes_option(flag->name))
+        if (txn_accepts_option(flag->name))
             completions_add_string(&completion->found, arena_printf(completion->arena, "--%s%c", flag->name,
                                                                     flag->type == FLAG_BOOL ? ' ' : '='));
 }
@@ -197,30 +197,30 @@ bool txn_completion_wants(struct txn_completion *completion, const struct access
     return completion->wants == WANTS_VALUE && !completion->is_answered;
 }
 
-static void take_leases(struct txn_completion *completion, const Etcdserverpb__LeaseLeasesResponse *response)
+static void add_leases(struct txn_completion *completion, const Etcdserverpb__LeaseLeasesResponse *response)
 {
     for (size_t i = 0; i < response->n_leases; i++)
         completions_add_string(&completion->found, arena_printf(completion->arena, "%016" PRIx64,
                                                                 (uint64_t)response->leases[i]->id));
 }
 
-static void take_record(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response)
+static void store_record(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response)
 {
     if (response->n_kvs == 0) return;
     struct record record = record_of(response->kvs[0]);
     completion->record = record_copy(&record, completion->arena);
 }
 
-void txn_completion_take(struct txn_completion *completion, const ProtobufCMessage *response)
+void txn_completion_handle_response(struct txn_completion *completion, const ProtobufCMessage *response)
 {
     completion->is_answered = true;
     completion->has_failed = response == NULL;
     if (completion->wants == WANTS_KEY)
-        completions_take_keys(&completion->found, (const void *)response);
+        completions_add_page(&completion->found, (const void *)response);
     else if (response != NULL && completion->wants == WANTS_LEASE)
-        take_leases(completion, (const void *)response);
+        add_leases(completion, (const void *)response);
     else if (response != NULL)
-        take_record(completion, (const void *)response);
+        store_record(completion, (const void *)response);
 }
 
 /* ---- The result ---- */

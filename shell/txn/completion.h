@@ -5,7 +5,7 @@
  *
  *     completion = txn_completion_new(part, before);
  *     while (txn_completion_wants(completion, access, &read))
- *         txn_completion_take(completion, response or NULL);
+ *         txn_completion_handle_response(completion, response or NULL);
  *     txn_completion_finish(completion, &completed, &choices);
  */
 #ifndef SHELL_TXN_COMPLETION_H
@@ -27,7 +27,7 @@ void txn_completion_free(struct txn_completion *completion);
  * into the completion. It lists only keys that `access` allows; NULL allows all. */
 bool txn_completion_wants(struct txn_completion *completion, const struct access *access,
                           struct txn_read *read);
-void txn_completion_take(struct txn_completion *completion, const ProtobufCMessage *response);
+void txn_completion_handle_response(struct txn_completion *completion, const ProtobufCMessage *response);
 /* Writes the new text for the line up to the cursor to `completed`. Writes the candidates, or why there are
  * none, to `choices`. */
 void txn_completion_finish(struct txn_completion *completion, struct buf *completed, struct buf *choices);

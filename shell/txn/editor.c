@@ -270,7 +270,7 @@ bool txn_editor_is_open(const struct txn_editor *editor)
 }
 
 /* Handles a comment, prompt, `txn` command or whole transaction on the current line. Returns false for any other line. */
-static bool take_copied_line(struct txn_editor *editor)
+static bool handle_copied_line(struct txn_editor *editor)
 {
     const struct txn_line *line = line_here(editor);
     if (line == NULL || line->words.count > 0) return false;
@@ -367,7 +367,7 @@ static void continue_line(struct txn_editor *editor, bool more_follows)
 
 void txn_editor_enter(struct txn_editor *editor, bool more_follows)
 {
-    if (txn_editor_is_at_end(editor) || take_copied_line(editor)) return;
+    if (txn_editor_is_at_end(editor) || handle_copied_line(editor)) return;
     join_continued_lines(editor);
     if (txn_editor_is_open(editor)) {
         continue_line(editor, more_follows);
@@ -505,7 +505,8 @@ static struct txn_line *find_line(const struct txn_editor *editor, uint64_t seri
     return NULL;
 }
 
-static void take_keys(struct txn_keys *keys, const Etcdserverpb__RangeResponse *response, const char *failure)
+static void store_keys(struct txn_keys *keys, const Etcdserverpb__RangeResponse *response,
+                       const char *failure)
 {
     arena_free(keys->arena);
     *keys = (struct txn_keys){.state = response != NULL ? TXN_KEYS_KNOWN : TXN_KEYS_UNREADABLE,
@@ -520,7 +521,7 @@ static void take_keys(struct txn_keys *keys, const Etcdserverpb__RangeResponse *
     keys->record = record_copy(&record, keys->arena);
 }
 
-static void take_lease(struct txn_lease *lease, const Etcdserverpb__LeaseTimeToLiveResponse *response)
+static void store_lease(struct txn_lease *lease, const Etcdserverpb__LeaseTimeToLiveResponse *response)
 {
     *lease = (struct txn_lease){.id = lease->id};
     if (response == NULL) return;
@@ -539,7 +540,7 @@ bool txn_editor_wants(struct txn_editor *editor, struct txn_read *read)
     struct txn_line *line;
     while ((line = find_line(editor, 0)) != NULL && !line->lease.is_due && editor->draft.access != NULL &&
            !access_covers(editor->draft.access, line->key, line->range_end))
-        take_keys(&line->keys, NULL, "not readable");
+        store_keys(&line->keys, NULL, "not readable");
     if (line == NULL) return false;
     editor->read_serial = line->serial;
 
@@ -558,16 +559,17 @@ bool txn_editor_wants(struct txn_editor *editor, struct txn_read *read)
     return true;
 }
 
-void txn_editor_take(struct txn_editor *editor, const ProtobufCMessage *response, const char *failure)
+void txn_editor_handle_response(struct txn_editor *editor, const ProtobufCMessage *response,
+                                const char *failure)
 {
     struct txn_line *line = editor->read_serial != 0 ? find_line(editor, editor->read_serial) : NULL;
     bool completes = editor->reads == TXN_READS_COMPLETION;
     if (line != NULL && editor->reads == TXN_READS_LINE)
-        take_keys(&line->keys, (const void *)response, failure);
-    if (line != NULL && editor->reads == TXN_READS_LEASE) take_lease(&line->lease, (const void *)response);
+        store_keys(&line->keys, (const void *)response, failure);
+    if (line != NULL && editor->reads == TXN_READS_LEASE) store_lease(&line->lease, (const void *)response);
     editor->reads = TXN_READS_NOTHING;
     if (!completes) return;
-    txn_completion_take(editor->completion, response);
+    txn_completion_handle_response(editor->completion, response);
     continue_completion(editor);
 }
 

@@ -100,7 +100,8 @@ void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *par
 bool txn_editor_wants(struct txn_editor *editor, struct txn_read *read);
 /* Delivers the response to the read from txn_editor_wants. If the read failed, pass NULL and the error
  * text. */
-void txn_editor_take(struct txn_editor *editor, const ProtobufCMessage *response, const char *failure);
+void txn_editor_handle_response(struct txn_editor *editor, const ProtobufCMessage *response,
+                                const char *failure);
 /* Schedules the draft's keys and leases to be read again. Ranges are counted again only with `counts_ranges`; use that
  * sparingly, because counting is expensive for a member. */
 void txn_editor_refresh(struct txn_editor *editor, bool counts_ranges);

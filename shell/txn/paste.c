@@ -74,7 +74,7 @@ static bool begins_with_comparison(struct bytes line)
 }
 
 /* Moves *line on to all lines of the item. Returns why it has no place, or NULL. */
-static const char *take_item(struct reading *reading, struct bytes text, struct bytes *line)
+static const char *parse_item(struct reading *reading, struct bytes text, struct bytes *line)
 {
     struct txn_paste *paste = &reading->paste;
     if (reading->count++ == 0 && reading->first == LINE_IF && begins_with_comparison(*line)) {
@@ -98,7 +98,7 @@ static bool blank_ends_part(const struct reading *reading)
     return part < LINE_ELSE && !reading->has_prompt[part + 1];
 }
 
-static const char *take_line(struct reading *reading, struct bytes text, struct bytes *line)
+static const char *parse_line(struct reading *reading, struct bytes text, struct bytes *line)
 {
     struct txn_paste *paste = &reading->paste;
     enum txn_line_kind kind = txn_paste_kind(*line);
@@ -111,7 +111,7 @@ static const char *take_line(struct reading *reading, struct bytes text, struct 
                    ? "it comes after the result"
                    : NULL;
 
-    if (kind == TXN_ITEM) return take_item(reading, text, line);
+    if (kind == TXN_ITEM) return parse_item(reading, text, line);
     if (kind == TXN_PROMPT || kind == TXN_COMMAND) {
         paste->part = kind == TXN_PROMPT ? txn_paste_prompt(*line) : LINE_IF;
         reading->is_in_doubt = false;
@@ -146,7 +146,7 @@ struct txn_paste txn_paste_read(struct bytes text, enum line_part_name first, en
         reading.has_prompt[txn_paste_prompt(bytes_split(&rest, '\n'))] = true;
     while (text.size > 0 && reading.paste.refusal == NULL) {
         struct bytes line = bytes_before(text, '\n');
-        const char *reason = take_line(&reading, text, &line);
+        const char *reason = parse_line(&reading, text, &line);
         if (reason != NULL)
             reading.paste.refusal =
                 arena_printf(arena, "at \"%.*s\": %s", QUOTED_MAX, arena_string(arena, line), reason);

@@ -31,7 +31,7 @@ static void add_lease(struct ledger_client *client, struct ledger_lease *lease)
     client->meter.now.of[LOAD_LEASES] = ++client->lease_count;
 }
 
-static void take_lease(struct ledger_lease *lease)
+static void detach_lease(struct ledger_lease *lease)
 {
     LIST_REMOVE(lease, link);
     lease->client->meter.now.of[LOAD_LEASES] = --lease->client->lease_count;
@@ -53,7 +53,7 @@ static void forget(struct ledger *ledger, struct ledger_client *client)
     struct ledger_client *others = ledger->others;
     struct ledger_lease *lease;
     while ((lease = LIST_FIRST(&client->leases)) != NULL) {
-        take_lease(lease);
+        detach_lease(lease);
         add_lease(others, lease);
     }
     meter_merge(&others->meter, &client->meter);
@@ -306,7 +306,7 @@ void ledger_lease_ended(struct ledger *ledger, int64_t id)
     HASH_FIND(hh, ledger->leases, &id, sizeof(id), lease);
     if (lease == NULL) return;
     HASH_DEL(ledger->leases, lease);
-    take_lease(lease);
+    detach_lease(lease);
     free(lease);
 }
 

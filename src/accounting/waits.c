@@ -69,7 +69,7 @@ static void add(struct wait_sample *sample, int number, double value)
     sample->seen |= UINT32_C(1) << number;
 }
 
-void wait_sample_take(struct wait_sample *sample, struct bytes line, double value)
+void wait_sample_add_metric(struct wait_sample *sample, struct bytes line, double value)
 {
     const double largest = 1e18;
     struct bytes name = bytes_of(line.data, 0);
@@ -84,7 +84,7 @@ void wait_sample_take(struct wait_sample *sample, struct bytes line, double valu
         if (bytes_contains(labels, wait_name(wait))) add(sample, (int)wait, value);
 }
 
-void wait_sample_take_calls(struct wait_sample *sample, const struct call_counts *counts)
+void wait_sample_add_calls(struct wait_sample *sample, const struct call_counts *counts)
 {
     const struct call_count writes = call_counts_with(counts, API_IS_WRITE);
     add(sample, READS_BEGUN, counts->of[API_CLASS_READ].begun);

@@ -22,10 +22,10 @@ struct wait_sample {
     uint32_t seen; /* bit i is set if the scrape had numbers[i] */
 };
 
-/* Takes one line of /metrics. `line` begins with the metric's name, and includes its labels. */
-void wait_sample_take(struct wait_sample *sample, struct bytes line, double value);
-/* Takes the calls that the same scrape has counted. */
-void wait_sample_take_calls(struct wait_sample *sample, const struct call_counts *counts);
+/* Adds one line of /metrics. `line` begins with the metric's name, and includes its labels. */
+void wait_sample_add_metric(struct wait_sample *sample, struct bytes line, double value);
+/* Adds the calls that the same scrape has counted. */
+void wait_sample_add_calls(struct wait_sample *sample, const struct call_counts *counts);
 
 struct waits {
     double of[WAITS];   /* seconds per second; 0 where unknown, as for etcd's handshakes and page reads */

@@ -72,7 +72,7 @@ static bool can_move(const struct time_resolver *resolver, size_t i, int64_t cha
 }
 
 /* Whether the next break is a step that takes back the jump to reading `i`, which then was the error. */
-static bool is_taken_back(const struct time_resolver *resolver, size_t i)
+static bool is_undone(const struct time_resolver *resolver, size_t i)
 {
     size_t next = i + 1;
     while (next < resolver->count && resolver->readings[next].link == TIME_FOLLOWS) next++;
@@ -117,7 +117,7 @@ static void judge_jump(struct time_resolver *resolver, size_t back)
     const struct range ahead = find_ahead(resolver, back), behind = find_behind(resolver, back);
     int for_ahead = ahead.first == 0 ? BY_START : is_step(resolver, ahead.first) ? BY_STEP : BY_PAUSE;
     int for_behind = behind.end == 0 ? NONE : is_step(resolver, behind.end) ? BY_STEP : BY_PAUSE;
-    if (is_taken_back(resolver, back)) for_behind = BY_STEP;
+    if (is_undone(resolver, back)) for_behind = BY_STEP;
 
     if (for_ahead >= for_behind) set_aside(resolver, ahead);
     if (for_behind >= for_ahead) set_aside(resolver, behind);
@@ -248,7 +248,7 @@ static bool is_correction(const struct time_resolver *resolver, size_t i)
 {
     const struct place *place = &resolver->places[i];
     return (is_step(resolver, i) || place->goes_back) && !place->is_set_aside && !place[-1].is_set_aside &&
-           !is_taken_back(resolver, i);
+           !is_undone(resolver, i);
 }
 
 struct time_resolver *time_resolver_new(struct time_record *record, const void *source)

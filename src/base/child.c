@@ -33,7 +33,7 @@ static void close_all_but(int socket, int pipe)
 
 /* Overwrites the command line, so that scripts that find a member by its arguments do not find this process too. The
  * arguments are contiguous in memory, from argv[0] on. */
-static void take_name(const char *name)
+static void set_process_title(const char *name)
 {
     size_t size = 0;
     FILE *arguments = fopen("/proc/self/cmdline", "re");
@@ -79,7 +79,7 @@ static bool fork_spare(struct child *child)
     struct pollfd watched[] = {{child->socket, POLLRDHUP, 0}, {ends[0], POLLIN, 0}};
     close_all_but(child->socket, ends[0]);
     setsid();
-    take_name("etcd-spare");
+    set_process_title("etcd-spare");
     (void)TEMP_FAILURE_RETRY(poll(watched, 2, -1));
     if (is_closed_after_pause(child->socket)) _exit(0);
     close(ends[0]);
@@ -102,7 +102,7 @@ static void *replace_spares(void *context)
 static _Noreturn void run(struct child *child)
 {
     while (fork_spare(child)) continue;
-    take_name(child->name);
+    set_process_title(child->name);
 
     pthread_t thread;
     bool has_thread = thread_start(&thread, NULL, replace_spares, child) == 0;

@@ -1,13 +1,13 @@
 /* claim: lets the thread that brings work for a job do the job itself, while only one thread at a time does
  * it.
  *
- * Add the work where the job finds it, then call claim_take. If nobody has the job, the caller gets it.
+ * Add the work where the job finds it, then call claim_acquire. If nobody has the job, the caller gets it.
  * Otherwise it can go away: the thread that has the job does the new work, too. To make sure of that, this
  * thread counts the claims before it looks for work, and returns the job with this number. If there are more
  * claims by then, it keeps the job and looks again. So nobody ever waits for the job.
  *
  *     add work;
- *     if (claim_take(&claim)) {
+ *     if (claim_acquire(&claim)) {
  *         size_t seen;
  *         do {
  *             seen = claim_count(&claim);
@@ -35,7 +35,7 @@ static inline void claim_init(struct claim *claim, bool taken)
 }
 
 /* Returns true if the caller has the job from now on. */
-static inline bool claim_take(struct claim *claim)
+static inline bool claim_acquire(struct claim *claim)
 {
     return atomic_fetch_add_explicit(&claim->count, 1, memory_order_acq_rel) == 0;
 }

@@ -51,7 +51,7 @@ static void add_text(struct splitter *splitter, struct bytes text)
 }
 
 /* Handles quotes, backslashes and blanks, which all syntaxes share. Returns the number of bytes consumed. */
-static size_t take_plain(struct splitter *splitter, const char *at)
+static size_t scan_plain(struct splitter *splitter, const char *at)
 {
     /* For systemd, a backslash never joins lines here, and is dropped at the very end. */
     if (at[0] == '\\' && splitter->syntax == SYNTAX_SYSTEMD) {
@@ -80,7 +80,7 @@ static size_t take_plain(struct splitter *splitter, const char *at)
 }
 
 /* Handles $NAME, ${NAME} and ${NAME:-DEFAULT}. Returns the number of bytes consumed, or 0 if the $ is literal. */
-static size_t take_variable(struct splitter *splitter, const char *at)
+static size_t scan_variable(struct splitter *splitter, const char *at)
 {
     bool is_shell = splitter->syntax == SYNTAX_SHELL, has_braces = at[1] == '{';
     if (is_shell && at[1] == '(') return strcspn(at, ")") + (strchr(at, ')') != NULL);
@@ -100,23 +100,23 @@ static size_t take_variable(struct splitter *splitter, const char *at)
         add_text(splitter, bytes_from_string(value));
         return size;
     }
-    while (*value != 0 && splitter->words->count < WORDS_MAX) value += take_plain(splitter, value);
+    while (*value != 0 && splitter->words->count < WORDS_MAX) value += scan_plain(splitter, value);
     splitter->quote = 0;
     return size;
 }
 
-static size_t take_next(struct splitter *splitter, const char *at)
+static size_t scan_next(struct splitter *splitter, const char *at)
 {
     bool is_shell = splitter->syntax == SYNTAX_SHELL;
     if (splitter->syntax == SYNTAX_SYSTEMD && string_starts_with(at, "$$"))
-        return 1 + take_plain(splitter, at);
+        return 1 + scan_plain(splitter, at);
     if (at[0] == '$' && splitter->syntax != SYNTAX_WORDS && !(is_shell && splitter->quote == '\'')) {
-        size_t size = take_variable(splitter, at);
+        size_t size = scan_variable(splitter, at);
         if (size > 0) return size;
     }
-    if (!is_shell || splitter->quote != 0) return take_plain(splitter, at);
+    if (!is_shell || splitter->quote != 0) return scan_plain(splitter, at);
     if (at[0] == '#' && !splitter->has_word) return strcspn(at, "\n");
-    if (strchr(";&|\n", at[0]) == NULL) return take_plain(splitter, at);
+    if (strchr(";&|\n", at[0]) == NULL) return scan_plain(splitter, at);
     end_word(splitter);
     add_text(splitter, BYTES_LITERAL(";"));
     end_word(splitter);
@@ -127,7 +127,7 @@ void command_line_split(struct arena *arena, const char *text, enum command_synt
                         const struct words *variables, struct words *words)
 {
     struct splitter splitter = {.arena = arena, .syntax = syntax, .variables = variables, .words = words};
-    while (*text != 0) text += take_next(&splitter, text);
+    while (*text != 0) text += scan_next(&splitter, text);
     end_word(&splitter);
     buf_deinit(&splitter.word);
 }

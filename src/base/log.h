@@ -129,7 +129,7 @@ struct log_quota {
 };
 
 /* Whether one more may be made in this second. */
-static inline bool log_quota_take(struct log_quota *quota, int64_t second)
+static inline bool log_quota_spend(struct log_quota *quota, int64_t second)
 {
     enum { PER_SECOND = 100 };
     if (quota->second != second) *quota = (struct log_quota){.second = second};

@@ -38,7 +38,7 @@ static void tidy(const char *text, struct buf *out)
     buf_consume(out, 1);
 }
 
-static bool take(const char **at, const char *word)
+static bool accept_word(const char **at, const char *word)
 {
     if (strncasecmp(*at, word, strlen(word)) != 0) return false;
     *at += strlen(word);
@@ -48,12 +48,12 @@ static bool take(const char **at, const char *word)
 /* Skips what may stand between a day and its time. */
 static void skip_to_clock(const char **at)
 {
-    take(at, ",");
-    take(at, " ");
-    if (!take(at, "at ")) take(at, "@ ");
+    accept_word(at, ",");
+    accept_word(at, " ");
+    if (!accept_word(at, "at ")) accept_word(at, "@ ");
 }
 
-static bool take_number(const char **at, int least_digits, int most_digits, int most, int *number)
+static bool parse_number(const char **at, int least_digits, int most_digits, int most, int *number)
 {
     int digits = 0, value = 0;
     for (; digits < most_digits && isdigit((unsigned char)(*at)[digits]); digits++)
@@ -64,7 +64,7 @@ static bool take_number(const char **at, int least_digits, int most_digits, int 
     return true;
 }
 
-static int64_t take_fraction(const char **at)
+static int64_t parse_fraction(const char **at)
 {
     int64_t nanoseconds = 0, unit = SECOND;
     if ((**at != '.' && **at != ',') || !isdigit((unsigned char)(*at)[1])) return 0;
@@ -86,58 +86,58 @@ struct reading {
 };
 
 /* Parses the English name of a month or weekday, or at least its first three letters. Returns its index, or -1. */
-static int take_name(const char **at, const char *const *names)
+static int parse_name(const char **at, const char *const *names)
 {
     size_t size = 0;
     while (isalpha((unsigned char)(*at)[size])) size++;
     for (int i = 0; size >= 3 && names[i] != NULL; i++) {
         if (strncasecmp(*at, names[i], size) != 0) continue;
         *at += size;
-        take(at, ",");
-        take(at, " ");
+        accept_word(at, ",");
+        accept_word(at, " ");
         return i;
     }
     return -1;
 }
 
-static bool take_year(const char **text, struct tm *parts)
+static bool parse_year(const char **text, struct tm *parts)
 {
     const char *at = *text;
     int year;
-    take(&at, " ");
-    if (!take_number(&at, 4, 4, YEAR_MAX, &year) || year < 1970) return false;
+    accept_word(&at, " ");
+    if (!parse_number(&at, 4, 4, YEAR_MAX, &year) || year < 1970) return false;
     parts->tm_year = year - 1900;
     *text = at;
     return true;
 }
 
 /* Parses "Jan 2" or "2 Jan". */
-static bool take_month_and_day(const char **text, struct tm *parts)
+static bool parse_month_and_day(const char **text, struct tm *parts)
 {
     static const char *const months[] = {"January",  "February", "March",  "April",     "May",
                                          "June",     "July",     "August", "September", "October",
                                          "November", "December", NULL};
     const char *at = *text;
-    int month = take_name(&at, months), day;
-    if (!take_number(&at, 1, 2, 31, &day) || isdigit((unsigned char)*at)) return false;
-    take(&at, ",");
-    take(&at, " ");
-    if (month < 0) month = take_name(&at, months);
+    int month = parse_name(&at, months), day;
+    if (!parse_number(&at, 1, 2, 31, &day) || isdigit((unsigned char)*at)) return false;
+    accept_word(&at, ",");
+    accept_word(&at, " ");
+    if (month < 0) month = parse_name(&at, months);
     if (month < 0) return false;
     *parts = (struct tm){.tm_mon = month, .tm_mday = day};
     *text = at;
     return true;
 }
 
-static bool take_date(const char **text, struct tm *parts)
+static bool parse_numeric_date(const char **text, struct tm *parts)
 {
     const char *at = *text;
     int month, day;
-    if (!take_year(&at, parts)) return false;
-    const char *separator = take(&at, "-") ? "-" : take(&at, "/") ? "/" : "";
+    if (!parse_year(&at, parts)) return false;
+    const char *separator = accept_word(&at, "-") ? "-" : accept_word(&at, "/") ? "/" : "";
     int digits = *separator == '\0' ? 2 : 1;
-    if (!take_number(&at, digits, 2, 12, &month) || !take(&at, separator) ||
-        !take_number(&at, digits, 2, 31, &day))
+    if (!parse_number(&at, digits, 2, 12, &month) || !accept_word(&at, separator) ||
+        !parse_number(&at, digits, 2, 31, &day))
         return false;
     if (*separator == '\0' && toupper((unsigned char)*at) != 'T') return false; /* it may be a revision */
     parts->tm_mon = month - 1;
@@ -147,25 +147,25 @@ static bool take_date(const char **text, struct tm *parts)
 }
 
 /* Parses a time of day. Its colons may be left out only after a date. */
-static bool take_clock(const char **text, bool needs_colons, struct reading *reading)
+static bool parse_clock(const char **text, bool needs_colons, struct reading *reading)
 {
     const char *at = *text;
     int hour, minute = 0, second = 0;
-    if (!take_number(&at, 1, 2, 23, &hour)) return false;
-    bool has_colons = take(&at, ":");
+    if (!parse_number(&at, 1, 2, 23, &hour)) return false;
+    bool has_colons = accept_word(&at, ":");
     const char *next = at + (*at == ' ');
-    bool is_full_hour = !has_colons && (take(&next, "AM") || take(&next, "PM"));
-    if (!is_full_hour && ((needs_colons && !has_colons) || !take_number(&at, 2, 2, 59, &minute)))
+    bool is_full_hour = !has_colons && (accept_word(&next, "AM") || accept_word(&next, "PM"));
+    if (!is_full_hour && ((needs_colons && !has_colons) || !parse_number(&at, 2, 2, 59, &minute)))
         return false;
-    if (has_colons ? take(&at, ":") : isdigit((unsigned char)*at) != 0) {
-        if (!take_number(&at, 2, 2, 59, &second)) return false;
-        reading->fraction = take_fraction(&at);
+    if (has_colons ? accept_word(&at, ":") : isdigit((unsigned char)*at) != 0) {
+        if (!parse_number(&at, 2, 2, 59, &second)) return false;
+        reading->fraction = parse_fraction(&at);
         reading->is_stamp = true;
     }
 
-    take(&at, " ");
-    bool is_afternoon = take(&at, "PM");
-    if (is_afternoon || take(&at, "AM")) {
+    accept_word(&at, " ");
+    bool is_afternoon = accept_word(&at, "PM");
+    if (is_afternoon || accept_word(&at, "AM")) {
         if (hour < 1 || hour > 12) return false;
         hour = hour % 12 + (is_afternoon ? 12 : 0);
     }
@@ -179,18 +179,19 @@ static bool take_clock(const char **text, bool needs_colons, struct reading *rea
 }
 
 /* Parses an optional time zone. A name after an offset, as Go prints it, is skipped. */
-static void take_zone(const char **text, struct reading *reading)
+static void parse_zone(const char **text, struct reading *reading)
 {
-    take(text, " ");
-    reading->has_zone = take(text, "Z") || take(text, "UTC") || take(text, "GMT");
+    accept_word(text, " ");
+    reading->has_zone = accept_word(text, "Z") || accept_word(text, "UTC") || accept_word(text, "GMT");
     for (size_t i = 0;
          !reading->has_zone && i + 1 < sizeof(reading->zone_name) && isupper((unsigned char)**text); i++)
         reading->zone_name[i] = *(*text)++;
     if (reading->zone_name[0] != '\0') return;
     const char *at = *text;
-    int sign = take(&at, "+") ? 1 : take(&at, "-") ? -1 : 0, hours, minutes = 0;
-    if (sign == 0 || !take_number(&at, 1, 2, 14, &hours)) return;
-    if ((take(&at, ":") || isdigit((unsigned char)*at)) && !take_number(&at, 2, 2, 59, &minutes)) return;
+    int sign = accept_word(&at, "+") ? 1 : accept_word(&at, "-") ? -1 : 0, hours, minutes = 0;
+    if (sign == 0 || !parse_number(&at, 1, 2, 14, &hours)) return;
+    if ((accept_word(&at, ":") || isdigit((unsigned char)*at)) && !parse_number(&at, 2, 2, 59, &minutes))
+        return;
     int seconds = hours * 3600 + minutes * 60;
     if (sign < 0 && (seconds > 12 * 3600 || minutes % 30 != 0)) return; /* no place has that offset */
 
@@ -200,7 +201,7 @@ static void take_zone(const char **text, struct reading *reading)
                            (*text)[-1] != ' ' && !reading->has_zone && (length + DAY) % DAY <= OVERNIGHT_MAX;
     reading->has_zone = true;
     reading->offset = sign * seconds;
-    take(&at, " ");
+    accept_word(&at, " ");
     while (isupper((unsigned char)*at)) at++;
     *text = at;
 }
@@ -270,17 +271,18 @@ static bool parse_date(const char *at, int64_t now, struct reading *reading, int
     static const char *const weekdays[] = {"Sunday",   "Monday", "Tuesday",  "Wednesday",
                                            "Thursday", "Friday", "Saturday", NULL};
     struct tm *parts = &reading->parts;
-    int weekday = take_name(&at, weekdays);
-    bool is_numeric = take_date(&at, parts);
-    if (!is_numeric && !take_month_and_day(&at, parts)) return false;
-    bool has_year = is_numeric || take_year(&at, parts);
-    bool is_joined = is_numeric && (take(&at, "-") || take(&at, "_")); /* so no zone can follow yet */
-    reading->is_stamp = !is_joined && take(&at, "T");
+    int weekday = parse_name(&at, weekdays);
+    bool is_numeric = parse_numeric_date(&at, parts);
+    if (!is_numeric && !parse_month_and_day(&at, parts)) return false;
+    bool has_year = is_numeric || parse_year(&at, parts);
+    bool is_joined =
+        is_numeric && (accept_word(&at, "-") || accept_word(&at, "_")); /* so no zone can follow yet */
+    reading->is_stamp = !is_joined && accept_word(&at, "T");
     if (!is_joined) skip_to_clock(&at);
-    if (!take_clock(&at, !is_numeric, reading) && is_joined) return false;
-    has_year = has_year || take_year(&at, parts);
-    take_zone(&at, reading);
-    if (!has_year && !take_year(&at, parts)) parts->tm_year = last_year_with(parts, now);
+    if (!parse_clock(&at, !is_numeric, reading) && is_joined) return false;
+    has_year = has_year || parse_year(&at, parts);
+    parse_zone(&at, reading);
+    if (!has_year && !parse_year(&at, parts)) parts->tm_year = last_year_with(parts, now);
     reading->is_complete = *at == '\0';
     return reading->is_complete && (weekday < 0 || weekday == weekday_of(*parts)) && time_of(reading, time);
 }
@@ -291,8 +293,8 @@ static bool parse_klog(const char *at, int64_t now, int64_t *time)
     struct reading reading = {0};
     int month;
     at += *at != '\0' && strchr("IWEF", *at) != NULL;
-    if (!take_number(&at, 2, 2, 12, &month) || !take_number(&at, 2, 2, 31, &reading.parts.tm_mday) ||
-        !take(&at, " ") || !take_clock(&at, true, &reading))
+    if (!parse_number(&at, 2, 2, 12, &month) || !parse_number(&at, 2, 2, 31, &reading.parts.tm_mday) ||
+        !accept_word(&at, " ") || !parse_clock(&at, true, &reading))
         return false;
     reading.parts.tm_mon = month - 1;
     reading.parts.tm_year = last_year_with(&reading.parts, now);
@@ -304,10 +306,10 @@ static bool parse_klog(const char *at, int64_t now, int64_t *time)
 static bool parse_time_of_day(const char *at, int64_t now, struct reading *result, int64_t *time)
 {
     struct reading reading = {0};
-    bool is_yesterday = take(&at, "yesterday"), is_today = !is_yesterday && take(&at, "today");
+    bool is_yesterday = accept_word(&at, "yesterday"), is_today = !is_yesterday && accept_word(&at, "today");
     skip_to_clock(&at);
-    if (!take_clock(&at, true, &reading) && !is_yesterday && !is_today) return false;
-    take_zone(&at, &reading);
+    if (!parse_clock(&at, true, &reading) && !is_yesterday && !is_today) return false;
+    parse_zone(&at, &reading);
     *result = reading;
     if (*at != '\0' || !time_on_day(reading, now, is_yesterday, time)) return false;
     return is_today || *time <= now + HOUR || time_on_day(reading, now, 1, time);
@@ -318,7 +320,7 @@ static bool parse_time_of_day(const char *at, int64_t now, struct reading *resul
 static bool parse_seconds(const char *at, int64_t now, int64_t *time)
 {
     char *end;
-    bool is_marked = take(&at, "@");
+    bool is_marked = accept_word(&at, "@");
     if (!isdigit((unsigned char)*at)) return false;
     long long seconds = strtoll(at, &end, 10);
     int64_t fraction = 0;
@@ -330,7 +332,7 @@ static bool parse_seconds(const char *at, int64_t now, int64_t *time)
     if (!is_marked && (digits != SECONDS_DIGITS || (*end != '.' && !is_likely))) return false;
     if (seconds <= 0 || seconds >= INT64_MAX / SECOND) return false;
     at = end;
-    *time = seconds * SECOND + fraction + take_fraction(&at);
+    *time = seconds * SECOND + fraction + parse_fraction(&at);
     return *at == '\0';
 }
 
@@ -339,8 +341,9 @@ static struct error *parse_ago(const char *at, int64_t now, int64_t *time)
 {
     *time = now;
     if (strcasecmp(at, "now") == 0) return NULL;
-    bool is_of_grafana = take(&at, "now-") || take(&at, "now -"); /* where M is a month, not a minute */
-    (void)(is_of_grafana || take(&at, "-") || take(&at, "last "));
+    bool is_of_grafana =
+        accept_word(&at, "now-") || accept_word(&at, "now -"); /* where M is a month, not a minute */
+    (void)(is_of_grafana || accept_word(&at, "-") || accept_word(&at, "last "));
 
     char duration[TEXT_MAX];
     size_t size = strlen(at);
@@ -434,14 +437,14 @@ static bool parse_ends(struct bytes first, const char *last, int64_t now, struct
     char text[2 * TEXT_MAX];
     struct reading clock = {0};
     const char *at = last;
-    bool is_clock = take_clock(&at, true, &clock);
+    bool is_clock = parse_clock(&at, true, &clock);
     snprintf(text, sizeof(text), "%.*s%s", (int)first.size, (const char *)first.data,
              is_clock ? last + strspn(last, DIGITS ":.,") : "");
     if (!parse_point(text, now, &ends[0])) text[first.size] = '\0';
     if (!parse_point(text, now, &ends[0]) || strcasecmp(text, "now") == 0) return false; /* as in now-1M */
     if (!is_clock) return parse_point(last, now, &ends[1]);
 
-    take_zone(&at, &clock);
+    parse_zone(&at, &clock);
     struct reading end = names_zone(&clock) ? clock : ends[0].reading;
     end.parts = clock.parts;
     end.fraction = clock.fraction;
@@ -460,7 +463,7 @@ static bool parse_span(const char *text, int64_t now, struct point ends[2])
     for (size_t i = 0; i < ARRAY_COUNT(signs); i++)
         for (const char *sign = text; *sign != '\0' && (sign = strcasestr(sign + 1, signs[i])) != NULL;) {
             const char *last = sign + strlen(signs[i]);
-            take(&last, " ");
+            accept_word(&last, " ");
             if (parse_ends(bytes_of(text, (size_t)(sign - text) - (sign[-1] == ' ')), last, now, ends))
                 return true;
         }

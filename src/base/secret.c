@@ -74,7 +74,7 @@ static enum kind kind_of(struct bytes name)
 /* ---- remembered secrets ---- */
 
 /* Returns the character at *at and moves past it. A URL may spell any character as %XX. */
-static int take_decoded(const char **at)
+static int next_decoded(const char **at)
 {
     const uint8_t *text = (const uint8_t *)(*at)++;
     if (text[0] != '%' || !isxdigit(text[1]) || !isxdigit(text[2])) return text[0];
@@ -90,7 +90,7 @@ static size_t known_size(const char *text, bool begins_word)
         const char *at = text, *secret = known[i];
         bool is_same = true;
         while (is_same && *secret != '\0')
-            is_same = *at != '\0' && take_decoded(&at) == take_decoded(&secret);
+            is_same = *at != '\0' && next_decoded(&at) == next_decoded(&secret);
         size_t size = (size_t)(at - text);
         if (is_same && size > longest &&
             (size >= UNMISTAKABLE_SIZE || (begins_word && !isalnum((uint8_t)*at))))
@@ -129,7 +129,7 @@ static uint8_t peek(const struct scan *scan)
     return scan->at < scan->text.size ? scan->text.data[scan->at] : 0;
 }
 
-static bool take(struct scan *scan, const char *sign)
+static bool accept_text(struct scan *scan, const char *sign)
 {
     bool is_there = bytes_starts_with(bytes_skip(scan->text, scan->at), bytes_from_string(sign));
     if (is_there) scan->at += strlen(sign);
@@ -167,7 +167,7 @@ static size_t find_any(const struct scan *scan, const char *stops)
     return at;
 }
 
-static void take_login_of_url(struct scan *scan)
+static void mask_login_of_url(struct scan *scan)
 {
     /* A colon that no port follows begins a password. That may contain slashes, as the keys of S3 do. */
     const uint8_t *text = scan->text.data;
@@ -183,13 +183,13 @@ static void take_login_of_url(struct scan *scan)
     if (!scan->remembers || colon < sign) mask(scan, scan->at, sign);
 }
 
-static void take_value(struct scan *scan, enum kind kind)
+static void mask_value(struct scan *scan, enum kind kind)
 {
     if (kind == KIND_COMMAND && scan->is_word && !scan->remembers && find_any(scan, " =") < scan->text.size)
         mask(scan, find_any(scan, " =") + 1, scan->text.size);
-    if (kind == KIND_PROXY) take_login_of_url(scan);
+    if (kind == KIND_PROXY) mask_login_of_url(scan);
     while (kind == KIND_LOGIN && strchr(scan->is_word ? ":" : ":\" \n", peek(scan)) == NULL) scan->at++;
-    if (kind == KIND_SECRET || (kind == KIND_LOGIN && take(scan, ":")))
+    if (kind == KIND_SECRET || (kind == KIND_LOGIN && accept_text(scan, ":")))
         mask(scan, scan->at, end_of_value(scan));
 }
 
@@ -197,28 +197,29 @@ static void take_value(struct scan *scan, enum kind kind)
  * Skips the separator between a name and its value, and returns false if no value follows. It knows command lines,
  * environment variables, JSON arrays of arguments, JSON objects, and etcd's log field "variable-value".
  */
-static bool take_separator(struct scan *scan, bool is_flag)
+static bool skip_separator(struct scan *scan, bool is_flag)
 {
-    bool is_assigned = take(scan, "=") || (is_flag && take(scan, " "));
-    if (is_assigned && !scan->is_word) (void)take(scan, "\"");
-    if (is_assigned || !take(scan, "\"")) return is_assigned;
-    bool is_listed = take(scan, ",");
+    bool is_assigned = accept_text(scan, "=") || (is_flag && accept_text(scan, " "));
+    if (is_assigned && !scan->is_word) (void)accept_text(scan, "\"");
+    if (is_assigned || !accept_text(scan, "\"")) return is_assigned;
+    bool is_listed = accept_text(scan, ",");
     skip_spaces(scan);
-    bool is_field = is_listed ? take(scan, "\"variable-value\":") : take(scan, ":");
+    bool is_field = is_listed ? accept_text(scan, "\"variable-value\":") : accept_text(scan, ":");
     skip_spaces(scan);
-    return (is_field || (is_listed && is_flag)) && take(scan, "\"");
+    return (is_field || (is_listed && is_flag)) && accept_text(scan, "\"");
 }
 
 /* Masks a secret in a header, in YAML or in an INI file. A sentence such as "no token: connection refused" looks the same,
  * so only one word is masked, unless the value is quoted or has a scheme. */
-static void take_loose_value(struct scan *scan)
+static void mask_loose_value(struct scan *scan)
 {
-    (void)take(scan, "'");
+    (void)accept_text(scan, "'");
     skip_spaces(scan);
-    if (!take(scan, ":") && !take(scan, "=")) return;
+    if (!accept_text(scan, ":") && !accept_text(scan, "=")) return;
     skip_spaces(scan);
-    if (take(scan, "Bearer ") || take(scan, "Basic ") || take(scan, "Token ")) skip_spaces(scan);
-    const char *stops = take(scan, "'") ? "'\n" : take(scan, "\"") ? "\"\n" : "'\" \r\n";
+    if (accept_text(scan, "Bearer ") || accept_text(scan, "Basic ") || accept_text(scan, "Token "))
+        skip_spaces(scan);
+    const char *stops = accept_text(scan, "'") ? "'\n" : accept_text(scan, "\"") ? "\"\n" : "'\" \r\n";
     mask(scan, scan->at, find_any(scan, stops));
 }
 
@@ -229,16 +230,16 @@ static void run(struct scan *scan)
         while (is_of_name(peek(scan))) scan->at++;
         const struct bytes name = bytes_of(scan->text.data + start, scan->at - start);
         bool is_in_query = start > 0 && (name.data[-1] == '?' || name.data[-1] == '&');
-        if (take(scan, "://")) {
-            take_login_of_url(scan);
+        if (accept_text(scan, "://")) {
+            mask_login_of_url(scan);
         } else if (name.size == 0) {
             scan->at++;
-        } else if (is_in_query && kind_of(name) == KIND_SECRET && take(scan, "=")) {
+        } else if (is_in_query && kind_of(name) == KIND_SECRET && accept_text(scan, "=")) {
             mask(scan, scan->at, find_any(scan, "&\\\" \n"));
-        } else if (take_separator(scan, name.data[0] == '-')) {
-            take_value(scan, kind_of(name));
+        } else if (skip_separator(scan, name.data[0] == '-')) {
+            mask_value(scan, kind_of(name));
         } else if (scan->is_foreign && kind_of(name) == KIND_SECRET) {
-            take_loose_value(scan);
+            mask_loose_value(scan);
         }
     }
     if (scan->copied < scan->text.size) buf_append_bytes(scan->out, bytes_skip(scan->text, scan->copied));
@@ -268,7 +269,7 @@ static const char *scan_word(struct arena *arena, const char *before, const char
                         .out = &masked};
     size_t size = 0;
     while (is_of_name((uint8_t)before[size])) size++;
-    if (before[size] == 0) take_value(&scan, kind_of(bytes_of(before, size)));
+    if (before[size] == 0) mask_value(&scan, kind_of(bytes_of(before, size)));
     if (scan.copied == 0) scan.at = 0;
     run(&scan);
     return arena_take_text(arena, &masked);

@@ -89,7 +89,7 @@ static enum access_kind kind_after(const struct client_error *error)
     return client_error_is_of_login(error) ? ACCESS_LOGIN_REFUSED : ACCESS_UNDETERMINED;
 }
 
-static void take_roles(struct query *query)
+static void add_role_grants(struct query *query)
 {
     struct access *learnt = &query->learnt;
     for (const struct role_call *role = query->roles; role < query->roles + query->role_count; role++)
@@ -124,7 +124,7 @@ static void on_role(void *context, struct client_reply *reply)
     if (query->has_failed_role)
         finish_as(query, ACCESS_UNDETERMINED);
     else
-        take_roles(query);
+        add_role_grants(query);
 }
 
 static void on_user(void *context, struct client_reply *reply)

@@ -76,7 +76,7 @@ bool times_inquiry_next(struct times_inquiry *inquiry, struct times_call *call)
     return true;
 }
 
-static void take_members(struct times_inquiry *inquiry, const Etcdserverpb__MemberListResponse *list)
+static void add_members(struct times_inquiry *inquiry, const Etcdserverpb__MemberListResponse *list)
 {
     inquiry->stage = TIMES_ASKS_MEMBERS;
     for (size_t i = 0; list != NULL && list->n_members > 1 && i < list->n_members; i++)
@@ -91,7 +91,7 @@ static bool has_range(const struct time_period *periods, size_t count)
     return false;
 }
 
-static void take_times(struct times_inquiry *inquiry, const Cetcdpb__RevisionTimesResponse *response)
+static void merge_times(struct times_inquiry *inquiry, const Cetcdpb__RevisionTimesResponse *response)
 {
     /* From here, the address that a member advertises may lead to another cluster. */
     uint64_t cluster = response->header != NULL ? response->header->cluster_id : 0;
@@ -108,11 +108,11 @@ static void take_times(struct times_inquiry *inquiry, const Cetcdpb__RevisionTim
     inquiry->answer = time_answer_join(inquiry->answer, time_message_answer(response, inquiry->request.time));
 }
 
-void times_inquiry_take(struct times_inquiry *inquiry, const ProtobufCMessage *response,
-                        const struct client_error *error)
+void times_inquiry_handle_response(struct times_inquiry *inquiry, const ProtobufCMessage *response,
+                                   const struct client_error *error)
 {
     if (needs_member_list(inquiry)) {
-        take_members(inquiry, (const void *)response);
+        add_members(inquiry, (const void *)response);
         return;
     }
 
@@ -125,7 +125,7 @@ void times_inquiry_take(struct times_inquiry *inquiry, const ProtobufCMessage *r
     } else {
         inquiry->asked++;
     }
-    if (response != NULL) take_times(inquiry, (const void *)response);
+    if (response != NULL) merge_times(inquiry, (const void *)response);
 }
 
 /* ---- for callers that wait ---- */
@@ -149,7 +149,7 @@ static void inquire(struct blocking_client *client, struct times_inquiry *inquir
         const ProtobufCMessage *response;
         struct client_error *error =
             blocking_call(client, call.rpc, call.request, &call.options, arena, &response);
-        times_inquiry_take(inquiry, response, error);
+        times_inquiry_handle_response(inquiry, response, error);
         client_error_free(error);
     }
     arena_free(arena);

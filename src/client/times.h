@@ -21,7 +21,7 @@ enum { TIMES_REVISIONS_MAX = 10000 }; /* the most revisions in one request */
  *
  *     struct times_inquiry inquiry = times_inquiry_start(moment, now, timeout);
  *     times_inquiry_add_endpoint(&inquiry, ...);       for each of the client's
- *     while (times_inquiry_next(&inquiry, &call)) times_inquiry_take(&inquiry, send(&call), error);
+ *     while (times_inquiry_next(&inquiry, &call)) times_inquiry_handle_response(&inquiry, send(&call), error);
  *     times_inquiry_deinit(&inquiry);
  */
 struct times_inquiry {
@@ -52,8 +52,8 @@ void times_inquiry_add_endpoint(struct times_inquiry *inquiry, const char *endpo
 /* Returns false when the answer is final. */
 bool times_inquiry_next(struct times_inquiry *inquiry, struct times_call *call);
 /* Takes the outcome of that call: a response or an error. Both are borrowed. */
-void times_inquiry_take(struct times_inquiry *inquiry, const ProtobufCMessage *response,
-                        const struct client_error *error);
+void times_inquiry_handle_response(struct times_inquiry *inquiry, const ProtobufCMessage *response,
+                                   const struct client_error *error);
 
 /* ---- for callers that wait ---- */
 

@@ -154,7 +154,7 @@ static void merge(struct usage_pages *pages)
     }
 }
 
-void usage_pages_take(struct usage_pages *pages, const Etcdserverpb__RangeResponse *page)
+void usage_pages_add(struct usage_pages *pages, const Etcdserverpb__RangeResponse *page)
 {
     struct side *side = pages->asked;
     struct arena *previous = side->arena; /* holds the end of the request */

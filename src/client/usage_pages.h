@@ -7,7 +7,7 @@
  *
  * There is no I/O here:
  *
- *     while ((range = usage_pages_next(pages)) != NULL) usage_pages_take(pages, the answer to range);
+ *     while ((range = usage_pages_next(pages)) != NULL) usage_pages_add(pages, the answer to range);
  *     response = usage_pages_finish(pages, arena);
  */
 #ifndef CLIENT_USAGE_PAGES_H
@@ -25,7 +25,7 @@ struct usage_pages *usage_pages_new(const Cetcdpb__UsageRequest *request, const 
 void usage_pages_free(struct usage_pages *pages);
 /* The request for the next page, valid until the next call; NULL: all are read. */
 const Etcdserverpb__RangeRequest *usage_pages_next(struct usage_pages *pages);
-void usage_pages_take(struct usage_pages *pages, const Etcdserverpb__RangeResponse *page);
+void usage_pages_add(struct usage_pages *pages, const Etcdserverpb__RangeResponse *page);
 /* Sets *done to the number of keys read, and *total to the number known to exist. Both are 0 before the first
  * page. */
 void usage_pages_progress(const struct usage_pages *pages, uint64_t *done, uint64_t *total);

@@ -129,7 +129,7 @@ static const Etcdserverpb__RangeRequest *ask_old_version(struct usage_sample *sa
 
 /* The first read tells how many old versions are left. Each of them counts as the lightest one that was read, and each
  * rewritten key as the lightest witness. */
-static void take_old_version(struct usage_sample *sample, const Etcdserverpb__RangeResponse *answer)
+static void add_old_version(struct usage_sample *sample, const Etcdserverpb__RangeResponse *answer)
 {
     struct witness *key = &sample->witnesses[sample->witness_count - 1];
     const Mvccpb__KeyValue *old = answer->n_kvs > 0 ? answer->kvs[0] : NULL;
@@ -221,7 +221,7 @@ static const struct weight *read_page(struct usage_sample *sample, const Etcdser
     return sample->mean;
 }
 
-static void take_page(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
+static void add_page(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
 {
     struct gap before = sample->gaps[sample->asked], behind = before;
     sample->gaps[sample->asked] = sample->gaps[--sample->gap_count];
@@ -245,12 +245,12 @@ static void take_page(struct usage_sample *sample, const Etcdserverpb__RangeResp
     if ((double)usage_sample_result(sample).bytes <= bytes_allowed(sample)) sample->witness_count = 0;
 }
 
-void usage_sample_take(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
+void usage_sample_add(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
 {
     if (sample->witness_count > 0)
-        take_old_version(sample, page);
+        add_old_version(sample, page);
     else
-        take_page(sample, page);
+        add_page(sample, page);
 }
 
 /* ---- The result ---- */

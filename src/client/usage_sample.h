@@ -10,7 +10,7 @@
  *
  * The reads are serializable, so they need no quorum. There is no I/O here, and the caller may stop at any time:
  *
- *     while ((range = usage_sample_next(sample)) != NULL) usage_sample_take(sample, the answer to range);
+ *     while ((range = usage_sample_next(sample)) != NULL) usage_sample_add(sample, the answer to range);
  *     usage = usage_sample_result(sample);
  */
 #ifndef CLIENT_USAGE_SAMPLE_H
@@ -38,7 +38,7 @@ struct usage_sample *usage_sample_new(uint64_t in_use, int64_t compacted)
 void usage_sample_free(struct usage_sample *sample);
 /* The next request, valid until its answer is taken; NULL: all is read, or a limit is reached. */
 const Etcdserverpb__RangeRequest *usage_sample_next(struct usage_sample *sample);
-void usage_sample_take(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page);
+void usage_sample_add(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page);
 /* Sets `bytes` and `history_bytes` to what each takes in the file, with its overhead. The rest of `in_use` is
  * unexplained. Before the first page, both are 0. */
 struct usage usage_sample_result(const struct usage_sample *sample);

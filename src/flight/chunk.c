@@ -92,7 +92,7 @@ static bool read_checked(struct chunk_reader *reader, struct chunk_record *recor
     return memcmp(frame, reader->rest.data, FRAME_SIZE) == 0 && chunk_read(reader, record);
 }
 
-static bool take_chunk(struct bytes data, struct chunk *chunk)
+static bool parse_chunk(struct bytes data, struct chunk *chunk)
 {
     if (!chunk_begins(data) || data.data[MAGIC.size] != FORMAT || data.data[MAGIC.size + 1] != '\n')
         return false;
@@ -135,7 +135,7 @@ bool chunk_next(struct chunk_scan *scan, struct chunk *chunk)
 {
     while (scan->offset < scan->file.size) {
         struct bytes rest = bytes_skip(scan->file, scan->offset);
-        if (take_chunk(rest, chunk)) {
+        if (parse_chunk(rest, chunk)) {
             scan->intact = scan->offset += chunk->data.size;
             return true;
         }

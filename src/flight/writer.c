@@ -228,7 +228,7 @@ static void add_sample(struct flight_writer *writer, const struct flight_entry *
 
 /* ---- Events ---- */
 
-static bool take_token(struct flight_writer *writer, const struct chunk_record *event)
+static bool spend_token(struct flight_writer *writer, const struct chunk_record *event)
 {
     struct token_bucket *bucket =
         &token_bucket_of_topic(&writer->topics, event->number, event->wall, EVENT_PERIOD)->bucket;
@@ -243,7 +243,7 @@ static void add_event(struct flight_writer *writer, const struct flight_entry *e
     buf_clear(&writer->body);
     message_pack(&writer->body, &entry->event->base);
     if (writer->body.size <= CHUNK_BODY_MAX)
-        write_record(writer, &writer->streams[take_token(writer, &record) ? EVENTS : SECONDS], record);
+        write_record(writer, &writer->streams[spend_token(writer, &record) ? EVENTS : SECONDS], record);
 }
 
 /* ---- While the volume is full ---- */
@@ -287,7 +287,7 @@ static void write_backlog(struct flight_writer *writer)
 static void charge_earlier_record(void *context, const struct chunk_record *record)
 {
     struct flight_writer *writer = context;
-    if (record->kind == CHUNK_EVENT) take_token(writer, record);
+    if (record->kind == CHUNK_EVENT) spend_token(writer, record);
     if (!chunk_is_sample(record->kind)) return;
     token_bucket_spent(&writer->minutes, record->wall, BYTE_PERIOD);
     writer->minutes.spent += (double)(record->body.size + RECORD_OVERHEAD);

@@ -346,7 +346,7 @@ static void account(struct grpc_call *call, size_t added)
         call->is_large = true;
         connection->queued_large += call->output.size;
     }
-    if (call->output.size > HTTP2_FRAME_SIZE) http2_take_turns(connection->session, call->stream_id);
+    if (call->output.size > HTTP2_FRAME_SIZE) http2_interleave(connection->session, call->stream_id);
 }
 
 static void queue_message(struct grpc_call *call, const struct grpc_part *parts, size_t count, size_t size)

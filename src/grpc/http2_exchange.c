@@ -81,7 +81,7 @@ static void response_begin(struct http_exchange *exchange, int status, int64_t s
     nghttp2_data_provider provider = {.source.ptr = stream, .read_callback = on_data_read};
     nghttp2_submit_response(stream->connection->session, stream->stream_id, headers, count,
                             stream->no_body ? NULL : &provider);
-    http2_take_turns(stream->connection->session, stream->stream_id);
+    http2_interleave(stream->connection->session, stream->stream_id);
     connection_flush_later(stream->connection);
 }
 

@@ -43,7 +43,7 @@ enum { HTTP2_FRAME_SIZE = 16384 };
 
 /* Lets a stream take turns with others, frame by frame, so that a long response does not block them. By
  * default, a server's session finishes streams of equal priority one after the other. */
-static inline void http2_take_turns(nghttp2_session *session, int32_t stream_id)
+static inline void http2_interleave(nghttp2_session *session, int32_t stream_id)
 {
 #if HTTP2_HAS_EXTENSIBLE_PRIORITIES
     const nghttp2_extpri in_turn = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};

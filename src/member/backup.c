@@ -291,7 +291,7 @@ struct rotation {
 
 /* Whether a backup is the one to keep for its day or week. Backups newer than a gap may be dated by a wrong clock, so the
  * count restarts at the first gap. */
-static bool takes_place(struct rotation *rotation, int64_t period)
+static bool is_kept_for_period(struct rotation *rotation, int64_t period)
 {
     if (rotation->count > 0 && period == rotation->period) return false;
     if (rotation->count > 0 && rotation->count <= rotation->wanted && period < rotation->period - 1 &&
@@ -308,7 +308,7 @@ static bool takes_place(struct rotation *rotation, int64_t period)
 static bool is_in_rotation(struct rotation *days, struct rotation *weeks, const char *name)
 {
     int64_t day = backup_time(name) / SECONDS_PER_DAY;
-    bool is_daily = takes_place(days, day), is_weekly = takes_place(weeks, (day + 3) / 7);
+    bool is_daily = is_kept_for_period(days, day), is_weekly = is_kept_for_period(weeks, (day + 3) / 7);
     return is_daily || is_weekly;
 }
 
@@ -420,7 +420,7 @@ static struct error *write_digest(const struct making *making, const uint8_t dig
 }
 
 /* Creates the .part file for this time. Returns ERROR_EXISTS if another backup has or will have its name. */
-static struct error *take_name(struct making *making, time_t seconds)
+static struct error *reserve_name(struct making *making, time_t seconds)
 {
     struct fs *fs = making->place->fs;
     bool exists = false;
@@ -469,10 +469,10 @@ static struct error *make(struct making *making, int64_t now)
     remove_parts(making); /* the new backup may need their space */
     TRY(space_require(place->fs, place->directory, making->made->size, place->reserve));
     int64_t at = now;
-    struct error *error = take_name(making, (time_t)at);
+    struct error *error = reserve_name(making, (time_t)at);
     while (error_is(error, ERROR_EXISTS) && ++at < now + NAMES_TRIED) {
         error_free(error);
-        error = take_name(making, (time_t)at);
+        error = reserve_name(making, (time_t)at);
     }
     if (error != NULL) return error;
     error = fill_and_rename(making);

@@ -20,9 +20,9 @@ static struct error *lookup_failed(const char *name)
 /* Either res_search, which tries the search list, or res_query, which takes the name as it is. */
 typedef int resolver(const char *name, int class, int type, unsigned char *answer, int size);
 
-/* Calls `take` for every record of the type. `take` returns false if it cannot parse a record. */
+/* Calls `visit` for every record of the type. `visit` returns false if it cannot parse a record. */
 static struct error *look_up(struct arena *arena, const char *name, ns_type type, resolver *resolve,
-                             bool (*take)(void *context, const ns_msg *message, const ns_rr *record),
+                             bool (*visit)(void *context, const ns_msg *message, const ns_rr *record),
                              void *context)
 {
     unsigned char *answer = arena_alloc(arena, ANSWER_MAX);
@@ -34,7 +34,7 @@ static struct error *look_up(struct arena *arena, const char *name, ns_type type
     for (int i = 0; i < ns_msg_count(message, ns_s_an); i++) {
         ns_rr record;
         if (ns_parserr(&message, ns_s_an, i, &record) < 0 ||
-            (ns_rr_type(record) == type && !take(context, &message, &record)))
+            (ns_rr_type(record) == type && !visit(context, &message, &record)))
             return error_new(ERROR_CORRUPT, "lookup %s: malformed record", name);
     }
     return NULL;
@@ -53,7 +53,7 @@ struct server_list {
 };
 
 /* The record data is: priority, weight, port, target. */
-static bool take_server(void *context, const ns_msg *message, const ns_rr *record)
+static bool add_server(void *context, const ns_msg *message, const ns_rr *record)
 {
     enum { WEIGHT_AT = 2, PORT_AT = 4, TARGET_AT = 6 };
     struct server_list *list = context;
@@ -75,7 +75,7 @@ static struct error *find_servers(struct arena *arena, const char *name, struct 
 {
     struct server_list list = {arena, servers};
     *servers = (struct dns_servers){.items = arena_alloc(arena, DNS_RECORDS_MAX * sizeof(*servers->items))};
-    return look_up(arena, name, ns_t_srv, res_search, take_server, &list);
+    return look_up(arena, name, ns_t_srv, res_search, add_server, &list);
 }
 
 void dns_find_service(struct arena *arena, const char *service, const char *name, const char *domain,
@@ -103,7 +103,7 @@ struct name_list {
     struct dns_names *names;
 };
 
-static bool take_name(void *context, const ns_msg *message, const ns_rr *record)
+static bool add_name(void *context, const ns_msg *message, const ns_rr *record)
 {
     struct name_list *list = context;
     char name[NS_MAXDNAME];
@@ -132,7 +132,7 @@ struct error *dns_find_names(struct arena *arena, const struct sockaddr_storage 
 {
     struct name_list list = {arena, names};
     *names = (struct dns_names){.items = arena_alloc(arena, DNS_RECORDS_MAX * sizeof(*names->items))};
-    return look_up(arena, reverse(arena, address), ns_t_ptr, res_query, take_name, &list);
+    return look_up(arena, reverse(arena, address), ns_t_ptr, res_query, add_name, &list);
 }
 
 static bool is_address(const char *text, const struct sockaddr_storage *address)

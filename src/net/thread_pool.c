@@ -149,7 +149,7 @@ static bool wait_for_job(struct thread_pool *pool)
     eventfd_t ignored;
     if (job->eventfd >= 0) eventfd_read(job->eventfd, &ignored);
     atomic_store(&job->is_seen, true);
-    if (claim_take(&job->claim)) take_on(job);
+    if (claim_acquire(&job->claim)) take_on(job);
     return true;
 }
 
@@ -169,7 +169,7 @@ static void *thread_main(void *argument)
 
 void thread_pool_offer(struct pool_job *job)
 {
-    if (!claim_take(&job->claim)) return;
+    if (!claim_acquire(&job->claim)) return;
     if (own.pool == job->pool && (!job->config.is_urgent || own.is_last_step))
         take_on(job);
     else
@@ -217,7 +217,7 @@ struct pool_job *thread_pool_add(struct thread_pool *pool, const struct pool_job
 void thread_pool_remove(struct pool_job *job)
 {
     atomic_store(&job->is_removed, true);
-    if (!claim_take(&job->claim)) sem_wait(&job->removed);
+    if (!claim_acquire(&job->claim)) sem_wait(&job->removed);
 }
 
 /* ---- life cycle ---- */

@@ -52,7 +52,7 @@ void node_observe(struct node *node, const struct node_observation *observation)
     uint64_t took = now > observation->began ? now - observation->began : 0;
     if (observation->histogram != NULL) metric_observe(observation->histogram, took);
     if (observation->request != NULL && node_is_traced(observation->request->submitted_at, now) &&
-        log_quota_take(&node->traces, node->now / SECOND))
+        log_quota_spend(&node->traces, node->now / SECOND))
         node_trace_observation(node, observation, now);
     if (node->config.slow_apply <= 0 || took <= (uint64_t)node->config.slow_apply) return;
     metric_add(&node->metrics.slow_applies, 1);

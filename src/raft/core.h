@@ -170,7 +170,7 @@ bool raft_shortcuts_confirm(const struct raft *raft, const struct raft_message *
 /* Leader: no member knows of a committed entry beyond this index. */
 uint64_t raft_shortcuts_read_index(const struct raft *raft);
 /* Leader: it has appended this proposal, or received this request for a read index. */
-void raft_shortcuts_taken(struct raft *raft, const struct raft_message *message);
+void raft_shortcuts_note_received(struct raft *raft, const struct raft_message *message);
 /* Leader: the member has answered a heartbeat. */
 void raft_shortcuts_answered(const struct raft *raft, struct raft_progress *progress);
 /* Leader: a periodic heartbeat is due. Returns true if the appends since the last one replace it. */

@@ -121,7 +121,7 @@ uint64_t raft_shortcuts_read_index(const struct raft *raft)
     return announced > raft->log.committed ? announced : raft->log.committed;
 }
 
-void raft_shortcuts_taken(struct raft *raft, const struct raft_message *message)
+void raft_shortcuts_note_received(struct raft *raft, const struct raft_message *message)
 {
     struct raft_progress *progress = raft_members_find(&raft->members, message->from);
     if (message->term == 0 || progress == NULL) return;

@@ -106,7 +106,7 @@ static enum raft_result handle_proposal(struct raft *raft, const struct raft_mes
     } else if (!raft_append_entries(raft, &entries)) {
         result = RAFT_PROPOSAL_DROPPED;
     } else {
-        raft_shortcuts_taken(raft, message);
+        raft_shortcuts_note_received(raft, message);
         raft_broadcast_append(raft);
     }
     raft_entries_deinit(&entries);
@@ -148,7 +148,7 @@ static void start_read(struct raft *raft, const struct raft_message *request)
 static enum raft_result handle_read_index(struct raft *raft, const struct raft_message *message)
 {
     if (message->entries.count == 0) return raft_refuse_message(raft, message, "it has no context");
-    raft_shortcuts_taken(raft, message);
+    raft_shortcuts_note_received(raft, message);
     /* A new leader knows what is committed only after it has committed an entry of its own term. This is also
      * true of a single voter: after a crash its saved commit index may be older than what it has
      * acknowledged. */

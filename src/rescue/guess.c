@@ -169,7 +169,7 @@ static bool is_altered(const struct guessing *guessing, const struct key *key, c
            newest.key_value.value.size == write->value.size && span_of(guessing, key->newest).last == 0;
 }
 
-static void take_put(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
+static void consider_put(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
 {
     if (write->key.size == 0) return;
     struct key *key = key_of(guessing, write->key);
@@ -202,7 +202,7 @@ static void end_key(struct guessing *guessing, struct key *key, const struct wri
     }
 }
 
-static void take_end(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
+static void consider_end(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
 {
     if (write->kind == WRITE_DELETE && write->range_end.size == 0) {
         if (write->key.size > 0) end_key(guessing, key_of(guessing, write->key), write, stretch);
@@ -216,7 +216,7 @@ static void take_end(struct guessing *guessing, const struct write *write, const
     }
 }
 
-static void take_writes(struct guessing *guessing, const struct stretch *stretches, size_t count)
+static void consider_writes(struct guessing *guessing, const struct stretch *stretches, size_t count)
 {
     const struct writes *writes = guessing->mending->writes;
     size_t next = 0;
@@ -227,8 +227,9 @@ static void take_writes(struct guessing *guessing, const struct stretch *stretch
             if (stretches[next].last >= write->index) last = &stretches[next];
         const struct stretch *stretch = last != NULL && write->index <= last->last ? last : NULL;
         if (!guessing->is_located && write->index < guessing->mending->unbroken_from) continue;
-        if (write->kind == WRITE_PUT) take_put(guessing, write, stretch);
-        if (write->kind == WRITE_DELETE || write->kind == WRITE_REVOKE) take_end(guessing, write, stretch);
+        if (write->kind == WRITE_PUT) consider_put(guessing, write, stretch);
+        if (write->kind == WRITE_DELETE || write->kind == WRITE_REVOKE)
+            consider_end(guessing, write, stretch);
     }
 }
 
@@ -275,7 +276,7 @@ void mend_guess(const struct mending *mending, const struct state_holes *holes, 
         if (is_located && !is_logged && hole.before.main > mended->compacted)
             mending->tracker->outdated_before = hole.before.main;
     }
-    take_writes(&guessing, stretches, holes->count);
+    consider_writes(&guessing, stretches, holes->count);
     add_rows(&guessing);
     HASH_CLEAR(hh, guessing.keys);
     free(guessing.watched.items);

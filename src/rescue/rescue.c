@@ -43,7 +43,7 @@ static struct error *write_state(const struct rebuild *rebuild, const struct sta
     return state_write(state, rebuild->options->fs, rebuild->path, &options);
 }
 
-static void take_results(struct rescue_outcome *outcome, const struct replay *replay)
+static void copy_results(struct rescue_outcome *outcome, const struct replay *replay)
 {
     outcome->index = replay->index;
     outcome->revision = replay->revision;
@@ -396,7 +396,7 @@ static struct error *build_placed(struct rebuild *rebuild)
     rebuild->newest = find_newest(selection);
     rebuild->until = options->is_repair ? selection->entries.commit : UINT64_MAX;
     TRY(build_state(rebuild, &replay));
-    take_results(outcome, &replay);
+    copy_results(outcome, &replay);
     state_file_deinit(&rebuild->reference); /* release its lock on rebuild->path */
     if (replay.index < last && replay.index < rebuild->until) outcome->is_exact = false;
     if (!outcome->is_exact && options->is_repair) return NULL;
@@ -406,7 +406,7 @@ static struct error *build_placed(struct rebuild *rebuild)
         replay.writes = selection_writes(&rebuild->selection);
         replay.tracker = &rebuild->tracker;
         TRY(replay_run(&replay));
-        take_results(outcome, &replay);
+        copy_results(outcome, &replay);
     }
     if (selection->entries.commit > outcome->index)
         loss_tracker_add_loss(&rebuild->tracker, RESCUE_LOST_ENTRIES, outcome->index + 1, 0);
@@ -419,7 +419,7 @@ static struct error *build_placed(struct rebuild *rebuild)
 
 /* Replaces the result by the state that has no raft index. No entry can be applied to that state, but its
  * keys are exact. Drops the notes about the previous result. */
-static struct error *take_unplaced(struct rebuild *rebuild, size_t notes)
+static struct error *use_unplaced(struct rebuild *rebuild, size_t notes)
 {
     const struct state *state = rebuild->selection.unplaced;
     struct rescue_outcome *outcome = rebuild->outcome;
@@ -432,7 +432,7 @@ static struct error *take_unplaced(struct rebuild *rebuild, size_t notes)
     outcome->is_latest = false;
     TRY(write_state(rebuild, state));
     TRY(replay_run(&replay));
-    take_results(outcome, &replay);
+    copy_results(outcome, &replay);
     return NULL;
 }
 
@@ -446,7 +446,7 @@ static struct error *build(struct rebuild *rebuild)
         TRY(build_placed(rebuild));
     if (!outcome->is_exact && options->is_repair) return NULL;
     if (selection->unplaced != NULL && selection->unplaced->revision >= outcome->revision + outcome->is_exact)
-        TRY(take_unplaced(rebuild, notes));
+        TRY(use_unplaced(rebuild, notes));
     if (options->is_trial) return NULL;
     assert(outcome->is_exact || !options->is_repair); /* a member never goes on with guessed data */
     if (!options->is_repair) TRY(replay_drop_alarms(options, rebuild->path, &alarms));

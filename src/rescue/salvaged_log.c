@@ -109,7 +109,7 @@ static void doubt_uncommitted(struct salvaged_entries *entries, uint64_t commit,
         if (entries->items[at].term != term) entries->items[at].is_sure = false;
 }
 
-static void take_entry(struct reading *reading, const struct wal_salvaged *record)
+static void handle_entry(struct reading *reading, const struct wal_salvaged *record)
 {
     struct salvaged_entries *entries = &reading->log->entries;
     /* After damage, ignore a record that would replace a committed entry. It must be from an older copy, or
@@ -132,7 +132,7 @@ static void take_entry(struct reading *reading, const struct wal_salvaged *recor
 
 /* Handles a HardState record. A vote in the cluster's first term reveals a restore: nothing else writes a
  * vote or a snapshot in that term. */
-static void take_state(struct reading *reading, const struct wal_salvaged *record)
+static void handle_hard_state(struct reading *reading, const struct wal_salvaged *record)
 {
     struct salvaged_entries *entries = &reading->log->entries;
     if (record->term == CLUSTER_FIRST_TERM && record->vote != 0)
@@ -141,7 +141,7 @@ static void take_state(struct reading *reading, const struct wal_salvaged *recor
     if (record->index > entries->commit) entries->commit = record->index;
 }
 
-static void take_snapshot(struct reading *reading, const struct wal_salvaged *record)
+static void handle_snapshot(struct reading *reading, const struct wal_salvaged *record)
 {
     struct salvaged_entries *entries = &reading->log->entries;
     const struct salvaged_entry *known = salvaged_find(entries, record->index);
@@ -150,7 +150,7 @@ static void take_snapshot(struct reading *reading, const struct wal_salvaged *re
     reading->is_received = record->index > entries->commit && (known == NULL || known->term != record->term);
 }
 
-static void take_metadata(struct salvaged_log *log, struct bytes data)
+static void parse_metadata(struct salvaged_log *log, struct bytes data)
 {
     struct wire_reader reader = wire_reader_of(data);
     struct wire_field field;
@@ -164,11 +164,11 @@ static void on_record(void *context, const struct wal_salvaged *record)
 {
     struct reading *reading = context;
     struct salvaged_entries *entries = &reading->log->entries;
-    if (record->type == WAL_ENTRY) take_entry(reading, record);
-    if (record->type == WAL_STATE) take_state(reading, record);
-    if (record->type == WAL_SNAPSHOT) take_snapshot(reading, record);
+    if (record->type == WAL_ENTRY) handle_entry(reading, record);
+    if (record->type == WAL_STATE) handle_hard_state(reading, record);
+    if (record->type == WAL_SNAPSHOT) handle_snapshot(reading, record);
     if (record->type == WAL_METADATA && (record->is_checked || reading->log->member_id == 0))
-        take_metadata(reading->log, record->data);
+        parse_metadata(reading->log, record->data);
     if (reading->snapshot_index <= entries->commit) entries->snapshot_index = reading->snapshot_index;
 }
 

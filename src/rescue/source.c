@@ -245,7 +245,7 @@ static struct error *read_snap_folder(struct examination *examination)
 
 /* ---- the members ---- */
 
-static void take_voters(struct rescue_source *source, const struct cluster *cluster)
+static void record_voters(struct rescue_source *source, const struct cluster *cluster)
 {
     source->voter_ids = arena_alloc(source->arena, (cluster_member_count(cluster) + 1) * sizeof(uint64_t));
     for (size_t i = 0; i < cluster_member_count(cluster); i++)
@@ -253,7 +253,7 @@ static void take_voters(struct rescue_source *source, const struct cluster *clus
             source->voter_ids[source->voters++] = cluster_member_at(cluster, i)->id;
 }
 
-static void take_members(struct rescue_source *source, const struct cluster *cluster)
+static void record_members(struct rescue_source *source, const struct cluster *cluster)
 {
     const struct cluster_member *own = cluster_member(cluster, source->log.member_id);
     struct buf urls = {0};
@@ -261,7 +261,7 @@ static void take_members(struct rescue_source *source, const struct cluster *clu
     for (size_t i = 0; i < cluster_removed_count(cluster); i++)
         ARRAY_ADD_IN(source->arena, source->removed.items, source->removed.count,
                      cluster_removed_at(cluster, i));
-    if (source->voters == 0) take_voters(source, cluster);
+    if (source->voters == 0) record_voters(source, cluster);
     if (own == NULL || source->peer_urls != NULL) return;
     cluster_urls_join(&urls, &own->peer_urls);
     source->peer_urls = arena_take_text(source->arena, &urls);
@@ -285,7 +285,7 @@ static void find_members_in_log(struct rescue_source *source, const struct raft_
         blob_unref(entry.data);
     }
     bool is_whole = salvaged_reach(entries, snapshot->index) >= salvaged_last_index(entries);
-    if (error == NULL && found && source->log.has_segments) take_members(source, cluster);
+    if (error == NULL && found && source->log.has_segments) record_members(source, cluster);
     if (!is_whole) source->voters = 0; /* lost entries may have changed the voters */
     error_free(error);
     cluster_free(cluster);
@@ -306,7 +306,7 @@ static void find_members_in_rows(struct rescue_source *source, const struct stat
         error_free(error);
         cluster_change_deinit(&change);
     }
-    take_members(source, cluster);
+    record_members(source, cluster);
     cluster_free(cluster);
 }
 

@@ -135,7 +135,7 @@ static int check_member(const struct search *search, size_t at)
 }
 
 /* Accepts or rejects a chain that ends at a trusted certificate. If rejected, the search continues. */
-static bool take(struct search *search)
+static bool accept_chain(struct search *search)
 {
     int status = X509_V_OK;
     for (size_t i = 0; i < search->length && status == X509_V_OK; i++) status = check_member(search, i);
@@ -171,7 +171,7 @@ static bool ends_at_root(struct search *search)
         X509 *root = sk_X509_value(trusted, i);
         if (!is_issuer(search, root)) continue;
         search->chain[search->length++] = root;
-        found = take(search);
+        found = accept_chain(search);
         if (!found) search->length--;
     }
     sk_X509_pop_free(trusted, X509_free);
@@ -209,7 +209,7 @@ int tls_chain_verify(X509_STORE_CTX *verification, STACK_OF(X509) * trusted, enu
     int status;
     if (!is_current(certificate))
         status = has_expired(certificate) ? X509_V_ERR_CERT_HAS_EXPIRED : X509_V_ERR_CERT_NOT_YET_VALID;
-    else if (is_trusted(&search, certificate) ? take(&search) : extend(&search))
+    else if (is_trusted(&search, certificate) ? accept_chain(&search) : extend(&search))
         status = X509_V_OK;
     else
         status = search.refusal != X509_V_OK ? search.refusal : X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY;

@@ -14,8 +14,8 @@ struct frame {
     bool size_agrees; /* the body is as long as the header says */
 };
 
-static bool take_field(struct wire_reader *reader, uint32_t number, enum wire_type type,
-                       struct wire_field *field)
+static bool expect_field(struct wire_reader *reader, uint32_t number, enum wire_type type,
+                         struct wire_field *field)
 {
     return wire_next(reader, field) && field->number == number && field->type == type;
 }
@@ -27,9 +27,9 @@ static bool parse_frame(struct bytes segment, size_t offset, struct frame *frame
 
     struct wire_reader reader = wire_reader_of(bytes_skip(segment, begin));
     struct wire_field type, crc, data = {0};
-    if (!take_field(&reader, 1, WIRE_VARINT, &type) || !take_field(&reader, 2, WIRE_VARINT, &crc))
+    if (!expect_field(&reader, 1, WIRE_VARINT, &type) || !expect_field(&reader, 2, WIRE_VARINT, &crc))
         return false;
-    if (type.value != WAL_CRC && !take_field(&reader, 3, WIRE_LENGTH, &data)) return false;
+    if (type.value != WAL_CRC && !expect_field(&reader, 3, WIRE_LENGTH, &data)) return false;
 
     uint64_t size = segment.size - begin - reader.rest.size;
     uint64_t header_size = le64_get(segment.data + offset) & WAL_FRAME_SIZE_MASK;
@@ -119,7 +119,7 @@ static void pass_on(struct salvage *salvage, const struct frame *frame, size_t o
 }
 
 /* Salvages the frame at `offset`, and sets *next to the offset after it. Returns false if there is no frame. */
-static bool take_frame(struct salvage *salvage, size_t offset, size_t *next)
+static bool salvage_frame(struct salvage *salvage, size_t offset, size_t *next)
 {
     struct frame frame;
     if (!parse_frame(salvage->segment, offset, &frame)) return false;
@@ -148,7 +148,7 @@ bool wal_salvage(struct bytes segment, const struct wal_salvage_visitor *visitor
     struct salvage salvage = {.segment = segment, .used = used_size(segment), .visitor = visitor};
     size_t offset = 0;
     while (offset < salvage.used) {
-        if (take_frame(&salvage, offset, &offset)) continue;
+        if (salvage_frame(&salvage, offset, &offset)) continue;
         note_fault(&salvage, offset);
         salvage.has_chain = false;
         offset += WAL_FRAME_HEADER;

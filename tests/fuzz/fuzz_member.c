@@ -204,7 +204,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     play(bytes_of(data, size), connection);
     FUZZ_CHECK(world.waiting == 0);
     sim_cluster_free(world.cluster);
-    accounting_take_note(accounting, NULL, &(struct note){.connection = connection, .is_last = true});
+    accounting_apply_note(accounting, NULL, &(struct note){.connection = connection, .is_last = true});
     accounting_free(accounting);
     audit_close(audit);
     arena_free(world.arena);

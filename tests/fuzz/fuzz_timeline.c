@@ -42,7 +42,7 @@ bool fuzz_seed(size_t number, struct buf *out)
     return number < count;
 }
 
-static void take_line(void *history, const struct log_line *line)
+static void add_line(void *history, const struct log_line *line)
 {
     history_add_line(history, line);
 }
@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct history *history = history_new((struct span){0, INT64_MAX});
     struct log_reader *reader =
-        log_reader_new("log", 0, &(struct log_sink){.context = history, .on_line = take_line});
+        log_reader_new("log", 0, &(struct log_sink){.context = history, .on_line = add_line});
     log_reader_feed(reader, bytes_of(data, size));
     log_reader_finish(reader, NULL);
 

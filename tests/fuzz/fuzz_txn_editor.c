@@ -32,7 +32,7 @@ static void answer_reads(struct txn_editor *editor, struct bytes value)
 {
     for (struct txn_read read; txn_editor_wants(editor, &read);) {
         if (read.method != API_METHOD_RANGE) {
-            txn_editor_take(editor, NULL, "refused");
+            txn_editor_handle_response(editor, NULL, "refused");
             continue;
         }
         Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT, *kvs[] = {&kv};
@@ -42,7 +42,7 @@ static void answer_reads(struct txn_editor *editor, struct bytes value)
         response.kvs = kvs;
         response.count = 1;
         response.n_kvs = !read.range.count_only;
-        txn_editor_take(editor, &response.base, NULL);
+        txn_editor_handle_response(editor, &response.base, NULL);
     }
 }
 

@@ -16,7 +16,7 @@ bool fuzz_seed(size_t number, struct buf *out)
     return number < 2;
 }
 
-static struct bytes take_part(struct bytes *rest)
+static struct bytes next_part(struct bytes *rest)
 {
     const uint8_t *end = bytes_find_byte(*rest, 0);
     struct bytes part = end == NULL ? *rest : bytes_of(rest->data, (size_t)(end - rest->data));
@@ -40,7 +40,7 @@ static void search_and_draw(struct text_box *box, struct bytes typed, struct can
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct bytes after = bytes_of(data, size), typed = take_part(&after), before = take_part(&after);
+    struct bytes after = bytes_of(data, size), typed = next_part(&after), before = next_part(&after);
     const struct value_look look = {.columns = WIDTH, .glyphs = glyphs_get(false)};
     struct canvas canvas = {.width = 0};
     struct text_box box = {.height = HEIGHT};

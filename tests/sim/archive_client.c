@@ -174,7 +174,7 @@ static void send_revision(struct archive_writer *writer, const struct model_stat
         events[i].kv = &values[i];
     }
     writer->watched++;
-    client_archive_take_events(writer->follow, &response);
+    client_archive_add_events(writer->follow, &response);
 }
 
 /* The entry that made the revision in the present history, or in those that it was restored from. */
@@ -220,7 +220,7 @@ static void send_snapshot(struct archive_writer *writer)
     archive_must(fs_file_close(file));
     backend_read_end(&reader);
     archive_must(fs_read_file(fs, SNAPSHOT, MODEL_MAP_SIZE, &content));
-    client_archive_take_snapshot(writer->follow, buf_bytes(&content));
+    client_archive_write_snapshot(writer->follow, buf_bytes(&content));
     buf_deinit(&content);
     if (world->fails_snapshots) writer->snapshot_failed_at = world->now;
     if (!writer->wants_snapshot) return;

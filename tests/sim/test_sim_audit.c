@@ -207,8 +207,8 @@ static void end(size_t member, bool is_orderly)
         sim_cluster_kill(world.cluster, member);
     else
         sim_cluster_crash(world.cluster, member, FS_SIM_RANDOM);
-    accounting_take_note(place->accounting, NULL,
-                         &(struct note){.connection = place->connection, .is_last = true});
+    accounting_apply_note(place->accounting, NULL,
+                          &(struct note){.connection = place->connection, .is_last = true});
     accounting_free(place->accounting);
     /* The simulator stops the node of a killed member to get its requests back. A process would not get that far. */
     struct audit_file kept = place->file;

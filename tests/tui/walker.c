@@ -284,7 +284,7 @@ static uint32_t key_of(const struct binding *binding)
 {
     for (size_t k = 0; k < BINDING_KEYS_MAX && binding->keys[k] != INPUT_NONE; k++) {
         bool is_text =
-            view()->type->take_key != NULL && binding->keys[k] >= ' ' && binding->keys[k] < INPUT_UP;
+            view()->type->on_typed_key != NULL && binding->keys[k] >= ' ' && binding->keys[k] < INPUT_UP;
         if (!is_text && app_binding_of(app, binding->keys[k]) == binding) return binding->keys[k];
     }
     return INPUT_NONE;
@@ -354,7 +354,7 @@ static void check_other_keys(void)
     const struct app_edges edges = app->edges;
     const struct feed_source feeds = app->feeds;
     struct buf pressed = {0};
-    if (view()->type->take_key != NULL) return; /* they are text there */
+    if (view()->type->on_typed_key != NULL) return; /* they are text there */
 
     char *before = picture();
     cut_edges();

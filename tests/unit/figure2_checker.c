@@ -51,7 +51,7 @@ static bool append_entries(struct duty *duty, const struct lab_message *call)
     return true;
 }
 
-static void take_reply(struct duty *duty, const struct lab_message *reply, struct figure2_request request)
+static void handle_reply(struct duty *duty, const struct lab_message *reply, struct figure2_request request)
 {
     struct lab_member *state = &duty->state;
     uint64_t *next = &state->progress[reply->from].next, *match = &state->progress[reply->from].match;
@@ -85,7 +85,7 @@ static void receive(struct duty *duty, const struct lab_message *message, struct
         duty->says_yes =
             message->type == RAFT_VOTE ? request_vote(duty, message) : append_entries(duty, message);
     else
-        take_reply(duty, message, request);
+        handle_reply(duty, message, request);
 }
 
 static void time_out(struct duty *duty)

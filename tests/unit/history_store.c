@@ -186,7 +186,7 @@ static void respond(struct history_store *store, struct store_watch *watch)
     else
         add_events(store, watch, &response, arena);
     watch->is_created = true;
-    watch_feed_take(watch->feed, &response, 1);
+    watch_feed_handle_response(watch->feed, &response, 1);
     arena_free(arena);
 }
 

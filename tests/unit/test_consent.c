@@ -199,7 +199,7 @@ static void check_member(struct world *world, struct subject *member)
     member->has_checked = has_checked;
 }
 
-static void take_step(struct world *world, uint64_t step, bool users_change)
+static void random_step(struct world *world, uint64_t step, bool users_change)
 {
     struct subject *member = &world->members[rng_below(&world->rng, MEMBERS)];
     uint64_t choice = rng_below(&world->rng, 16);
@@ -257,7 +257,7 @@ static void only_permitted_changes_spread_and_none_is_lost(void **state)
             rulebook_init(&member->book, CLUSTER_ID, rng_next(&world.rng));
             note_users(member);
         }
-        for (uint64_t step = 0; step < STEPS; step++) take_step(&world, step, seed % 3 != 0);
+        for (uint64_t step = 0; step < STEPS; step++) random_step(&world, step, seed % 3 != 0);
 
         check_end(&world);
         settled += world.settled;

@@ -260,7 +260,7 @@ static void a_vote_lost_in_a_snapshot_is_restored(void **state)
 
 /* ---- keys of the v2 API ---- */
 
-static void take_store(struct scene *scene, const char *children)
+static void load_store(struct scene *scene, const char *children)
 {
     struct buf json = {0};
     buf_printf(&json,
@@ -284,14 +284,14 @@ static void remaining_v2_keys_refuse_the_start(void **state)
     struct scene *scene = begin();
     static const char in_store[] =
         "detected disallowed custom content in v2store for stage --v2-deprecation=write-only";
-    take_store(scene,
+    load_store(scene,
                ",\"1\":{\"Children\":{\"network\":{\"Children\":{\"config\":{\"Value\":\"10.1.0.0\"}}}}}");
     must_refuse(scene, in_store);
-    take_store(scene, ",\"2\":{\"Children\":{\"users\":{\"Children\":{\"root\":{\"Value\":\"{}\"}}}}}");
+    load_store(scene, ",\"2\":{\"Children\":{\"users\":{\"Children\":{\"root\":{\"Value\":\"{}\"}}}}}");
     must_refuse(scene, in_store);
     /* The v2 store is empty or contains only what etcd writes itself. etcd does not count hidden keys
      * either. */
-    take_store(scene, ",\"1\":{\"Children\":{\"_hidden\":{\"Value\":\"1\"}}},\"2\":{\"Children\":{"
+    load_store(scene, ",\"1\":{\"Children\":{\"_hidden\":{\"Value\":\"1\"}}},\"2\":{\"Children\":{"
                       "\"enabled\":{\"Value\":\"false\"},\"users\":{\"Children\":{}}}}");
     must(membership_check_v2_keys(&scene->sources, INDEX, false));
 

@@ -29,7 +29,7 @@ static void go_on(struct message_budget_waiter *waiter)
     struct stream *stream = CONTAINER(waiter, struct stream, waiter);
     struct world *world = stream->world;
     while (stream->left > 0) {
-        if (!message_budget_take(world->loop)) {
+        if (!message_budget_spend(world->loop)) {
             message_budget_wait(world->loop, waiter);
             return;
         }
@@ -100,7 +100,7 @@ static void few_streams_are_resumed_in_a_turn(void **state)
     world_free(world);
 }
 
-static void take_connection(void *context, size_t index, struct transport *transport)
+static void on_connection(void *context, size_t index, struct transport *transport)
 {
     (void)index;
     ((struct world *)context)->handled++;
@@ -113,7 +113,7 @@ static void few_connections_are_accepted_in_a_turn(void **state)
     const struct listener_config config = {.address = "127.0.0.1:0",
                                            .loops = &world->loop,
                                            .loop_count = 1,
-                                           .on_accept = take_connection,
+                                           .on_accept = on_connection,
                                            .context = world};
     struct listener *listener = NULL;
     struct sockaddr_storage address;

@@ -66,7 +66,7 @@ static void begin_body(struct http_exchange *exchange)
     maybe_pause(exchange);
 }
 
-static void take_piece(struct http_exchange *exchange, struct bytes piece)
+static void append_piece(struct http_exchange *exchange, struct bytes piece)
 {
     buf_append_bytes(&reading.body, piece);
     maybe_pause(exchange);
@@ -86,7 +86,7 @@ static void answer_early(struct http_exchange *exchange, struct bytes piece)
 }
 
 static const struct http_handler echo_handler = {.on_request = begin_body,
-                                                 .on_body = take_piece,
+                                                 .on_body = append_piece,
                                                  .on_end = echo};
 static const struct http_handler early_handler = {.on_body = answer_early};
 static const struct http_route routes[] = {

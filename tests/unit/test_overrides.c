@@ -90,8 +90,8 @@ static bool is_allowed(const struct subject *member, const struct history *histo
     return value < STEPS && (live >> value & 1);
 }
 
-static struct subject *take_step(struct subject *members, struct history *history, int step, struct rng *rng,
-                                 struct arena *arena)
+static struct subject *random_step(struct subject *members, struct history *history, int step,
+                                   struct rng *rng, struct arena *arena)
 {
     struct subject *member = &members[rng_below(rng, MEMBERS)], *other = &members[rng_below(rng, MEMBERS)];
     if (rng_chance(rng, 1, 4)) member->configured = OWN_VALUE + rng_below(rng, 3);
@@ -126,7 +126,7 @@ static void run_seed(uint64_t seed)
     }
 
     for (int step = 0; step < STEPS; step++) {
-        struct subject *member = take_step(members, &history, step, &rng, arena);
+        struct subject *member = random_step(members, &history, step, &rng, arena);
         if (member->overrides == NULL) continue;
         overrides_read(member->overrides, &member->registers);
         overrides_apply(member->overrides);

@@ -389,7 +389,7 @@ static struct error *append_chunk(void *context, struct bytes chunk)
     return NULL;
 }
 
-static void take_backup(struct past *past)
+static void save_backup(struct past *past)
 {
     struct backend_reader reader;
     buf_clear(&past->backup);
@@ -441,7 +441,7 @@ static void past_init(struct past *past, uint64_t seed)
     live(past, 20 + rng_below(&past->rng, 60));
     if (past->style == RESTORED) restore(past);
     live(past, 10 + rng_below(&past->rng, 60));
-    take_backup(past);
+    save_backup(past);
     live(past, rng_below(&past->rng, 30));
     read_folder(fs_sim_fs(past->client.disk), DIRECTORY "/member", &past->older);
     live(past, 5 + rng_below(&past->rng, 50));

@@ -103,7 +103,7 @@ static void merge_copies(struct copy *to, const struct copy *from)
     to->removed |= from->removed;
 }
 
-static void take_step(struct copy *copies, uint64_t *of_name, uint8_t step, struct rng *rng)
+static void random_step(struct copy *copies, uint64_t *of_name, uint8_t step, struct rng *rng)
 {
     struct copy *copy = &copies[rng_below(rng, COPIES)];
     uint64_t choice = rng_below(rng, 12), number = rng_below(rng, NAMES), live = 0;
@@ -136,7 +136,7 @@ static void copies_behave_as_with_tombstones_and_come_to_agree(void **state)
         struct rng rng;
         rng_init(&rng, seed);
         for (size_t i = 0; i < COPIES; i++) copies[i] = (struct copy){.registers.writer = rng_next(&rng)};
-        for (uint8_t step = 0; step < 64; step++) take_step(copies, of_name, step, &rng);
+        for (uint8_t step = 0; step < 64; step++) random_step(copies, of_name, step, &rng);
 
         for (size_t i = 1; i < 2 * (size_t)COPIES; i++)
             merge_copies(&copies[i % COPIES], &copies[(i - 1) % COPIES]);

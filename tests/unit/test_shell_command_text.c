@@ -54,7 +54,7 @@ static bool ends_with(const char *name, const char *end)
     return bytes_ends_with(bytes_from_string(name), bytes_from_string(end));
 }
 
-static bool takes_password(const struct flag *flag)
+static bool is_password_flag(const struct flag *flag)
 {
     return flag->type == FLAG_STRING &&
            (ends_with(flag->name, "password") || ends_with(flag->name, "jwt-token"));
@@ -64,7 +64,7 @@ static const char *draw_value(struct draw *draw, const struct flag *flag)
 {
     static const char *const logins[] = {"bob", "bob:" PASSWORD}, *const truths[] = {"true", "false"};
     static const char *const lists[] = {"a", "a,b c", "\"a,\"\"b\",-c", ""}, *const numbers[] = {"0", "0x11"};
-    if (takes_password(flag)) return PASSWORD;
+    if (is_password_flag(flag)) return PASSWORD;
     if (flag->type == FLAG_STRING && ends_with(flag->name, "user")) return PICK(draw, logins);
     if (ends_with(flag->name, "-command")) return "program";
     switch (flag->type) {
@@ -162,7 +162,7 @@ static bool is_same(const struct invocation *typed, const struct invocation *aga
         const struct flag_value *a = &typed->flags.values[i], *b = &again->flags.values[i];
         if (strstr(a->string, PASSWORD) == NULL)
             same = has_same_value(a, b);
-        else if (takes_password(a->flag))
+        else if (is_password_flag(a->flag))
             same = !b->changed || strcmp(b->string, SECRET_MASK) == 0;
         else
             same = strcmp(b->string, "bob") == 0 || strcmp(b->string, "bob:" SECRET_MASK) == 0;

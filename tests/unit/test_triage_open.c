@@ -161,7 +161,7 @@ static void round_of(struct model *model)
 
 /* ---- Changes ---- */
 
-static bool is_taken(int address, const struct process *but)
+static bool is_in_use(int address, const struct process *but)
 {
     for (const struct process *process = world.processes; process <= &world.processes[STRANGER]; process++)
         if (process != but && (process->listens == address || process->advertises == address)) return true;
@@ -183,7 +183,7 @@ static void change(struct rng *rng)
     struct process *process = &world.processes[rng_below(rng, MEMBERS)];
     int address, kind = (int)rng_below(rng, 9);
     do address = (int)rng_below(rng, ADDRESSES);
-    while (is_taken(address, process));
+    while (is_in_use(address, process));
     if (kind <= 1) process->runs = !process->runs;
     if (kind == 2 || kind == 3) process->listens = address;
     if (kind == 2 || kind == 4) process->advertises = address;

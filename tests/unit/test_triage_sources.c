@@ -153,7 +153,7 @@ static struct model *told_by_report(const struct story *story)
     return model;
 }
 
-static void take_line(void *history, const struct log_line *line)
+static void add_line(void *history, const struct log_line *line)
 {
     history_add_line(history, line);
 }
@@ -165,7 +165,7 @@ static bool timeline_goes_on(const struct story *story)
     struct buf text = {0};
     write_log(story, &text);
     write_line(&text, 0, "info", "scheduled compaction", "");
-    log_read_text(buf_bytes(&text), 0, take_line, history);
+    log_read_text(buf_bytes(&text), 0, add_line, history);
     history_add_end(history, WALL + now);
 
     const struct timeline *timeline = timeline_of(history);

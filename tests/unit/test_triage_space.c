@@ -172,7 +172,7 @@ static size_t serve(struct usage_sample *sample, const Etcdserverpb__RangeReques
         kv->mod_revision = kv->version * STRIDE;
         bytes += kv->value.len = size_at(key, kv->version);
     }
-    usage_sample_take(sample, &page);
+    usage_sample_add(sample, &page);
     return bytes;
 }
 

@@ -280,7 +280,7 @@ static void restart(struct world *world)
     }
 static const struct step {
     const char *name;
-    void (*take)(struct world *world);
+    void (*perform)(struct world *world);
 } steps[] = {STEP(replace_file),
              STEP(replace_file),
              STEP(cut_file),
@@ -387,7 +387,7 @@ static void run(uint64_t seed, bool tells)
 
     for (int i = 0; i < STEPS; i++) {
         const struct step *step = &steps[rng_below(&world.rng, sizeof(steps) / sizeof(steps[0]))];
-        step->take(&world);
+        step->perform(&world);
         if (tells) printf("%s: file %x, own %u\n", step->name, world.file, world.own);
         judge(&world, seed);
     }

@@ -167,7 +167,7 @@ static struct stream *started(struct bytes key, struct bytes range_end)
     static const struct feed_source source = {.start = watch_nothing};
     struct stream *stream = stream_new(key, range_end, 0);
     stream_start(stream, &source);
-    watch_feed_take(&stream->feed, &(Etcdserverpb__WatchResponse){.created = true}, 1);
+    watch_feed_handle_response(&stream->feed, &(Etcdserverpb__WatchResponse){.created = true}, 1);
     return stream;
 }
 
@@ -190,7 +190,7 @@ static void happen(struct stream *stream, const struct happening *what, int64_t 
     }
     response.events = &events;
     response.n_events = 1;
-    watch_feed_take(&stream->feed, &response, wall);
+    watch_feed_handle_response(&stream->feed, &response, wall);
 }
 
 static void a_stream_shows_why_a_key_was_deleted(void **state)
@@ -213,21 +213,21 @@ static void a_stream_shows_why_a_key_was_deleted(void **state)
     assert_int_equal(stream_next_lease(stream), 78);
     assert_int_equal(stream_next_lease(stream), 77);
     assert_int_equal(stream_next_lease(stream), 0);
-    stream_take_lease_state(stream, 77, true);
-    stream_take_lease_state(stream, 78, false); /* the lease still exists, so a client has deleted the key */
+    stream_set_lease_state(stream, 77, true);
+    stream_set_lease_state(stream, 78, false); /* the lease still exists, so a client has deleted the key */
     assert_int_equal(event_queue_at(&stream->recent, 3)->kind, STREAM_LEASE_ENDED);
     assert_int_equal(event_queue_at(&stream->recent, 4)->kind, STREAM_DELETED);
     /* The lease ends later. Keys that were deleted before were not deleted by it. */
     happen(stream, &(struct happening){false, "/a/4", "", "z", 10, 0, 78}, 1);
     assert_int_equal(stream_next_lease(stream), 78);
-    stream_take_lease_state(stream, 78, true);
+    stream_set_lease_state(stream, 78, true);
     assert_int_equal(event_queue_at(&stream->recent, 4)->kind, STREAM_DELETED);
     assert_int_equal(event_queue_at(&stream->recent, 5)->kind, STREAM_LEASE_ENDED);
     /* Of past deletions, only the last one may have been the end of the lease. */
     stream->feed.present = 12;
     happen(stream, &(struct happening){false, "/a/5", "", "z", 11, 0, 79}, 1);
     happen(stream, &(struct happening){false, "/a/6", "", "z", 12, 0, 79}, 1);
-    stream_take_lease_state(stream, stream_next_lease(stream), true);
+    stream_set_lease_state(stream, stream_next_lease(stream), true);
     assert_int_equal(event_queue_at(&stream->recent, 6)->kind, STREAM_DELETED);
     assert_int_equal(event_queue_at(&stream->recent, 7)->kind, STREAM_GONE);
     stream_free(stream);
@@ -724,7 +724,7 @@ static void a_key_means_the_same_everywhere(void **state)
                 size_t at = 0;
                 while (at < count && seen[at].key != key) at++;
                 /* In a form, control keys edit the text as in every other input line. */
-                if (view->type->take_key != NULL && key < ' ' && key != INPUT_ENTER) continue;
+                if (view->type->on_typed_key != NULL && key < ' ' && key != INPUT_ENTER) continue;
                 if (at == count) {
                     assert_true(count < 256);
                     seen[count].key = key;

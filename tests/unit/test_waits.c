@@ -116,9 +116,10 @@ static void any_numbers_give_finite_waits(void **state)
     for (int round = 0; round < 5000; round++) {
         struct wait_sample samples[2] = {0};
         for (int i = 0; i < 20; i++)
-            wait_sample_take(&samples[i % 2],
-                             bytes_from_string(lines[rng_below(&rng, sizeof(lines) / sizeof(lines[0]))]),
-                             values[rng_below(&rng, sizeof(values) / sizeof(values[0]))]);
+            wait_sample_add_metric(&samples[i % 2],
+                                   bytes_from_string(
+                                       lines[rng_below(&rng, sizeof(lines) / sizeof(lines[0]))]),
+                                   values[rng_below(&rng, sizeof(values) / sizeof(values[0]))]);
         struct waits waits = waits_between(&samples[0], &samples[1], SECOND, 1);
         for (enum wait wait = 0; wait < WAITS; wait++)
             assert_true(isfinite(waits.of[wait]) && waits.of[wait] >= 0);

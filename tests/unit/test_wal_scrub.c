@@ -36,7 +36,7 @@ static struct error *append(struct log *log)
     return error;
 }
 
-static struct error *take_snapshot(struct log *log)
+static struct error *save_snapshot(struct log *log)
 {
     const struct raft_snapshot snapshot = {.index = log->last, .term = 1};
     TRY(snap_save(&log->snap, log->snap_folder, &snapshot));
@@ -87,7 +87,7 @@ static char *fill(struct log *log, uint64_t seed, size_t number)
     create(log);
     while (log->last < ENTRIES) {
         must(append(log));
-        if (log->last == SNAPSHOT) must(take_snapshot(log));
+        if (log->last == SNAPSHOT) must(save_snapshot(log));
         if (log->last != ENTRIES / 2) continue;
         close_log(log);
         reopen(log);
@@ -106,7 +106,7 @@ static char *fill(struct log *log, uint64_t seed, size_t number)
 static struct error *renew(struct log *log)
 {
     while (log->last < wal_scrub_renewal_index(log->scrub)) TRY(append(log));
-    return take_snapshot(log);
+    return save_snapshot(log);
 }
 
 enum damage { FLIPPED_TYPE, ZEROED_START, ZEROED_END, TRUNCATED, MISDIRECTED, MISSING, UNREADABLE, DAMAGES };
@@ -140,7 +140,7 @@ static void each_damage_to_each_file_is_found_and_renewed_away(void **state)
                   i / 4);
         must_fail(pass(&log), ERROR_CORRUPT, path);
         must(pass(&log));
-        must(take_snapshot(&log)); /* too early */
+        must(save_snapshot(&log)); /* too early */
         must(wal_purge(&log.options, directory, 1, &(size_t){0}));
         assert_int_equal(wal_scrub_renewal_index(log.scrub), ENTRIES + 1);
 
@@ -224,7 +224,7 @@ static void writes_cuts_and_purges_on_a_real_disk_raise_no_alarm(void **state)
             must(append(&log));
             if (log.last % 23 != 0) continue;
             must(wal_prepare(log.wal));
-            must(take_snapshot(&log));
+            must(save_snapshot(&log));
             must(wal_purge(&log.options, folder, 1, &(size_t){0}));
             must(snap_purge(&log.snap, root, 1, log.last, &(size_t){0}));
         }

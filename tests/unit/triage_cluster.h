@@ -130,8 +130,9 @@ static inline void tell_metrics(struct model *model, size_t i)
     }
     scrape_read(&scrape, BYTES_EMPTY, now);
     if (told[i].opened > 0) {
-        wait_sample_take(&scrape.waits, BYTES_LITERAL(WAIT_CALLS_METRIC " 0"), told[i].opened * rounds);
-        wait_sample_take(&scrape.waits, BYTES_LITERAL(WAIT_CONNECTIONS_METRIC " 0"), told[i].opened * rounds);
+        wait_sample_add_metric(&scrape.waits, BYTES_LITERAL(WAIT_CALLS_METRIC " 0"), told[i].opened * rounds);
+        wait_sample_add_metric(&scrape.waits, BYTES_LITERAL(WAIT_CONNECTIONS_METRIC " 0"),
+                               told[i].opened * rounds);
         scrape.open_files = told[i].kept * rounds;
     }
     scrape.calls.of[API_CLASS_SNAPSHOT].begun = told[i].snapshots;

@@ -86,7 +86,7 @@ bool app_can_show(const struct app *app, const struct view_type *type)
     return works_with(type, app_is_past(app) ? VIEW_PAST : app->stored != NULL ? VIEW_STORED : VIEW_LIVE);
 }
 
-bool app_takes_commands(const struct app *app)
+bool app_accepts_commands(const struct app *app)
 {
     return !app_is_past(app) && app->stored == NULL;
 }
@@ -224,7 +224,7 @@ void app_renew(struct app *app, const struct model *model, bool read_only)
 {
     const struct view_type *tab = app_marked_view(app);
     bool shows_page = app_shows(app, &view_pager);
-    bool is_typing = app->mode != MODE_VIEW || app_current(app)->type->take_key != NULL;
+    bool is_typing = app->mode != MODE_VIEW || app_current(app)->type->on_typed_key != NULL;
     bool is_command = app->mode == MODE_PROMPT && app->prompt_use == USE_COMMAND;
     struct buf typed = {0};
     if (app->mode == MODE_PROMPT && !app->prompt.is_hidden)

@@ -201,7 +201,7 @@ struct view *app_view(struct app *app, const struct view_type *type);
 /* Whether the view works with the present source of data. */
 bool app_can_show(const struct app *app, const struct view_type *type);
 /* Whether there is a cluster to run commands on. */
-bool app_takes_commands(const struct app *app);
+bool app_accepts_commands(const struct app *app);
 /* Opens the view as it is. app_leave returns to the present one, at the present place. */
 void app_open(struct app *app, const struct view_type *type);
 /* Like app_open, and sends the view to the place. */

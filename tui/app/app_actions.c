@@ -123,7 +123,7 @@ const struct binding *app_binding_of(const struct app *app, uint32_t key)
 /* The first of its keys that no other binding has taken, as an index; BINDING_KEYS_MAX if there is none. */
 static size_t first_free_key(const struct app *app, const struct binding *binding)
 {
-    bool takes_text = app_current(app)->type->take_key != NULL;
+    bool takes_text = app_current(app)->type->on_typed_key != NULL;
     for (size_t k = 0; k < BINDING_KEYS_MAX && binding->keys[k] != INPUT_NONE; k++) {
         bool is_text = takes_text && binding->keys[k] >= ' ' && binding->keys[k] < INPUT_UP;
         if (!is_text && app_binding_of(app, binding->keys[k]) == binding) return k;

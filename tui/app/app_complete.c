@@ -145,7 +145,7 @@ static void offer(struct app *app, struct candidates *candidates, const struct w
             candidates_offer(candidates, theme->name);
     if (words->count == 1 && script_is_own(words)) {
         offer_choices(app, candidates, repl_meta_choices(word_string(words, 0)));
-        offer_kind(app, candidates, repl_meta_takes(word_string(words, 0)));
+        offer_kind(app, candidates, repl_meta_argument_kind(word_string(words, 0)));
     }
 
     struct next_word next = completions_next_word(words, candidates->partial, app->scratch);
@@ -207,7 +207,7 @@ static bool needs_next_page(struct app *app, const struct key_answer *answer)
     page.kvs = (Mvccpb__KeyValue **)(uintptr_t)answer->kvs;
     page.n_kvs = answer->kv_count;
     page.more = answer->more;
-    completions_take_keys(completion->keys, &page);
+    completions_add_page(completion->keys, &page);
     completion->is_due = completions_want_keys(completion->keys, &app->model->access, &completion->next_page);
     return completion->is_due;
 }

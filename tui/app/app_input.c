@@ -261,7 +261,7 @@ static const struct view_type *view_of_key(const struct app *app, uint32_t key)
 static void handle_key(struct app *app, uint32_t key)
 {
     struct view *view = app_current(app);
-    if (view->type->take_key != NULL && view->type->take_key(view, app, key)) return;
+    if (view->type->on_typed_key != NULL && view->type->on_typed_key(view, app, key)) return;
     const struct binding *binding = app_binding_of(app, key);
     if (binding != NULL)
         app_run_binding(app, binding);
@@ -334,8 +334,8 @@ static void handle_paste(struct app *app, const char *text)
     if (app->mode == MODE_QUESTION || app->mode == MODE_MENU ||
         (app->mode == MODE_PROMPT && app->prompt_use == USE_NUMBER))
         return;
-    if (app->mode == MODE_VIEW && view->type->take_paste != NULL) {
-        view->type->take_paste(view, app, text);
+    if (app->mode == MODE_VIEW && view->type->on_paste != NULL) {
+        view->type->on_paste(view, app, text);
         return;
     }
     if (app->mode == MODE_VIEW) app_begin_command(app, BYTES_EMPTY);

@@ -84,7 +84,7 @@ static void run_interrupt(struct view *view, struct app *app)
 {
     if (app_foremost_run(app) != NULL)
         app_stop_run(app, app_foremost_run(app));
-    else if (view->type->take_key != NULL)
+    else if (view->type->on_typed_key != NULL)
         app_leave(app);
     else
         quit(view, app);
@@ -194,7 +194,7 @@ static void run_leap_on(struct view *view, struct app *app)
     step(app, LEAP);
 }
 
-static void take_interval(struct view *view, struct app *app, const char *const *answers)
+static void set_typed_interval(struct view *view, struct app *app, const char *const *answers)
 {
     int64_t interval;
     (void)view;
@@ -218,7 +218,7 @@ static void run_interval(struct view *view, struct app *app)
     app_prompt(app,
                &(struct app_field){.label = app_is_past(app) ? "length of a step" : "time between refreshes",
                                    .text = buf_bytes(&now)},
-               1, take_interval);
+               1, set_typed_interval);
     buf_deinit(&now);
 }
 

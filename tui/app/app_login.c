@@ -49,7 +49,7 @@ void app_log_in_as(struct app *app, const char *user)
     app_run(app, &(struct app_job){.line = line, .title = "login", .asks_secret = true});
 }
 
-static void take_user(struct view *view, struct app *app, const char *const *answers)
+static void log_in_as_typed(struct view *view, struct app *app, const char *const *answers)
 {
     (void)view;
     app_log_in_as(app, answers[0]);
@@ -61,5 +61,5 @@ void app_log_in(struct view *view, struct app *app)
     (void)view;
     app_prompt(app,
                &(struct app_field){.label = "log in as", .text = bytes_from_string(user), .takes = WORD_USER},
-               1, take_user);
+               1, log_in_as_typed);
 }

@@ -242,7 +242,7 @@ void app_menu_draw(const struct app *app, struct canvas *canvas, int y)
     for (size_t i = rows.top; i < rows.top + rows.height; i++)
         if ((int)strlen(menu->items[i].name) > names) names = (int)strlen(menu->items[i].name);
     for (size_t i = rows.top; i < rows.top + rows.height; i++) {
-        struct panel row = panel_take_rows(&rest, 1);
+        struct panel row = panel_cut_rows(&rest, 1);
         draw_item(canvas, row, &menu->items[i], names);
         if (i == rows.selected && menu->has_selection) view_draw_cursor(canvas, 0, row.y, canvas->width - 1);
     }

@@ -80,7 +80,7 @@ void app_step_in_past(struct app *app, long steps)
     app_go_back(app, app->model->wall + steps * (app_is_past(app) ? app->model->interval : SECOND));
 }
 
-static void take_time(struct view *view, struct app *app, const char *const *answers)
+static void go_to_typed_time(struct view *view, struct app *app, const char *const *answers)
 {
     struct moment moment;
     int64_t now = app->present->wall + (app->edges.has_no_present ? 0 : app->present->interval);
@@ -103,7 +103,7 @@ void app_ask_for_time(struct view *view, struct app *app)
             ? "Such as 03:12, 2026-01-02 03:12:30, or 10m for ten minutes before the end."
             : "Such as 03:12, yesterday 22:00, 2026-01-02 03:12:30, or 10m for ten minutes ago.";
     (void)view;
-    app_prompt(app, &(struct app_field){.label = "go back to", .hint = hint}, 1, take_time);
+    app_prompt(app, &(struct app_field){.label = "go back to", .hint = hint}, 1, go_to_typed_time);
 }
 
 void app_draw_past(const struct app *app, struct canvas *canvas)

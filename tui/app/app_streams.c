@@ -198,7 +198,7 @@ static bool is_listed(const struct app *app, const struct stream *stream)
 }
 
 /* Starts the watch that the user has typed. The text is a prefix, unless it begins with an option. */
-static void take_watch(struct view *view, struct app *app, const char *const *answers)
+static void start_typed_watch(struct view *view, struct app *app, const char *const *answers)
 {
     const char *text = answers[0] + strspn(answers[0], " ");
     const char *line =
@@ -223,10 +223,10 @@ void app_ask_for_stream(struct app *app, struct stream *replaced)
                                    .text = bytes_from_string(key),
                                    .may_be_empty = true,
                                    .takes = WORD_KEY},
-               1, take_watch);
+               1, start_typed_watch);
 }
 
-static void take_path(struct view *view, struct app *app, const char *const *answers)
+static void save_to_typed_path(struct view *view, struct app *app, const char *const *answers)
 {
     (void)view;
     if (!is_listed(app, app->asked_stream) ||
@@ -256,5 +256,5 @@ void app_save_stream(struct app *app, struct stream *stream)
     }
     app->asked_stream = stream;
     app_prompt(app, &(struct app_field){.label = "save to file", .text = BYTES_LITERAL("events.jsonl")}, 1,
-               take_path);
+               save_to_typed_path);
 }

@@ -39,22 +39,22 @@ void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish
         is_beside ? MAX(wish.table_height, frame->pane_height) : wish.table_height + frame->pane_height;
     bool has_charts = wish.has_charts && body.height - used >= CHART_HEIGHT_LEAST;
     frame->charts = body;
-    struct panel rest = panel_take_rows(&frame->charts, has_charts ? used : body.height);
+    struct panel rest = panel_cut_rows(&frame->charts, has_charts ? used : body.height);
 
     if (is_beside)
-        frame->table = panel_take_columns(&rest, table_width);
+        frame->table = panel_cut_columns(&rest, table_width);
     else if (needed == 0)
-        frame->table = panel_take_rows(&rest, rest.height);
+        frame->table = panel_cut_rows(&rest, rest.height);
     else
         frame->table =
-            panel_take_rows(&rest, has_charts ? wish.table_height
-                                              : table_height_above(rest.height, wish, frame->pane_height));
+            panel_cut_rows(&rest, has_charts ? wish.table_height
+                                             : table_height_above(rest.height, wish, frame->pane_height));
 
     /* A table that takes the whole height may still leave room below the pane at its side. */
     if (is_beside && wish.has_charts && !has_charts &&
         rest.height - frame->pane_height >= CHART_HEIGHT_LEAST) {
         frame->charts = rest;
-        rest = panel_take_rows(&frame->charts, frame->pane_height);
+        rest = panel_cut_rows(&frame->charts, frame->pane_height);
     }
     pane_layout(pane, rest);
 }
@@ -65,7 +65,7 @@ void frame_limit_charts(struct frame *frame, int height, struct pane *pane)
     struct panel details = pane->panel;
     if (spare <= 0) return;
 
-    panel_take_rows(&frame->charts, spare);
+    panel_cut_rows(&frame->charts, spare);
     if (frame->charts.x == frame->table.x) frame->table.height += spare;
     if (details.x == frame->table.x)
         details.y += spare;

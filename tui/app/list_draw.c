@@ -195,12 +195,12 @@ static void layout_page(struct list *list, struct panel body)
     list->pane.at.has_focus = true;
     list->pane.is_page = true;
     if (has_charts && needed > body.height / 2 && body.width >= PAGE_WIDTH + CHARTS_WIDTH_LEAST)
-        pane_layout(&list->pane, panel_take_columns(&body, PAGE_WIDTH));
+        pane_layout(&list->pane, panel_cut_columns(&body, PAGE_WIDTH));
     else if (has_charts && body.height - needed >= CHARTS_LEAST)
         pane_layout(&list->pane,
-                    panel_take_rows(&body, MAX(needed, body.height - figure_height_most(list, body.width))));
+                    panel_cut_rows(&body, MAX(needed, body.height - figure_height_most(list, body.width))));
     else
-        pane_layout(&list->pane, panel_take_rows(&body, body.height));
+        pane_layout(&list->pane, panel_cut_rows(&body, body.height));
     list->frame = (struct frame){.charts = body};
 }
 
@@ -243,7 +243,7 @@ void list_layout(struct view *view, const struct model *model, int width, int he
         memset(list->widths, 0, sizeof(list->widths));
     describe(list);
 
-    list->figure = panel_take_rows(&body, MIN(list->figure_height, body.height / 2));
+    list->figure = panel_cut_rows(&body, MIN(list->figure_height, body.height / 2));
     if (list->column_count == 0)
         layout_page(list, body);
     else
@@ -309,10 +309,10 @@ static void draw_column(const struct list *list, struct canvas *canvas, struct t
 static void draw_rows(const struct list *list, struct canvas *canvas, struct panel *rest)
 {
     for (size_t i = 0; i < list->table.count; i++) draw_column(list, canvas, list->table.shown[i], rest->y);
-    panel_take_rows(rest, 1);
+    panel_cut_rows(rest, 1);
     for (size_t nth = 0; list_visible(&list->view, nth) != NULL; nth++) {
         const struct row *row = list_visible(&list->view, nth);
-        struct panel area = panel_take_rows(rest, 1);
+        struct panel area = panel_cut_rows(rest, 1);
         if (row == list_selected(&list->view)) view_draw_cursor(canvas, area.x - 1, area.y, area.width + 2);
         if (list_is_marked(list, row))
             canvas_text(canvas, area.x - 2, area.y, STYLE_KEY, canvas->glyphs->mark);
@@ -343,7 +343,7 @@ void list_draw(const struct view *view, const struct model *model, struct canvas
     if (list->row_count > 0 && rest.height > 1)
         draw_rows(list, canvas, &rest);
     else if (list->row_count == 0 && rest.height > 0)
-        draw_no_rows(list, canvas, panel_take_rows(&rest, 1));
+        draw_no_rows(list, canvas, panel_cut_rows(&rest, 1));
     write_notes(list, canvas, rest);
     pane_draw(&list->pane, canvas);
     if (list->figure.height > PANEL_FRAME) view->type->list->draw_figure(list, canvas, list->figure);

@@ -188,7 +188,7 @@ static struct bytes show_columns(struct list *list, const char *text)
     return BYTES_EMPTY;
 }
 
-static void take_columns(struct view *view, struct app *app, const char *const *answers)
+static void set_columns(struct view *view, struct app *app, const char *const *answers)
 {
     struct list *list = list_of(view);
     struct bytes unknown = show_columns(list, answers[0]);
@@ -206,7 +206,7 @@ static void run_columns(struct view *view, struct app *app)
                                     .text =
                                         bytes_from_string(column_names(list_of(view), list_of(view)->hidden)),
                                     .may_be_empty = true};
-    app_prompt(app, &field, 1, take_columns);
+    app_prompt(app, &field, 1, set_columns);
 }
 
 /* ---- Settings ---- */

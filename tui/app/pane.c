@@ -104,7 +104,7 @@ void pane_key(struct pane *pane, const char *label, struct bytes key)
 void pane_command(struct pane *pane, const char *label, const char *line)
 {
     add(pane, (struct pane_line){label, arena_strdup(pane->arena, line),
-                                 .is_command = app_takes_commands(pane->app)});
+                                 .is_command = app_accepts_commands(pane->app)});
 }
 
 void pane_heading(struct pane *pane, const char *text)
@@ -187,7 +187,7 @@ void pane_layout(struct pane *pane, struct panel panel)
 struct panel pane_rest(const struct pane *pane)
 {
     struct panel rest = panel_inside(pane->panel);
-    panel_take_rows(&rest, (int)MIN(pane->at.rows.count, (size_t)rest.height));
+    panel_cut_rows(&rest, (int)MIN(pane->at.rows.count, (size_t)rest.height));
     return rest;
 }
 
@@ -248,7 +248,7 @@ void pane_draw(const struct pane *pane, struct canvas *canvas)
     panel_remark_right(canvas, pane->panel, x, STYLE_DIM, pane->remark);
     size_t end = MIN(rows->count, rows->top + (size_t)rest.height);
     for (size_t i = rows->top; i < end; i++) {
-        struct panel area = panel_take_rows(&rest, 1);
+        struct panel area = panel_cut_rows(&rest, 1);
         draw_row(pane, &pane->rows[i], canvas, area);
         if (pane->at.has_focus && i == rows->selected)
             view_draw_cursor(canvas, area.x - 1, area.y, area.width + 2);

@@ -117,9 +117,9 @@ struct view_type {
     void (*enter)(struct view *view, struct app *app); /* it is shown now */
     void (*tick)(struct view *view, struct app *app);  /* called at each refresh while the view is visible */
     /* Handles a key before any binding does; returns true if it did. For views that take text. */
-    bool (*take_key)(struct view *view, struct app *app, uint32_t key);
+    bool (*on_typed_key)(struct view *view, struct app *app, uint32_t key);
     /* Takes pasted text, with \n between lines. NULL: it goes to the : line. */
-    void (*take_paste)(struct view *view, struct app *app, const char *text);
+    void (*on_paste)(struct view *view, struct app *app, const char *text);
     /* Called at each refresh, visible or not, to record what is shown over time. */
     void (*note)(struct view *view, const struct model *model);
     /* Called, visible or not, when a change or a command of the user has ended. */

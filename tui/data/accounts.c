@@ -16,7 +16,7 @@ static struct account *find(const struct account_list *list, struct bytes name)
 }
 
 /* Replaces the list. What is known about a name stays until it has been read again. */
-static void take_names(struct account_list *list, char *const *names, size_t total)
+static void replace_names(struct account_list *list, char *const *names, size_t total)
 {
     size_t count = MIN(total, ACCOUNTS_MAX);
     struct account *items = count > 0 ? mem_zalloc(count, sizeof(*items)) : NULL;
@@ -42,7 +42,7 @@ static void take_names(struct account_list *list, char *const *names, size_t tot
 
 void accounts_deinit(struct accounts *accounts)
 {
-    for (size_t kind = 0; kind < ACCOUNT_KINDS; kind++) take_names(&accounts->lists[kind], NULL, 0);
+    for (size_t kind = 0; kind < ACCOUNT_KINDS; kind++) replace_names(&accounts->lists[kind], NULL, 0);
 }
 
 /* ---- Asking ---- */
@@ -108,8 +108,8 @@ bool accounts_are_settled(const struct accounts *accounts)
 
 /* ---- Answers ---- */
 
-static void take_users(struct accounts *accounts, const struct access *access,
-                       const struct key_answer *answer)
+static void handle_users(struct accounts *accounts, const struct access *access,
+                         const struct key_answer *answer)
 {
     const Etcdserverpb__AuthUserListResponse *all = (const void *)answer->message;
     struct account_list *users = &accounts->lists[ACCOUNT_USER], *roles = &accounts->lists[ACCOUNT_ROLE];
@@ -118,7 +118,7 @@ static void take_users(struct accounts *accounts, const struct access *access,
 
     bool only_own = all == NULL && access->user != NULL && !access_needs_login(access);
     if (only_own != accounts->only_own) {
-        take_names(roles, NULL, 0);
+        replace_names(roles, NULL, 0);
         roles->fetch = (struct model_fetch){0};
         roles->is_asked = only_own;
     }
@@ -127,29 +127,29 @@ static void take_users(struct accounts *accounts, const struct access *access,
     if (only_own) {
         char *name = (char *)(uintptr_t)access->user;
         fetch_status_record(&users->fetch, &(struct key_answer){.now = answer->now});
-        take_names(users, &name, 1);
+        replace_names(users, &name, 1);
     } else {
-        take_names(users, all != NULL ? all->users : NULL, all != NULL ? all->n_users : 0);
+        replace_names(users, all != NULL ? all->users : NULL, all != NULL ? all->n_users : 0);
     }
 }
 
 /* From the list of all roles, or from the present user's own entry. */
-static void take_roles(struct accounts *accounts, const struct key_answer *answer)
+static void handle_roles(struct accounts *accounts, const struct key_answer *answer)
 {
     const Etcdserverpb__AuthRoleListResponse *all = (const void *)answer->message;
     const Etcdserverpb__AuthUserGetResponse *own = (const void *)answer->message;
     struct account_list *roles = &accounts->lists[ACCOUNT_ROLE];
     fetch_status_record(&roles->fetch, answer);
-    if (answer->is_refused) take_names(roles, NULL, 0);
+    if (answer->is_refused) replace_names(roles, NULL, 0);
     if (answer->error != NULL) return;
 
     if (accounts->only_own)
-        take_names(roles, own->roles, own->n_roles);
+        replace_names(roles, own->roles, own->n_roles);
     else
-        take_names(roles, all->roles, all->n_roles);
+        replace_names(roles, all->roles, all->n_roles);
 }
 
-static void take_account(struct accounts *accounts, enum account_kind kind, const struct key_answer *answer)
+static void handle_account(struct accounts *accounts, enum account_kind kind, const struct key_answer *answer)
 {
     struct account *account = find(&accounts->lists[kind], answer->name);
     if (account == NULL) return;
@@ -160,7 +160,7 @@ static void take_account(struct accounts *accounts, enum account_kind kind, cons
     const void *copy = answer->error == NULL ? message_copy(answer->message, account->arena) : NULL;
     account->user = kind == ACCOUNT_USER ? copy : NULL;
     account->role = kind == ACCOUNT_ROLE ? copy : NULL;
-    if (kind == ACCOUNT_USER && accounts->only_own) take_roles(accounts, answer);
+    if (kind == ACCOUNT_USER && accounts->only_own) handle_roles(accounts, answer);
 }
 
 void accounts_answer(struct accounts *accounts, const struct access *access, const struct key_answer *answer)
@@ -173,10 +173,10 @@ void accounts_answer(struct accounts *accounts, const struct access *access, con
         else
             accounts->state = answer->is_refused ? ACCOUNTS_ON : ACCOUNTS_NOT_KNOWN;
     }
-    if (answer->kind == KEY_REQUEST_USERS) take_users(accounts, access, answer);
-    if (answer->kind == KEY_REQUEST_ROLES && !accounts->only_own) take_roles(accounts, answer);
-    if (answer->kind == KEY_REQUEST_USER) take_account(accounts, ACCOUNT_USER, answer);
-    if (answer->kind == KEY_REQUEST_ROLE) take_account(accounts, ACCOUNT_ROLE, answer);
+    if (answer->kind == KEY_REQUEST_USERS) handle_users(accounts, access, answer);
+    if (answer->kind == KEY_REQUEST_ROLES && !accounts->only_own) handle_roles(accounts, answer);
+    if (answer->kind == KEY_REQUEST_USER) handle_account(accounts, ACCOUNT_USER, answer);
+    if (answer->kind == KEY_REQUEST_ROLE) handle_account(accounts, ACCOUNT_ROLE, answer);
     if (accounts->only_own) accounts->state = ACCOUNTS_ON;
 }
 

@@ -102,7 +102,7 @@ static void end_denied(const struct feed_client *feeds, struct feed *feed)
 }
 
 /* Handles the end of a watch: schedules a new one, or ends the feed if the error is permanent. */
-static void take_end(struct subscription *subscription, const struct client_error *error)
+static void handle_end(struct subscription *subscription, const struct client_error *error)
 {
     struct feed *feed = subscription->feed;
     if (subscription->compacted > feed->next.revision) {
@@ -133,7 +133,7 @@ static void on_event(void *context, struct client_event *event)
     }
 
     if (event->kind == CLIENT_EVENT_END) {
-        take_end(subscription, event->error);
+        handle_end(subscription, event->error);
     } else if (response->canceled) {
         subscription->is_canceled = true;
         subscription->compacted = response->compact_revision;
@@ -145,7 +145,7 @@ static void on_event(void *context, struct client_event *event)
         int64_t began = clock_monotonic();
         subscription->lags = 0;
         loop_timer_set(feeds->loop, &subscription->silence, began + SILENCE);
-        watch_feed_take(subscription->feed, response, clock_wall());
+        watch_feed_handle_response(subscription->feed, response, clock_wall());
         charge_budget(subscription, began);
     }
     feeds->on_change(feeds->context);
@@ -195,7 +195,7 @@ static void on_start_revision(void *context, struct client_reply *reply)
         return;
     }
 
-    times_inquiry_take(&subscription->inquiry, reply->response, reply->error);
+    times_inquiry_handle_response(&subscription->inquiry, reply->response, reply->error);
     if (!subscription->feeds->is_reconnecting && ask_for_start(subscription)) return;
 
     const struct time_answer answer = subscription->inquiry.answer;

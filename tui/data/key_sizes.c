@@ -92,7 +92,7 @@ static void add_row(struct key_sizes *sizes, const Cetcdpb__Usage *usage, bool i
     buf_deinit(&path);
 }
 
-static void take_result(struct key_sizes *sizes, const Cetcdpb__UsageResponse *response)
+static void store_result(struct key_sizes *sizes, const Cetcdpb__UsageResponse *response)
 {
     arena_free(sizes->arena);
     sizes->arena = arena_new();
@@ -110,15 +110,15 @@ static void take_result(struct key_sizes *sizes, const Cetcdpb__UsageResponse *r
     end_work(sizes, NULL);
 }
 
-static void take_page(struct key_sizes *sizes, const Etcdserverpb__RangeResponse *page)
+static void handle_page(struct key_sizes *sizes, const Etcdserverpb__RangeResponse *page)
 {
-    usage_pages_take(sizes->pages, page);
+    usage_pages_add(sizes->pages, page);
     usage_pages_progress(sizes->pages, &sizes->keys_read, &sizes->keys_in_all);
     if (usage_pages_next(sizes->pages) != NULL) return;
     struct arena *arena = arena_new();
     const Cetcdpb__UsageResponse *response = usage_pages_finish(sizes->pages, arena);
     sizes->pages = NULL;
-    take_result(sizes, response);
+    store_result(sizes, response);
     arena_free(arena);
 }
 
@@ -137,9 +137,9 @@ void key_sizes_answer(struct key_sizes *sizes, const struct key_answer *answer)
     else if (answer->error != NULL)
         end_work(sizes, answer->error);
     else if (sizes->pages != NULL)
-        take_page(sizes, (const Etcdserverpb__RangeResponse *)answer->message);
+        handle_page(sizes, (const Etcdserverpb__RangeResponse *)answer->message);
     else
-        take_result(sizes, (const Cetcdpb__UsageResponse *)answer->message);
+        store_result(sizes, (const Cetcdpb__UsageResponse *)answer->message);
 }
 
 bool key_sizes_cover(const struct key_sizes *sizes, struct bytes prefix)

@@ -111,7 +111,7 @@ bool lock_search_next(struct lock_search *search, struct key_request *request)
     return true;
 }
 
-static void take_scan(struct lock_search *search, const struct key_answer *answer)
+static void handle_scan(struct lock_search *search, const struct key_answer *answer)
 {
     search->is_scanning = false;
     if (answer->error != NULL) search->scan = key_answer_failure(answer);
@@ -130,7 +130,7 @@ void lock_search_answer(struct lock_search *search, const struct key_answer *ans
         for (size_t i = 0; i < answer->key_count; i++)
             want_lock_of(search, bytes_of(answer->keys[i].data, answer->keys[i].len), answer->lease);
     } else if (answer->id == SCAN_ID) {
-        take_scan(search, answer);
+        handle_scan(search, answer);
     } else {
         lock_table_answer(&search->locks, answer);
     }

@@ -124,7 +124,7 @@ static int compare_ages(const void *a, const void *b)
     return (first > second) - (first < second);
 }
 
-static void take_queue(struct lock_queue *lock, const struct key_answer *answer)
+static void handle_queue(struct lock_queue *lock, const struct key_answer *answer)
 {
     int64_t valued = lock->has_value ? lock->keys[0].modified : 0;
     lock->state = answer->error != NULL ? key_answer_failure(answer)
@@ -144,7 +144,7 @@ static void take_queue(struct lock_queue *lock, const struct key_answer *answer)
     lock->needs_value = lock->count > 0 && !lock->has_value;
 }
 
-static void take_value(struct lock_queue *lock, const struct key_answer *answer)
+static void handle_value(struct lock_queue *lock, const struct key_answer *answer)
 {
     enum { VALUE_KEPT = 256 };
     lock->needs_value = false;
@@ -162,8 +162,8 @@ void lock_table_answer(struct lock_table *table, const struct key_answer *answer
         if (lock->serial != answer->id) continue;
         lock->is_asked = false;
         if (answer->kind == KEY_REQUEST_LIST)
-            take_queue(lock, answer);
+            handle_queue(lock, answer);
         else
-            take_value(lock, answer);
+            handle_value(lock, answer);
     }
 }

@@ -235,7 +235,7 @@ struct change_reader {
     struct buf page;
 };
 
-static void take_change(struct change_reader *changes, const struct wire_field *field)
+static void apply_change(struct change_reader *changes, const struct wire_field *field)
 {
     if (field->number == FIELD_SAME)
         for (uint64_t i = 0; i < field->value && changes->before.size > 0; i++)
@@ -245,8 +245,8 @@ static void take_change(struct change_reader *changes, const struct wire_field *
     buf_append_bytes(&changes->page, field->bytes);
 }
 
-static void take_page(struct recording *recording, struct step *step, struct buf *last,
-                      struct change_reader *changes)
+static void finish_page(struct recording *recording, struct step *step, struct buf *last,
+                        struct change_reader *changes)
 {
     buf_append_bytes(&changes->page, changes->before);
     struct scrape *scrape = arena_alloc(recording->arena, sizeof(*scrape));
@@ -298,13 +298,14 @@ static bool read_step(struct recording *recording, struct pages *pages, struct b
             changes.before = BYTES_EMPTY;
             buf_append_bytes(&changes.page, field.bytes);
         }
-        take_change(&changes, &field);
+        apply_change(&changes, &field);
     }
 
     const ProtobufCMessage *message = step->answer.message;
     good &=
         !reader.failed && (message == NULL || message->descriptor == answer_descriptor(step->answer.kind));
-    if (good && last != NULL && step->answer.failure.why == NULL) take_page(recording, step, last, &changes);
+    if (good && last != NULL && step->answer.failure.why == NULL)
+        finish_page(recording, step, last, &changes);
     buf_deinit(&changes.page);
     bool has_content = step->is_refresh || step->answer.failure.why != NULL || step->answer.message != NULL ||
                        step->metrics != NULL;

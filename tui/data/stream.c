@@ -232,7 +232,7 @@ int64_t stream_next_lease(struct stream *stream)
     return lease;
 }
 
-void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended)
+void stream_set_lease_state(struct stream *stream, int64_t lease, bool has_ended)
 {
     /* A lease that ends deletes all its keys in one revision. So of the events with this lease, only those of the
      * newest revision can be its end. */

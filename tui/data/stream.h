@@ -75,8 +75,8 @@ void stream_pause(struct stream *stream, bool paused);
 struct completeness stream_completeness(const struct stream *stream);
 
 /* Returns the lease of a deleted key, or 0 if none needs checking. The caller asks the cluster whether the lease
- * has ended, and passes the answer to stream_take_lease_state. */
+ * has ended, and passes the answer to stream_set_lease_state. */
 int64_t stream_next_lease(struct stream *stream);
-void stream_take_lease_state(struct stream *stream, int64_t lease, bool has_ended);
+void stream_set_lease_state(struct stream *stream, int64_t lease, bool has_ended);
 
 #endif

@@ -111,7 +111,7 @@ static bool make_room_below(struct stream_window *window)
 }
 
 /* Extends the window over the next event, and stores it if it passes. Returns false if the window is full. */
-static bool take_newer(struct stream_window *window, struct stream_event *event)
+static bool add_newer(struct stream_window *window, struct stream_event *event)
 {
     if (event->passes && !make_room_below(window)) return false;
     if (event->passes) event_queue_append(&window->events, event);
@@ -122,7 +122,7 @@ static bool take_newer(struct stream_window *window, struct stream_event *event)
 
 /* Extends the window from a queue that has all events between its ends. Returns false if the next event must come from
  * elsewhere. */
-static bool take_newer_from(struct stream_window *window, const struct event_queue *queue)
+static bool add_newer_from(struct stream_window *window, const struct event_queue *queue)
 {
     struct position limit = earlier_of(limit_of(window), queue->end);
     if (position_is_before(window->events.end, queue->begin) ||
@@ -135,7 +135,7 @@ static bool take_newer_from(struct stream_window *window, const struct event_que
 
     for (size_t until = event_queue_find(queue, limit); i < until; i++) {
         if (!reapply_filter(window, event_queue_at(queue, i))) return false;
-        if (!take_newer(window, event_queue_at(queue, i))) return true;
+        if (!add_newer(window, event_queue_at(queue, i))) return true;
     }
     window->events.end = limit;
     return true;
@@ -143,8 +143,8 @@ static bool take_newer_from(struct stream_window *window, const struct event_que
 
 static void grow_down(struct stream_window *window)
 {
-    (void)take_newer_from(window, &window->unfiltered);
-    if (is_at_limit(window) || take_newer_from(window, window->recent)) {
+    (void)add_newer_from(window, &window->unfiltered);
+    if (is_at_limit(window) || add_newer_from(window, window->recent)) {
         watch_feed_stop(&window->newer);
     } else if (!window->is_pinned) {
         start_over(window, limit_of(window), false);
@@ -154,12 +154,12 @@ static void grow_down(struct stream_window *window)
     }
 }
 
-/* Takes an event from the feed `newer`, unless the recent events have supplied it in the meantime. */
-static void take_from_newer(struct stream_window *window, struct stream_event *event)
+/* Adds an event from the feed `newer`, unless the recent events have supplied it in the meantime. */
+static void handle_newer_event(struct stream_window *window, struct stream_event *event)
 {
     if (!position_is_before(event->at, limit_of(window)))
         window->events.end = limit_of(window);
-    else if (!position_is_before(event->at, window->events.end) && !take_newer(window, event))
+    else if (!position_is_before(event->at, window->events.end) && !add_newer(window, event))
         watch_feed_stop(&window->newer);
     stream_event_release(event);
     stream_window_update(window);
@@ -171,7 +171,7 @@ static void on_newer_event(struct feed *feed, struct position at, const Mvccpb__
     struct stream_event *event = stream_event_new(at, from, 0);
     (void)wall;
     stream_window_apply_filter(window, event, from);
-    take_from_newer(window, event);
+    handle_newer_event(window, event);
 }
 
 static void on_newer_gap(struct feed *feed, struct position from)
@@ -188,7 +188,7 @@ static void on_newer_gap(struct feed *feed, struct position from)
     watch_feed_stop(feed);
     struct stream_event *gap = stream_event_new_gap(end, to);
     stream_window_apply_filter(window, gap, NULL);
-    take_from_newer(window, gap);
+    handle_newer_event(window, gap);
 }
 
 static void on_newer_progress(struct feed *feed)
@@ -202,7 +202,7 @@ static void on_newer_progress(struct feed *feed)
 /* ---- Older events ---- */
 
 /* Adds an event at the top of the window. Returns false if the window is full. */
-static bool take_older(struct stream_window *window, struct stream_event *event)
+static bool add_older(struct stream_window *window, struct stream_event *event)
 {
     struct event_queue *events = &window->events;
     size_t kept_below = window->rows_to_climb > 0 ? 0 : window->height;
@@ -226,7 +226,7 @@ static bool take_older(struct stream_window *window, struct stream_event *event)
 }
 
 /* Extends the window upwards with the queue's events that come right before it. */
-static void take_older_from(struct stream_window *window, const struct event_queue *queue)
+static void add_older_from(struct stream_window *window, const struct event_queue *queue)
 {
     struct event_queue *events = &window->events;
     if (!position_is_before(queue->begin, events->begin)) return;
@@ -234,7 +234,7 @@ static void take_older_from(struct stream_window *window, const struct event_que
     for (size_t i = event_queue_find(queue, events->begin); i-- > 0;) {
         struct stream_event *event = event_queue_at(queue, i);
         if (!reapply_filter(window, event) || (taken >= ROWS_AHEAD && window->rows_wanted == 0)) return;
-        if (event->passes && !take_older(window, event)) {
+        if (event->passes && !add_older(window, event)) {
             window->rows_wanted = 0;
             return;
         }
@@ -247,9 +247,9 @@ static void take_older_from(struct stream_window *window, const struct event_que
 static void grow_up(struct stream_window *window)
 {
     if (window->older.state != FEED_IDLE || window->rows_wanted == 0) return;
-    take_older_from(window, window->recent);
+    add_older_from(window, window->recent);
     if (window->rows_wanted > 0 && !position_is_before(window->unfiltered.end, window->events.begin))
-        take_older_from(window, &window->unfiltered);
+        add_older_from(window, &window->unfiltered);
     struct position begin = window->events.begin, floor = floor_of(window);
     if (window->rows_wanted == 0 || !position_is_before(floor, begin)) {
         stop_older(window);
@@ -272,7 +272,7 @@ static void on_older_progress(struct feed *feed)
     window->span_revisions = window->span.count < window->height ? covered * SPAN_GROWTH : covered;
     if (window->span_revisions < 1) window->span_revisions = 1;
 
-    take_older_from(window, &window->span);
+    add_older_from(window, &window->span);
     if (window->events.begin.revision < window->origin) window->origin = window->events.begin.revision;
     event_queue_reset(&window->span, start_of(0));
     if (window->rows_wanted == 0) stop_older(window);

@@ -136,7 +136,7 @@ bool version_cursor_next(struct version_cursor *cursor, struct key_request *requ
     return true;
 }
 
-static void take_newest(struct version_cursor *cursor, const struct key_version *found)
+static void store_newest(struct version_cursor *cursor, const struct key_version *found)
 {
     cursor->newest = *found;
     cursor->newest.value = (struct buf){0};
@@ -167,13 +167,13 @@ static void bisect(struct version_cursor *cursor, const struct key_version *foun
     cursor->steps--;
 }
 
-static void take_version(struct version_cursor *cursor, const struct key_answer *answer)
+static void handle_version(struct version_cursor *cursor, const struct key_answer *answer)
 {
     int64_t revision = cursor->asked_revision != 0 ? cursor->asked_revision : answer->revision;
     struct key_version found = {.mod_revision = revision};
     if (answer->kv_count > 0) key_version_set(&found, answer->kvs[0], SIZE_MAX);
     found.held_at = revision;
-    if (cursor->asked_revision == 0) take_newest(cursor, &found);
+    if (cursor->asked_revision == 0) store_newest(cursor, &found);
 
     if (cursor->asks == ASKS_LATER) {
         bisect(cursor, answer->is_compacted ? NULL : &found);
@@ -199,7 +199,7 @@ void version_cursor_answer(struct version_cursor *cursor, const struct key_answe
         cursor->has_failed = true;
         cursor->failure = key_answer_failure(answer);
     } else {
-        take_version(cursor, answer);
+        handle_version(cursor, answer);
     }
     cursor->asks = ASKS_NOTHING;
     settle(cursor);

@@ -58,7 +58,7 @@ static void pass_revision(struct feed *feed, int64_t revision)
     feed->state = feed->next.revision > feed->present ? FEED_LIVE : FEED_CATCHING_UP;
 }
 
-static void take_event(struct feed *feed, const Mvccpb__Event *event, int64_t wall)
+static void handle_event(struct feed *feed, const Mvccpb__Event *event, int64_t wall)
 {
     if (event->kv == NULL) return;
     if (event->kv->mod_revision != feed->sent.revision)
@@ -71,13 +71,13 @@ static void take_event(struct feed *feed, const Mvccpb__Event *event, int64_t wa
     feed->reader->on_event(feed, at, event, wall);
 }
 
-void watch_feed_take(struct feed *feed, const Etcdserverpb__WatchResponse *response, int64_t wall)
+void watch_feed_handle_response(struct feed *feed, const Etcdserverpb__WatchResponse *response, int64_t wall)
 {
     int64_t revision = response->header == NULL ? 0 : response->header->revision;
     uint64_t stops = feed->stops;
     if (revision > feed->seen) feed->seen = revision;
     for (size_t i = 0; i < response->n_events; i++) {
-        take_event(feed, response->events[i], wall);
+        handle_event(feed, response->events[i], wall);
         if (feed->stops != stops) return;
     }
 

@@ -88,7 +88,7 @@ struct completeness watch_feed_completeness(const struct feed *feed);
 
 /* Processes one watch response or fragment. The watch must start at feed->next.revision, and its `created` response
  * must come first. A later response without events means that the watch has caught up. */
-void watch_feed_take(struct feed *feed, const Etcdserverpb__WatchResponse *response, int64_t wall);
+void watch_feed_handle_response(struct feed *feed, const Etcdserverpb__WatchResponse *response, int64_t wall);
 /* Tells the feed that its watch has broken, and that the source will open a new one. */
 void watch_feed_break(struct feed *feed);
 /* Like watch_feed_break, for a watch that a compaction has ended. The feed skips to `revision`, and reports the gap. */

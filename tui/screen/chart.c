@@ -228,9 +228,9 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
     plot.area = (struct panel){rest.x + names, rest.y, rest.width - names - VALUE_WIDTH - 1, rest.height};
     draw_axes(&plot, panel, title_end, largest(&all, 0, age_at(&plot, -1)));
     int rows = rest.height / (int)lanes;
-    panel_take_rows(&rest, rest.height % (int)lanes);
+    panel_cut_rows(&rest, rest.height % (int)lanes);
     for (size_t i = 0; i < lanes; i++)
-        draw_lane(&plot, &(struct lane){&all.series[i], all.count / lanes, panel_take_rows(&rest, rows)});
+        draw_lane(&plot, &(struct lane){&all.series[i], all.count / lanes, panel_cut_rows(&rest, rows)});
 }
 
 /* ---- Stacks ---- */

@@ -12,7 +12,7 @@ struct panel panel_inside(struct panel panel)
                           within(panel.height - PANEL_FRAME, panel.height)};
 }
 
-struct panel panel_take_rows(struct panel *rest, int rows)
+struct panel panel_cut_rows(struct panel *rest, int rows)
 {
     struct panel part = *rest;
     part.height = within(rows, rest->height);
@@ -21,7 +21,7 @@ struct panel panel_take_rows(struct panel *rest, int rows)
     return part;
 }
 
-struct panel panel_take_columns(struct panel *rest, int columns)
+struct panel panel_cut_columns(struct panel *rest, int columns)
 {
     struct panel part = *rest;
     part.width = within(columns, rest->width);

@@ -14,9 +14,9 @@ struct panel {
 /* The area inside the frame, less one blank column at each side. */
 struct panel panel_inside(struct panel panel);
 /* Cuts up to `rows` rows off the top of `rest`, and returns them. */
-struct panel panel_take_rows(struct panel *rest, int rows);
+struct panel panel_cut_rows(struct panel *rest, int rows);
 /* Cuts up to `columns` columns off the left of `rest`, and returns them. */
-struct panel panel_take_columns(struct panel *rest, int columns);
+struct panel panel_cut_columns(struct panel *rest, int columns);
 
 /* Draws frame and title. Returns the column for panel_remark. */
 int panel_draw(struct canvas *canvas, struct panel panel, enum style style, const char *title);

@@ -207,7 +207,7 @@ void screen_lend(void)
     sigaction(SIGTSTP, &stops, &stop_action);
 }
 
-void screen_take_back(void)
+void screen_reclaim(void)
 {
     sigaction(SIGTSTP, &stop_action, NULL);
     reset_prog_mode();
@@ -346,7 +346,7 @@ static int hold(wint_t code)
 }
 
 /* Returns whether the character or key belongs to the terminal's report. Anything else ends one. */
-static bool take_report(int kind, wint_t code, struct input *input)
+static bool consume_report(int kind, wint_t code, struct input *input)
 {
     bool is_key = kind == KEY_CODE_YES, was_in_report = is_in_report;
     size_t size = strlen(report);
@@ -410,7 +410,7 @@ static bool read_key(struct input *input)
         screen_release_escape(input);
         return true;
     }
-    if (take_report(kind, code, input)) return true;
+    if (consume_report(kind, code, input)) return true;
     *input = (struct input){.key = (uint32_t)code};
     if (kind == KEY_CODE_YES && special_key(code) == INPUT_PASTE) is_in_paste = code == PASTE_BEGINS;
     if (kind == KEY_CODE_YES && code == KEY_MOUSE)

@@ -16,7 +16,7 @@ void screen_set_theme(const struct theme *chosen);
 void screen_close(void);
 /* Lends the terminal to another program in its original state, and takes it back. */
 void screen_lend(void);
-void screen_take_back(void);
+void screen_reclaim(void);
 /* Call this when the process goes on after a stop: the shell has set the terminal up for itself meanwhile. */
 void screen_resume(void);
 void screen_size(int *width, int *height);

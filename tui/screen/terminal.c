@@ -37,7 +37,7 @@ static void suspend(void)
 {
     screen_lend();
     (void)kill(0, SIGTSTP);
-    screen_take_back();
+    screen_reclaim();
 }
 
 static void read_keys(struct terminal *terminal)
@@ -70,10 +70,10 @@ static void on_escape_timer(struct loop *loop, struct loop_timer *timer)
     if (terminal->lent == TERMINAL_OURS) redraw(terminal);
 }
 
-static void take_back(struct terminal *terminal)
+static void reclaim(struct terminal *terminal)
 {
     terminal->lent = TERMINAL_OURS;
-    screen_take_back();
+    screen_reclaim();
     redraw(terminal);
 }
 
@@ -85,7 +85,7 @@ static void on_keyboard(uv_poll_t *poll, int status, int events)
         end(terminal, 0);
     } else if (terminal->lent == TERMINAL_SHOWS_OUTPUT) {
         char line[256]; /* the terminal is not in raw mode now, so it delivers whole lines */
-        if (read(STDIN_FILENO, line, sizeof(line)) >= 0) take_back(terminal);
+        if (read(STDIN_FILENO, line, sizeof(line)) >= 0) reclaim(terminal);
     } else {
         read_keys(terminal);
     }
@@ -113,7 +113,7 @@ static void on_job_end(struct foreground_job *job, int status)
         printf("\nPress Enter to return to etcdtop. ");
         fflush(stdout);
     } else {
-        take_back(terminal);
+        reclaim(terminal);
     }
 }
 
@@ -130,7 +130,7 @@ struct error *terminal_lend(struct terminal *terminal, char **arguments, char **
     struct error *error = foreground_job_start(&terminal->job, terminal->loop, arguments, environment);
     if (error != NULL) {
         listen_to_keys(terminal);
-        take_back(terminal);
+        reclaim(terminal);
     }
     return error;
 }
@@ -146,7 +146,7 @@ static void on_signal(uv_signal_t *handle, int number)
         if (!ends || (number == SIGINT && terminal->job.is_running)) return;
         if (!terminal->job.is_running) {
             if (number == SIGINT)
-                take_back(terminal);
+                reclaim(terminal);
             else
                 end(terminal, 128 + number);
             return;

@@ -163,7 +163,7 @@ static void set(struct view *view, struct app *app)
     run_on_subject(view, app, "set");
 }
 
-static void take_value(struct view *view, struct app *app, const char *const *answers)
+static void confirm_value(struct view *view, struct app *app, const char *const *answers)
 {
     struct config *own = (struct config *)view;
     buf_append_byte(&own->list.subject, '=');
@@ -182,7 +182,7 @@ static void run_set(struct view *view, struct app *app)
     buf_clear(&own->before);
     buf_append_string(&own->before,
                       is_same_everywhere(own, row) ? text_at(own, row, 0) : "not the same everywhere");
-    app_prompt(app, &field, 1, take_value);
+    app_prompt(app, &field, 1, confirm_value);
 }
 
 static const char *why_not_set(const struct view *view)

@@ -121,7 +121,7 @@ static void run_connect(struct view *view, struct app *app)
 
 static const char *why_not_log_in(const struct view *view)
 {
-    return app_takes_commands(view->app) ? NULL : "there is no cluster to log in to";
+    return app_accepts_commands(view->app) ? NULL : "there is no cluster to log in to";
 }
 
 static const struct binding bindings[] = {

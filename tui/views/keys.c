@@ -121,7 +121,7 @@ struct value_options keys_value_options(const struct keys_view *keys)
 /* In stored data, no time passes. */
 static int64_t lease_clock(const struct keys_view *keys)
 {
-    return app_takes_commands(keys->view.app) ? app_model(keys->view.app)->now : 0;
+    return app_accepts_commands(keys->view.app) ? app_model(keys->view.app)->now : 0;
 }
 
 struct lease_time keys_lease_time(const struct keys_view *keys, int64_t lease)
@@ -824,7 +824,7 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
     struct key_answer own = *answer;
     own.id = answer->id / SOURCES;
     enum source source = answer->id % SOURCES;
-    if (source == FROM_DELETION) keys_take_count(keys, &own);
+    if (source == FROM_DELETION) keys_handle_count(keys, &own);
     if (source == FROM_DETAIL) take_detail(keys, &own);
     if (source == FROM_LEASES) lease_times_answer(&keys->leases, &own);
     if (source != FROM_TREE) return;

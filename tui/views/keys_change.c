@@ -174,7 +174,7 @@ static const char *check_value(struct bytes answer)
     return has_zero ? "a NUL byte needs :put or an editor" : value_check_line(answer);
 }
 
-static void take_value(struct view *view, struct app *app, const char *const *answers)
+static void submit_value(struct view *view, struct app *app, const char *const *answers)
 {
     buf_append_string(&keys_of(view)->unsaved_edit, answers[0]);
     edit(keys_of(view), app, answers[0]);
@@ -207,7 +207,7 @@ void keys_edit(struct view *view, struct app *app)
                                        .may_be_empty = true,
                                        .takes_lines = true,
                                        .check = check_value},
-                   1, take_value);
+                   1, submit_value);
 }
 
 /* ---- Reverting ---- */
@@ -267,12 +267,12 @@ static void transfer(struct keys_view *keys, struct app *app, const char *comman
     app_run(app, &(struct app_job){.line = line, .then = keys->changes_prefix ? NULL : select_changed});
 }
 
-static void take_new_name(struct view *view, struct app *app, const char *const *answers)
+static void move_to_name(struct view *view, struct app *app, const char *const *answers)
 {
     transfer(keys_of(view), app, "mv", answers[0]);
 }
 
-static void take_name_of_copy(struct view *view, struct app *app, const char *const *answers)
+static void copy_to_name(struct view *view, struct app *app, const char *const *answers)
 {
     transfer(keys_of(view), app, "cp", answers[0]);
 }
@@ -293,12 +293,12 @@ static void ask_for_name(struct keys_view *keys, struct app *app, const char *la
 
 void keys_rename(struct view *view, struct app *app)
 {
-    ask_for_name(keys_of(view), app, "new name", take_new_name);
+    ask_for_name(keys_of(view), app, "new name", move_to_name);
 }
 
 void keys_duplicate(struct view *view, struct app *app)
 {
-    ask_for_name(keys_of(view), app, "name of the duplicate", take_name_of_copy);
+    ask_for_name(keys_of(view), app, "name of the duplicate", copy_to_name);
 }
 
 /* ---- Deleting ---- */
@@ -349,7 +349,7 @@ static void ask_to_delete_counted(struct keys_view *keys, struct app *app)
     }
 }
 
-void keys_take_count(struct keys_view *keys, const struct key_answer *answer)
+void keys_handle_count(struct keys_view *keys, const struct key_answer *answer)
 {
     enum deletion_state state = deletion_answer(&keys->deletion, answer);
     if (state == DELETION_FAILED)
@@ -358,7 +358,7 @@ void keys_take_count(struct keys_view *keys, const struct key_answer *answer)
         ask_to_delete_counted(keys, keys->view.app);
 }
 
-/* Starts counting the keys under the marked rows or, if none is marked, under the selected row. keys_take_count
+/* Starts counting the keys under the marked rows or, if none is marked, under the selected row. keys_handle_count
  * then asks for confirmation. */
 static void count_to_delete(struct keys_view *keys, struct app *app)
 {

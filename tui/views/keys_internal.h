@@ -114,7 +114,7 @@ void keys_delete(struct view *view, struct app *app);
 void keys_rename(struct view *view, struct app *app);
 void keys_duplicate(struct view *view, struct app *app);
 /* Takes the count of one range of keys->deletion. After the last one, asks the user to confirm. */
-void keys_take_count(struct keys_view *keys, const struct key_answer *answer);
+void keys_handle_count(struct keys_view *keys, const struct key_answer *answer);
 
 /* ---- keys_table.c ---- */
 

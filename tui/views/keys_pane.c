@@ -192,7 +192,7 @@ void keys_layout_frame(struct keys_view *keys, struct panel body, int table_widt
     }
     struct panel area = pane_rest(pane);
     if (area.height > RULE_ROWS_LEAST || (size_t)area.height > keys->lines.box.count)
-        panel_take_rows(&area, 1);
+        panel_cut_rows(&area, 1);
     keys->value_area = (struct panel){area.x, area.y, keys->value_area.width, area.height};
     text_box_fit(&keys->lines.box, (size_t)area.height);
 }

@@ -179,11 +179,11 @@ static void draw_rows(const struct keys_view *keys, struct canvas *canvas, struc
 
     canvas_left(canvas, rest.x + SIGN_WIDTH, rest.y, rest.width - SIGN_WIDTH, STYLE_HEADING,
                 titles[KEYS_NAME]);
-    draw_numbers(keys, NULL, widths, canvas, panel_take_rows(&rest, 1));
+    draw_numbers(keys, NULL, widths, canvas, panel_cut_rows(&rest, 1));
     for (size_t i = top; i < end; i++) {
         const struct key_row *row = keyspace_row(keys->keyspace, i);
-        struct panel area = panel_take_rows(&rest, 1), name = area;
-        panel_take_columns(&name, indent_of(row));
+        struct panel area = panel_cut_rows(&rest, 1), name = area;
+        panel_cut_columns(&name, indent_of(row));
         if (row->kind == KEY_ROW_NODE) {
             name.width = widths[KEYS_NAME] - indent_of(row);
             draw_name(row->node, &names, i - top, canvas, name);

@@ -174,7 +174,7 @@ static void cell(const struct list *list, const void *item, size_t column, struc
 static void describe_renewals(const struct leases *leases, const struct lease *lease, struct pane *pane)
 {
     const struct lease_start *start = &lease->start;
-    if (start->at == 0 || !app_takes_commands(pane->app)) return;
+    if (start->at == 0 || !app_accepts_commands(pane->app)) return;
     struct unit_text ago = units_age(MAX(leases->list.model->now - start->at, 0));
     if (start->renewed_before != 0)
         pane_say(pane, "renewed", STYLE_NORMAL, "%s ago, and %s before that", ago.text,

@@ -14,7 +14,7 @@ static const char *why_not_alive(const struct view *view)
 
 static const char *why_not_command(const struct view *view)
 {
-    return app_takes_commands(view->app) ? NULL : "commands need a running cluster";
+    return app_accepts_commands(view->app) ? NULL : "commands need a running cluster";
 }
 
 static const char *why_not_time_to_live(const struct view *view)

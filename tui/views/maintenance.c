@@ -198,7 +198,7 @@ static const struct list_type database_list = {
 
 static const char *why_not_at_cluster(const struct view *view)
 {
-    if (!app_takes_commands(view->app)) return "no command runs in the past";
+    if (!app_accepts_commands(view->app)) return "no command runs in the past";
     return app_model(view->app)->members_up == 0 ? "no member answers" : NULL;
 }
 

@@ -40,7 +40,7 @@ const struct model_member *member_rows_selected(const struct view *view)
 const char *member_rows_why_not(const struct view *view)
 {
     const struct model_member *member = member_rows_selected(view);
-    if (!app_takes_commands(view->app)) return "no command runs in the past";
+    if (!app_accepts_commands(view->app)) return "no command runs in the past";
     if (member == NULL) return "no member is selected";
     if (model_member_is_foreign(app_model(view->app), member))
         return "this member belongs to another cluster";
@@ -74,7 +74,7 @@ bool member_seems_lost(const struct model_member *member)
 bool member_may_change(const struct app *app)
 {
     const struct model *model = app_model(app);
-    return app_takes_commands(app) && !model->access.is_limited && model->verdict.reads == MODEL_YES;
+    return app_accepts_commands(app) && !model->access.is_limited && model->verdict.reads == MODEL_YES;
 }
 
 /* The member as a set of the facts' subjects, or 0. The facts are those of the last refresh, and rows may have come,

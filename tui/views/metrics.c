@@ -228,7 +228,7 @@ static void draw_charts(const struct list *list, struct canvas *canvas, struct p
 
     char *title = mem_printf("%s%s", sample->name, is_counter(sample) ? " per second" : "");
     int below = panel_charts_height(area.width, list->model, charts, ((const struct metrics *)list)->serial);
-    panel_draw_history(canvas, panel_take_rows(&area, area.height < 24 ? area.height : area.height - below),
+    panel_draw_history(canvas, panel_cut_rows(&area, area.height < 24 ? area.height : area.height - below),
                        list->model, title, sample->history == NULL ? &empty : sample->history,
                        strstr(title, "_bytes") != NULL         ? units_bytes
                        : strstr(title, "_seconds_sum") != NULL ? units_seconds

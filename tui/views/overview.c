@@ -226,10 +226,10 @@ static void arrange_charts(struct overview *overview, struct panel area, int lan
         int left = rows - row - 1, share = area.height / (left + 1) - PANEL_FRAME;
         int own = (share + lanes - 1) / lanes * lanes + PANEL_FRAME;
         if (area.height - own < left * height) own = most(own - lanes, height);
-        struct panel line = panel_take_rows(&area, left == 0 ? area.height : own);
+        struct panel line = panel_cut_rows(&area, left == 0 ? area.height : own);
         for (int column = 0; column < columns; column++)
             overview->charts[row * columns + column] =
-                panel_take_columns(&line, line.width / (columns - column));
+                panel_cut_columns(&line, line.width / (columns - column));
     }
 }
 
@@ -239,7 +239,7 @@ static void arrange_lists(struct overview *overview, struct panel line)
     struct panel *lists[] = {&overview->events, &overview->writers, &overview->busiest, &overview->space};
     int count = (int)(sizeof(lists) / sizeof(lists[0]));
     int first = overview->events.height > 0, end = least(first + most(line.width / LIST_WIDTH, 1), count);
-    for (int i = first; i < count; i++) *lists[i] = panel_take_columns(&line, line.width / most(end - i, 1));
+    for (int i = first; i < count; i++) *lists[i] = panel_cut_columns(&line, line.width / most(end - i, 1));
 }
 
 /* From the top: members, findings beside the links, changes, charts, lists. If rows are few, findings come first,
@@ -248,7 +248,7 @@ static void arrange(struct overview *overview, const struct model *model, struct
 {
     int frame = 1 + PANEL_FRAME, member_rows = most((int)overview->list.row_count, 1);
     member_rows = least(member_rows, most((rest.height - frame) / 2, 1));
-    overview->table = panel_take_rows(&rest, member_rows + frame);
+    overview->table = panel_cut_rows(&rest, member_rows + frame);
     selection_fit(&overview->list.window, overview->list.row_count, (size_t)member_rows);
 
     struct panel links = panel_links_size(model);
@@ -278,14 +278,14 @@ static void arrange(struct overview *overview, const struct model *model, struct
         charts = 0;
     }
 
-    struct panel line = panel_take_rows(&rest, rest.height < LIST_LEAST ? 0 : findings);
-    overview->findings = panel_take_columns(&line, line.width - links.width - beside);
-    overview->events = panel_take_columns(&line, beside);
-    overview->links = panel_take_columns(&line, links.width);
-    overview->changes = panel_take_rows(&rest, changes);
+    struct panel line = panel_cut_rows(&rest, rest.height < LIST_LEAST ? 0 : findings);
+    overview->findings = panel_cut_columns(&line, line.width - links.width - beside);
+    overview->events = panel_cut_columns(&line, beside);
+    overview->links = panel_cut_columns(&line, links.width);
+    overview->changes = panel_cut_rows(&rest, changes);
     memset(overview->charts, 0, sizeof(overview->charts));
-    arrange_charts(overview, panel_take_rows(&rest, charts), most((int)model->member_count, 1));
-    arrange_lists(overview, panel_take_rows(&rest, rest.height < LIST_LEAST ? 0 : rest.height));
+    arrange_charts(overview, panel_cut_rows(&rest, charts), most((int)model->member_count, 1));
+    arrange_lists(overview, panel_cut_rows(&rest, rest.height < LIST_LEAST ? 0 : rest.height));
 }
 
 static void overview_layout(struct view *view, const struct model *model, int width, int height)

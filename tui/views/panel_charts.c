@@ -251,9 +251,9 @@ static void draw_grid(struct canvas *canvas, struct panel area, const struct mod
     int rows = MIN(MAX(area.height / BELOW_ROWS, 1), grid_bands(charts, area.width));
     int count = MIN(charts->count, rows * grid_columns(area.width));
     for (const enum panel_chart *next = charts->items; rows > 0; rows--) {
-        struct panel line = panel_take_rows(&area, area.height / rows);
+        struct panel line = panel_cut_rows(&area, area.height / rows);
         for (int left = count / rows; left > 0; left--, count--)
-            panel_draw_chart(canvas, panel_take_columns(&line, line.width / left), model, *next++, only);
+            panel_draw_chart(canvas, panel_cut_columns(&line, line.width / left), model, *next++, only);
     }
 }
 
@@ -276,7 +276,7 @@ static void draw_flat(struct canvas *canvas, struct panel panel, const struct mo
     }
 
     for (int i = 0; i < charts->count && rest.height > 0; i++) {
-        struct panel row = panel_take_rows(&rest, 1);
+        struct panel row = panel_cut_rows(&rest, 1);
         build(&built, model, charts->items[i], only, rest.width / 2);
         buf_clear(&text);
         chart_write_flat(&built.chart, &text);
@@ -297,7 +297,7 @@ void panel_draw_charts(struct canvas *canvas, struct panel area, const struct mo
         int lines = MIN(flat.count, area.height - CHART_HEIGHT_LEAST - PANEL_FRAME);
         int height = lines > 0 ? area.height - lines - PANEL_FRAME : area.height;
         height = MIN(height, grid_height(&lively, area.width));
-        draw_grid(canvas, panel_take_rows(&area, height), model, &lively, only);
+        draw_grid(canvas, panel_cut_rows(&area, height), model, &lively, only);
     }
     area.height = MIN(area.height, flat_height(&flat));
     if (area.height > PANEL_FRAME) draw_flat(canvas, area, model, &flat, only);
@@ -320,6 +320,6 @@ void panel_draw_activity(struct canvas *canvas, struct panel area, const struct 
     static const enum panel_chart charts[] = {CHART_REQUESTS, CHARTS};
     if (!panel_shows_activity(area, model)) return;
     int writers = area.height - panel_charts_height(area.width, model, charts, 0);
-    panel_draw_writers(canvas, panel_take_rows(&area, writers), model, true);
+    panel_draw_writers(canvas, panel_cut_rows(&area, writers), model, true);
     panel_draw_charts(canvas, area, model, charts, 0);
 }

@@ -25,7 +25,7 @@ static void write_wrapped(struct canvas *canvas, struct panel *area, const char 
 {
     int width = area->width - LABEL;
     for (; text[0] != 0 && width >= LABEL && area->height > 0; label = "") {
-        struct panel row = panel_take_rows(area, 1);
+        struct panel row = panel_cut_rows(area, 1);
         struct bytes line =
             area->height == 0 ? bytes_from_string(text) : wrap_next(&text, (struct wrap){.columns = width});
         if (canvas != NULL) canvas_text(canvas, row.x, row.y, STYLE_DIM, label);
@@ -39,7 +39,7 @@ static void write_advice(struct canvas *canvas, struct panel *area, const struct
     const struct model_finding *finding = &model->findings[0];
     struct buf next = {0};
     if (finding->command[0] != 0) report_command(finding->command, model->program, &next);
-    struct panel row = panel_take_rows(area, 1);
+    struct panel row = panel_cut_rows(area, 1);
     if (canvas != NULL) canvas_text(canvas, row.x, row.y, STYLE_HEADING, "what to do first");
     write_wrapped(canvas, area, finding->is_guess ? "maybe" : "likely", STYLE_NORMAL, finding->cause);
     write_wrapped(canvas, area, "do", STYLE_NORMAL, finding->advice);
@@ -140,7 +140,7 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
     int x = panel_draw(canvas, panel, STYLE_TITLE, title);
     if (count == 0) {
         bool is_well = model->verdict.health == MODEL_HEALTHY;
-        canvas_put(canvas, area.x, panel_take_rows(&area, 1).y, area.width, is_well ? STYLE_GOOD : STYLE_DIM,
+        canvas_put(canvas, area.x, panel_cut_rows(&area, 1).y, area.width, is_well ? STYLE_GOOD : STYLE_DIM,
                    bytes_from_string(is_well ? "all is well" : "none so far"));
         if (model->voters_up > 0) write_facts(canvas, &area, model);
         return;
@@ -156,7 +156,7 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
 
     for (int i = 0; i < shown; i++) {
         const struct model_finding *finding = &model->findings[i];
-        struct panel row = panel_take_rows(&area, 1);
+        struct panel row = panel_cut_rows(&area, 1);
         size_t size = i == 0 && wraps ? first_row_size(finding, row.width) : strlen(finding->text);
         if (i > 0 && i + 1 == shown && shown < count)
             canvas_printf(canvas, row.x, row.y, STYLE_DIM, "%s and %d more", canvas->glyphs->ellipsis,
@@ -165,7 +165,7 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
             draw_finding(canvas, row, model, finding, size);
         const char *rest = finding->text + size + strspn(finding->text + size, " ");
         if (i == 0 && wraps)
-            canvas_left(canvas, row.x + 2, panel_take_rows(&area, 1).y, row.width - 2,
+            canvas_left(canvas, row.x + 2, panel_cut_rows(&area, 1).y, row.width - 2,
                         view_severity_style(finding->severity), rest);
     }
     if (area.height >= 2) write_advice(canvas, &area, model);
@@ -181,7 +181,7 @@ void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *tit
     while (text.size > 0) {
         struct bytes line = bytes_split(&text, '\n');
         if (area.height > 0)
-            canvas_middle(canvas, area.x, panel_take_rows(&area, 1).y, area.width, STYLE_NORMAL, line);
+            canvas_middle(canvas, area.x, panel_cut_rows(&area, 1).y, area.width, STYLE_NORMAL, line);
         else
             more++;
     }
@@ -221,7 +221,7 @@ void panel_draw_changes(struct canvas *canvas, struct panel panel, const struct 
     int digits = (int)strlen(units_grouped(changes->items[0].revision).text);
     for (const struct latest_change *item = changes->items;
          item < changes->items + changes->count && area.height > 0; item++) {
-        struct panel row = panel_take_rows(&area, 1);
+        struct panel row = panel_cut_rows(&area, 1);
         int x = canvas_printf(canvas, row.x, row.y, STYLE_DIM, "rev %*s  ", digits,
                               units_grouped(item->revision).text);
         x += canvas_text(canvas, row.x + x, row.y, item->is_deletion ? STYLE_WARNING : STYLE_GOOD,
@@ -237,7 +237,7 @@ void panel_draw_events(struct canvas *canvas, struct panel panel, const struct m
     if (model->event_count == 0)
         canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "none since the start");
     for (size_t i = 0; i < model->event_count && area.height > 0; i++)
-        panel_draw_event(canvas, panel_take_rows(&area, 1), model_event_at(model, i));
+        panel_draw_event(canvas, panel_cut_rows(&area, 1), model_event_at(model, i));
 }
 
 /* ---- Keys and space ---- */
@@ -264,7 +264,7 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
     snprintf(text, sizeof(text), "%s ago", units_age(model->now - traffic->ended).text);
     panel_remark(canvas, panel, x, STYLE_DIM, text);
     for (size_t i = 0; i < count && area.height > 0 && area.width > NUMBERS; i++) {
-        struct panel row = panel_take_rows(&area, 1);
+        struct panel row = panel_cut_rows(&area, 1);
         canvas_middle(canvas, row.x, row.y, row.width - NUMBERS, STYLE_ACCENT, traffic_row_key(top[i]));
         canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s",
                       units_whole(top[i]->writes / seconds).text, units_bytes(top[i]->bytes / seconds).text);
@@ -307,7 +307,7 @@ void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct 
         const Cetcdpb__Client *client = list->clients[i];
         if (panel_only_polls(client, list)) continue;
         const Cetcdpb__Load *load = client->load;
-        struct panel row = panel_take_rows(&area, 1);
+        struct panel row = panel_cut_rows(&area, 1);
         panel_add_caller(&names, client->caller);
         canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s out %6s node",
                       load_text(load, MEASURE_CALLS).text, load_text(load, MEASURE_OUT).text,
@@ -335,7 +335,7 @@ void panel_draw_space(struct canvas *canvas, struct panel panel, const struct mo
     for (size_t i = 0; i < model->member_count && area.height > 0 && width > 0; i++) {
         const struct model_member *member = model->members[i];
         if (member->is_foreign || !member->has_id) continue;
-        int y = panel_take_rows(&area, 1).y;
+        int y = panel_cut_rows(&area, 1).y;
         double used = member->is_fresh ? member->quota_used : NAN,
                size = member->is_fresh ? (double)member->db_size : NAN;
         int64_t left = isnan(used) ? 0 : model_quota_full_in(member);

@@ -275,10 +275,10 @@ static void draw_elections(const struct model *model, struct canvas *canvas, str
     while (election_at(model, (size_t)count) != NULL && count < room - PANEL_FRAME) count++;
     if (count < 2) return;
 
-    struct panel panel = panel_take_rows(area, count + PANEL_FRAME), rest = panel_inside(panel);
+    struct panel panel = panel_cut_rows(area, count + PANEL_FRAME), rest = panel_inside(panel);
     panel_draw(canvas, panel, STYLE_TITLE, "elections");
     for (int i = 0; i < count; i++)
-        panel_draw_event(canvas, panel_take_rows(&rest, 1), election_at(model, (size_t)i));
+        panel_draw_event(canvas, panel_cut_rows(&rest, 1), election_at(model, (size_t)i));
 }
 
 /* In the past, the terms and the end of the log are known only for the moment at which they were noted. */
@@ -299,11 +299,11 @@ static void draw_figure(const struct list *list, struct canvas *canvas, struct p
 {
     const struct raft_view *raft = (const struct raft_view *)list;
     if (is_noted(raft) && area.height >= TERMS_HEIGHT)
-        draw_terms(raft, canvas, panel_take_rows(&area, TERMS_HEIGHT));
+        draw_terms(raft, canvas, panel_cut_rows(&area, TERMS_HEIGHT));
     int charts_least = MIN(panel_charts_height(area.width, list->model, charts, 0), CHART_HEIGHT_LEAST);
     bool is_last = area.height < LOG_END_HEIGHT + charts_least;
     if (is_noted(raft) && area.height >= LOG_END_HEIGHT)
-        draw_log_end(raft, canvas, panel_take_rows(&area, is_last ? area.height : LOG_END_HEIGHT));
+        draw_log_end(raft, canvas, panel_cut_rows(&area, is_last ? area.height : LOG_END_HEIGHT));
     draw_elections(list->model, canvas, &area);
     panel_draw_charts(canvas, area, list->model, charts, 0);
 }

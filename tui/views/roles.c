@@ -231,7 +231,7 @@ static const char *why_not_grant(const struct view *view)
     return is_root_selected(view) ? "the role root may do everything already" : auth_why_not_change(view);
 }
 
-static void take_away(struct view *view, struct app *app, const char *const *answers)
+static void revoke_permission(struct view *view, struct app *app, const char *const *answers)
 {
     struct grant revoked;
     read_keys(view, answers, &revoked);
@@ -266,7 +266,7 @@ static void run_revoke(struct view *view, struct app *app)
     size_t count = fields_of(view, shape, "revoke from", fields);
     fields[0].text = bytes_from_string(key);
     fields[1].text = field_text(app, chosen.end);
-    app_prompt(app, fields, count, take_away);
+    app_prompt(app, fields, count, revoke_permission);
 }
 
 static const char *why_not_revoke(const struct view *view)

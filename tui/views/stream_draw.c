@@ -199,8 +199,8 @@ static void place_tables(struct stream_view *own, struct panel area)
     for (size_t i = 0; i < count; i++) {
         int left = (int)(count - i);
         own->tables[i].stream = streams->items[first + i];
-        own->tables[i].panel = is_stacked ? panel_take_rows(&area, area.height / left)
-                                          : panel_take_columns(&area, area.width / left);
+        own->tables[i].panel = is_stacked ? panel_cut_rows(&area, area.height / left)
+                                          : panel_cut_columns(&area, area.width / left);
     }
 }
 

@@ -62,7 +62,7 @@ static bool ask_for_times(struct stream_view *own, struct key_request *request)
 }
 
 /* Stores the fetched times, and releases the events. `response` is NULL after a failure, as with upstream etcd. */
-static void take_times(struct stream_view *own, const Cetcdpb__RevisionTimesResponse *response)
+static void store_times(struct stream_view *own, const Cetcdpb__RevisionTimesResponse *response)
 {
     for (size_t i = 0; i < own->timed_count; i++) {
         if (response != NULL) own->timed[i]->after.made = time_message_period(response, i);
@@ -94,16 +94,16 @@ void stream_view_answer(struct view *view, const struct key_answer *answer)
     if (answer->kind == KEY_REQUEST_LEASE)
         view_of(view)->leases_asked--;
     else if (answer->id == TIMES_ID)
-        take_times(view_of(view), (const void *)answer->message);
+        store_times(view_of(view), (const void *)answer->message);
     else
         member_poll_answer(&view_of(view)->authors, answer);
     if (answer->kind != KEY_REQUEST_LEASE || answer->error != NULL) return;
     for (size_t i = 0; i < streams->count; i++)
-        stream_take_lease_state(streams->items[i], answer->lease, answer->left < 0);
+        stream_set_lease_state(streams->items[i], answer->lease, answer->left < 0);
 }
 
 void stream_view_drop_requests(struct stream_view *own)
 {
     member_poll_clear(&own->authors);
-    take_times(own, NULL);
+    store_times(own, NULL);
 }

@@ -200,8 +200,8 @@ static void draw_close_up(const struct list *list, struct canvas *canvas, struct
         area.height >= (int)timeline->member_count + CHART_LINES && area.width >= TIMELINE_CHART_WIDTH_LEAST;
     if (!has_room || close.begin <= 0 || span_length(close) > span_length(axis) / 8) return;
 
-    panel_take_rows(&area, 1);
-    canvas_text(canvas, area.x, panel_take_rows(&area, 1).y, STYLE_HEADING, "close up");
+    panel_cut_rows(&area, 1);
+    canvas_text(canvas, area.x, panel_cut_rows(&area, 1).y, STYLE_HEADING, "close up");
     timeline_chart_draw(canvas, &area, timeline, close);
 }
 
@@ -212,7 +212,7 @@ static void draw_figure(const struct list *list, struct canvas *canvas, struct p
     struct span axis = axis_of(list);
     timeline_chart_draw(canvas, &area, shown_timeline(&list->view), axis);
 
-    struct panel numbers = panel_take_rows(&area, 1);
+    struct panel numbers = panel_cut_rows(&area, 1);
     if (selected != NULL)
         timeline_chart_number(canvas, numbers, axis, selected->span.begin, number_of(list, selected),
                               STYLE_CURRENT);
@@ -267,7 +267,7 @@ static void enter(struct view *base, struct app *app)
 
 /* ---- Actions ---- */
 
-static void take_since(struct view *base, struct app *app, const char *const *answers)
+static void set_since(struct view *base, struct app *app, const char *const *answers)
 {
     struct moment moment;
     if (!app_succeeds(app, MODEL_WARNING, moment_parse(answers[0], app_present(app)->wall, &moment))) return;
@@ -286,7 +286,7 @@ static void run_since(struct view *base, struct app *app)
 {
     (void)base;
     app_prompt(app, &(struct app_field){.label = "since", .hint = "Such as 7d, 03:00 or yesterday 22:00."}, 1,
-               take_since);
+               set_since);
 }
 
 static const char *why_not_sort(const struct view *base)

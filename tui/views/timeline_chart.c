@@ -59,10 +59,10 @@ void timeline_chart_draw(struct canvas *canvas, struct panel *area, const struct
                  [TIMELINE_NO_LEADER] = {STYLE_WARNING, "?"},
                  [TIMELINE_FAULT] = {STYLE_WARNING, canvas->glyphs->shade},
                  [TIMELINE_DOWN] = {STYLE_BAD, "x"}};
-    draw_axis(canvas, panel_take_rows(area, 1), span);
+    draw_axis(canvas, panel_cut_rows(area, 1), span);
     for (size_t i = 0; i < timeline->member_count && area->height > 0; i++) {
         enum timeline_state cells[CANVAS_SIZE_MAX];
-        struct panel row = panel_take_rows(area, 1);
+        struct panel row = panel_cut_rows(area, 1);
         timeline_chart_lane(timeline, i, span, cells, (size_t)lane_width(row));
         canvas_middle(canvas, row.x + NAME_X, row.y, LANE_X - NAME_X - 1, STYLE_ACCENT,
                       bytes_from_string(timeline->members[i].name));

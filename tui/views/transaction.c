@@ -212,7 +212,7 @@ static void answer(struct view *view, const struct key_answer *answer)
 {
     struct transaction *transaction = transaction_of(view);
     if (answer->id == ID_EDITOR)
-        txn_editor_take(&transaction->editor, answer->message, answer->error);
+        txn_editor_handle_response(&transaction->editor, answer->message, answer->error);
     else if (answer->access != NULL)
         (void)access_update(&transaction->access, answer->access);
     else if (answer->id >= transaction->fill_id && answer->kv_count > 0)
@@ -327,7 +327,7 @@ static long page_size(const struct view *view)
 }
 
 /* Applies a typing or editing key to the line under the cursor. Returns false if the key was not used. */
-static bool take_key(struct view *view, struct app *app, uint32_t key)
+static bool on_typed_key(struct view *view, struct app *app, uint32_t key)
 {
     struct txn_editor *editor = editor_of(view);
     struct prompt *line = &transaction_of(view)->line;
@@ -342,7 +342,7 @@ static bool take_key(struct view *view, struct app *app, uint32_t key)
     return true;
 }
 
-static void take_paste(struct view *view, struct app *app, const char *text)
+static void on_paste(struct view *view, struct app *app, const char *text)
 {
     if (transaction_of(view)->state == SENDING) return;
     if (transaction_of(view)->state != EDITING) clear_form(view);
@@ -609,8 +609,8 @@ const struct view_type view_transaction = {
     .layout = layout,
     .draw = draw,
     .click = click,
-    .take_key = take_key,
-    .take_paste = take_paste,
+    .on_typed_key = on_typed_key,
+    .on_paste = on_paste,
     .move = move_by,
     .page = page_size,
     .wheel_rows = 1,

@@ -109,7 +109,7 @@ static void draw_figure(const struct list *list, struct canvas *canvas, struct p
     int events = (int)list->model->event_count + PANEL_FRAME;
     int room = MAX(area.height / 2, area.height - panel_charts_height(area.width, list->model, charts, 0));
     if (events > PANEL_FRAME)
-        panel_draw_events(canvas, panel_take_rows(&area, MIN(events, MAX(room, 6))), list->model);
+        panel_draw_events(canvas, panel_cut_rows(&area, MIN(events, MAX(room, 6))), list->model);
     if (area.height > PANEL_FRAME) panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
@@ -130,8 +130,8 @@ static const struct list_type findings_list = {
 static const char *next_command(const struct view *view)
 {
     const struct model_finding *finding = list_item(view);
-    return finding != NULL && finding->command[0] != 0 && app_takes_commands(view->app) ? finding->command
-                                                                                        : NULL;
+    return finding != NULL && finding->command[0] != 0 && app_accepts_commands(view->app) ? finding->command
+                                                                                          : NULL;
 }
 
 static const char *why_no_next(const struct view *view)

@@ -133,7 +133,7 @@ static void grant(struct view *view, struct app *app, const char *const *answers
     auth_grant_role(view, subject_of(view), answers[0]);
 }
 
-static void take_away(struct view *view, struct app *app, const char *const *answers)
+static void revoke_role(struct view *view, struct app *app, const char *const *answers)
 {
     auth_revoke_role(app, subject_of(view), answers[0]);
 }
@@ -154,7 +154,7 @@ static void run_revoke(struct view *view, struct app *app)
                                    bytes_from_string(account_has_role(user, chosen) ? chosen
                                                                                     : user->user->roles[0]),
                                    .takes = WORD_ROLE};
-    app_prompt(app, &role, 1, take_away);
+    app_prompt(app, &role, 1, revoke_role);
 }
 
 static const char *why_not_revoke(const struct view *view)
@@ -171,7 +171,7 @@ static void run_log_in(struct view *view, struct app *app)
 
 static const char *why_not_log_in(const struct view *view)
 {
-    if (!app_takes_commands(view->app)) return "there is no cluster to log in to";
+    if (!app_accepts_commands(view->app)) return "there is no cluster to log in to";
     return auth_accounts(view)->state == ACCOUNTS_OFF ? "authentication is disabled" : NULL;
 }
 

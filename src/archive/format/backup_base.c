@@ -56,7 +56,7 @@ static struct error *read_backup(const struct backend_reader *reader, void *job)
     return rows_read_sums(reader, &evidence->sums);
 }
 
-static void take_state(struct evidence *evidence, const struct changes_mark *state)
+static void note_state(struct evidence *evidence, const struct changes_mark *state)
 {
     const struct series_file *backup = evidence->backup;
     if (compare_to(evidence->series, state->position, backup) > 0) {
@@ -71,16 +71,16 @@ static void take_state(struct evidence *evidence, const struct changes_mark *sta
     evidence->differs |= changes_digests_differ(state->digest, backup->digest);
 }
 
-static bool take_block(void *context, struct bytes entries, const struct changes_mark *mark)
+static bool visit_block(void *context, struct bytes entries, const struct changes_mark *mark)
 {
     struct evidence *evidence = context;
     for (struct changes_entry entry; changes_next_entry(&entries, &entry);) {
         struct changes_mark state = {entry.position, .time = entry.time};
         if (entry.last_row_key.size > 0)
             state.digest = changes_digest(entry.last_row_key, entry.last_row_value);
-        take_state(evidence, &state);
+        note_state(evidence, &state);
     }
-    take_state(evidence, mark);
+    note_state(evidence, mark);
 
     if (!evidence->series->is_from_api && !evidence->sums.is_compacting &&
         changes_compare(mark->checksum.position, evidence->backup->position) == 0) {
@@ -114,7 +114,7 @@ static bool prove(struct fs *fs, const struct archive_series *series, const stru
 
     struct error *error = buckets_read_file(fs, backup->path, read_backup, &evidence);
     if (error == NULL)
-        error = series_read_file(fs, series, file, &(struct changes_file){0}, take_block, &evidence);
+        error = series_read_file(fs, series, file, &(struct changes_file){0}, visit_block, &evidence);
     error_free(error); /* blocks read before any damage still count */
 
     *base = (struct series_file){

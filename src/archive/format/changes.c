@@ -71,7 +71,7 @@ static struct bytes after(struct bytes bytes, size_t size)
     return bytes_skip(bytes, size);
 }
 
-static bool take_bytes(struct wire_reader *reader, struct bytes *bytes)
+static bool read_bytes(struct wire_reader *reader, struct bytes *bytes)
 {
     uint64_t size;
     if (!wire_next_varint(reader, &size) || size > reader->rest.size) return false;
@@ -98,14 +98,14 @@ bool changes_next_operation(struct bytes *operations, struct changes_operation *
     struct wire_reader reader = wire_reader_of(after(*operations, 2));
     *operation =
         (struct changes_operation){.kind = kind, .bucket = (enum backend_bucket)(letter - bucket_letters)};
-    if (kind != CHANGES_CLEAR && !take_bytes(&reader, &operation->key)) return false;
-    if (kind == CHANGES_PUT && !take_bytes(&reader, &operation->value)) return false;
+    if (kind != CHANGES_CLEAR && !read_bytes(&reader, &operation->key)) return false;
+    if (kind == CHANGES_PUT && !read_bytes(&reader, &operation->value)) return false;
     if (!is_allowed(operation)) return false;
     *operations = reader.rest;
     return true;
 }
 
-static bool take_end(struct bytes *rest, struct changes_entry *entry)
+static bool read_end(struct bytes *rest, struct changes_entry *entry)
 {
     uint64_t revision, time, doubt;
     if (rest->size == 0 || rest->data[0] != END) return false;
@@ -136,7 +136,7 @@ bool changes_next_entry(struct bytes *entries, struct changes_entry *entry)
         entry->last_row_value = operation.value;
     }
     entry->operations = bytes_of(entries->data, entries->size - rest.size);
-    if (!take_end(&rest, entry) || (last.main != 0 && last.main != entry->position.revision)) return false;
+    if (!read_end(&rest, entry) || (last.main != 0 && last.main != entry->position.revision)) return false;
     *entries = rest;
     return true;
 }

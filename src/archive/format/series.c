@@ -32,7 +32,7 @@ enum { COMPRESSION_LEVEL = -1 };
 /* ---- names ---- */
 
 /* Reads a number and the dash after it, if there is one. */
-static bool take_number(const char **at, int base, uint64_t most, uint64_t *number)
+static bool parse_number(const char **at, int base, uint64_t most, uint64_t *number)
 {
     char *end;
     if (!isxdigit((unsigned char)**at)) return false;
@@ -49,7 +49,8 @@ static bool parse_series(const char *name, struct archive_series *series)
     const char *at = strptime(name, TIME_FORMAT "-", &parts);
     *series = (struct archive_series){0};
     if (at == NULL || parts.tm_year < 70 || parts.tm_year > 300 ||
-        !take_number(&at, 16, UINT64_MAX, &series->cluster) || !take_number(&at, 16, UINT64_MAX, &series->id))
+        !parse_number(&at, 16, UINT64_MAX, &series->cluster) ||
+        !parse_number(&at, 16, UINT64_MAX, &series->id))
         return false;
     series->created = timegm(&parts) * SECOND;
     series->is_from_api = strcmp(at - 1, FROM_API) == 0;
@@ -64,38 +65,38 @@ const char *series_path(const char *directory, const struct archive_series *seri
                         series->id, series->is_from_api ? FROM_API : "");
 }
 
-static bool take_signed(const char **at, int64_t *number)
+static bool parse_signed(const char **at, int64_t *number)
 {
     uint64_t value = 0;
-    bool is_there = take_number(at, 10, INT64_MAX - 1, &value);
+    bool is_there = parse_number(at, 10, INT64_MAX - 1, &value);
     *number = (int64_t)value;
     return is_there;
 }
 
-static bool take_position(const char **at, struct changes_position *position)
+static bool parse_position(const char **at, struct changes_position *position)
 {
-    return take_signed(at, &position->revision) && take_number(at, 10, UINT64_MAX, &position->index);
+    return parse_signed(at, &position->revision) && parse_number(at, 10, UINT64_MAX, &position->index);
 }
 
 /* Parses the name of a base or a change file. Names in format 1 have no steady time, so the wall time stands in. */
 static bool parse_file(const char *at, struct series_file *file)
 {
     *file = (struct series_file){.end = SERIES_NO_LIMIT, .end_steady = INT64_MAX};
-    if (!take_position(&at, &file->position) || !take_signed(&at, &file->time)) return false;
+    if (!parse_position(&at, &file->position) || !parse_signed(&at, &file->time)) return false;
     file->steady = file->time;
     if (string_ends_with(at, BASE))
-        return (*at == '.' || take_signed(&at, &file->steady)) && strcmp(at, BASE) == 0;
-    if (!take_number(&at, 16, UINT64_MAX, &file->writer)) return false;
+        return (*at == '.' || parse_signed(&at, &file->steady)) && strcmp(at, BASE) == 0;
+    if (!parse_number(&at, 16, UINT64_MAX, &file->writer)) return false;
     file->kind = strcmp(at, OPEN) == 0 ? SERIES_OPEN : SERIES_FINISHED;
-    return file->kind == SERIES_OPEN || (take_position(&at, &file->end) &&
-                                         take_signed(&at, &file->end_steady) && strcmp(at, FINISHED) == 0);
+    return file->kind == SERIES_OPEN || (parse_position(&at, &file->end) &&
+                                         parse_signed(&at, &file->end_steady) && strcmp(at, FINISHED) == 0);
 }
 
 static bool parse_link(const char *at, struct series_link *link)
 {
     if (strncmp(at, LINK, strlen(LINK)) != 0) return false;
     at += strlen(LINK);
-    if (!take_number(&at, 16, UINT64_MAX, &link->id) || !take_signed(&at, &link->steady)) return false;
+    if (!parse_number(&at, 16, UINT64_MAX, &link->id) || !parse_signed(&at, &link->steady)) return false;
     link->is_other_history = strcmp(at - 1, OTHER) == 0;
     return link->is_other_history || *at == '\0';
 }

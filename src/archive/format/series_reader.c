@@ -36,7 +36,7 @@ static bool is_same_history(struct reading *reading, int64_t revision, uint32_t 
     return false;
 }
 
-static bool take_entry(struct reading *reading, const struct changes_entry *entry)
+static bool handle_entry(struct reading *reading, const struct changes_entry *entry)
 {
     struct series_reader *reader = reading->reader;
     int64_t step = entry->position.revision - reader->at.position.revision;
@@ -57,7 +57,7 @@ static bool take_entry(struct reading *reading, const struct changes_entry *entr
     return true;
 }
 
-static void take_mark(struct series_reader *reader, const struct changes_mark *mark)
+static void handle_mark(struct series_reader *reader, const struct changes_mark *mark)
 {
     int order = changes_compare(mark->position, reader->at.position);
     if (order < 0 || mark->time == 0 || (order == 0 && mark->steady <= reader->at.steady)) return;
@@ -67,19 +67,19 @@ static void take_mark(struct series_reader *reader, const struct changes_mark *m
     reader->at.checksum = mark->checksum;
 }
 
-static bool take_block(void *context, struct bytes entries, const struct changes_mark *mark)
+static bool visit_block(void *context, struct bytes entries, const struct changes_mark *mark)
 {
     struct reading *reading = context;
     struct series_reader *reader = reading->reader;
     struct changes_entry entry;
     if (mark->position.revision < reader->whole.revision) return true;
     while (changes_next_entry(&entries, &entry))
-        if (!take_entry(reading, &entry)) return false;
+        if (!handle_entry(reading, &entry)) return false;
     if (entries.size > 0) reading->flaw = "an entry is malformed";
     if (mark->position.revision > reader->at.position.revision) reading->flaw = "a revision is missing";
     if (reading->flaw != NULL || !is_same_history(reading, mark->position.revision, mark->digest))
         return false;
-    take_mark(reader, mark);
+    handle_mark(reader, mark);
     return true;
 }
 
@@ -88,7 +88,7 @@ static struct error *read_file(struct series_reader *reader, const struct series
     struct reading reading = {.reader = reader, .file = file};
     struct changes_file at = {0};
     reader->file = file;
-    struct error *error = series_read_file(reader->fs, reader->series, file, &at, take_block, &reading);
+    struct error *error = series_read_file(reader->fs, reader->series, file, &at, visit_block, &reading);
     if (reading.flaw == NULL && !reader->is_stopped) return error;
     error_free(error);
     if (reader->is_stopped) return NULL;

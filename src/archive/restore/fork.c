@@ -16,7 +16,7 @@ struct probe {
     struct changes_mark start, end;
 };
 
-static bool take_block(void *context, struct bytes entries, const struct changes_mark *mark)
+static bool visit_block(void *context, struct bytes entries, const struct changes_mark *mark)
 {
     struct probe *probe = context;
     if (probe->start.position.revision == 0) probe->start = *mark;
@@ -32,7 +32,7 @@ static struct probe probe_file(struct fs *fs, const struct archive_series *serie
 {
     struct probe probe = {.revision = revision};
     error_free(
-        series_read_file(fs, series, &series->changes[i], &(struct changes_file){0}, take_block, &probe));
+        series_read_file(fs, series, &series->changes[i], &(struct changes_file){0}, visit_block, &probe));
     return probe;
 }
 

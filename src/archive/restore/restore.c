@@ -222,7 +222,7 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
 
 /* Applies one entry. Stops after the planned number, because the series may have grown since the plan was
  * made. */
-static bool take_entry(void *context, const struct changes_entry *entry)
+static bool visit_entry(void *context, const struct changes_entry *entry)
 {
     struct restoring *restoring = context;
     if (restoring->restored->entries == restoring->plan.entries) return false;
@@ -236,7 +236,7 @@ static struct error *replay_changes(struct restoring *restoring)
     if (plan->entries == 0) return NULL;
     TRY(archive_report_progress(&restoring->restore->progress, ARCHIVE_REPLAYING, 0, plan->bytes));
     restoring->reader =
-        (struct series_reader){restoring->restore->place.fs, plan->series, take_entry, .context = restoring};
+        (struct series_reader){restoring->restore->place.fs, plan->series, visit_entry, .context = restoring};
     struct error *error = series_reader_run(&restoring->reader, plan->base);
     bool is_complete = restoring->restored->entries == plan->entries &&
                        restoring->reader.at.position.revision == plan->at.position.revision;

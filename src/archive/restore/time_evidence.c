@@ -61,7 +61,7 @@ static void note_wanted(struct scan *scan, const struct changes_entry *entry)
             scan->wanted->recorded = (struct time_period){entry->earliest, entry->time};
 }
 
-static bool take_entry(void *context, const struct changes_entry *entry)
+static bool visit_entry(void *context, const struct changes_entry *entry)
 {
     struct scan *scan = context;
     const struct changes_position before = scan->reader.at.position;
@@ -77,7 +77,7 @@ static bool take_entry(void *context, const struct changes_entry *entry)
 
 /* A writer begins a new file when it starts. So within a file, the steady clock tells a step from a pause. A repeat
  * carries the previous mark over into the next file. */
-static void take_mark(void *context, const struct changes_mark *mark)
+static void visit_mark(void *context, const struct changes_mark *mark)
 {
     struct scan *scan = context;
     if (scan->mark_file != NULL && changes_repeats(&scan->mark, mark)) {
@@ -111,7 +111,7 @@ static void take_mark(void *context, const struct changes_mark *mark)
 static void read_series(struct scan *scan, struct fs *fs, const struct archive_series *series)
 {
     struct series_reader *reader = &scan->reader;
-    *reader = (struct series_reader){fs, series, take_entry, take_mark, .context = scan};
+    *reader = (struct series_reader){fs, series, visit_entry, visit_mark, .context = scan};
     for (size_t i = 0; i < series->base_count; i = series_reader_next_base(reader, i)) {
         const struct series_file *base = &series->bases[i];
         scan->base = (struct time_reading){base->position.revision,

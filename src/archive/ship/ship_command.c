@@ -57,7 +57,7 @@ struct runner {
 
 /* Appends the character at *at, or the short form (such as %p) of a placeholder that begins there. Leaves *at
  * on the last character consumed. */
-static void take_character(const char **at, struct buf *word)
+static void parse_character(const char **at, struct buf *word)
 {
     static const char *const forms[][2] = {{"{path}", "%p"}, {"{name}", "%f"}, {"{dir}", "%d"}, {"${", "${"}};
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
@@ -69,7 +69,7 @@ static void take_character(const char **at, struct buf *word)
     buf_append(word, *at, 1);
 }
 
-static struct error *take_word(const char **at, struct buf *word, bool *names_file)
+static struct error *parse_word(const char **at, struct buf *word, bool *names_file)
 {
     char quote = '\0';
     for (; **at != '\0' && (quote != '\0' || !isspace((unsigned char)**at)); ++*at) {
@@ -80,7 +80,7 @@ static struct error *take_word(const char **at, struct buf *word, bool *names_fi
                 ERROR_INVALID,
                 "the command is not run by a shell, so it cannot use %c: quote it, or use a script", **at);
         else
-            take_character(at, word);
+            parse_character(at, word);
     }
     if (quote != '\0') return error_new(ERROR_INVALID, "a %c is not closed", quote);
     for (const char *mark = buf_string(word); (mark = strchr(mark, '%')) != NULL; mark += 2) {
@@ -98,7 +98,7 @@ static struct error *split(const char *text, struct arena *arena, struct runner 
     for (; *text != '\0'; text += *text != '\0') {
         if (isspace((unsigned char)*text)) continue;
         struct buf word = {0};
-        struct error *error = take_word(&text, &word, &names_file);
+        struct error *error = parse_word(&text, &word, &names_file);
         runner->words[runner->count++] = arena_take_text(arena, &word);
         if (error != NULL) return error;
     }

@@ -354,8 +354,8 @@ static bool is_checking(const struct session *session)
 }
 
 /* Handles the watch events of one revision. `time` is when it was made, or 0 if the cluster did not say. */
-static struct error *take_revision(struct client_archive *archive, Mvccpb__Event *const *events, size_t count,
-                                   int64_t time)
+static struct error *add_revision(struct client_archive *archive, Mvccpb__Event *const *events, size_t count,
+                                  int64_t time)
 {
     assert(count > 0);
     struct session *session = &archive->session;
@@ -384,7 +384,7 @@ static struct error *take_revision(struct client_archive *archive, Mvccpb__Event
     return NULL;
 }
 
-static struct error *take_events(struct client_archive *archive, const Etcdserverpb__WatchResponse *response)
+static struct error *add_events(struct client_archive *archive, const Etcdserverpb__WatchResponse *response)
 {
     struct session *session = &archive->session;
     size_t count = response->n_events;
@@ -398,7 +398,7 @@ static struct error *take_events(struct client_archive *archive, const Etcdserve
         archive->cluster.times_of(archive->cluster.context, revisions, count, times);
     for (size_t first = 0, end; first < count; first = end) {
         for (end = first + 1; end < count && revisions[end] == revisions[first];) end++;
-        TRY(take_revision(archive, response->events + first, end - first, times[first]));
+        TRY(add_revision(archive, response->events + first, end - first, times[first]));
     }
     return session->entries.size >= writer_block_size(archive->writer) ? flush(archive) : NULL;
 }
@@ -840,12 +840,12 @@ struct error *client_archive_step(struct client_archive *archive)
     return failure;
 }
 
-void client_archive_take_events(struct client_archive *archive, const Etcdserverpb__WatchResponse *response)
+void client_archive_add_events(struct client_archive *archive, const Etcdserverpb__WatchResponse *response)
 {
-    if (begin_call(archive, true)) end_call(archive, take_events(archive, response));
+    if (begin_call(archive, true)) end_call(archive, add_events(archive, response));
 }
 
-void client_archive_take_snapshot(struct client_archive *archive, struct bytes part)
+void client_archive_write_snapshot(struct client_archive *archive, struct bytes part)
 {
     struct session *session = &archive->session;
     if (!begin_call(archive, true)) return;

@@ -74,8 +74,8 @@ void client_archive_free(struct client_archive *archive);
 /* Call this at every interval. It returns an error only if following could not begin. */
 struct error *client_archive_step(struct client_archive *archive) __attribute__((warn_unused_result));
 
-void client_archive_take_events(struct client_archive *archive, const Etcdserverpb__WatchResponse *response);
-void client_archive_take_snapshot(struct client_archive *archive, struct bytes part);
+void client_archive_add_events(struct client_archive *archive, const Etcdserverpb__WatchResponse *response);
+void client_archive_write_snapshot(struct client_archive *archive, struct bytes part);
 /* These report the end of a stream. They take ownership of the error, which may be NULL. */
 void client_archive_end_watch(struct client_archive *archive, struct error *error);
 void client_archive_end_snapshot(struct client_archive *archive, struct error *error);

@@ -24,7 +24,7 @@ uint32_t live_keys_hash(const struct mvcc_key_value *key)
     return crc32c(changes_digest(key->key, key->value), numbers, sizeof(numbers));
 }
 
-static void take_row(void *context, struct bytes row_key, struct bytes row_value)
+static void tally_row(void *context, struct bytes row_key, struct bytes row_value)
 {
     struct tally *tally = context;
     struct mvcc_revision revision;
@@ -47,16 +47,16 @@ static void take_row(void *context, struct bytes row_key, struct bytes row_value
     tally->hash += key->hash;
 }
 
-static struct error *take_database(const struct backend_reader *reader, void *tally)
+static struct error *tally_database(const struct backend_reader *reader, void *tally)
 {
-    return buckets_visit(reader, BUCKET_KEY, take_row, tally);
+    return buckets_visit(reader, BUCKET_KEY, tally_row, tally);
 }
 
-static bool take_entry(void *tally, const struct changes_entry *entry)
+static bool tally_entry(void *tally, const struct changes_entry *entry)
 {
     struct bytes rest = entry->operations;
     for (struct changes_operation operation; changes_next_operation(&rest, &operation);)
-        if (operation.bucket == BUCKET_KEY) take_row(tally, operation.key, operation.value);
+        if (operation.bucket == BUCKET_KEY) tally_row(tally, operation.key, operation.value);
     return true;
 }
 
@@ -70,7 +70,7 @@ static uint32_t end_tally(struct tally *tally)
 struct error *live_keys_of_database(const struct backend_reader *reader, int64_t revision, uint32_t *hash)
 {
     struct tally tally = {revision, .arena = arena_new()};
-    struct error *error = take_database(reader, &tally);
+    struct error *error = tally_database(reader, &tally);
     *hash = end_tally(&tally);
     return error;
 }
@@ -84,9 +84,9 @@ struct error *live_keys_of_series(struct fs *fs, const struct archive_series *se
     if (base == NULL) return error_new(ERROR_NOT_FOUND, "%s has no base snapshot", series->path);
 
     struct tally tally = {revision, .arena = arena_new()};
-    struct series_reader reader = {fs, series, take_entry, .context = &tally};
+    struct series_reader reader = {fs, series, tally_entry, .context = &tally};
     struct error *error =
-        base->path == NULL ? NULL : buckets_read_file(fs, base->path, take_database, &tally);
+        base->path == NULL ? NULL : buckets_read_file(fs, base->path, tally_database, &tally);
     if (error == NULL) error = series_reader_run(&reader, base);
     *hash = end_tally(&tally);
     return error;

@@ -367,7 +367,7 @@ static struct error *look_at_series(struct member_archive *archive)
     return NULL;
 }
 
-static struct error *take_checksum(struct member_archive *archive)
+static struct error *checksum_if_due(struct member_archive *archive)
 {
     if (!archive->writer->has_tail ||
         (!archive->view.is_stopping && !has_waited(archive, archive->checksummed_at, CHECKSUM_INTERVAL)))
@@ -400,7 +400,7 @@ static struct error *continue_series(struct member_archive *archive)
     }
 
     if (fit == BACKLOG_FITS) {
-        error_free(take_checksum(archive)); /* a missing hash must not hold up the changes */
+        error_free(checksum_if_due(archive)); /* a missing hash must not hold up the changes */
         TRY(write_backlog(archive));
         archive->fits = true;
         if (archive->view.is_current && archive->marked_at == archive->view.clock) note_up_to_date(archive);

@@ -42,7 +42,7 @@ static void add_mount(struct launch *launch, struct arena *arena, const char *mo
 }
 
 /* Handles `docker run [OPTIONS] IMAGE [PROGRAM] ARGUMENTS`. */
-static bool take_container(struct launch *launch, struct arena *arena, const struct words *command)
+static bool parse_container(struct launch *launch, struct arena *arena, const struct words *command)
 {
     static const char switches[] = "--rm,-d,--detach,-i,-t,-it,--privileged,--replace,--init,--read-only";
     size_t at = 2;
@@ -73,7 +73,7 @@ static bool take_container(struct launch *launch, struct arena *arena, const str
     return host_is_server(word_string(command, at + names_program));
 }
 
-static bool take_simple_command(struct launch *launch, struct arena *arena, const struct words *command)
+static bool parse_simple_command(struct launch *launch, struct arena *arena, const struct words *command)
 {
     static const char wrappers[] = "exec,env,nice,ionice,chrt,taskset,numactl,nohup";
     bool is_wrapped = false;
@@ -90,7 +90,7 @@ static bool take_simple_command(struct launch *launch, struct arena *arena, cons
             launch->arguments = words_after(command, i);
             return true;
         } else if (comma_list_has("docker,podman,nerdctl", path_base_name(word))) {
-            return take_container(launch, arena, &rest);
+            return parse_container(launch, arena, &rest);
         } else if (comma_list_has(wrappers, path_base_name(word)) || strcmp(word, "export") == 0) {
             is_wrapped = true;
         } else if (!is_wrapped) {
@@ -100,18 +100,18 @@ static bool take_simple_command(struct launch *launch, struct arena *arena, cons
     return false;
 }
 
-bool launch_take_command(struct launch *launch, struct arena *arena, const struct words *command)
+bool launch_parse_command(struct launch *launch, struct arena *arena, const struct words *command)
 {
     static const char shells[] = "sh,bash,dash,ash";
     if (command->count < 3 || !comma_list_has(shells, path_base_name(word_string(command, 0))))
-        return take_simple_command(launch, arena, command);
+        return parse_simple_command(launch, arena, command);
 
     struct words script = {0};
     command_line_split(arena, word_string(command, command->count - 1), SYNTAX_SHELL, &launch->variables,
                        &script);
     for (size_t start = 0, end = 0; end < script.count; start = ++end) {
         while (end < script.count && strcmp(word_string(&script, end), ";") != 0) end++;
-        if (take_simple_command(launch, arena, &(struct words){script.items + start, end - start}))
+        if (parse_simple_command(launch, arena, &(struct words){script.items + start, end - start}))
             return true;
     }
     return false;

@@ -214,7 +214,7 @@ static pid_t start_journalctl(const struct host *host, const char *const *argume
 }
 
 bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout,
-                  bool (*take)(void *context, struct bytes text), void *context)
+                  bool (*on_text)(void *context, struct bytes text), void *context)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) return false;
@@ -228,9 +228,9 @@ bool host_journal(const struct host *host, const char *const *arguments, int64_t
         int64_t left = deadline - clock_monotonic();
         int ready = left > 0 ? poll(&readable, 1, (int)(MIN(left, JOURNAL_TICK) / MILLISECOND) + 1) : 0;
         if (ready < 0 && errno == EINTR) continue;
-        if (ready == 0 && left > 0 && take(context, BYTES_LITERAL(""))) continue;
+        if (ready == 0 && left > 0 && on_text(context, BYTES_LITERAL(""))) continue;
         size = ready > 0 ? read(ends[0], text, sizeof(text)) : -1;
-        if (size <= 0 || !take(context, bytes_of(text, (size_t)size))) break;
+        if (size <= 0 || !on_text(context, bytes_of(text, (size_t)size))) break;
     }
 
     close(ends[0]);

@@ -181,7 +181,7 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
     member->origin = arena_strdup(member->arena, file);
     if (row->embedded != NULL) member->program = row->embedded;
     member->has_shared_log = row->has_shared_log;
-    return launch_take_command(launch, arena, &command);
+    return launch_parse_command(launch, arena, &command);
 }
 
 /* Assigns to this distribution the members that were found through a file in its data directory. */

@@ -103,7 +103,7 @@ void host_read_manifest(struct host *host, struct arena *arena, const char *path
     for (size_t i = 0; i < list_size(containers); i++) {
         struct launch launch;
         const struct words command = read_container(arena, spec, containers->items[i], &launch);
-        if (!launch_take_command(&launch, arena, &command)) continue;
+        if (!launch_parse_command(&launch, arena, &command)) continue;
 
         struct host_member member = launch_new_member(path);
         const char *user =

@@ -208,7 +208,7 @@ static void read_state(const struct process *process, const char *status, struct
     find_output_file(process, "fd/2", member);
 }
 
-static void take_process(const struct process *process, const struct words *command)
+static void add_process(const struct process *process, const struct words *command)
 {
     struct arena *arena = process->arena;
     const char *status = (const char *)host_read(arena, file_of(process, "status")).data;
@@ -289,7 +289,7 @@ void host_find_processes(struct host *host, struct arena *arena)
     for (size_t i = 0; i < pids.count; i++) {
         const struct process process = {host, arena, (int)strtol(word_string(&pids, i), NULL, 10)};
         struct words command = read_items(arena, file_of(&process, "cmdline"));
-        if (starts_member(&command)) take_process(&process, &command);
+        if (starts_member(&command)) add_process(&process, &command);
     }
 }
 

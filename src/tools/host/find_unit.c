@@ -66,7 +66,7 @@ static const char *replace_specifiers(const struct unit *unit, const char *text)
 }
 
 /* Applies one line of the [Service] section. An empty value resets the setting. */
-static void take_assignment(struct unit *unit, const char *line)
+static void apply_assignment(struct unit *unit, const char *line)
 {
     const char *equals = strchr(line, '=');
     if (equals == NULL) return;
@@ -109,7 +109,7 @@ static void read_unit_file(struct unit *unit, const char *path)
         if (line.data[0] == '[')
             is_service = string_starts_with(buf_string(&line), "[Service]");
         else if (is_service)
-            take_assignment(unit, buf_string(&line));
+            apply_assignment(unit, buf_string(&line));
         buf_clear(&line);
     }
     buf_deinit(&line);
@@ -249,13 +249,13 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
 
     /* Parse the command twice: the files that it sources may define variables that its later words use. */
     *launch = (struct launch){.variables = unit.variables};
-    if (launch_take_command(launch, arena, &command) || is_named) {
+    if (launch_parse_command(launch, arena, &command) || is_named) {
         unit.files = launch->variable_files;
         if (denied[0] == 0) denied = read_environment_files(&unit);
     }
     *launch = (struct launch){.variables = unit.variables, .directory = unit.directory};
     /* A unit named etcd counts even if it runs a script, since the script passes the variables on. */
-    if (!launch_take_command(launch, arena, &command) && !is_named) return false;
+    if (!launch_parse_command(launch, arena, &command) && !is_named) return false;
 
     set_unit_and_log(&unit, member);
     member->origin = arena_strdup(member->arena, path);
@@ -266,7 +266,7 @@ bool host_read_unit(struct host *host, struct arena *arena, const char *name, st
     return true;
 }
 
-static void take_units(struct host *host, struct arena *arena, const char *pattern, struct words *seen)
+static void scan_units(struct host *host, struct arena *arena, const char *pattern, struct words *seen)
 {
     struct words paths = host_glob(host, arena, pattern);
     for (size_t i = 0; i < paths.count; i++) {
@@ -291,15 +291,15 @@ static void take_units(struct host *host, struct arena *arena, const char *patte
 void host_find_units(struct host *host, struct arena *arena)
 {
     struct words seen = {0};
-    take_units(host, arena, "/etc/systemd/system/*.wants/*etcd*.service", &seen);
+    scan_units(host, arena, "/etc/systemd/system/*.wants/*etcd*.service", &seen);
     for (size_t i = 0; i < FOLDERS; i++)
-        take_units(host, arena, arena_printf(arena, "%s/%s.service", folders[i], i == 0 ? "*" : "*etcd*"),
+        scan_units(host, arena, arena_printf(arena, "%s/%s.service", folders[i], i == 0 ? "*" : "*etcd*"),
                    &seen);
 }
 
 /* ---- Configuration files in the usual places ---- */
 
-static void take_config_file(struct host *host, struct arena *arena, const char *path)
+static void add_config_file(struct host *host, struct arena *arena, const char *path)
 {
     struct launch launch = {.directory = "/"};
     struct host_member member = launch_new_member(path);
@@ -309,7 +309,7 @@ static void take_config_file(struct host *host, struct arena *arena, const char 
 }
 
 /* Adds the member that a YAML or environment file describes, if the file sets a typical option of a server. */
-static void take_file(struct host *host, struct arena *arena, const char *path, bool is_yaml)
+static void scan_file(struct host *host, struct arena *arena, const char *path, bool is_yaml)
 {
     struct bytes text = host_read(arena, path);
     if (text.data == NULL) {
@@ -317,7 +317,7 @@ static void take_file(struct host *host, struct arena *arena, const char *path, 
     } else if (is_yaml) {
         const struct document_value *file = host_read_yaml(arena, host_open(path));
         if (host_yaml_entry(file, "listen-client-urls") != NULL || host_yaml_entry(file, "data-dir") != NULL)
-            take_config_file(host, arena, path);
+            add_config_file(host, arena, path);
     } else {
         struct launch launch = {.directory = "/"};
         command_line_read_variables(arena, (const char *)text.data, &launch.variables);
@@ -338,11 +338,11 @@ void host_find_files(struct host *host, struct arena *arena)
         for (size_t k = 0; k < paths.count; k++) {
             const char *path = word_string(&paths, k);
             bool is_yaml = strstr(patterns[i], ".y") != NULL;
-            take_file(host, arena, path, is_yaml);
+            scan_file(host, arena, path, is_yaml);
             if (is_yaml && broken == NULL && host_config_error(arena, path, host_open(path))[0] != 0)
                 broken = path;
         }
     }
     /* A broken file matters only if no member was found; otherwise it is a leftover. */
-    if (host->count == 0 && broken != NULL) take_config_file(host, arena, broken);
+    if (host->count == 0 && broken != NULL) add_config_file(host, arena, broken);
 }

@@ -134,12 +134,12 @@ const char *host_setting_name(enum host_setting setting);
 const struct host_member *host_member_at(const struct host *host, const char *endpoint, const char *name,
                                          const char *peer_url);
 
-/* Calls `take` with the first MiB of each file in `folder`, until it returns false. Files are opened with the
+/* Calls `visit` with the first MiB of each file in `folder`, until it returns false. Files are opened with the
  * privileges of the member's user. Returns NULL, or a message in `arena` on why files were skipped. A missing folder
  * counts as empty. */
 typedef bool host_file_fn(void *context, const char *path, struct bytes content);
 const char *host_member_read_folder(const struct host_member *member, const char *folder, struct arena *arena,
-                                    host_file_fn *take, void *context);
+                                    host_file_fn *visit, void *context);
 
 /* How to connect to a local member. The strings are in the caller's arena; "" means none. */
 struct host_access {

@@ -55,10 +55,10 @@ const struct document_value *host_yaml_entry(const struct document_value *block,
 const char *host_yaml_text(const struct document_value *block, const char *key);
 /* Call this after a failed read. If errno is EACCES, it records the path in host->denied. */
 void host_note_denied(struct host *host, const char *path);
-/* Runs journalctl with the NULL-terminated `arguments`, and passes its output to `take` until that returns false. While
- * journalctl is silent, `take` is called periodically with empty text. Returns false if the output is incomplete. */
+/* Runs journalctl with the NULL-terminated `arguments`, and passes its output to `on_text` until that returns false. While
+ * journalctl is silent, `on_text` is called periodically with empty text. Returns false if the output is incomplete. */
 bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout,
-                  bool (*take)(void *context, struct bytes text), void *context);
+                  bool (*on_text)(void *context, struct bytes text), void *context);
 /* Splits the text at the separator, trims each part, and drops the empty ones. */
 struct words host_split(struct arena *arena, struct bytes text, char separator);
 bool host_has_word(const struct words *words, const char *word);
@@ -102,7 +102,7 @@ struct launch {
 bool host_is_server(const char *program);
 /* Finds the etcd server in a command line, even if a shell, a wrapper such as nice, or docker run starts it. Returns
  * false if the command starts no server. */
-bool launch_take_command(struct launch *launch, struct arena *arena, const struct words *command);
+bool launch_parse_command(struct launch *launch, struct arena *arena, const struct words *command);
 
 /* ---- member_settings.c ---- */
 

@@ -42,7 +42,7 @@ struct bytes log_finder_tail(struct bytes text, size_t limit)
     return cut == NULL ? BYTES_EMPTY : bytes_of(cut + 1, (size_t)(end - cut - 1));
 }
 
-static bool take_text(void *context, struct bytes text)
+static bool handle_text(void *context, struct bytes text)
 {
     struct log_finder *finder = context;
     finder->done += text.size;
@@ -141,7 +141,7 @@ static const char *read_opened(struct log_finder *finder, int file, const struct
     finder->part.starts_midway =
         compression == LOG_UNCOMPRESSED && lseek(file, find_start(finder, file, stored), SEEK_SET) > 0;
     for (struct bytes text;
-         problem == NULL && (text = log_input_peek(input, 1)).size > 0 && take_text(finder, text);)
+         problem == NULL && (text = log_input_peek(input, 1)).size > 0 && handle_text(finder, text);)
         log_input_skip(input, text.size);
 
     if (problem == NULL) problem = log_input_problem(input);
@@ -277,7 +277,7 @@ static bool read_journal(struct log_finder *finder, const char *match, const cha
     finder->part =
         (struct log_part){finder->part.source, TEXT("journalctl %s", match), now, .starts_midway = true};
     bool is_whole = host_journal(finder->host, (const char *const[]){match, range, option, NULL},
-                                 finder->wants_tail ? finder->tail_timeout : timeout, take_text, finder);
+                                 finder->wants_tail ? finder->tail_timeout : timeout, handle_text, finder);
     end_part(finder, is_whole || finder->is_stopped ? NULL : TOO_SLOW);
     return finder->done > before || !is_whole;
 }

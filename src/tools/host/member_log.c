@@ -31,7 +31,7 @@ static bool is_detail(struct bytes name)
     return true;
 }
 
-static void take_fields(struct member_log *log, const struct log_line *read, struct member_log_line *line)
+static void copy_fields(struct member_log *log, const struct log_line *read, struct member_log_line *line)
 {
     struct buf text = {0};
     line->error = arena_strdup(log->arena, log_line_field(read, "error", &text));
@@ -59,7 +59,7 @@ bool member_log_concerns_etcd(const struct log_line *line)
            bytes_contains(line->fields, "etcd");
 }
 
-static void take_line(void *context, const struct log_line *read)
+static void collect_line(void *context, const struct log_line *read)
 {
     const struct collector *collector = context;
     struct member_log *log = collector->log;
@@ -73,7 +73,7 @@ static void take_line(void *context, const struct log_line *read)
     line.author = read->author == LOG_AUTHOR_SYSTEMD ? MEMBER_LOG_SYSTEMD
                   : read->is_bare                    ? MEMBER_LOG_PRINTED
                                                      : MEMBER_LOG_LOGGED;
-    take_fields(log, read, &line);
+    copy_fields(log, read, &line);
     /* All lines here are about this member, whatever its unit or its program is called. */
     struct log_line own = *read;
     own.author = LOG_AUTHOR_MEMBER;
@@ -92,7 +92,7 @@ void member_log_parse(struct member_log *log, struct bytes text)
     if (log->arena == NULL) log->arena = arena_new();
     size_t first = log->count;
     struct collector collector = {log, classifier_new()};
-    log_read_text(text, 0, take_line, &collector);
+    log_read_text(text, 0, collect_line, &collector);
     classifier_free(collector.classifier);
 
     if (log->count - first <= MEMBER_LOG_LINES_MAX) return;
@@ -182,7 +182,7 @@ struct reading {
     const char *name; /* the last part that has added lines */
 };
 
-static void take_part(void *context, struct bytes text)
+static void handle_part(void *context, struct bytes text)
 {
     struct reading *reading = context;
     struct member_log *log = reading->log;
@@ -216,7 +216,7 @@ void member_log_read_within(struct member_log *log, const struct host *host, con
 {
     *log = (struct member_log){.arena = arena_new(), .source = ""};
     struct reading reading = {{host, member, log->arena, .limit = TAIL_SIZE, .wants_tail = true,
-                               .tail_timeout = timeout, .on_end = take_part, .context = &reading},
+                               .tail_timeout = timeout, .on_end = handle_part, .context = &reading},
                               .log = log};
 
     /* For a running member, stop at the first source that has lines. */

@@ -59,7 +59,7 @@ struct kill {
     int64_t wall;
 };
 
-static void take_kill(const struct check *check, const char *line, int64_t wall, struct kill *kill)
+static void parse_kill(const struct check *check, const char *line, int64_t wall, struct kill *kill)
 {
     const char *at = strstr(line, "Killed process ");
     if (at == NULL || wall < kill->wall) return;
@@ -103,12 +103,12 @@ static bool read_kmsg(const struct check *check, struct kill *kill)
         const char *line = word_string(&lines, i), *first = strchr(line, ',');
         const char *second = first == NULL ? NULL : strchr(first + 1, ',');
         double seconds = second == NULL ? -1 : (double)boot / 1e9 + strtod(second + 1, NULL) / 1e6;
-        if (seconds >= 0 && seconds < UINT32_MAX) take_kill(check, line, (int64_t)(seconds * 1e9), kill);
+        if (seconds >= 0 && seconds < UINT32_MAX) parse_kill(check, line, (int64_t)(seconds * 1e9), kill);
     }
     return true;
 }
 
-static void take_kernel_log(void *log, struct bytes text)
+static void parse_kernel_log(void *log, struct bytes text)
 {
     member_log_parse(log, text);
 }
@@ -124,10 +124,10 @@ static const char *find_kill(const struct check *check)
                                 .limit = KERNEL_LOG_MAX,
                                 .wants_tail = true,
                                 .tail_timeout = HOST_JOURNAL_TIMEOUT,
-                                .on_end = take_kernel_log,
+                                .on_end = parse_kernel_log,
                                 .context = &log};
     if (!read_kmsg(check, &kill)) log_finder_read(&finder, SOURCE_KERNEL);
-    for (size_t i = 0; i < log.count; i++) take_kill(check, log.lines[i].message, log.lines[i].wall, &kill);
+    for (size_t i = 0; i < log.count; i++) parse_kill(check, log.lines[i].message, log.lines[i].wall, &kill);
     member_log_deinit(&log);
 
     int64_t alive = 0; /* when the member itself has last written a line */

@@ -111,7 +111,7 @@ int host_member_open(const struct host_member *member, const char *path)
 
 /* The folder may be a link to a private one, so errors never reveal the name of a file in it. */
 const char *host_member_read_folder(const struct host_member *member, const char *folder, struct arena *arena,
-                                    host_file_fn *take, void *context)
+                                    host_file_fn *visit, void *context)
 {
     DIR *listing = opendir(folder);
     if (listing == NULL) return errno == ENOENT ? NULL : host_log_failure(arena, folder, errno);
@@ -125,7 +125,7 @@ const char *host_member_read_folder(const struct host_member *member, const char
         const char *path = arena_printf(scratch, "%s/%s", folder, entry->d_name);
         struct bytes content = host_read_opened(scratch, host_member_open(member, path));
         if (content.data == NULL && errno != ENOENT && errno != EINVAL) failure = errno;
-        if (content.data != NULL && !take(context, path, content)) break;
+        if (content.data != NULL && !visit(context, path, content)) break;
     }
     closedir(listing);
     arena_free(scratch);

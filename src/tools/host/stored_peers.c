@@ -33,7 +33,7 @@ static bool read_snapshot(struct replay *replay, const char *path)
     return is_read;
 }
 
-static void take_entry(struct replay *replay, const struct raft_entry *entry)
+static void apply_entry(struct replay *replay, const struct raft_entry *entry)
 {
     replay->has_gap |= entry->index > replay->index + 1;
     replay->index = entry->index;
@@ -65,7 +65,7 @@ static bool read_segment(struct replay *replay, const char *path, uint64_t after
     while (has_size && call_succeeds(wal_decoder_next(&decoder, &record, &is_over)) && !is_over) {
         struct raft_entry entry = {0};
         if (record.type != WAL_ENTRY || !call_succeeds(raft_decode_entry(&entry, record.data))) continue;
-        if (entry.index > after) take_entry(replay, &entry);
+        if (entry.index > after) apply_entry(replay, &entry);
         blob_unref(entry.data);
     }
 

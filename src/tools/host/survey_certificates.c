@@ -203,7 +203,7 @@ static void add_clients(struct inventory *inventory, const struct file *ca)
     }
 }
 
-static void take_inventory(struct inventory *inventory)
+static void fill_inventory(struct inventory *inventory)
 {
     const struct survey *survey = inventory->survey;
     const struct host_api_server *api = &survey->api_server;
@@ -336,7 +336,7 @@ void survey_certificates(struct survey *survey)
     const struct file *authority = NULL;
     size_t authorities = 0, leaves = 0;
     bool are_renewable = true;
-    take_inventory(&inventory);
+    fill_inventory(&inventory);
 
     for (const struct file *file = inventory.files; file < inventory.files + inventory.count; file++)
         for (int at = 0, spares = 0; at < MAX(1, sk_X509_num(file->chain)); at++) {

@@ -121,7 +121,7 @@ static int64_t timeout_of(const struct survey *survey)
     return survey_is_alone(survey) ? survey->options->timeout_if_alone : survey->options->timeout_in_cluster;
 }
 
-static void take_member(struct query *query, const char *peer_url, const char *client_url)
+static void add_member(struct query *query, const char *peer_url, const char *client_url)
 {
     if (query->peer_urls.count == MODEL_MEMBERS_MAX) return;
     words_add(&query->peer_urls, query->survey->arena, bytes_from_string(peer_url == NULL ? "" : peer_url));
@@ -158,7 +158,7 @@ static void on_page(struct http1_client_request *request, const struct error *er
         const char *best = NULL;
         for (size_t k = 0; k < json_array_size(urls); k++)
             best = better_url(query, best, json_string_value(json_array_get(urls, k)));
-        take_member(query, json_string_value(json_array_get(json_object_get(member, "peerURLs"), 0)), best);
+        add_member(query, json_string_value(json_array_get(json_object_get(member, "peerURLs"), 0)), best);
     }
     json_decref(list);
 }
@@ -176,7 +176,7 @@ static void on_list(void *context, struct client_reply *reply)
         const char *best = NULL;
         for (size_t k = 0; k < member->n_clienturls; k++)
             best = better_url(query, best, member->clienturls[k]);
-        take_member(query, member->n_peerurls > 0 ? member->peerurls[0] : NULL, best);
+        add_member(query, member->n_peerurls > 0 ? member->peerurls[0] : NULL, best);
     }
 }
 
@@ -319,7 +319,7 @@ static bool may_ask(const struct query *answer, const char *url)
 
 /* Reports the other members' endpoints. They must have the scheme of this member's endpoint, since a client cannot
  * mix TLS and plain text. */
-static void take_endpoints(const struct survey *survey, const struct query *answer)
+static void report_endpoints(const struct survey *survey, const struct query *answer)
 {
     const struct host_url given = host_url_parse(survey->arena, survey->subject->endpoint);
     const char *unasked = NULL;
@@ -384,7 +384,7 @@ void survey_peers(struct survey *survey)
     if (answer != NULL && is_listed)
         ADD_FACT(REPLACE_AT, .text = host_url_parse(survey->arena, answer->url).name);
     if (answer != NULL && !is_listed)
-        take_endpoints(survey, answer);
+        report_endpoints(survey, answer);
     else if (answer != NULL)
         ADD_FACT(HOST_APART, .text = answer->url, .value = (double)answer->peer_urls.count);
     else if (subject->is_silent && peers.count > 0)

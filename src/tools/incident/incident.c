@@ -83,14 +83,14 @@ static void add_recording(struct incident *incident, const char *name, struct by
     error_free(error);
 }
 
-static void take_line(void *context, const struct log_line *line)
+static void handle_line(void *context, const struct log_line *line)
 {
     struct incident *incident = context;
     if (line->wall > incident->last_line) incident->last_line = line->wall;
     history_add_line(incident->history, line);
 }
 
-static bool take_progress(void *context, uint64_t done, uint64_t total)
+static bool report_progress(void *context, uint64_t done, uint64_t total)
 {
     struct incident *incident = context;
     return incident->on_progress == NULL || incident->on_progress(incident->context, done, total);
@@ -98,7 +98,7 @@ static bool take_progress(void *context, uint64_t done, uint64_t total)
 
 /* ---- Files ---- */
 
-static void take_summary(void *context, const struct log_summary *summary)
+static void handle_summary(void *context, const struct log_summary *summary)
 {
     struct incident *incident = context;
     history_add_summary(incident->history, summary);
@@ -126,7 +126,7 @@ static const char *text_in(struct incident *incident, const json_t *object, cons
     return copy_line(incident, json_string_value(json_object_get(object, name)));
 }
 
-static void take_report(struct incident *incident, const char *file, struct bytes content)
+static void read_report(struct incident *incident, const char *file, struct bytes content)
 {
     json_t *report = json_loadb((const char *)content.data, content.size, 0, NULL);
     const json_t *members = json_object_get(report, "members"),
@@ -154,7 +154,7 @@ static void take_report(struct incident *incident, const char *file, struct byte
     json_decref(report);
 }
 
-static void take_encoded_flight(struct incident *incident, const char *file, struct bytes text)
+static void add_encoded_flight(struct incident *incident, const char *file, struct bytes text)
 {
     struct buf content = {0};
     if (text_parse_base64(text, &content))
@@ -165,15 +165,15 @@ static void take_encoded_flight(struct incident *incident, const char *file, str
     buf_deinit(&content);
 }
 
-static void take_file(void *context, const char *file, struct bytes content)
+static void handle_file(void *context, const char *file, struct bytes content)
 {
     struct incident *incident = context;
     if (is_recording(file, content))
         add_recording(incident, file, content);
     else if (fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0)
-        take_encoded_flight(incident, file, content);
+        add_encoded_flight(incident, file, content);
     else if (fnmatch("*/" BUNDLE_REPORT, file, 0) == 0)
-        take_report(incident, file, content);
+        read_report(incident, file, content);
 }
 
 /* Skips WAL files, which may be anywhere, and all in a data directory's "member" folder but its recorder. */
@@ -193,12 +193,12 @@ struct error *incident_read_files(struct incident *incident, const char *const *
 {
     return log_files_read(paths, count,
                           &(struct log_sink){.context = incident,
-                                             .on_line = take_line,
-                                             .on_end = take_summary,
+                                             .on_line = handle_line,
+                                             .on_end = handle_summary,
                                              .skips = skips,
                                              .claims = claims,
-                                             .on_file = take_file,
-                                             .on_progress = take_progress});
+                                             .on_file = handle_file,
+                                             .on_progress = report_progress});
 }
 
 const struct incident_verdict *incident_verdict(const struct incident *incident, size_t index)
@@ -243,7 +243,7 @@ void incident_copy_cluster(struct incident *incident, const struct model *model,
     buf_deinit(&content);
 }
 
-static void take_lack(void *context, const struct model_member *member, bool is_partial, const char *why)
+static void handle_lack(void *context, const struct model_member *member, bool is_partial, const char *why)
 {
     struct incident *incident = context;
     if (is_partial) history_add_note(incident->history, "%s: %s", model_member_label(member).text, why);
@@ -254,7 +254,7 @@ static void take_lack(void *context, const struct model_member *member, bool is_
 
 /* Passes a local log's summary to the history. If the log was unreadable, only saves the reason, which matters only
  * if the recorder is missing too. */
-static void take_local_summary(void *context, const struct log_summary *summary)
+static void handle_local_summary(void *context, const struct log_summary *summary)
 {
     struct incident *incident = context;
     if (summary->problem != NULL && summary->lines == 0)
@@ -264,11 +264,11 @@ static void take_local_summary(void *context, const struct log_summary *summary)
         history_add_summary(incident->history, summary);
 }
 
-static bool take_recorder_file(void *context, const char *path, struct bytes content)
+static bool handle_recorder_file(void *context, const char *path, struct bytes content)
 {
     struct incident *incident = context;
     add_recording(incident, path, content);
-    return take_progress(incident, 0, 0);
+    return report_progress(incident, 0, 0);
 }
 
 static void read_local_recorder(struct incident *incident, const struct host_member *local)
@@ -276,7 +276,7 @@ static void read_local_recorder(struct incident *incident, const struct host_mem
     const char *folder =
         arena_printf(incident->arena, "%s/member/" FLIGHT_FOLDER, local->settings[HOST_DATA_DIR]);
     const char *problem =
-        host_member_read_folder(local, folder, incident->arena, take_recorder_file, incident);
+        host_member_read_folder(local, folder, incident->arena, handle_recorder_file, incident);
     if (problem != NULL) history_add_note(incident->history, "%s", problem);
 }
 
@@ -292,9 +292,9 @@ static bool read_local(struct incident *incident, const struct host *host, const
     history_expect(incident->history, id, name);
     member_log_stream(host, local, incident->wanted.begin,
                       &(struct log_sink){.context = incident,
-                                         .on_line = take_line,
-                                         .on_end = take_local_summary,
-                                         .on_progress = take_progress});
+                                         .on_line = handle_line,
+                                         .on_end = handle_local_summary,
+                                         .on_progress = report_progress});
     history_expect(incident->history, 0, NULL);
 
     /* The member still runs, so the time since its last line is quiet and not a gap. */
@@ -334,7 +334,7 @@ void incident_read_cluster(struct incident *incident, struct examination *examin
 {
     copy_members(incident, examine_model(examination));
     (void)flight_fetch_examined(incident->recorders, examination, incident->wanted.begin, INT64_MAX,
-                                &(struct flight_fetch_handler){.context = incident, .on_lack = take_lack});
+                                &(struct flight_fetch_handler){.context = incident, .on_lack = handle_lack});
     incident_read_host(incident, host);
 }
 
@@ -345,11 +345,11 @@ struct recorder_data *incident_recorders(struct incident *incident)
     return incident->recorders;
 }
 
-static bool take_model(void *context, const struct model *model, int64_t step)
+static bool handle_model(void *context, const struct model *model, int64_t step)
 {
     struct incident *incident = context;
     history_add_model(incident->history, model, step);
-    return take_progress(incident, 0, 0);
+    return report_progress(incident, 0, 0);
 }
 
 const struct timeline *incident_timeline(struct incident *incident)
@@ -360,7 +360,7 @@ const struct timeline *incident_timeline(struct incident *incident)
         for (size_t k = 0; k < member->span_count; k++)
             history_add_member(incident->history, member->id, member->name, member->spans[k]);
     }
-    recorder_data_emit_events(recorders, &(struct log_sink){.context = incident, .on_line = take_line});
-    playback_run(recorders, incident->wanted, &incident->intent, take_model, incident);
+    recorder_data_emit_events(recorders, &(struct log_sink){.context = incident, .on_line = handle_line});
+    playback_run(recorders, incident->wanted, &incident->intent, handle_model, incident);
     return timeline_of(incident->history);
 }

@@ -62,7 +62,7 @@ const char *log_files_why_no_log(struct bytes head)
     };
     for (size_t i = 0; i < ARRAY_COUNT(kinds); i++)
         if (has_at(head, kinds[i].offset, kinds[i].magic)) return kinds[i].problem;
-    return log_reader_takes(head) ? NULL : "it is not text";
+    return log_reader_accepts(head) ? NULL : "it is not text";
 }
 
 /* Passes a whole file to the sink's on_file. Returns what went wrong, or NULL. */

@@ -288,7 +288,7 @@ static const char *skip_markup(const char *row, bool is_in_object)
     return *text == 0 || (end != NULL && *scan_blanks(end) == 0) ? "" : row;
 }
 
-static void take_row(struct log_reader *reader)
+static void handle_row(struct log_reader *reader)
 {
     log_clean(&reader->row);
     const char *row = skip_markup(buf_string(&reader->row), reader->held_count > 0);
@@ -303,7 +303,7 @@ static void take_row(struct log_reader *reader)
 
 /* Handles a row that has reached LOG_LINE_MAX. One long record is truncated. If the row has many records, as an
  * exported array does, those in its first half are emitted to make room. */
-static void take_full_row(struct log_reader *reader)
+static void handle_full_row(struct log_reader *reader)
 {
     struct log_parser *parser = &reader->parser;
     const char *start = buf_string(&reader->row), *taken = start;
@@ -326,7 +326,7 @@ static void add_to_row(struct log_reader *reader, struct bytes text)
 {
     while (text.size > 0 && !reader->is_overlong) {
         buf_append_bytes(&reader->row, bytes_take(&text, MIN(text.size, LOG_LINE_MAX - reader->row.size)));
-        if (text.size > 0) take_full_row(reader);
+        if (text.size > 0) handle_full_row(reader);
     }
 }
 
@@ -339,7 +339,7 @@ static void end_row(struct log_reader *reader, char ending)
     reader->follows_return = ending == '\r';
     if (has_ended) return;
 
-    take_row(reader);
+    handle_row(reader);
     buf_clear(&reader->row);
     reader->is_overlong = false;
     reader->number += ending != 0;
@@ -362,7 +362,7 @@ static enum encoding encoding_of(struct bytes head)
                                       : ENCODING_BYTES;
 }
 
-bool log_reader_takes(struct bytes head)
+bool log_reader_accepts(struct bytes head)
 {
     enum { BYTES_PER_CONTROL = 25 }; /* in random data, one byte in 10 is a control byte */
     if (encoding_of(head) != ENCODING_BYTES) return true;
@@ -406,7 +406,7 @@ static void decode_utf16(struct log_reader *reader, struct bytes bytes)
 }
 
 /* Processes up to SLICE_SIZE bytes of the text, and returns the rest. */
-static struct bytes take_slice(struct log_reader *reader, struct bytes text)
+static struct bytes process_slice(struct log_reader *reader, struct bytes text)
 {
     size_t size = text.size < SLICE_SIZE ? text.size : SLICE_SIZE;
     buf_clear(&reader->slice);
@@ -480,7 +480,7 @@ static void begin(struct log_reader *reader)
                                       &(struct log_sink){&lookahead, .on_line = on_lookahead_line});
     lookahead.reader->encoding = reader->encoding = encoding_of(text);
     while (text.size > 0 && lookahead.lines_with_zone < LOOKAHEAD_LINES)
-        text = take_slice(lookahead.reader, text);
+        text = process_slice(lookahead.reader, text);
     flush(lookahead.reader);
 
     const struct log_parser *seen = &lookahead.reader->parser;
@@ -490,7 +490,7 @@ static void begin(struct log_reader *reader)
     reader_free(lookahead.reader);
 
     reader->has_begun = true;
-    for (text = buf_bytes(&reader->head); text.size > 0;) text = take_slice(reader, text);
+    for (text = buf_bytes(&reader->head); text.size > 0;) text = process_slice(reader, text);
     buf_deinit(&reader->head);
 }
 
@@ -500,7 +500,7 @@ void log_reader_feed(struct log_reader *reader, struct bytes text)
         buf_append_bytes(&reader->head, bytes_take(&text, MIN(text.size, HEAD_SIZE - reader->head.size)));
         if (reader->head.size == HEAD_SIZE) begin(reader);
     }
-    while (text.size > 0) text = take_slice(reader, text);
+    while (text.size > 0) text = process_slice(reader, text);
 }
 
 void log_reader_finish(struct log_reader *reader, const char *problem)

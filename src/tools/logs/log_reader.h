@@ -24,6 +24,6 @@ void log_reader_finish(struct log_reader *reader, const char *problem);
 void log_read_text(struct bytes text, int64_t modified, log_line_fn *on_line, void *context);
 
 /* Whether a file with these first bytes is text, in UTF-16 or in an encoding that includes ASCII. */
-bool log_reader_takes(struct bytes head);
+bool log_reader_accepts(struct bytes head);
 
 #endif

@@ -69,8 +69,8 @@ static void ask(struct download *download, const struct model_member *member, ui
         client_call(fetch->client, CLIENT_FLIGHT_READ, &request.base, &options, on_reply, download);
 }
 
-static void take_piece(struct download *download, const struct model_member *member,
-                       const Cetcdpb__FlightReadResponse *piece)
+static void add_piece(struct download *download, const struct model_member *member,
+                      const Cetcdpb__FlightReadResponse *piece)
 {
     struct error *error =
         recorder_data_add_file(download->fetch->recorders, "its answer", message_bytes(piece->chunks));
@@ -94,7 +94,7 @@ static void on_reply(void *context, struct client_reply *reply)
     download->call = NULL;
     if (member != NULL && reply->error != NULL)
         report_lack(download, member, LACKS_ALL, describe_error(reply->error));
-    if (member != NULL && reply->error == NULL) take_piece(download, member, (const void *)reply->response);
+    if (member != NULL && reply->error == NULL) add_piece(download, member, (const void *)reply->response);
     if (--fetch->open > 0) return;
 
     const struct flight_fetch_handler handler = fetch->handler;

@@ -21,7 +21,7 @@ struct recall {
     struct model_episode episodes[MODEL_EPISODES_MAX]; /* with the serials of `live` */
 };
 
-static bool take_model(void *context, const struct model *past, int64_t step)
+static bool copy_episodes(void *context, const struct model *past, int64_t step)
 {
     struct recall *recall = context;
     (void)step;
@@ -47,7 +47,7 @@ bool recall_findings(struct recorder_data *recorders, struct model *model, int64
     struct recall *recall = mem_zalloc(1, sizeof(*recall));
     recall->live = model;
     recall->deadline = deadline;
-    playback_run(recorders, (struct span){model->wall - REACH, model->wall}, &model->intent, take_model,
+    playback_run(recorders, (struct span){model->wall - REACH, model->wall}, &model->intent, copy_episodes,
                  recall);
     for (size_t i = 0; i < MODEL_EPISODES_MAX; i++)
         if (recall->episodes[i].times >= RECURRENCE_TIMES) model_recall(model, &recall->episodes[i]);

@@ -110,7 +110,8 @@ static bool is_archive(struct search *search, const char *path)
 }
 
 /* Adds the folder to the archives if it is one. Returns whether to search its files, which a series accounts for. */
-static bool take_archive(struct search *search, const char *path, struct folder outer, struct folder *folder)
+static bool add_if_archive(struct search *search, const char *path, struct folder outer,
+                           struct folder *folder)
 {
     struct archive_series *series;
     size_t count = 0;
@@ -135,7 +136,7 @@ static struct error *search_folder(struct search *search, const char *path, stru
 {
     struct folder folder = {outer.depth + 1, .cluster = outer.cluster};
     struct fs_listing files;
-    if (!take_archive(search, path, outer, &folder)) return NULL;
+    if (!add_if_archive(search, path, outer, &folder)) return NULL;
     TRY(fs_list_in(search->fs, path, search->arena, &files));
     search->files += files.count;
     if (search->files > FILES_MAX)
@@ -289,7 +290,7 @@ static void pass_over_beside_member(struct search *search, const char *path, str
         struct stat status = {0};
         (void)unpacked_fs_stat(search->fs, file, &status);
         if (S_ISREG(status.st_mode)) {
-            if (access(file, F_OK) == 0 ? opener_takes(file)
+            if (access(file, F_OK) == 0 ? opener_accepts(file)
                                         : file_head_is_snapshot(search->fs, file, status.st_size))
                 pass_over(search, file, OPENER_BESIDE_MEMBER);
         } else if (S_ISDIR(status.st_mode) && is_archive(search, file)) {
@@ -427,7 +428,7 @@ void opener_describe_passed(const struct opened *opened, struct buf *out)
         archive_describe_passed(out, opened->passed[i].path, reasons[opened->passed[i].reason]);
 }
 
-bool opener_takes(const char *path)
+bool opener_accepts(const char *path)
 {
     struct stat status;
     if (stat(path, &status) != 0) return errno == ENOTDIR;

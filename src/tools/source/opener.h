@@ -65,6 +65,6 @@ struct error *opener_open(const struct archive_place *names, const char *wal, en
 void opener_describe_passed(const struct opened *opened, struct buf *out);
 
 /* Whether the path is for the opener, rather than text. Nothing is read from a pipe, which counts as text. */
-bool opener_takes(const char *path);
+bool opener_accepts(const char *path);
 
 #endif

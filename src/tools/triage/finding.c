@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-struct bytes finding_take_step(const char **steps)
+struct bytes finding_next_step(const char **steps)
 {
     struct bytes step = bytes_of(*steps, strcspn(*steps, "\n"));
     *steps += step.size + ((*steps)[step.size] != 0);
@@ -15,7 +15,7 @@ void finding_join_steps(struct buf *out, const char *before, const char *steps)
 {
     for (; *steps != 0; before = "; ") {
         buf_append_string(out, before);
-        buf_append_bytes(out, finding_take_step(&steps));
+        buf_append_bytes(out, finding_next_step(&steps));
     }
 }
 

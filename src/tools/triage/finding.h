@@ -65,7 +65,7 @@ struct model_finding {
 };
 
 /* Returns the first of some steps, which have one line each, and moves *steps to the next. */
-struct bytes finding_take_step(const char **steps);
+struct bytes finding_next_step(const char **steps);
 /* Appends `before` and the steps, separated by semicolons. Without steps, it appends nothing. */
 void finding_join_steps(struct buf *out, const char *before, const char *steps);
 

@@ -170,7 +170,7 @@ struct error *keyring_load(const char *path, struct arena *arena, const struct k
 /* ---- values ---- */
 
 /* Moves the text before the next colon from *rest to *part. Returns false if it is missing or unprintable. */
-static bool take_part(struct bytes *rest, struct bytes *part)
+static bool next_part(struct bytes *rest, struct bytes *part)
 {
     if (!bytes_contains_byte(*rest, ':')) return false;
     *part = bytes_split(rest, ':');
@@ -182,8 +182,8 @@ bool ciphertext_parse(struct bytes value, struct ciphertext *parts)
     const struct bytes magic = BYTES_LITERAL("k8s:enc:");
     if (!bytes_starts_with(value, magic)) return false;
     parts->data = bytes_skip(value, magic.size);
-    return take_part(&parts->data, &parts->provider) && take_part(&parts->data, &parts->version) &&
-           take_part(&parts->data, &parts->name);
+    return next_part(&parts->data, &parts->provider) && next_part(&parts->data, &parts->version) &&
+           next_part(&parts->data, &parts->name);
 }
 
 enum keyring_result keyring_decrypt(const struct keyring *keyring, struct bytes key,

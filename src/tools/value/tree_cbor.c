@@ -21,7 +21,7 @@ struct head {
     uint64_t argument;
 };
 
-static bool take(struct reader *reader, uint64_t size, struct bytes *taken)
+static bool read_bytes(struct reader *reader, uint64_t size, struct bytes *taken)
 {
     if (size > reader->rest.size) return false;
     *taken = bytes_take(&reader->rest, size);
@@ -31,12 +31,13 @@ static bool take(struct reader *reader, uint64_t size, struct bytes *taken)
 static bool read_head(struct reader *reader, struct head *head)
 {
     struct bytes bytes;
-    if (!take(reader, 1, &bytes)) return false;
+    if (!read_bytes(reader, 1, &bytes)) return false;
     *head = (struct head){(enum major)(bytes.data[0] >> 5), bytes.data[0] & 0x1f, 0};
     if (head->additional < ONE_BYTE) head->argument = head->additional;
     if (head->additional < ONE_BYTE) return true;
     if (head->additional == INDEFINITE) return head->major >= BYTE_STRING && head->major <= MAP;
-    if (head->additional > DOUBLE || !take(reader, 1U << (head->additional - ONE_BYTE), &bytes)) return false;
+    if (head->additional > DOUBLE || !read_bytes(reader, 1U << (head->additional - ONE_BYTE), &bytes))
+        return false;
     for (size_t i = 0; i < bytes.size; i++) head->argument = head->argument << 8 | bytes.data[i];
     return true;
 }
@@ -46,18 +47,18 @@ static bool has_more(struct reader *reader, const struct head *head, uint64_t co
 {
     struct bytes stop;
     if (head->additional != INDEFINITE) return count < head->argument;
-    return reader->rest.size == 0 || reader->rest.data[0] != BREAK || !take(reader, 1, &stop);
+    return reader->rest.size == 0 || reader->rest.data[0] != BREAK || !read_bytes(reader, 1, &stop);
 }
 
 static json_t *read_string(struct reader *reader, const struct head *head, bool in_base64)
 {
     struct buf joined = {0};
     struct bytes text = BYTES_EMPTY;
-    bool is_valid = head->additional == INDEFINITE || take(reader, head->argument, &text);
+    bool is_valid = head->additional == INDEFINITE || read_bytes(reader, head->argument, &text);
     while (is_valid && head->additional == INDEFINITE && has_more(reader, head, 0)) {
         struct head chunk;
         is_valid = read_head(reader, &chunk) && chunk.major == head->major &&
-                   chunk.additional != INDEFINITE && take(reader, chunk.argument, &text);
+                   chunk.additional != INDEFINITE && read_bytes(reader, chunk.argument, &text);
         if (is_valid) buf_append_bytes(&joined, text);
         text = buf_bytes(&joined);
     }

@@ -331,8 +331,8 @@ static void deliver(struct collector *collector, const struct question *question
         ask_new_members(collector);
 }
 
-static void take_reply(struct collector *collector, const struct question *question,
-                       const ProtobufCMessage *response)
+static void handle_reply(struct collector *collector, const struct question *question,
+                         const ProtobufCMessage *response)
 {
     /* Releases before 3.6 do not return the revision they hashed. */
     if (question->kind == ANSWER_HASH)
@@ -342,8 +342,8 @@ static void take_reply(struct collector *collector, const struct question *quest
     deliver(collector, question, (struct answer){.message = response});
 }
 
-static void take_failure(struct collector *collector, const struct question *question,
-                         struct model_failure failure)
+static void handle_failure(struct collector *collector, const struct question *question,
+                           struct model_failure failure)
 {
     if (!is_own_timeout(collector, question, failure))
         deliver(collector, question, (struct answer){.failure = failure});
@@ -364,9 +364,9 @@ static void notice_refused_tokens(struct collector *collector)
     collector->rounds_refused |= is_new;
     if (!keeps_losing_tokens(collector) || (!is_new && !collector->model->key_read.good)) return;
     collector->access_asked = 0;
-    take_failure(collector, &(struct question){.kind = ANSWER_ACCESS, .started = clock_monotonic()},
-                 (struct model_failure){MODEL_LOGIN_REFUSED,
-                                        "etcdserver: invalid auth token, again after each new login"});
+    handle_failure(collector, &(struct question){.kind = ANSWER_ACCESS, .started = clock_monotonic()},
+                   (struct model_failure){MODEL_LOGIN_REFUSED,
+                                          "etcdserver: invalid auth token, again after each new login"});
 }
 
 /* The model itself counts the linearizable reads. */
@@ -397,7 +397,7 @@ static void on_reply(void *context, struct client_reply *reply)
     const struct model_member *member = model_member_by_serial(collector->model, question->serial);
     bool was_silent = member != NULL && !member->status.good;
     account_for(collector, question, reply);
-    if (reply->error == NULL) take_reply(collector, question, reply->response);
+    if (reply->error == NULL) handle_reply(collector, question, reply->response);
     if (reply->error != NULL) {
         struct model_failure failure = {failure_of_call(reply->error), failure_words(reply->error)};
         /* A call that waits for a new connection ends with the error of the last one, which may be long past. */
@@ -415,7 +415,7 @@ static void on_reply(void *context, struct client_reply *reply)
             failure.trouble = MODEL_FORBIDDEN;
         if (question->cancel_reason.size > 0)
             failure = (struct model_failure){question->trouble, buf_string(&question->cancel_reason)};
-        take_failure(collector, question, failure);
+        handle_failure(collector, question, failure);
     }
     notice_refused_tokens(collector);
     collector_learn_access(collector);
@@ -573,8 +573,8 @@ static void ask_access(struct collector *collector, const char *endpoint)
     if (kind == ACCESS_BY_ROLES || kind == ACCESS_NO_LOGIN) {
         const struct model_failure forbidden = {MODEL_FORBIDDEN, api_error_text(API_ERROR_PERMISSION_DENIED)},
                                    no_login = {MODEL_LOGIN, api_error_text(API_ERROR_USER_EMPTY)};
-        take_failure(collector, &(struct question){.kind = ANSWER_ACCESS, .started = clock_monotonic()},
-                     kind == ACCESS_NO_LOGIN ? no_login : forbidden);
+        handle_failure(collector, &(struct question){.kind = ANSWER_ACCESS, .started = clock_monotonic()},
+                       kind == ACCESS_NO_LOGIN ? no_login : forbidden);
         return;
     }
 
@@ -801,7 +801,7 @@ static void fail_metrics(struct collector *collector, const struct question *que
 {
     if (is_own_timeout(collector, question, failure)) return;
 
-    take_failure(collector, question, failure);
+    handle_failure(collector, question, failure);
     /* gRPC would hide this behind its deadline. */
     const struct model_member *member = model_member_by_serial(collector->model, question->serial);
     if (failure_is_of_connection(failure.trouble) && member != NULL && member->metrics_endpoint[0] == 0)
@@ -884,7 +884,7 @@ static void refuse_page(struct collector *collector, const struct question *ques
 }
 
 /* Its status would only wait for the deadline. */
-static void take_waiting(struct collector *collector, const struct question *question, struct bytes body)
+static void handle_waiting(struct collector *collector, const struct question *question, struct bytes body)
 {
     const struct model_failure failure = {MODEL_HANGS, WORDS_WAITS};
     struct arena *arena = arena_new();
@@ -892,8 +892,8 @@ static void take_waiting(struct collector *collector, const struct question *que
         (const void *)message_unpack(&cetcdpb__waiting__descriptor, body, arena, NULL);
     struct question told = {.kind = ANSWER_STATUS, .serial = question->serial, .started = question->started};
     if (waiting != NULL && (waiting->report == NULL || !waiting->report->is_serving)) {
-        take_failure(collector, question, failure);
-        take_failure(collector, &told, failure);
+        handle_failure(collector, question, failure);
+        handle_failure(collector, &told, failure);
         told.kind = ANSWER_WAITING;
         deliver(collector, &told, (struct answer){.message = &waiting->base});
         cancel_status(collector, question->serial, failure);
@@ -910,7 +910,7 @@ static void on_metrics_done(struct http1_client_request *request, const struct e
         if (probe_tls(collector, question, error)) return;
         fail_metrics(collector, question, (struct model_failure){failure_of_kind(error->kind), error->text});
     } else if (!collector->closed && question->is_waiting) {
-        take_waiting(collector, question, http1_client_request_body(request));
+        handle_waiting(collector, question, http1_client_request_body(request));
     } else if (!collector->closed && status != 200) {
         refuse_page(collector, question, status, http1_client_request_body(request));
     } else if (!collector->closed) {

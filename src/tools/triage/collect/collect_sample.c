@@ -37,7 +37,7 @@ static void on_page(void *context, struct client_reply *reply)
     struct sampling *sampling = context;
     if (!sampling->collector->closed) collector_note_reply(sampling->collector, CLIENT_RANGE, reply);
     if (!sampling->collector->closed && reply->error == NULL) {
-        usage_sample_take(sampling->sample, (const void *)reply->response);
+        usage_sample_add(sampling->sample, (const void *)reply->response);
         if (clock_monotonic() < sampling->end && ask_next_page(sampling)) return;
     }
 

@@ -354,7 +354,7 @@ static bool read_alarm(const char *text, struct model_alarm *alarm)
     return true;
 }
 
-static void take_errors(struct model_member *member, const Etcdserverpb__StatusResponse *status)
+static void record_errors(struct model_member *member, const Etcdserverpb__StatusResponse *status)
 {
     member->errors[0] = 0;
     member->alarm_count = 0;
@@ -444,7 +444,7 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     bool is_downgrade = status->downgradeinfo != NULL && status->downgradeinfo->enabled;
     set_text(member->downgrade_to, sizeof(member->downgrade_to),
              is_downgrade ? status->downgradeinfo->targetversion : "");
-    take_errors(member, status);
+    record_errors(member, status);
 }
 
 void model_fail_status(struct model *model, uint64_t serial, struct model_failure failure)
@@ -472,7 +472,7 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
 }
 
 /* Until there is a member list, the endpoints that this host has found stand in for it. */
-static void take_survey(struct model *model, const char *account)
+static void record_survey(struct model *model, const char *account)
 {
     host_report_free(model->host);
     model->host = host_report_read(account);
@@ -486,13 +486,13 @@ static void take_survey(struct model *model, const char *account)
 
 void model_apply_local(struct model *model, uint64_t serial, const char *account)
 {
-    if (serial == 0) take_survey(model, account);
+    if (serial == 0) record_survey(model, account);
     struct model_member *member = model_member_by_serial(model, serial);
     if (member != NULL && !member->status.good) snprintf(member->local, sizeof(member->local), "%s", account);
 }
 
 /* What the last process has counted and caused says nothing about the new one. */
-static void take_start(struct model *model, struct model_member *member, double started)
+static void record_start(struct model *model, struct model_member *member, double started)
 {
     if (isnan(started) || (member->start_count > 0 && fabs(started - member->starts[0]) < 1)) return;
     if (member->start_count > 0) {
@@ -551,7 +551,7 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
             islessgreater(scrape->auth_revision, model_scrape(member, 0)->auth_revision) ||
             islessgreater(scrape->started, model_scrape(member, 0)->started);
     model_answered(&member->metrics, scrape->at);
-    take_start(model, member, scrape->started);
+    record_start(model, member, scrape->started);
     double moves =
         member->scrape_count == 0 ? 0 : scrape->leader_moves - model_scrape(member, 0)->leader_moves;
     for (size_t i = 0; (double)i < moves && i < MODEL_ELECTIONS_MAX; i++)
@@ -683,8 +683,8 @@ static const char *choose_url(const struct model *model, const Etcdserverpb__Mem
     return count > 0 ? listed->clienturls[at] : "";
 }
 
-static void take_listed(struct model *model, const Etcdserverpb__MemberListResponse *list,
-                        const Etcdserverpb__Member *listed, bool is_first_list)
+static void record_listed(struct model *model, const Etcdserverpb__MemberListResponse *list,
+                          const Etcdserverpb__Member *listed, bool is_first_list)
 {
     struct model_member *member = row_of(model, listed);
     if (member == NULL) {
@@ -753,7 +753,7 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
         is_first = true;
     else
         model_answered(&model->member_list, now);
-    EACH_LISTED (listed, list, members) take_listed(model, list, listed, is_first);
+    EACH_LISTED (listed, list, members) record_listed(model, list, listed, is_first);
     for (size_t i = model->member_count; i-- > 0;) {
         struct model_member *member = model->members[i];
         if (!member->has_id || !member->listed || is_listed(list, member->id)) continue;
@@ -927,7 +927,7 @@ static void keep_report(struct model_member *member, const Cetcdpb__Report *repo
     if (member->report != NULL) member->report = member->last_report;
 }
 
-static void take_report(struct model *model, const Cetcdpb__Report *report, int64_t now)
+static void record_report(struct model *model, const Cetcdpb__Report *report, int64_t now)
 {
     struct model_member *member = report == NULL ? NULL : model_member_by_id(model, report->member_id);
     if (member != NULL) keep_report(member, report, now);
@@ -965,7 +965,7 @@ void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Wa
     if (row == NULL || listed == NULL || (row != listed && (row->has_id || listed->from_user))) return;
     keep_report(identify(model, row, listed->id), waiting->report, now);
     sort_members(model);
-    EACH_LISTED (other, waiting, others) take_report(model, other, now);
+    EACH_LISTED (other, waiting, others) record_report(model, other, now);
 }
 
 static bool has_said_it_waits(const struct model_member *member)
@@ -1003,8 +1003,8 @@ void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb_
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL || model_member_is_foreign(model, member)) return;
     model_answered(&member->conditions, now);
-    take_report(model, response->report, now);
-    EACH_LISTED (other, response, others) take_report(model, other, now);
+    record_report(model, response->report, now);
+    EACH_LISTED (other, response, others) record_report(model, other, now);
 }
 
 void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now)

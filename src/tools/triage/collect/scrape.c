@@ -100,7 +100,7 @@ const struct scrape_peer *scrape_peer(const struct scrape *scrape, uint64_t id)
 }
 
 /* The row of the peer with this id; NULL if the text is no id or the table is full. */
-static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
+static struct scrape_peer *find_or_add_peer(struct scrape *scrape, struct bytes text)
 {
     uint64_t id; /* etcd counts keepalives under 0 */
     if (!text_parse_hex(text, &id)) return NULL;
@@ -112,7 +112,7 @@ static struct scrape_peer *take_peer(struct scrape *scrape, struct bytes text)
     return known;
 }
 
-static void take_peer_line(struct scrape *scrape, const struct metrics_line *line)
+static void read_peer_line(struct scrape *scrape, const struct metrics_line *line)
 {
     static const struct {
         const char *name, *label;
@@ -128,7 +128,7 @@ static void take_peer_line(struct scrape *scrape, const struct metrics_line *lin
     };
     for (size_t i = 0; i < ARRAY_COUNT(sources); i++) {
         if (!fits(line, sources[i].name, NULL, NULL)) continue;
-        struct scrape_peer *peer = take_peer(scrape, metrics_label(line, sources[i].label));
+        struct scrape_peer *peer = find_or_add_peer(scrape, metrics_label(line, sources[i].label));
         if (peer != NULL) *(double *)(void *)((char *)peer + sources[i].at) = line->value;
     }
 
@@ -139,7 +139,7 @@ static void take_peer_line(struct scrape *scrape, const struct metrics_line *lin
 
 /* ---- calls ---- */
 
-static void take_ended_calls(struct scrape *scrape, const struct metrics_line *line)
+static void read_ended_calls(struct scrape *scrape, const struct metrics_line *line)
 {
     const struct api_method *method = api_method_named(metrics_label(line, "grpc_method"));
     struct bytes name = metrics_label(line, "grpc_code");
@@ -156,14 +156,14 @@ static void take_ended_calls(struct scrape *scrape, const struct metrics_line *l
     if (method != NULL) call_counts_end(&scrape->calls, method, code, line->value);
 }
 
-static void take_calls(struct scrape *scrape, const struct metrics_line *line)
+static void read_calls(struct scrape *scrape, const struct metrics_line *line)
 {
     const double largest = 1e18;
     if (!(line->value >= 0 && line->value < largest)) return;
 
     if (fits(line, "grpc_server_handled_total", NULL, NULL)) {
         scrape->has_calls = true;
-        take_ended_calls(scrape, line);
+        read_ended_calls(scrape, line);
     } else if (fits(line, "grpc_server_started_total", NULL, NULL)) {
         const struct api_method *method = api_method_named(metrics_label(line, "grpc_method"));
         if (method != NULL) call_counts_begin(&scrape->calls, method, line->value);
@@ -201,7 +201,7 @@ static struct histogram *histogram_of(struct scrape *scrape, const struct metric
     return scrape->write_is_of_grpc == is_of_grpc ? &scrape->write : NULL;
 }
 
-static void take_bucket(struct scrape *scrape, const struct metrics_line *line)
+static void read_bucket(struct scrape *scrape, const struct metrics_line *line)
 {
     char bound[32] = "";
     struct bytes text = metrics_label(line, "le");
@@ -214,7 +214,7 @@ static void take_bucket(struct scrape *scrape, const struct metrics_line *line)
 
 /* ---- the rest of the page ---- */
 
-static void take_version(struct scrape *scrape, const struct metrics_line *line)
+static void read_version(struct scrape *scrape, const struct metrics_line *line)
 {
     char text[16] = "";
     int major, minor;
@@ -235,7 +235,7 @@ static void take_version(struct scrape *scrape, const struct metrics_line *line)
 }
 
 /* A member lists the ages before the days. */
-static void take_certificate_age(struct scrape *scrape, const struct metrics_line *line)
+static void read_certificate_age(struct scrape *scrape, const struct metrics_line *line)
 {
     if (!fits(line, "etcd_server_certificate_age_ratio", NULL, NULL)) return;
     struct bytes path = metrics_label(line, "file");
@@ -243,7 +243,7 @@ static void take_certificate_age(struct scrape *scrape, const struct metrics_lin
         scrape->young_files[scrape->young_count++] = crc32c(0, path.data, path.size);
 }
 
-static void take_certificate(struct scrape *scrape, const struct metrics_line *line)
+static void read_certificate(struct scrape *scrape, const struct metrics_line *line)
 {
     if (!fits(line, "etcd_server_certificate_days_left", NULL, NULL) || line->value >= scrape->file_days)
         return;
@@ -259,7 +259,7 @@ static void take_certificate(struct scrape *scrape, const struct metrics_line *l
     scrape->expiring_file[size] = 0;
 }
 
-static void take_rotation(struct scrape *scrape, const struct metrics_line *line)
+static void read_rotation(struct scrape *scrape, const struct metrics_line *line)
 {
     static const char name[] = "etcd_server_ca_rotation_step";
     bool is_client = fits(line, name, "connections", "client");
@@ -270,19 +270,19 @@ static void take_rotation(struct scrape *scrape, const struct metrics_line *line
         scrape->rotations[is_client] = rotation;
 }
 
-static void take_line(struct scrape *scrape, const struct metrics_line *line)
+static void read_line(struct scrape *scrape, const struct metrics_line *line)
 {
     char *base = (char *)scrape;
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
         if (fits(line, numbers[i].name, NULL, NULL))
             add((double *)(void *)(base + numbers[i].at), line->value);
-    take_bucket(scrape, line);
-    take_calls(scrape, line);
-    take_peer_line(scrape, line);
-    take_version(scrape, line);
-    take_certificate_age(scrape, line);
-    take_certificate(scrape, line);
-    take_rotation(scrape, line);
+    read_bucket(scrape, line);
+    read_calls(scrape, line);
+    read_peer_line(scrape, line);
+    read_version(scrape, line);
+    read_certificate_age(scrape, line);
+    read_certificate(scrape, line);
+    read_rotation(scrape, line);
 }
 
 void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
@@ -292,11 +292,11 @@ void scrape_read(struct scrape *scrape, struct bytes page, int64_t at)
         *(double *)(void *)((char *)scrape + numbers[i].at) = NAN;
     struct metrics_line line;
     while (metrics_text_next(&page, &line)) {
-        take_line(scrape, &line);
-        wait_sample_take(&scrape->waits, bytes_of(line.name.data, (size_t)(page.data - line.name.data)),
-                         line.value);
+        read_line(scrape, &line);
+        wait_sample_add_metric(&scrape->waits, bytes_of(line.name.data, (size_t)(page.data - line.name.data)),
+                               line.value);
     }
-    wait_sample_take_calls(&scrape->waits, &scrape->calls);
+    wait_sample_add_calls(&scrape->waits, &scrape->calls);
 }
 
 double scrape_rate(double before, double now, int64_t nanoseconds)

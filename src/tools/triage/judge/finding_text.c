@@ -254,7 +254,7 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
         return;
     }
     const char *rest = finding->more;
-    struct bytes step = finding_take_step(&rest);
+    struct bytes step = finding_next_step(&rest);
     snprintf(finding->advice, sizeof(finding->advice), "%.*s", (int)step.size, (const char *)step.data);
     memmove(finding->more, rest, strlen(rest) + 1);
 }

@@ -192,7 +192,7 @@ static double longest_duration(const char *text)
     return (double)longest / 1e9;
 }
 
-static void take_delay(struct classifier *classifier, const struct log_line *line, struct event *event)
+static void read_delay(struct classifier *classifier, const struct log_line *line, struct event *event)
 {
     event->value = longest_duration(FIELD(after_request(line->message), "took", "time spent",
                                           "exceeded-duration", "retry-timeout", "timeout"));
@@ -222,7 +222,7 @@ static enum event_kind kind_of_failure(struct classifier *classifier, const char
 static void read_slow_call(struct classifier *classifier, const struct log_line *line, const char *error,
                            struct event *event)
 {
-    take_delay(classifier, line, event);
+    read_delay(classifier, line, event);
     const char *result = FIELD(after_request(line->message), "response", "response type");
     bool has_failed = error != line->message || strstr(result, "error:") != NULL;
     enum event_kind failure =
@@ -305,12 +305,12 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         break;
     case EVENT_LATE_HEARTBEAT:
     case EVENT_COMPACTS:
-        take_delay(classifier, line, event);
+        read_delay(classifier, line, event);
         break;
     case EVENT_SLOW_SYNC:
     case EVENT_FAILED_CALL:
     case EVENT_DEFRAGMENTS:
-        take_delay(classifier, line, event);
+        read_delay(classifier, line, event);
         event->is_mild = false;
         break;
     case EVENT_QUOTA:

@@ -20,7 +20,7 @@ void lines_add(struct buf *out, const char *format, ...)
 void lines_add_part(struct buf *out, const char *label, const char *text)
 {
     for (; text[0] != 0; label = "") {
-        struct bytes line = finding_take_step(&text);
+        struct bytes line = finding_next_step(&text);
         lines_add(out, LINES_LABEL "%.*s", label, (int)line.size, (const char *)line.data);
     }
 }

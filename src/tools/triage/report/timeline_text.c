@@ -210,7 +210,7 @@ static void write_episode(struct page *page, const struct episode *episode)
     if (episode->is_advice_for_later) lines_add_part(page->out, "", "if it happens again:");
 
     const char *steps = episode->advice;
-    buf_append_bytes(begin_part(page, "do"), finding_take_step(&steps));
+    buf_append_bytes(begin_part(page, "do"), finding_next_step(&steps));
     end_line(page);
     lines_add_part(page->out, "more",
                    page->is_verbose || steps[0] == 0 ? steps : "--verbose shows further steps");
