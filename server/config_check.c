@@ -130,7 +130,7 @@ static struct error *dry_run(struct config_check *check)
     path_call_set_router(path_call_dry_run);
     TRY(archiver_prepare(options));
     TRY(startup_open_log(options, &unused));
-    TRY(startup_look_at_data(options->data_dir, server.logger, &server.was_initialized));
+    TRY(startup_inspect_data_dir(options->data_dir, server.logger, &server.was_initialized));
     return server_dry_run(&server);
 }
 

@@ -92,7 +92,7 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
         signals_end_by(number);
 }
 
-void fatal_signals_blank_bad_pages(void)
+void fatal_signals_zero_unreadable_pages(void)
 {
     const struct sigaction action = {.sa_sigaction = on_bus_error, .sa_flags = SA_SIGINFO | SA_RESTART};
     sigaction(SIGBUS, &action, &state.former_bus_action);

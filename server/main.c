@@ -115,7 +115,7 @@ static int run(struct options_parsed *parsed, const struct logger *logger, int *
     permission_add_own_folder(parsed->options.data_dir);
     permission_add_own_folder(parsed->options.wal_dir);
     permission_add_own_folder(parsed->options.backup_dir);
-    struct error *error = startup_look_at_data(parsed->options.data_dir, logger, &has_member);
+    struct error *error = startup_inspect_data_dir(parsed->options.data_dir, logger, &has_member);
     if (error == NULL) error = server_run(&parsed->options, logger, has_member, signal_number, &failure);
     if (error == NULL) return 0;
     log_warn(logger, "failed to start", LOG_STRING("error", error->text));

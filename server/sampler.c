@@ -308,7 +308,7 @@ static void add_peer(void *context, struct peer_metrics *metrics)
     /* If the peer is in trouble, record its report here too. The peer's own recording may be lost, and does
      * not cover failed starts. */
     Cetcdpb__Report *report =
-        conditions_heard_of_trouble(peer->id) ? conditions_heard(peer->id, visit->arena) : NULL;
+        conditions_peer_has_trouble(peer->id) ? conditions_peer_report(peer->id, visit->arena) : NULL;
     if (report == NULL) return;
     report->n_conditions = report->n_stalls = report->n_slow_calls = 0;
     sample->others[sample->n_others++] = report;
@@ -380,7 +380,7 @@ static void record_sample(struct sampler *sampler, int64_t now)
     sample->status = read_status(server, arena);
     sample->report = conditions_report(arena);
     sample->report->log_wait = conditions_milliseconds(server->metrics.node->log_waits);
-    sample_flip_ages(sample->report, AGE_GRAIN);
+    sample_swap_ages_and_uptimes(sample->report, AGE_GRAIN);
     add_numbers(sampler, sample, arena);
     add_calls(&server->metrics, sample, arena);
     add_histograms(&server->metrics, sample, arena);

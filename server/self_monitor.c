@@ -408,7 +408,7 @@ static void tell_others(const struct options *options, const struct tls *dial, u
         if (strcmp(other->name, options->name) != 0 && other->peer_urls.count > 0)
             buf_printf(&urls, "%s%s", urls.size > 0 ? "," : "", other->peer_urls.items[0]);
     }
-    peers_tell_last_words(buf_string(&urls), dial == NULL ? NULL : tls_security(dial), cluster_id);
+    peers_send_final_report(buf_string(&urls), dial == NULL ? NULL : tls_security(dial), cluster_id);
     buf_deinit(&urls);
     cluster_initial_deinit(&initial);
     arena_free(arena);
@@ -428,7 +428,7 @@ void self_monitor_stop(struct server *server)
 
 void self_monitor_fail(struct server *server, const struct error *error)
 {
-    conditions_set_last_words(error->text);
+    conditions_set_fatal_error(error->text);
     tell_others(server->options, server->security.dial, server->member.cluster_id, true);
     run_history_end(&server->self_monitor.runs, error->text);
 }
@@ -439,7 +439,7 @@ void self_monitor_fail_to_start(const struct options *options, const struct tls 
     Cetcdpb__Report report = CETCDPB__REPORT__INIT;
     report.name = (char *)(uintptr_t)options->name;
     conditions_set_measurements(&report);
-    conditions_set_last_words(error->text);
+    conditions_set_fatal_error(error->text);
     tell_others(options, dial, 0, true);
 }
 
@@ -448,6 +448,6 @@ void self_monitor_announce_wait(const struct options *options, const struct tls 
 {
     struct error *words = error_new(ERROR_LOCKED, "it waits for a lock: %s", error->text);
     self_monitor_fail_to_start(options, dial, words);
-    conditions_set_last_words("");
+    conditions_set_fatal_error("");
     error_free(words);
 }

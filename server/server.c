@@ -797,7 +797,7 @@ struct error *server_dry_run(struct server *server)
 static struct error *start(struct server *server)
 {
     struct thread_plan threads;
-    fatal_signals_blank_bad_pages();
+    fatal_signals_zero_unreadable_pages();
     TRY(prepare(server, &threads));
     confinement_begin(server);
     if (threads.has_allocator_thread) allocator_start();

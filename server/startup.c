@@ -37,7 +37,7 @@ struct error *startup_open_log(const struct options *options, const struct logge
     return logging_open(&log, logger);
 }
 
-struct error *startup_look_at_data(const char *path, const struct logger *logger, bool *has_member)
+struct error *startup_inspect_data_dir(const char *path, const struct logger *logger, bool *has_member)
 {
     DIR *directory = opendir(path);
     const struct dirent *entry;

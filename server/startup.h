@@ -47,7 +47,7 @@ const char *startup_name_disk(const struct options *options, struct arena *arena
 struct error *startup_open_log(const struct options *options, const struct logger **logger)
     __attribute__((warn_unused_result));
 /* Checks whether the data directory contains a member, and warns about files that do not belong there. */
-struct error *startup_look_at_data(const char *path, const struct logger *logger, bool *has_member)
+struct error *startup_inspect_data_dir(const char *path, const struct logger *logger, bool *has_member)
     __attribute__((warn_unused_result));
 
 #endif

@@ -353,7 +353,7 @@ static void edge_answer_command(void *context, const struct run *run, bool yes)
 static void edge_give_command(void *context, const struct run *run, struct bytes secret)
 {
     struct dashboard *dashboard = context;
-    runner_give(dashboard->runner, run, secret);
+    runner_send_text(dashboard->runner, run, secret);
 }
 
 static bool names_endpoints(const struct words *words)
@@ -593,7 +593,7 @@ static void on_switch(void *context, struct run *run, const struct shell *sessio
     }
 
     end(dashboard);
-    app_renew(dashboard->frontend.app, fresh.model, options_forbid_changes(options));
+    app_reset(dashboard->frontend.app, fresh.model, options_forbid_changes(options));
     core_close(&old);
     dashboard->core = fresh;
     if (options->record != NULL) record_anew(dashboard, run, options->record);
@@ -613,7 +613,7 @@ struct error *dashboard_run(struct options *options, int *status)
     const struct app_edges edges = {.command = edge_command,
                                     .stop_command = edge_stop_command,
                                     .answer_command = edge_answer_command,
-                                    .give_command = edge_give_command,
+                                    .send_text_to_command = edge_give_command,
                                     .terminal = edge_terminal,
                                     .read_contexts = edge_read_contexts,
                                     .follow = edge_follow,

@@ -145,7 +145,7 @@ static void check_setting_names(struct settings *settings)
         const char *name = settings->items[i].name, *part = strchr(name, '.');
         bool is_known = part == NULL ? strcmp(name, "theme") == 0 || strcmp(name, "interval") == 0
                                      : strcmp(part, ".sort") == 0 || strcmp(part, ".columns") == 0;
-        if (!is_known) settings_complain(settings, "there is no setting %s", name);
+        if (!is_known) settings_note_problem(settings, "there is no setting %s", name);
     }
 }
 
@@ -160,10 +160,10 @@ static void take_settings(struct options *options, const struct flag_set *flags)
     bool is_good = interval != NULL && call_succeeds(quantity_parse_duration(interval, 0, &kept)) &&
                    kept >= APP_INTERVAL_LEAST && kept <= APP_INTERVAL_MOST;
     if (interval != NULL && !is_good)
-        settings_complain(settings, "the interval %s is not between 100ms and 1h", interval);
+        settings_note_problem(settings, "the interval %s is not between 100ms and 1h", interval);
     if (is_good && !flag_changed(flags, "interval")) options->interval = kept;
     if (theme != NULL && theme_find(theme) == NULL)
-        settings_complain(settings, "there is no theme %s", theme);
+        settings_note_problem(settings, "there is no theme %s", theme);
     if (flag_changed(flags, "theme")) theme = flag_string(flags, "theme");
     options->theme = theme == NULL ? NULL : theme_find(theme);
     if (options->theme == NULL) options->theme = &themes[0];

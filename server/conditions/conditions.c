@@ -382,7 +382,7 @@ bool conditions_take_handshake_request(void)
     return atomic_exchange(&are_handshakes_requested, false);
 }
 
-void conditions_set_last_words(const char *error)
+void conditions_set_fatal_error(const char *error)
 {
     pthread_mutex_lock(&state.mutex);
     snprintf(state.last_words, sizeof(state.last_words), "%s", error);
@@ -397,7 +397,7 @@ static struct stored_report *heard_from(uint64_t member_id)
     return NULL;
 }
 
-void conditions_hear(const Cetcdpb__Report *report)
+void conditions_store_peer_report(const Cetcdpb__Report *report)
 {
     pthread_mutex_lock(&state.mutex);
     struct stored_report *known = heard_from(report->member_id), *oldest = state.heard;
@@ -485,7 +485,7 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
     return report;
 }
 
-Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena)
+Cetcdpb__Report *conditions_peer_report(uint64_t member_id, struct arena *arena)
 {
     pthread_mutex_lock(&state.mutex);
     const struct stored_report *stored = heard_from(member_id);
@@ -495,7 +495,7 @@ Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena)
     return report;
 }
 
-bool conditions_heard_of_trouble(uint64_t member_id)
+bool conditions_peer_has_trouble(uint64_t member_id)
 {
     pthread_mutex_lock(&state.mutex);
     const struct stored_report *stored = heard_from(member_id);

@@ -52,20 +52,20 @@ void conditions_request_handshakes(void);
 /* Whether that was asked since the last call. */
 bool conditions_take_handshake_request(void);
 /* Sets the fatal error with which this member ends, for its final report. "" clears it. */
-void conditions_set_last_words(const char *error);
+void conditions_set_fatal_error(const char *error);
 /* Stores a copy of another member's report, in place of its previous one. */
-void conditions_hear(const Cetcdpb__Report *report);
+void conditions_store_peer_report(const Cetcdpb__Report *report);
 
 /* Returns this member's report, allocated in `arena`. */
 Cetcdpb__Report *conditions_report(struct arena *arena) __attribute__((returns_nonnull));
 /* Returns a copy of another member's latest report in `arena`, or NULL if none has arrived. */
-Cetcdpb__Report *conditions_heard(uint64_t member_id, struct arena *arena);
+Cetcdpb__Report *conditions_peer_report(uint64_t member_id, struct arena *arena);
 /* Returns the comma-separated peer URLs of the members that accept reports, allocated in `arena`. */
 const char *conditions_listeners(struct arena *arena) __attribute__((returns_nonnull));
 
 /* Whether another member seems to be in trouble: its report is overdue, or says that the member is not
  * serving or that its disk hangs. */
-bool conditions_heard_of_trouble(uint64_t member_id);
+bool conditions_peer_has_trouble(uint64_t member_id);
 /* Whether this member runs without its database, and so takes everybody for an administrator, although another member
  * reports that authentication is enabled. */
 bool conditions_has_lost_users(void);

@@ -204,7 +204,7 @@ static void look(struct loop *loop, struct loop_timer *timer)
     struct revision_clock *clock = CONTAINER(timer, struct revision_clock, timer);
     pthread_mutex_lock(&clock->mutex);
     bool must_read =
-        !revision_dater_look(&clock->dater, view_of(clock)) && clock->dater.state != DATER_STARTING;
+        !revision_dater_tick(&clock->dater, view_of(clock)) && clock->dater.state != DATER_STARTING;
     pthread_mutex_unlock(&clock->mutex);
 
     if (must_read && clock->read_at == 0 && metric_gauge_read(&clock->node->has_leader) != 0)
@@ -305,7 +305,7 @@ void revision_clock_free(struct revision_clock *clock)
 bool revision_clock_is_current(struct revision_clock *clock)
 {
     pthread_mutex_lock(&clock->mutex);
-    bool is_current = revision_dater_look(&clock->dater, view_of(clock));
+    bool is_current = revision_dater_tick(&clock->dater, view_of(clock));
     pthread_mutex_unlock(&clock->mutex);
     return is_current;
 }
@@ -324,7 +324,7 @@ Cetcdpb__RevisionTimesResponse *revision_clock_answer(struct revision_clock *clo
 {
     pthread_mutex_lock(&clock->mutex);
     const struct dater_view view = view_of(clock);
-    revision_dater_look(&clock->dater, view);
+    revision_dater_tick(&clock->dater, view);
     /* An answer reads the whole map, for which the node's thread must not wait. */
     struct revision_times copy = clock->dater.times;
     copy.periods = mem_alloc((copy.count + 1) * sizeof(*copy.periods));

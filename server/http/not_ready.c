@@ -30,7 +30,7 @@ static void tell(struct http_exchange *exchange, const struct node_request *list
         waiting.report = conditions_report(arena);
         waiting.others = arena_alloc(arena, (waiting.list->n_members + 1) * sizeof(Cetcdpb__Report *));
         for (size_t i = 0; i < waiting.list->n_members; i++) {
-            waiting.others[waiting.n_others] = conditions_heard(waiting.list->members[i]->id, arena);
+            waiting.others[waiting.n_others] = conditions_peer_report(waiting.list->members[i]->id, arena);
             waiting.n_others += waiting.others[waiting.n_others] != NULL;
         }
     }

@@ -363,7 +363,7 @@ static struct error *look_at_backups(struct auto_maintenance *maintenance, int64
 {
     struct backup_thread_config config = thread_config(maintenance);
     struct backup_made made;
-    TRY(backup_thread_look(&config, &maintenance->thread));
+    TRY(backup_thread_find_newest(&config, &maintenance->thread));
     maintenance->is_looking = !backup_thread_wait(maintenance->thread, DIRECTORY_WAIT);
     if (maintenance->is_looking) {
         report_failure(maintenance, "the directory is not responding");

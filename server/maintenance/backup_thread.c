@@ -130,7 +130,8 @@ static struct error *start(struct backup_thread *thread, struct error *error, st
     return NULL;
 }
 
-struct error *backup_thread_look(const struct backup_thread_config *config, struct backup_thread **started)
+struct error *backup_thread_find_newest(const struct backup_thread_config *config,
+                                        struct backup_thread **started)
 {
     struct backup_thread *thread = new_thread(config);
     struct error *error = backend_read_begin(config->backend, &thread->reader);

@@ -28,8 +28,8 @@ struct backup_thread_config {
 };
 
 /* Starts a thread that finds the cluster's newest backup. Its time is returned in backup_made.at. */
-struct error *backup_thread_look(const struct backup_thread_config *config, struct backup_thread **thread)
-    __attribute__((warn_unused_result));
+struct error *backup_thread_find_newest(const struct backup_thread_config *config,
+                                        struct backup_thread **thread) __attribute__((warn_unused_result));
 /* Starts a thread that backs up what the backend has committed by now. */
 struct error *backup_thread_make(const struct backup_thread_config *config, struct backup_thread **thread)
     __attribute__((warn_unused_result));

@@ -154,21 +154,21 @@ static struct peer_share *share_in_batch(struct peers *peers, uint64_t id)
     return share_of(peers->batch, id);
 }
 
-bool peers_heal(const struct peers *peers)
+bool peers_member_is_healing(const struct peers *peers)
 {
     return peers->engine != NULL && !fitness_allows(engine_fitness(peers->engine), MAY_VOTE);
 }
 
-bool peers_must_lie_low(const struct peers *peers)
+bool peers_must_stay_silent(const struct peers *peers)
 {
-    return peers_heal(peers) &&
+    return peers_member_is_healing(peers) &&
            (peers->reached_at == 0 || loop_now(peers->config.loop) - peers->reached_at > PEER_REACHED);
 }
 
 void peer_receive(struct peer *peer, struct raft_message *message)
 {
     struct peers *peers = peer->peers;
-    if (peers_must_lie_low(peers)) return;
+    if (peers_must_stay_silent(peers)) return;
     uint64_t size = raft_entries_payload_size(message->entries.items, message->entries.count);
     if (peer->receiving >= PEER_RECEIVE_MAX || peers->receiving_bytes + size > PEER_RECEIVE_BYTES_MAX) {
         metric_add(&peer->metrics->received_failures, 1);
@@ -299,7 +299,7 @@ void peer_became_active(struct peer *peer, const char *why)
     metric_set(&peer->metrics->active, 1);
     report_active(peer);
     peer_streams_resume(peer);
-    peer_prober_hurry(peer);
+    peer_prober_probe_now(peer);
     log_info(peer->peers->logger, "peer became active", LOG_STRING("peer-id", peer->id_text),
              LOG_STRING("reason", why), LOG_CODE(PEER_UP));
 }
@@ -493,7 +493,7 @@ static void update_peer(struct peer *peer, const struct cluster_urls *urls)
     peer->link_state.has_moved = true;
     cluster_urls_copy(&peer->urls, urls);
     peer->url = 0;
-    peer_streams_hurry(peer);
+    peer_streams_retry_now(peer);
     peer_prober_moved(peer);
     peer_forward_stop(peer);
     log_info(peer->peers->logger, "updated remote peer", LOG_STRING("remote-peer-id", peer->id_text),
@@ -564,7 +564,7 @@ void peers_add_remote(struct peers *peers, uint64_t id, const struct cluster_url
 static void send_one(struct peers *peers, struct node_peer_message *message)
 {
     struct peer *peer = peers_find(peers, message->message.to);
-    if (peer == NULL || peers_must_lie_low(peers)) { /* the first: it was removed, or is not known yet */
+    if (peer == NULL || peers_must_stay_silent(peers)) { /* the first: it was removed, or is not known yet */
         peer_message_free(message);
         return;
     }

@@ -117,7 +117,8 @@ void peers_set_schedule(struct peers *peers, peers_schedule_hear *hear, void *co
 
 /* Sends this member's report (server/conditions/conditions.h) to the peer URLs, which are separated by commas, and
  * waits a moment for it to arrive. Only for a process that is about to end. Any thread. */
-void peers_tell_last_words(const char *urls, const struct transport_security *security, uint64_t cluster_id);
+void peers_send_final_report(const char *urls, const struct transport_security *security,
+                             uint64_t cluster_id);
 
 /* The routes for the servers of the peer ports, which must run on the same loop. */
 const struct http_router *peers_router(const struct peers *peers);

@@ -39,7 +39,7 @@ static void on_handshake_done(struct http1_client_request *request, const struct
     if (error == NULL && http1_client_request_status(request) != 200)
         snprintf(handshake->error, sizeof(handshake->error),
                  "that is no peer port: it answered with status %d", http1_client_request_status(request));
-    peer_conditions_hurry(peer->peers);
+    peer_conditions_measure_soon(peer->peers);
 }
 
 static void close_handshake(struct peer_handshake *handshake)
@@ -58,9 +58,9 @@ static void test_link(struct peer *peer, bool is_requested, int64_t now)
     if (handshake->client != NULL && !http1_client_is_idle(handshake->client)) return;
     close_handshake(handshake);
 
-    bool wants_test_back = peer->takes_renewals && peer_trust_holds_back(peer, PEER_AS_CLIENT);
-    bool is_wanted =
-        is_requested || handshake->is_owed || wants_test_back || peer_trust_holds_back(peer, PEER_AS_SERVER);
+    bool wants_test_back = peer->takes_renewals && peer_trust_needs_removed_ca(peer, PEER_AS_CLIENT);
+    bool is_wanted = is_requested || handshake->is_owed || wants_test_back ||
+                     peer_trust_needs_removed_ca(peer, PEER_AS_SERVER);
     if (!is_wanted || !peer->readers[PEER_STREAM_MESSAGE].attached ||
         now - handshake->begun < HANDSHAKE_PAUSE)
         return;
@@ -221,7 +221,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     int64_t now = clock_monotonic();
     bool wants_handshakes = conditions_take_handshake_request();
 
-    conditions_set_fenced(peers_heal(peers));
+    conditions_set_fenced(peers_member_is_healing(peers));
     peer_trust_update(peers, now);
     LIST_FOREACH (peer, &peers->list, link) {
         test_link(peer, wants_handshakes, now);
@@ -235,7 +235,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     if (listeners.size > 0) message_pack(&report, &conditions_report(arena)->base);
     LIST_FOREACH (peer, &peers->list, link)
         if (accepts_reports(peer)) send_report(peer, buf_bytes(&report), now);
-    peer_rules_tell(peers, arena);
+    peer_rules_send(peers, arena);
 
     buf_deinit(&report);
     buf_deinit(&listeners);
@@ -243,7 +243,7 @@ static void on_due(struct loop *loop, struct loop_timer *timer)
     loop_timer_set(loop, timer, now + INTERVAL);
 }
 
-void peer_conditions_hurry(struct peers *peers)
+void peer_conditions_measure_soon(struct peers *peers)
 {
     int64_t soon = clock_monotonic() + CHANGE_DELAY;
     peers->conditions.run = on_due;
@@ -279,7 +279,7 @@ static bool has_descriptors(void)
 /* Sends the final report on a temporary event loop, because the peer loop may be what has failed. If sending
  * a fatal error times out, the temporary loop is leaked, so that a hanging DNS lookup cannot delay the
  * exit. */
-void peers_tell_last_words(const char *urls, const struct transport_security *security, uint64_t cluster_id)
+void peers_send_final_report(const char *urls, const struct transport_security *security, uint64_t cluster_id)
 {
     static const struct http1_client_handler handler = {.on_done = on_last_words_told};
     if (*urls == '\0' || !has_descriptors()) return;
@@ -367,7 +367,7 @@ static void serve_report(struct http_exchange *exchange)
                      LOG_STRING("error", arena_printf(http_exchange_arena(exchange), "%.64s: %.400s",
                                                       report->name, report->last_words)),
                      LOG_CODE(PEER_ENDED));
-        conditions_hear(report);
+        conditions_store_peer_report(report);
         http_respond(exchange, 204, NULL, BYTES_EMPTY);
     }
 }

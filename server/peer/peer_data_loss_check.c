@@ -94,7 +94,8 @@ static void succeed(struct peer *peer, struct bytes body)
             view.voters[view.voter_count++] = members[i].id;
         /* While this member recovers from lost data (node/rejoin.c), connect to each member that the peer
          * lists. It must reach all voters, and its own log may name none of them. */
-        if (peers_heal(peer->peers)) peers_add_remote(peer->peers, members[i].id, &members[i].peer_urls);
+        if (peers_member_is_healing(peer->peers))
+            peers_add_remote(peer->peers, members[i].id, &members[i].peer_urls);
         cluster_member_deinit(&members[i]);
     }
     free(members);

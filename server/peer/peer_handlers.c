@@ -205,7 +205,7 @@ static void serve_message(struct http_exchange *exchange)
     } else {
         if (peer != NULL) {
             metric_add(&peer->metrics->received_bytes, http_body(exchange).size);
-            peer_streams_doubt(peer);
+            peer_streams_replace_stale(peer);
             peer_receive(peer, &message);
         }
         http_respond(exchange, 204, NULL, BYTES_EMPTY);
@@ -567,7 +567,7 @@ static void ask_about_lease(struct http_exchange *exchange, struct question *que
     question->rpc.stays = true;
     question->patience.run = on_question_timeout;
     rpc_start(&question->rpc, peers_of(exchange)->engine);
-    loop_timer_set(question->rpc.loop, &question->patience, clock_monotonic() + PEER_LEASE_PATIENCE);
+    loop_timer_set(question->rpc.loop, &question->patience, clock_monotonic() + PEER_LEASE_WAIT_MAX);
 }
 
 /* `status` is for errors other than a timeout. */

@@ -66,7 +66,7 @@ enum {
 #define PEER_TEST_HEADER      "x-link-test"
 #define PEER_TEST_BACK_HEADER "x-link-test-back"
 /* How long another member's question about a lease may wait here. The sender repeats it. */
-#define PEER_LEASE_PATIENCE SECOND
+#define PEER_LEASE_WAIT_MAX SECOND
 /* How long to accept messages from a removed member. It may have been the leader and still be handing
  * over. */
 #define PEER_LEAVING       (500 * MILLISECOND)
@@ -273,10 +273,10 @@ struct peers {
 /* ---- peer.c ---- */
 
 struct peer *peers_find(const struct peers *peers, uint64_t id);
-bool peers_heal(const struct peers *peers); /* node_is_rejoining */
+bool peers_member_is_healing(const struct peers *peers); /* node_is_rejoining */
 /* Whether this process heals, and nobody connects to it. It may then be a copy of a member that runs elsewhere. So it
  * exchanges no messages, and does not take the streams away from that one. */
-bool peers_must_lie_low(const struct peers *peers);
+bool peers_must_stay_silent(const struct peers *peers);
 /* Passes a message from `peer` to the node, or drops it if too many are waiting. Takes ownership. */
 void peer_receive(struct peer *peer, struct raft_message *message);
 /* Even a peer that stayed active may have written proposals into a dial that we gave up. */
@@ -318,9 +318,9 @@ void peer_streams_start(struct peer *peer);
 /* The member has become active: opens the stream that has waited for that. */
 void peer_streams_resume(struct peer *peer);
 /* The member has connected to us, so retry our own connections to it at once. */
-void peer_streams_hurry(struct peer *peer);
+void peer_streams_retry_now(struct peer *peer);
 /* The member has sent a message in a POST, so it has no stream to us. Replaces one that only we believe open. */
-void peer_streams_doubt(struct peer *peer);
+void peer_streams_replace_stale(struct peer *peer);
 void peer_streams_stop(struct peer *peer);
 /* Queues the message. Returns false if the member has not opened this stream. */
 bool peer_writer_put(struct peer_writer *writer, struct node_peer_message *message);
@@ -334,11 +334,11 @@ void peer_writer_writable(struct http_exchange *exchange);
 void peer_streams_tick(struct peer *peer, int64_t now);
 
 /* Tells the node if the member's streams, its peer port and its client port all say that its process has ended. */
-void peer_streams_judge(struct peer *peer);
+void peer_streams_report_if_dead(struct peer *peer);
 
 /* ---- peer_liveness.c ---- */
 
-/* Begins to find out whether the member's process runs, unless that is under way. Calls peer_streams_judge when the
+/* Begins to find out whether the member's process runs, unless that is under way. Calls peer_streams_report_if_dead when the
  * state has become PEER_LIVENESS_DEAD, perhaps before it returns. */
 void peer_liveness_check(struct peer *peer);
 /* Forgets the result. */
@@ -355,7 +355,7 @@ void peer_pipeline_stop(struct peer *peer);
 void peer_prober_init(struct peer *peer);
 void peer_prober_start(struct peer *peer);
 /* The member is reachable: if its version is unknown, requests it at once. */
-void peer_prober_hurry(struct peer *peer);
+void peer_prober_probe_now(struct peer *peer);
 /* Makes the member's version unknown, because it may come back as another release. */
 void peer_prober_forget(struct peer *peer);
 /* The member has new URLs. */
@@ -369,7 +369,7 @@ bool peer_parse_versions(struct bytes body, struct buf *server, struct buf *clus
 
 extern const struct http_handler peer_conditions_handler;
 /* A link has changed: measures all soon, and from then on regularly. */
-void peer_conditions_hurry(struct peers *peers);
+void peer_conditions_measure_soon(struct peers *peers);
 void peer_conditions_stop(struct peer *peer);
 
 /* ---- peer_trust.c ---- */
@@ -380,7 +380,7 @@ void peer_trust_note_test(struct peer *peer, enum peer_role role, struct transpo
 /* Call it for each GET /raft/probing, which may be a peer's test of the link. */
 void peer_trust_on_test(struct peers *peers, struct http_exchange *exchange);
 /* Whether its last certificate in this role needs a CA that has left the file. It may have renewed that since. */
-bool peer_trust_holds_back(const struct peer *peer, enum peer_role role);
+bool peer_trust_needs_removed_ca(const struct peer *peer, enum peer_role role);
 /* Call it once a second, and soon after a stream has opened or closed. */
 void peer_trust_update(struct peers *peers, int64_t now);
 void peer_trust_forget(struct peer *peer);
@@ -388,7 +388,7 @@ void peer_trust_forget(struct peer *peer);
 /* ---- peer_rules.c ---- */
 
 extern const struct http_handler peer_rules_handler;
-void peer_rules_tell(struct peers *peers, struct arena *arena);
+void peer_rules_send(struct peers *peers, struct arena *arena);
 void peer_rules_stop(struct peer *peer);
 
 /* ---- peer_forward.c ---- */

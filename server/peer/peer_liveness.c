@@ -16,7 +16,7 @@ static void dial(struct peer *peer);
 static void declare_dead(struct peer *peer)
 {
     peer->liveness.state = PEER_LIVENESS_DEAD;
-    peer_streams_judge(peer);
+    peer_streams_report_if_dead(peer);
 }
 
 static void on_read(void *context, struct bytes bytes)

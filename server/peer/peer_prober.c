@@ -221,12 +221,12 @@ void peer_prober_init(struct peer *peer)
 
 void peer_prober_start(struct peer *peer)
 {
-    /* A new member is rarely up yet. As soon as it is, peer_prober_hurry ends the pause. */
+    /* A new member is rarely up yet. As soon as it is, peer_prober_probe_now ends the pause. */
     int64_t pause = peer->active_since == 0 ? FIRST_INTERVAL : 0;
     loop_timer_set(peer->peers->config.loop, &peer->prober.next, clock_monotonic() + pause);
 }
 
-void peer_prober_hurry(struct peer *peer)
+void peer_prober_probe_now(struct peer *peer)
 {
     struct peer_prober *prober = &peer->prober;
     if (prober->version[0] == '\0' && loop_timer_is_set(&prober->next))
@@ -241,7 +241,7 @@ void peer_prober_forget(struct peer *peer)
 void peer_prober_moved(struct peer *peer)
 {
     peer->prober.has_moved = true;
-    peer_prober_hurry(peer);
+    peer_prober_probe_now(peer);
 }
 
 void peer_prober_stop(struct peer *peer)

@@ -74,7 +74,7 @@ static void on_timeout(struct loop *loop, struct loop_timer *timer)
     if (renewals->done > 0)
         cancel_rest(renewals);
     else
-        loop_timer_set(loop, timer, clock_monotonic() + PEER_LEASE_PATIENCE);
+        loop_timer_set(loop, timer, clock_monotonic() + PEER_LEASE_WAIT_MAX);
 }
 
 static void on_close(struct http_exchange *exchange)
@@ -90,7 +90,7 @@ static void renew_all(struct peers *peers, struct http_exchange *exchange, struc
     renewals->count = count;
     renewals->timeout.run = on_timeout;
     http_exchange_set_context(exchange, renewals);
-    loop_timer_set(http_exchange_loop(exchange), &renewals->timeout, clock_monotonic() + PEER_LEASE_PATIENCE);
+    loop_timer_set(http_exchange_loop(exchange), &renewals->timeout, clock_monotonic() + PEER_LEASE_WAIT_MAX);
 
     for (size_t i = 0; i < count; i++) {
         struct renewal *renewal = &renewals->items[i];

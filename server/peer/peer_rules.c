@@ -34,14 +34,14 @@ static void tell(struct peer *peer, struct bytes news)
                                                               .context = peer});
 }
 
-void peer_rules_tell(struct peers *peers, struct arena *arena)
+void peer_rules_send(struct peers *peers, struct arena *arena)
 {
     Cetcdpb__RuleNews news = CETCDPB__RULE_NEWS__INIT;
     struct buf encoded = {0};
     struct peer *peer;
     if (peers->config.rules == NULL) return;
     rules_watch_authentication(peers->config.rules);
-    if (!rules_have_news(peers->config.rules)) return;
+    if (!rules_were_ever_set(peers->config.rules)) return;
 
     rules_tell(peers->config.rules, &news, arena);
     news.member_id = peers->config.member_id;
@@ -115,7 +115,7 @@ static void consider(struct http_exchange *exchange, const Cetcdpb__RuleNews *ne
     const struct peers *peers = http_request(exchange)->context;
     bool is_doubted = rules_doubt(peers->config.rules, news);
     if (!is_doubted) peers_find(peers, news->member_id)->rules.are_doubted = false;
-    bool can_ask = !peers->closed && peers->engine != NULL && auth_query_is_promising(peers->engine);
+    bool can_ask = !peers->closed && peers->engine != NULL && auth_query_has_leader(peers->engine);
     if (!is_doubted || !can_ask) {
         hear(exchange, news, false);
         return;

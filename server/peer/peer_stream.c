@@ -28,7 +28,7 @@ static const char *const stream_paths[PEER_STREAMS] = {
 
 /* A member that rejects connections may still run, and only its port or a proxy in front of it has failed. Then the
  * streams that it has opened stay, and its messages come in POSTs. If those pass a proxy too, its client port still answers. */
-void peer_streams_judge(struct peer *peer)
+void peer_streams_report_if_dead(struct peer *peer)
 {
     if (!peer->rejects || peer->liveness.state != PEER_LIVENESS_DEAD) return;
     /* Only these two are busy enough to notice at once that they are broken. */
@@ -68,16 +68,16 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
     http_add_header(exchange, PEER_RENEWALS_HEADER, "1");
     http_add_header(exchange, PEER_REPORTS_HEADER, "1");
     http_add_header(exchange, PEER_RULES_HEADER,
-                    peers->config.rules != NULL && rules_have_news(peers->config.rules) ? "1" : "0");
+                    peers->config.rules != NULL && rules_were_ever_set(peers->config.rules) ? "1" : "0");
     char timeout[PEER_ID_SIZE];
     snprintf(timeout, sizeof(timeout), "%" PRIx64, (uint64_t)(peers->config.election_timeout / MILLISECOND));
     http_add_header(exchange, PEER_ELECTION_HEADER, timeout);
     http_begin(exchange, 200, NULL);
     peer_became_active(peer, stream_names[writer->stream]);
-    peer_streams_hurry(peer);
-    peer_prober_hurry(peer);
+    peer_streams_retry_now(peer);
+    peer_prober_probe_now(peer);
     peer->link_state.sockets[writer->stream] = (struct peer_socket){.answered_at = clock_monotonic()};
-    peer_conditions_hurry(peers);
+    peer_conditions_measure_soon(peers);
     log_info(peers->logger, "established TCP streaming connection with remote peer",
              LOG_STRING("stream-writer-type", stream_names[writer->stream]),
              LOG_STRING("local-member-id", peers->member_id_text),
@@ -91,14 +91,14 @@ static void writer_lost(struct peer_writer *writer, const char *why)
     metric_add(&peer->metrics->sent_failures, 1);
     if (writer->stream == PEER_STREAM_MESSAGE)
         snprintf(peer->link_state.send_error, sizeof(peer->link_state.send_error), "%s", why);
-    peer_conditions_hurry(peer->peers);
+    peer_conditions_measure_soon(peer->peers);
     log_warn(peer->peers->logger, "lost TCP streaming connection with remote peer",
              LOG_STRING("stream-writer-type", stream_names[writer->stream]),
              LOG_STRING("local-member-id", peer->peers->member_id_text),
              LOG_STRING("remote-peer-id", peer->id_text), LOG_STRING("error", why), LOG_CODE(STREAM_LOST));
     peer_became_inactive(peer, why);
     peer_report_unreachable(peer);
-    peer_streams_judge(peer);
+    peer_streams_report_if_dead(peer);
 }
 
 void peer_writer_closed(struct http_exchange *exchange)
@@ -207,7 +207,7 @@ static void reader_attached(struct peer_reader *reader)
     if (reader->stream == PEER_STREAM_MESSAGE)
         peer->link_state.dial_error[0] = peer->link_state.move_error[0] = 0;
     peer->link_state.heard_at = reader->heard_at;
-    peer_conditions_hurry(peer->peers);
+    peer_conditions_measure_soon(peer->peers);
     reader->attached_at = reader->heard_at;
     backoff_reset(&reader->backoff);
     peer_codec_init(&reader->codec, reader->stream, peer->id, peer->peers->config.member_id);
@@ -289,7 +289,7 @@ static void on_body(struct http1_client_request *request, struct bytes piece)
 static void note_dial_error(struct peer *peer, const char *why)
 {
     struct peer_link *link = &peer->link_state;
-    if (link->dial_error[0] == 0) peer_conditions_hurry(peer->peers);
+    if (link->dial_error[0] == 0) peer_conditions_measure_soon(peer->peers);
     snprintf(link->dial_error, sizeof(link->dial_error), "%s", why);
 }
 
@@ -330,7 +330,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
     /* A removed member is not dialed again, so the end of its stream has to count as a rejection. */
     if (is_lost && peer_is_leaving(peer)) peer->rejects = true;
     if (is_lost) peer_liveness_check(peer);
-    peer_streams_judge(peer);
+    peer_streams_report_if_dead(peer);
     free(reader->why);
     reader->why = NULL;
     http1_client_free(reader->client);
@@ -357,7 +357,7 @@ static void dial(struct peer_reader *reader)
     reader->waits_for_member = is_down && reader->stream == PEER_STREAM_APPEND;
     if (reader->waits_for_member) return;
 
-    if (peers_must_lie_low(peer->peers)) {
+    if (peers_must_stay_silent(peer->peers)) {
         dial_later(reader);
         return;
     }
@@ -415,7 +415,7 @@ void peer_streams_resume(struct peer *peer)
     if (reader->waits_for_member) loop_timer_set(peer->peers->config.loop, &reader->retry, clock_monotonic());
 }
 
-void peer_streams_hurry(struct peer *peer)
+void peer_streams_retry_now(struct peer *peer)
 {
     struct loop *loop = peer->peers->config.loop;
     int64_t now = clock_monotonic();
@@ -432,7 +432,7 @@ void peer_streams_hurry(struct peer *peer)
     }
 }
 
-void peer_streams_doubt(struct peer *peer)
+void peer_streams_replace_stale(struct peer *peer)
 {
     struct peer_reader *reader = &peer->readers[PEER_STREAM_MESSAGE];
     if (!reader->attached || loop_now(peer->peers->config.loop) - reader->heard_at <= PEER_SILENT) return;
@@ -443,7 +443,7 @@ void peer_streams_doubt(struct peer *peer)
 void peer_streams_start(struct peer *peer)
 {
     peer->has_streams = true;
-    peer_conditions_hurry(peer->peers);
+    peer_conditions_measure_soon(peer->peers);
     for (size_t i = 0; i < PEER_STREAMS; i++) dial(&peer->readers[i]);
 }
 

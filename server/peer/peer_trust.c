@@ -32,7 +32,7 @@ static bool counts(const struct peer *peer, enum peer_role role)
     return role == PEER_AS_SERVER || !peer->certificates.are_one;
 }
 
-bool peer_trust_holds_back(const struct peer *peer, enum peer_role role)
+bool peer_trust_needs_removed_ca(const struct peer *peer, enum peer_role role)
 {
     const struct tls *tls = peer->peers->config.tls[role];
     return counts(peer, role) && trust_reason_for(tls, &peer->certificates.last[role]) != TRUST_IN_FILE;

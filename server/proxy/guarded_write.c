@@ -160,7 +160,7 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
 {
     struct guarded_write *write = CONTAINER(timer, struct guarded_write, waiter.timer);
     (void)loop;
-    leasing_wait_no_more(leasing_of(write), &write->waiter);
+    leasing_cancel_wait(leasing_of(write), &write->waiter);
     send_guarded(write);
 }
 
@@ -213,9 +213,9 @@ static void learn(const struct guarded_write *write, const Etcdserverpb__TxnResp
         const Mvccpb__KeyValue *kv = txn_first_kv(response, next++);
         ownership_written(leasing_ownership(leasing), guard->from, guard->tenure, response->header->revision,
                           kv);
-        if (kv != NULL && kv->lease != 0) leasing_give_back(leasing, guard->from, guard->tenure + 1);
+        if (kv != NULL && kv->lease != 0) leasing_release(leasing, guard->from, guard->tenure + 1);
     }
-    leasing_give_back_surplus(leasing);
+    leasing_release_surplus(leasing);
 }
 
 /* Releases the owned keys of a failed write. Their values are unknown, because the write may still take effect. */
@@ -223,7 +223,7 @@ static void give_back_all(const struct guarded_write *write)
 {
     for (size_t i = 0; i < write->guard_count; i++)
         if (write->guards[i].tenure != 0)
-            leasing_give_back(leasing_of(write), write->guards[i].from, write->guards[i].tenure + 1);
+            leasing_release(leasing_of(write), write->guards[i].from, write->guards[i].tenure + 1);
 }
 
 /* Extracts the response to the client's write from that of the guarded transaction. Returns NULL if it is missing. */
@@ -318,7 +318,7 @@ static void call_on_cancel(struct grpc_call *call)
     if (write->sent != NULL) {
         client_call_cancel(write->sent); /* on_reply follows */
     } else {
-        leasing_wait_no_more(leasing_of(write), &write->waiter);
+        leasing_cancel_wait(leasing_of(write), &write->waiter);
         grpc_call_unref(call);
     }
 }

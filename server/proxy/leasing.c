@@ -153,7 +153,7 @@ static void delete_row(struct loop *loop, struct loop_timer *timer)
     send_deletion(CONTAINER(timer, struct owner_request, retry), &options, on_row_deleted);
 }
 
-void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revision)
+void leasing_release(struct leasing *leasing, struct bytes key, int64_t revision)
 {
     ownership_end(leasing->ownership, key, revision, time_since_boot() + rest_pause);
     struct owner_request *request = owner_request_new(leasing, key, revision);
@@ -161,12 +161,12 @@ void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revisi
     delete_row(leasing->proxy->loop, &request->retry);
 }
 
-void leasing_give_back_surplus(struct leasing *leasing)
+void leasing_release_surplus(struct leasing *leasing)
 {
     struct buf key = {0};
     int64_t tenure;
-    while ((tenure = ownership_surplus(leasing->ownership, &key)) != 0)
-        leasing_give_back(leasing, buf_bytes(&key), tenure + 1);
+    while ((tenure = ownership_evict(leasing->ownership, &key)) != 0)
+        leasing_release(leasing, buf_bytes(&key), tenure + 1);
     buf_deinit(&key);
 }
 
@@ -187,7 +187,7 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
         return;
     }
     if (row->lease == leasing->lease) {
-        leasing_give_back(leasing, key, revision);
+        leasing_release(leasing, key, revision);
         return;
     }
 
@@ -220,7 +220,7 @@ static void end_acquisition(struct leasing *leasing, struct bytes key,
         ownership_refused(leasing->ownership, key, rests_until);
         is_over = kv != NULL && kv->lease == leasing->lease; /* an earlier attempt succeeded unnoticed */
     }
-    if (is_over) leasing_give_back(leasing, key, revision + 1);
+    if (is_over) leasing_release(leasing, key, revision + 1);
 
     leasing->cluster_id = response->header->cluster_id;
     leasing->member_id = response->header->member_id;
@@ -235,7 +235,7 @@ static void on_acquired(void *context, struct client_reply *reply)
     leasing->acquisitions--;
     if (request->lease == leasing->lease) /* otherwise the ownership has ended with the lease */
         end_acquisition(leasing, buf_bytes(&request->key), response);
-    leasing_give_back_surplus(leasing);
+    leasing_release_surplus(leasing);
     owner_request_free(request);
 }
 
@@ -315,7 +315,7 @@ void leasing_wait(struct leasing *leasing, struct leasing_waiter *waiter, int64_
     loop_timer_set(leasing->proxy->loop, &waiter->timer, until);
 }
 
-void leasing_wait_no_more(struct leasing *leasing, struct leasing_waiter *waiter)
+void leasing_cancel_wait(struct leasing *leasing, struct leasing_waiter *waiter)
 {
     LIST_REMOVE(waiter, all);
     loop_timer_clear(leasing->proxy->loop, &waiter->timer);
@@ -377,7 +377,7 @@ static void on_row_event(struct leasing *leasing, const Mvccpb__Event *event)
         on_given_back(leasing, key);
     } else if (row->lease != 0 && row->lease == leasing->lease &&
                bytes_equal(message_bytes(row->value), REVOKE)) {
-        leasing_give_back(leasing, key, row->mod_revision);
+        leasing_release(leasing, key, row->mod_revision);
     }
 }
 

@@ -71,10 +71,10 @@ struct client_call *leasing_txn(struct leasing *leasing, const Etcdserverpb__Txn
 Etcdserverpb__TxnResponse *leasing_response(struct leasing *leasing, const struct client_reply *reply);
 
 /* Releases the key if this proxy acquired it before `revision`. */
-void leasing_give_back(struct leasing *leasing, struct bytes key, int64_t revision);
+void leasing_release(struct leasing *leasing, struct bytes key, int64_t revision);
 /* Gives keys back until the table (ownership.h) is within its limits. */
-void leasing_give_back_surplus(struct leasing *leasing);
-/* `row` is PREFIX + KEY and names the owner of KEY. Calls leasing_give_back if that is this proxy, and
+void leasing_release_surplus(struct leasing *leasing);
+/* `row` is PREFIX + KEY and names the owner of KEY. Calls leasing_release if that is this proxy, and
  * otherwise asks the owner to give the key back. */
 void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_t revision,
                     const struct client_call_options *options);
@@ -87,6 +87,6 @@ struct leasing_waiter {
     LIST_ENTRY(leasing_waiter) all;
 };
 void leasing_wait(struct leasing *leasing, struct leasing_waiter *waiter, int64_t until);
-void leasing_wait_no_more(struct leasing *leasing, struct leasing_waiter *waiter);
+void leasing_cancel_wait(struct leasing *leasing, struct leasing_waiter *waiter);
 
 #endif

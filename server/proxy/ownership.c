@@ -132,7 +132,7 @@ static struct owned_key *least_needed(struct ownership *ownership)
     return key;
 }
 
-int64_t ownership_surplus(struct ownership *ownership, struct buf *name)
+int64_t ownership_evict(struct ownership *ownership, struct buf *name)
 {
     struct owned_key *key;
     while (is_too_large(ownership) && (key = least_needed(ownership)) != NULL) {

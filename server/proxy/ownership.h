@@ -73,6 +73,6 @@ void ownership_written(struct ownership *ownership, struct bytes key, int64_t te
 
 /* Evicts an owned key if the table is too large, and returns its tenure, or 0 if there is nothing to evict. The
  * caller must release the key and call again. */
-int64_t ownership_surplus(struct ownership *ownership, struct buf *key);
+int64_t ownership_evict(struct ownership *ownership, struct buf *key);
 
 #endif

@@ -104,7 +104,7 @@ bool flight_recorder_read(struct flight_recorder_read *read)
     return is_on;
 }
 
-bool flight_recorder_withdraw(struct flight_recorder_read *read)
+bool flight_recorder_cancel_read(struct flight_recorder_read *read)
 {
     pthread_mutex_lock(&state.mutex);
     bool is_waiting = read->response == NULL;

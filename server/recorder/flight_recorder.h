@@ -42,6 +42,6 @@ struct flight_recorder_read {
 /* Queues a read of the recorded data. Returns false if the recorder is off. */
 bool flight_recorder_read(struct flight_recorder_read *read);
 /* Cancels a queued read. Returns false if `done` has already been called. */
-bool flight_recorder_withdraw(struct flight_recorder_read *read);
+bool flight_recorder_cancel_read(struct flight_recorder_read *read);
 
 #endif

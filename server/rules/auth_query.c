@@ -14,7 +14,7 @@ static void on_answer(struct rpc *rpc)
     query->done(query);
 }
 
-bool auth_query_is_promising(struct engine *engine)
+bool auth_query_has_leader(struct engine *engine)
 {
     return metric_gauge_read(&engine_node_metrics(engine)->has_leader) != 0;
 }

@@ -25,6 +25,6 @@ struct auth_query {
 void auth_query_start(struct auth_query *query, struct engine *engine, struct loop *loop,
                       void (*done)(struct auth_query *query));
 /* Whether the member knows a leader. Until it does, a query only waits, and the node logs that. Any thread. */
-bool auth_query_is_promising(struct engine *engine);
+bool auth_query_has_leader(struct engine *engine);
 
 #endif

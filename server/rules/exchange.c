@@ -132,7 +132,7 @@ static void list(const struct rules *rules, struct buf *out, struct arena *arena
     response.takes_narrow_rules = true;
     response.unsaved = rules->file.saved_version != rulebook_version(&rules->book);
     response.is_provisional = rules->book.has_provisional;
-    response.lacks_leader = !auth_query_is_promising(rules->engine);
+    response.lacks_leader = !auth_query_has_leader(rules->engine);
 
     if (rules->file.problem != NULL)
         response.problem = rules->file.problem->text;
@@ -207,7 +207,7 @@ void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *aren
     pthread_mutex_unlock(&rules->lock);
 }
 
-bool rules_have_news(struct rules *rules)
+bool rules_were_ever_set(struct rules *rules)
 {
     pthread_mutex_lock(&rules->lock);
     bool has_news = rules->book.shared.seen_count > 0;

@@ -173,7 +173,7 @@ bool rate_limit_admits(struct rate_limit *rate_limit)
     return rate_limit->is_admitted;
 }
 
-bool rate_limit_lets_read_on(struct rate_limit *rate_limit, uint64_t bytes_so_far)
+bool rate_limit_allows_next_part(struct rate_limit *rate_limit, uint64_t bytes_so_far)
 {
     return !rate_limit->is_refusable ||
            settle(rate_limit, 0, 0, bytes_so_far, CHARGE_UNLESS_DEEP_IN_DEBT) == 0;
@@ -200,7 +200,7 @@ static bool is_tied(const struct rate_limit *rate_limit, const struct active_rul
 }
 
 /* The oldest tie gives way, because a stream may outlive many rules. */
-void rate_limit_tie(struct rate_limit *rate_limit, const struct active_rule *throttle)
+void rate_limit_attach_throttle(struct rate_limit *rate_limit, const struct active_rule *throttle)
 {
     uint64_t *ties = rate_limit->throttles;
     if (is_tied(rate_limit, throttle)) return;
@@ -237,7 +237,7 @@ static int64_t pay(struct active_rule *active, const struct attempt *attempt, in
     if (single_call_of(attempt) != NULL && !verdict_is_small(active->rule, attempt))
         bucket_charge(&active->bytes, price_of(active, RULE_BYTES, single_call_of(attempt)->request_size),
                       now);
-    if (attempt->origin->ticket != NULL) rate_limit_tie(attempt->origin->ticket, active);
+    if (attempt->origin->ticket != NULL) rate_limit_attach_throttle(attempt->origin->ticket, active);
     return debt;
 }
 

@@ -273,7 +273,7 @@ static void on_tick(struct loop *loop, struct loop_timer *timer)
         has_work |= rules->book.shared.values[i].expires_at != REGISTERS_NEVER;
     pthread_mutex_unlock(&rules->lock);
 
-    if (may_settle && !rules->is_querying && auth_query_is_promising(rules->engine)) {
+    if (may_settle && !rules->is_querying && auth_query_has_leader(rules->engine)) {
         rules->is_querying = true;
         auth_query_start(&rules->query, rules->engine, loop, on_queried);
     }

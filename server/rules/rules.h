@@ -72,7 +72,7 @@ uint64_t rules_answer_limit(const struct rules *rules, enum rule_measure measure
 bool rules_refuse_answer(struct rules *rules, uint64_t keys, uint64_t bytes);
 
 /* Whether there has ever been a rule or an override. */
-bool rules_have_news(struct rules *rules);
+bool rules_were_ever_set(struct rules *rules);
 /* Notices that authentication is off. Call it before the first client is served, and then about once a second. */
 void rules_watch_authentication(struct rules *rules);
 /* Fills in registers and shares. */

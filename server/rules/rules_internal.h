@@ -170,9 +170,9 @@ void rate_limit_name_user(struct rate_limit *rate_limit, struct bytes user);
 struct node_verdict rate_limit_check(struct rules *rules, const struct attempt *attempt);
 /* The same for the built-in throttle. */
 bool rate_limit_admits(struct rate_limit *rate_limit);
-bool rate_limit_lets_read_on(struct rate_limit *rate_limit, uint64_t bytes_so_far);
+bool rate_limit_allows_next_part(struct rate_limit *rate_limit, uint64_t bytes_so_far);
 /* For these two, the lock is held. */
-void rate_limit_tie(struct rate_limit *rate_limit, const struct active_rule *throttle);
+void rate_limit_attach_throttle(struct rate_limit *rate_limit, const struct active_rule *throttle);
 void rate_limit_end_stream(struct rate_limit *stream, enum grpc_code code, const char *text);
 void rate_limit_free_clients(struct rules *rules);
 

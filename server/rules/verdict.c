@@ -140,7 +140,7 @@ static enum api_error check_answer(void *context, struct node_request *request, 
 {
     struct rate_limit *rate_limit = request->identity.origin.ticket;
     if (rules_refuse_answer(context, keys, bytes)) return API_ERROR_RANGE_TOO_LARGE;
-    if (is_complete || rate_limit == NULL || rate_limit_lets_read_on(rate_limit, bytes)) return API_OK;
+    if (is_complete || rate_limit == NULL || rate_limit_allows_next_part(rate_limit, bytes)) return API_OK;
     rate_limit_refuse(rate_limit, request);
     return request->error;
 }
@@ -195,7 +195,7 @@ void verdict_review_streams(struct rules *rules, struct active_rule *active)
     LIST_FOREACH (stream, &rules->streams, link) {
         if (!applies_to_stream(rule, stream)) continue;
         if (rule->action == RULE_THROTTLE)
-            rate_limit_tie(stream, active);
+            rate_limit_attach_throttle(stream, active);
         else if (verdict_refuses(active))
             rate_limit_end_stream(stream, code, active->refusal.text);
     }

@@ -18,7 +18,7 @@ static struct blob *answer(struct grpc_call *call, const void *message, Etcdserv
     response.report = conditions_report(arena);
     response.others = others;
     for (size_t i = 0; i < request->n_others && i < OTHERS_MAX; i++) {
-        others[response.n_others] = conditions_heard(request->others[i], arena);
+        others[response.n_others] = conditions_peer_report(request->others[i], arena);
         response.n_others += others[response.n_others] != NULL;
     }
 

@@ -59,7 +59,7 @@ static void on_disk_hangs(struct loop *loop, struct loop_timer *timer)
     char problem[] = "its recorder is waiting for the disk";
     (void)loop;
     response.problem = problem;
-    if (flight_recorder_withdraw(&asked->read)) reply(asked, &response);
+    if (flight_recorder_cancel_read(&asked->read)) reply(asked, &response);
 }
 
 static void on_cancel(struct grpc_call *call)
@@ -67,7 +67,7 @@ static void on_cancel(struct grpc_call *call)
     struct flight_call *asked = grpc_call_context(call);
     if (asked == NULL) return;
     asked->is_canceled = true;
-    if (loop_timer_is_set(&asked->timeout) && flight_recorder_withdraw(&asked->read)) release(asked);
+    if (loop_timer_is_set(&asked->timeout) && flight_recorder_cancel_read(&asked->read)) release(asked);
 }
 
 static void on_permission(struct rpc *rpc)

@@ -14,8 +14,8 @@ const struct command *command_child(const struct command *parent, struct bytes n
         const struct command *child = parent->children[i];
         struct bytes full = bytes_from_string(child->name);
         if (bytes_equal(full, name)) return child;
-        if (!bytes_starts_with(full, name) || (child->properties & COMMAND_WHOLE_NAME) != 0) continue;
-        size_t rank = (child->properties & COMMAND_GIVES_WAY) != 0;
+        if (!bytes_starts_with(full, name) || (child->properties & COMMAND_NO_ABBREVIATION) != 0) continue;
+        size_t rank = (child->properties & COMMAND_LOSES_ABBREVIATION) != 0;
         found[rank] = child;
         matches[rank]++;
     }
@@ -184,7 +184,7 @@ enum command_outcome command_read(const struct command *root, const struct words
     rest = operand_prepare(line, &rest);
     enum flag_outcome outcome = flag_set_parse(&line->flags, &rest, &line->words, &reason);
     const char *mistake = arena_take_text(arena, &reason);
-    if (outcome == FLAG_PARSED) mistake = operand_settle(line);
+    if (outcome == FLAG_PARSED) mistake = operand_normalize(line);
     line->mistake = bytes_from_string(mistake != NULL ? mistake : "");
     return outcome == FLAG_HELP ? COMMAND_WANTS_HELP : mistake != NULL ? COMMAND_BAD_FLAG : COMMAND_PARSED;
 }

@@ -34,10 +34,11 @@ struct invocation {
 };
 
 enum command_property {
-    COMMAND_ENDLESS = 1,         /* runs until interrupted */
-    COMMAND_HANDLES_SIGNALS = 2, /* cleans up when interrupted; other commands simply end with the process */
-    COMMAND_RUNS_DRY = 4,        /* writes only through shell_call or a plan, so a dry run may run it */
-    COMMAND_WHOLE_NAME = 8, /* is never abbreviated, so that abbreviations of older commands stay unique */
+    COMMAND_ENDLESS = 1,          /* runs until interrupted */
+    COMMAND_HANDLES_SIGNALS = 2,  /* cleans up when interrupted; other commands simply end with the process */
+    COMMAND_SUPPORTS_DRY_RUN = 4, /* writes only through shell_call or a plan, so a dry run may run it */
+    COMMAND_NO_ABBREVIATION =
+        8, /* is never abbreviated, so that abbreviations of older commands stay unique */
     COMMAND_FINDS_CLUSTER = 16,    /* without endpoints, it takes the current context or the local member */
     COMMAND_ONLY_READS = 32,       /* changes nothing in a cluster, so etcdtop --read-only allows it */
     COMMAND_TAKES_SECRETS = 64,    /* its words may hold a password, so it stays out of histories */
@@ -46,9 +47,10 @@ enum command_property {
     COMMAND_CHANGES_CLUSTER = 512, /* in a session, the following commands go to the context that it names */
     COMMAND_NEEDS_JOURNAL = 1024,  /* a file with this command must remember its changes */
     COMMAND_ASKS = 2048, /* on a terminal also as a one-shot command, which those of etcd never do */
-    COMMAND_GIVES_WAY =
+    COMMAND_LOSES_ABBREVIATION =
         4096, /* etcd 3.6 lacks it, so an abbreviation that also fits another command means that one */
-    COMMAND_HELPS = 8192, /* a group of etcd's, which without a known command prints its help and succeeds */
+    COMMAND_DEFAULTS_TO_HELP =
+        8192, /* a group of etcd's, which without a known command prints its help and succeeds */
     COMMAND_NEEDS_OURS = 16384, /* the original etcd lacks its methods, so the help marks it */
     /* It may wait or work for minutes, and leaves nothing to undo. So it can run beside other commands. */
     COMMAND_TAKES_LONG = 32768,

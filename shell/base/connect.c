@@ -332,7 +332,7 @@ static int prepare(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     read_login(shell, flags, options);
     /* Without a password, the client does not log in. A single command goes on then, as that of etcd does. */
-    if (options->user != NULL && options->password[0] == 0 && shell->streams.manner == SHELL_CONVERSING &&
+    if (options->user != NULL && options->password[0] == 0 && shell->streams.manner == SHELL_INTERACTIVE &&
         !shell->interrupted)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: not logged in as %s", options->user);
     status = shell_set_format(shell, flags);

@@ -39,8 +39,8 @@ const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListRespon
     return NULL;
 }
 
-size_t members_called(const Etcdserverpb__MemberListResponse *list, const char *word, bool may_be_id,
-                      const Etcdserverpb__Member **found)
+size_t members_match(const Etcdserverpb__MemberListResponse *list, const char *word, bool may_be_id,
+                     const Etcdserverpb__Member **found)
 {
     uint64_t id;
     *found = may_be_id && text_parse_uint64(word, 16, &id, NULL) ? members_with_id(list, id) : NULL;
@@ -137,7 +137,7 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
     if (members == NULL) return status;
 
     const Etcdserverpb__Member *member;
-    size_t matches = members_called(members, word, is_id && follows_etcd, &member);
+    size_t matches = members_match(members, word, is_id && follows_etcd, &member);
     if (member != NULL) *id = member->id;
     if (matches > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id", matches, word);

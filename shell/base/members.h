@@ -24,8 +24,8 @@ const Etcdserverpb__MemberListResponse *members_try_list(struct shell *shell, co
 const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListResponse *list, uint64_t id);
 /* Returns how many members the word names: by id if `may_be_id`, or else by name or peer URL. Sets *found to the last
  * of them, or to NULL. */
-size_t members_called(const Etcdserverpb__MemberListResponse *list, const char *word, bool may_be_id,
-                      const Etcdserverpb__Member **found);
+size_t members_match(const Etcdserverpb__MemberListResponse *list, const char *word, bool may_be_id,
+                     const Etcdserverpb__Member **found);
 
 /* Returns the member's name as a word for a shell, or its id if it has not started. */
 const char *members_title(struct shell *shell, const Etcdserverpb__Member *member);

@@ -134,7 +134,7 @@ static const char *settle_data_directory(struct invocation *line)
     return directory->changed && line->words.count > command_words_most(line->command) ? mistake : NULL;
 }
 
-const char *operand_settle(struct invocation *line)
+const char *operand_normalize(struct invocation *line)
 {
     switch (line->command->operand) {
     case OPERAND_NONE:

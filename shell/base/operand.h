@@ -18,6 +18,6 @@
 /* Returns the words to parse, with the prefix in the command's spelling. `line` has its command and flags. */
 struct words operand_prepare(const struct invocation *line, const struct words *words);
 /* After parsing, moves the operand to where the command reads it. Returns a mistake, or NULL. */
-const char *operand_settle(struct invocation *line);
+const char *operand_normalize(struct invocation *line);
 
 #endif

@@ -77,7 +77,7 @@ void progress_begin(struct progress *progress, struct shell *shell, const struct
 {
     *progress = (struct progress){.what = what, .unit = unit, .start = client_now()};
     const struct flag_value *flag = flag_find(&line->flags, "progress");
-    bool wanted = shell->streams.manner == SHELL_CONVERSING || (flag != NULL && flag->boolean);
+    bool wanted = shell->streams.manner == SHELL_INTERACTIVE || (flag != NULL && flag->boolean);
     if (!wanted || shell->streams.progress.write == NULL) return;
     progress->shell = shell;
     sem_init(&progress->ended, 0, 0);

@@ -94,7 +94,8 @@ static int refuse_flag(struct shell *shell, const struct invocation *line)
 /* For a line that names a group but none of its commands. */
 static int run_group(struct shell *shell, const struct invocation *line)
 {
-    bool helps = shell->streams.manner == SHELL_ONE_SHOT && (line->command->properties & COMMAND_HELPS) != 0;
+    bool helps = shell->streams.manner == SHELL_ONE_SHOT &&
+                 (line->command->properties & COMMAND_DEFAULTS_TO_HELP) != 0;
     if (helps || line->route.depth == 1) return shell_show_help(shell, &line->route);
     struct buf advice = {0};
     advice_on_group(&advice, &line->route, line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY,
@@ -337,7 +338,7 @@ void shell_explain_denial(struct shell *shell)
     if (request == NULL) return;
 
     struct denial denial = denial_of(access_query_wait_for_writes(shell->client), request, shell->arena);
-    if (shell->streams.manner != SHELL_CONVERSING) denial.remedy = NULL;
+    if (shell->streams.manner != SHELL_INTERACTIVE) denial.remedy = NULL;
     if (denial.reason != NULL) shell_hint(shell, denial_text(denial, shell->arena));
 }
 
@@ -357,7 +358,7 @@ int shell_fail(struct shell *shell, int code, const char *format, ...)
     write_sink(shell->streams.failure.write != NULL ? &shell->streams.failure : &shell->streams.err,
                buf_bytes(&line));
     shell_explain_refusal(shell, buf_string(&text));
-    if (shell->streams.manner == SHELL_CONVERSING) shell_explain_denial(shell);
+    if (shell->streams.manner == SHELL_INTERACTIVE) shell_explain_denial(shell);
     buf_deinit(&text);
     buf_deinit(&line);
     return code;
@@ -365,7 +366,7 @@ int shell_fail(struct shell *shell, int code, const char *format, ...)
 
 void shell_note(struct shell *shell, const char *format, ...)
 {
-    if (shell->streams.manner != SHELL_CONVERSING) return;
+    if (shell->streams.manner != SHELL_INTERACTIVE) return;
     struct buf text = {0};
     buf_append_byte(&text, '(');
     va_list arguments;
@@ -572,7 +573,7 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
     }
 
     /* The question must not go to the program or file that receives the output. */
-    bool converses = shell->streams.manner == SHELL_CONVERSING;
+    bool converses = shell->streams.manner == SHELL_INTERACTIVE;
     struct termios before;
     int descriptor = shell->streams.in.descriptor;
     bool hidden = descriptor >= 0 && tcgetattr(descriptor, &before) == 0;
@@ -650,7 +651,7 @@ void shell_log(struct shell *shell, enum log_level level, const char *message, c
                size_t field_count)
 {
     /* In the interactive shell, the user sees what happens anyway. */
-    if ((shell->streams.manner == SHELL_CONVERSING && level == LOG_INFO) || shell->is_drawing) return;
+    if ((shell->streams.manner == SHELL_INTERACTIVE && level == LOG_INFO) || shell->is_drawing) return;
     struct buf line = {0};
     json_open(&line, NULL, '{');
     json_add_string(&line, "level", log_level_name(level));

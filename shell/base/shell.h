@@ -63,14 +63,14 @@ struct shell_steps {
 };
 
 /* How the shell is being used. */
-enum shell_manner {
+enum shell_mode {
     SHELL_ONE_SHOT, /* output, prompts and exit codes are those of etcd, on a terminal as well */
     /* Statements in the shell's own language, typed or from a file. An error takes one line, surplus words
      * are refused, members can be given by name, and times to live can have units. */
     SHELL_SCRIPTED,
     /* like SHELL_SCRIPTED with a user present: empty results are mentioned, and deletions are counted
      * first */
-    SHELL_CONVERSING,
+    SHELL_INTERACTIVE,
 };
 
 enum shell_question { SHELL_ASKS_SECRET, SHELL_ASKS_VALUE };
@@ -101,7 +101,7 @@ struct shell_streams {
     /* Runs a line of /bin/sh on the terminal, and returns whether it succeeded. NULL: the process has the terminal. */
     bool (*run_editor)(void *context, const char *line);
     void *context;
-    enum shell_manner manner;
+    enum shell_mode manner;
     bool follows_context; /* the owner moves the session to the cluster that `context use` names */
     bool is_captured;     /* the output becomes a variable, so get and lease grant print their bare result */
     struct output_style style; /* the initial style of each command; its options select the format */

@@ -147,7 +147,7 @@ const struct command command_auth = {
     .summary = "Turns logins on or off",
     .description = "Before `auth enable`, run `user add root` and `user grant-role root root`.",
     .children = auth_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };
 
 /* ---- user ---- */
@@ -176,7 +176,7 @@ static int ask_password(struct shell *shell, const char *name, struct buf *passw
     if (password->size == 0) {
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS,
                             shell->interrupted ? "context canceled" : "empty password");
-    } else if (shell->streams.manner == SHELL_CONVERSING && typo_is_command(buf_bytes(password))) {
+    } else if (shell->streams.manner == SHELL_INTERACTIVE && typo_is_command(buf_bytes(password))) {
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "expected a password, but this looks like a command");
     } else {
         shell_read_secret(shell,
@@ -269,7 +269,7 @@ static int run_user_delete(struct shell *shell, const struct invocation *line)
     const struct auth_detail detail = {.user = request.name};
     int status = shell_call_and_show(shell, line, CLIENT_USER_DELETE, &request.base, SHELL_PATIENT,
                                      &present_user_delete, &detail);
-    if (status == SHELL_OK && shell->streams.manner == SHELL_CONVERSING)
+    if (status == SHELL_OK && shell->streams.manner == SHELL_INTERACTIVE)
         note_open_watches(shell, request.name);
     return status;
 }
@@ -439,7 +439,7 @@ const struct command command_user = {
     .usage = "<subcommand>",
     .summary = "Manages users and passwords",
     .children = user_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };
 
 /* ---- role ---- */
@@ -626,5 +626,5 @@ const struct command command_role = {
     .usage = "<subcommand>",
     .summary = "Manages who may read and write which keys",
     .children = role_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };

@@ -85,5 +85,5 @@ const struct command command_backup = {
     .usage = "<subcommand>",
     .summary = "Keeps a continuous archive of a cluster",
     .children = backup_children,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NO_ABBREVIATION,
 };

@@ -302,5 +302,5 @@ const struct command command_cert = {
     .usage = "<subcommand>",
     .summary = "Shows the cluster's certificates",
     .children = cert_children,
-    .properties = COMMAND_NEEDS_OURS | COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NEEDS_OURS | COMMAND_NO_ABBREVIATION,
 };

@@ -121,7 +121,7 @@ static void show_progress(void *context, double share)
 {
     struct writing *writing = context;
     progress_set(&writing->progress, (uint64_t)(share * (double)writing->puts), writing->puts);
-    if (writing->shell->streams.manner != SHELL_CONVERSING)
+    if (writing->shell->streams.manner != SHELL_INTERACTIVE)
         shell_print_error(writing->shell, "\r%3d %%", (int)(share * 100));
 }
 
@@ -132,7 +132,7 @@ static int run_plan(struct shell *shell, const struct invocation *line, const st
     progress_begin(&writing.progress, shell, line, "writing", PROGRESS_KEYS);
     struct error *error = load_run(plan, &shell->options, is_interrupted, show_progress, &writing, result);
     progress_end(&writing.progress);
-    if (shell->streams.manner != SHELL_CONVERSING) shell_print_error(shell, "\r      \r");
+    if (shell->streams.manner != SHELL_INTERACTIVE) shell_print_error(shell, "\r      \r");
     return shell_status_of(shell, SHELL_BAD_CONNECTION, error);
 }
 
@@ -278,5 +278,5 @@ const struct command command_check = {
     .usage = "<subcommand>",
     .summary = "Runs a load test",
     .children = check_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };

@@ -423,5 +423,5 @@ const struct command command_config = {
     .summary = "Shows and changes the members' settings",
     .inherited = rule_flags,
     .children = config_children,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NO_ABBREVIATION,
 };

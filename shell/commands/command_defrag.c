@@ -1,13 +1,13 @@
 /* defrag: defragments members one at a time, and the leader last. Before each one, it waits until no member of the
- * cluster is blocked (blockage.h). */
+ * cluster is blocked (defrag_probe.h). */
 #include "base/arena_text.h"
 #include "base/number.h"
 #include "base/text.h"
 #include "shell/base/endpoints.h"
 #include "shell/base/long_call.h"
 #include "shell/base/progress.h"
-#include "shell/commands/blockage.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/defrag_probe.h"
 
 #include <inttypes.h>
 
@@ -15,7 +15,7 @@
 #define QUIET_WAIT  SECOND /* a shorter wait is not worth a line */
 
 struct target {
-    const struct blockage_member *at;
+    const struct defrag_probe_member *at;
     uint64_t member_id; /* of the member that is meant; 0: whichever answers there */
 
     const Etcdserverpb__StatusResponse *done; /* of the member that was defragmented there; or NULL */
@@ -25,7 +25,7 @@ struct target {
 struct defrag {
     struct shell *shell;
     const struct invocation *line;
-    struct blockage *blockage;
+    struct defrag_probe *defrag_probe;
     struct target *targets; /* those before `current` are done */
     const char **titles;    /* of the steps, one for each target */
     size_t count, current;
@@ -40,12 +40,12 @@ static void show_steps(const struct defrag *defrag, const char *detail)
 }
 
 /* Waits while `awaited` is the first blocked member, at most until `end`. Returns the one that is blocked then. */
-static const struct blockage_member *wait_for(struct defrag *defrag, const struct blockage_member *awaited,
-                                              int64_t end)
+static const struct defrag_probe_member *wait_for(struct defrag *defrag,
+                                                  const struct defrag_probe_member *awaited, int64_t end)
 {
-    const struct blockage_member *blocked = awaited;
+    const struct defrag_probe_member *blocked = awaited;
     while (blocked == awaited && client_now() < end && shell_sleep(defrag->shell, PROBE_PAUSE))
-        blocked = blockage_find(defrag->blockage);
+        blocked = defrag_probe_find_blocked(defrag->defrag_probe);
     return blocked;
 }
 
@@ -55,7 +55,7 @@ static const char *wait_for_all(struct defrag *defrag)
     struct shell *shell = defrag->shell;
     int64_t quiet_end = client_now() + QUIET_WAIT;
     show_steps(defrag, "checking that no member is blocked");
-    const struct blockage_member *blocked = blockage_find(defrag->blockage);
+    const struct defrag_probe_member *blocked = defrag_probe_find_blocked(defrag->defrag_probe);
 
     /* The limit starts only now, since a member that is down may have used it up in the first round. */
     int64_t end = client_now() + long_call_limit(shell, defrag->line);
@@ -112,7 +112,7 @@ static const char *defragment(struct defrag *defrag)
                             target->member_id, status->header->member_id);
 
     for (const struct target *earlier = defrag->targets; earlier < target; earlier++) {
-        if (!blockage_is_same_member(earlier->done, status)) continue;
+        if (!defrag_probe_is_same_member(earlier->done, status)) continue;
         target->took = earlier->took;
         return NULL;
     }
@@ -131,7 +131,7 @@ static const char *defragment(struct defrag *defrag)
 
     target->took = client_now() - start;
     target->done = error == NULL ? status : NULL;
-    blockage_note_call(defrag->blockage, endpoint, error == NULL);
+    defrag_probe_note_call(defrag->defrag_probe, endpoint, error == NULL);
     return error == NULL ? NULL : client_error_take_text(error, shell->arena);
 }
 
@@ -163,7 +163,7 @@ static void set_targets(struct defrag *defrag, struct endpoint_list endpoints)
     defrag->count = endpoints.count;
     for (size_t i = 0; i < endpoints.count; i++) {
         defrag->targets[i] =
-            (struct target){.at = blockage_add(defrag->blockage, endpoints.items[i]),
+            (struct target){.at = defrag_probe_add(defrag->defrag_probe, endpoints.items[i]),
                             .member_id = endpoints.member_ids == NULL ? 0 : endpoints.member_ids[i]};
         defrag->titles[i] = arena_printf(arena, "defragment %s", endpoints.items[i]);
     }
@@ -210,9 +210,9 @@ static int defragment_all(struct defrag *defrag)
 
 static int run_defrag(struct shell *shell, const struct invocation *line)
 {
-    struct defrag defrag = {.shell = shell, .line = line, .blockage = blockage_new(shell)};
+    struct defrag defrag = {.shell = shell, .line = line, .defrag_probe = defrag_probe_new(shell)};
     int status = defragment_all(&defrag);
-    blockage_free(defrag.blockage);
+    defrag_probe_free(defrag.defrag_probe);
     return status;
 }
 

@@ -296,5 +296,5 @@ const struct command command_endpoint = {
     .summary = "Shows information about each endpoint",
     .inherited = endpoint_flags,
     .children = endpoint_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };

@@ -55,7 +55,7 @@ static bool is_on_terminal(const struct target *target)
 {
     const struct shell *shell = target->shell;
     if (target->descriptor >= 0) return false;
-    return shell->streams.manner == SHELL_CONVERSING ? shell->style.on_terminal : isatty(STDOUT_FILENO) == 1;
+    return shell->streams.manner == SHELL_INTERACTIVE ? shell->style.on_terminal : isatty(STDOUT_FILENO) == 1;
 }
 
 /* Appends one record to the output. On the interactive shell's terminal, Kubernetes Secrets are masked even

@@ -248,6 +248,6 @@ const struct command command_import = {
     .check = check_import,
     .operand = OPERAND_SOURCE_WORD,
     .run = run_import,
-    .properties = COMMAND_RUNS_DRY,
+    .properties = COMMAND_SUPPORTS_DRY_RUN,
     .takes = {WORD_FILE},
 };

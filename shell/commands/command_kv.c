@@ -47,7 +47,7 @@ static int read_value(struct shell *shell, const struct invocation *line, struct
     if (shell->streams.manner != SHELL_ONE_SHOT && descriptor < 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "put needs a value: put %s VALUE, or put %s < FILE",
                           word_string(&line->words, 0), word_string(&line->words, 0));
-    bool typed = shell->streams.manner == SHELL_CONVERSING && isatty(descriptor);
+    bool typed = shell->streams.manner == SHELL_INTERACTIVE && isatty(descriptor);
     if (typed) shell_note(shell, "type the value; Ctrl-D on a line of its own ends it");
     if (!shell_read_all(shell, input)) return shell_fail_input(shell, SHELL_FAILED, "context canceled");
     if (typed && input->size > 0 && input->data[input->size - 1] == '\n') input->size--;
@@ -125,7 +125,7 @@ const struct command command_put = {
     .flags = kv_put_flags,
     .check = check_put,
     .run = run_put,
-    .properties = COMMAND_RUNS_DRY,
+    .properties = COMMAND_SUPPORTS_DRY_RUN,
     .takes = {WORD_KEY, WORD_VALUE},
 };
 
@@ -250,12 +250,12 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     if (flag_bool(&line->flags, "count-only") && format != OUTPUT_FIELDS)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--count-only is only for `--write-out=fields`");
     shell->style.value_only = flag_bool(&line->flags, "print-value-only");
-    shell->style.key_only = shell->streams.manner == SHELL_CONVERSING && request.keys_only;
+    shell->style.key_only = shell->streams.manner == SHELL_INTERACTIVE && request.keys_only;
     if (shell->style.value_only && format != OUTPUT_SIMPLE)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "print-value-only is only for `--write-out=simple`");
     status = shell_show(shell, &present_get, response, NULL);
     const Etcdserverpb__RangeResponse *range = (const Etcdserverpb__RangeResponse *)response;
-    if (shell->streams.manner != SHELL_CONVERSING || status != SHELL_OK) return status;
+    if (shell->streams.manner != SHELL_INTERACTIVE || status != SHELL_OK) return status;
     if (range->n_kvs == 0 && !request.count_only) note_nothing(shell, &request);
     if (is_cut && range->more)
         shell_note(shell, "the first %d of %lld keys; --limit=0 shows all", KEYS_ON_TERMINAL,
@@ -277,7 +277,7 @@ const struct command command_get = {
     .flags = kv_get_flags,
     .check = check_get,
     .run = run_get,
-    .properties = COMMAND_RUNS_DRY | COMMAND_ONLY_READS,
+    .properties = COMMAND_SUPPORTS_DRY_RUN | COMMAND_ONLY_READS,
     .takes = {WORD_KEY, WORD_KEY},
     .range_end = 1,
 };
@@ -387,7 +387,7 @@ const struct command command_del = {
     .description = "A range does not include range_end. `revert` brings deleted keys back.",
     .flags = kv_del_flags,
     .run = run_del,
-    .properties = COMMAND_RUNS_DRY,
+    .properties = COMMAND_SUPPORTS_DRY_RUN,
     .takes = {WORD_KEY, WORD_KEY},
     .range_end = 1,
 };

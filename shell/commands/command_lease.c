@@ -214,7 +214,7 @@ static const struct command lease_grant = {
     .summary = "Creates a lease that expires after ttl seconds unless it is renewed",
     .examples = "lease grant 60",
     .run = run_grant,
-    .properties = COMMAND_RUNS_DRY,
+    .properties = COMMAND_SUPPORTS_DRY_RUN,
     .takes = {WORD_TTL}};
 static const struct command lease_revoke = {.name = "revoke",
                                             .usage = "<leaseID>",
@@ -222,7 +222,7 @@ static const struct command lease_revoke = {.name = "revoke",
                                             .summary = "Revokes a lease and deletes its keys",
                                             .examples = "lease revoke 694d77aa9e38260f",
                                             .run = run_revoke,
-                                            .properties = COMMAND_RUNS_DRY,
+                                            .properties = COMMAND_SUPPORTS_DRY_RUN,
                                             .takes = {WORD_LEASE}};
 static const struct command lease_time_to_live = {.name = "timetolive",
                                                   .usage = "<leaseID> [options]",
@@ -264,5 +264,5 @@ const struct command command_lease = {
     .usage = "<subcommand>",
     .summary = "Manages leases, which make keys expire",
     .children = lease_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };

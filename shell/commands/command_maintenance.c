@@ -66,7 +66,7 @@ const struct command command_alarm = {
     .usage = "<subcommand>",
     .summary = "Shows and clears the alarms NOSPACE and CORRUPT, which stop writes",
     .children = alarm_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };
 
 /* ---- move-leader ---- */
@@ -210,5 +210,5 @@ const struct command command_downgrade = {
     .usage = "<subcommand>",
     .summary = "Lowers the cluster's version",
     .children = downgrade_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };

@@ -92,7 +92,7 @@ bool member_warn_of_urls(struct shell *shell, const struct member_peer_urls *url
     for (size_t i = 0; i < urls->count; i++) {
         const char *url = urls->items[i];
         if (owner != NULL && members_has_url(owner, url)) continue;
-        const char *doubt = joining_doubt_url(url, list, owner, &shell->options.tls, shell->arena);
+        const char *doubt = joining_check_url(url, list, owner, &shell->options.tls, shell->arena);
         if (doubt == NULL) continue;
         shell_print_error(shell, "Warning: peer URL %s: %s\n", arena_shell_word(shell->arena, url), doubt);
         has_warned = true;
@@ -344,5 +344,5 @@ const struct command command_member = {
     .summary = "Shows and changes the cluster's membership",
     .description = "A member is given by its name, id or peer URL.",
     .children = member_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };

@@ -16,7 +16,7 @@
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/member.h"
-#include "shell/commands/storing.h"
+#include "shell/commands/write_probe.h"
 #include "shell/offline/cert_setup.h"
 #include "tools/host/joining.h"
 
@@ -57,9 +57,9 @@ struct replacement {
     const char *peer_urls;   /* comma separated; "": not known yet */
     const char *client_urls; /* the old member's; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
-    const char *endpoint;          /* a working voter, which gets the requests */
-    bool needs_subject;            /* check_quorum found no quorum of all voters without its subject */
-    struct storing_member *others; /* the voters that check_quorum has looked at */
+    const char *endpoint;              /* a working voter, which gets the requests */
+    bool needs_subject;                /* check_quorum found no quorum of all voters without its subject */
+    struct write_probe_member *others; /* the voters that check_quorum has looked at */
     size_t other_count;
     struct member_peer_urls urls;    /* those of --peer-urls */
     const Etcdserverpb__Member *old; /* the member to remove, or NULL */
@@ -107,8 +107,9 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
         const Etcdserverpb__Member *member = list->members[i];
         if (member->islearner || (subject != NULL && member->id == subject->id)) continue;
         const char *endpoint = members_endpoint(shell, member);
-        replacement->others[others++] =
-            (struct storing_member){.id = member->id, .endpoint = endpoint, .is_tested = endpoint != NULL};
+        replacement->others[others++] = (struct write_probe_member){.id = member->id,
+                                                                    .endpoint = endpoint,
+                                                                    .is_tested = endpoint != NULL};
         answering += endpoint != NULL;
         if (endpoint != NULL)
             replacement->endpoint = endpoint;
@@ -136,8 +137,8 @@ static int check_storing(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     size_t others = replacement->other_count, storing = 0;
-    storing_test((struct bulk_client){shell->client, shell->command_timeout, shell}, replacement->others,
-                 others, shell->arena);
+    write_probe_run((struct bulk_client){shell->client, shell->command_timeout, shell}, replacement->others,
+                    others, shell->arena);
     if (blocking_is_interrupted(shell->client))
         return shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
     for (size_t i = 0; i < others; i++) storing += replacement->others[i].stores;
@@ -228,7 +229,7 @@ static int find_subject(struct replacement *replacement, const Etcdserverpb__Mem
     struct shell *shell = replacement->shell;
     const Etcdserverpb__MemberListResponse *list = replacement->list;
     const Etcdserverpb__Member *waiting = NULL;
-    size_t named = members_called(list, replacement->word, true, found), unstarted = 0;
+    size_t named = members_match(list, replacement->word, true, found), unstarted = 0;
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
         bool has_urls = has_new_urls(replacement, member);
@@ -751,7 +752,7 @@ static int choose_form(struct replacement *replacement)
 static int find_name(struct replacement *replacement)
 {
     const Etcdserverpb__Member *member;
-    if (members_called(replacement->list, replacement->word, true, &member) == 1 && member->name[0] != 0)
+    if (members_match(replacement->list, replacement->word, true, &member) == 1 && member->name[0] != 0)
         replacement->name = member->name;
     else if (strstr(replacement->word, "://") != NULL)
         return shell_fail(replacement->shell, SHELL_BAD_ARGUMENTS,
@@ -829,7 +830,7 @@ const struct command command_member_replace = {
     .flags = replace_flags,
     .run = run,
     .takes = {WORD_MEMBER},
-    .properties = COMMAND_WHOLE_NAME | COMMAND_TAKES_LONG,
+    .properties = COMMAND_NO_ABBREVIATION | COMMAND_TAKES_LONG,
 };
 
 const struct command command_member_grow = {
@@ -841,7 +842,7 @@ const struct command command_member_grow = {
     .description = DESCRIPTION,
     .flags = addition_flags,
     .run = run,
-    .properties = COMMAND_WHOLE_NAME | COMMAND_TAKES_LONG,
+    .properties = COMMAND_NO_ABBREVIATION | COMMAND_TAKES_LONG,
 };
 
 const struct command command_member_move = {
@@ -854,5 +855,5 @@ const struct command command_member_move = {
     .flags = addition_flags,
     .run = run,
     .takes = {WORD_MEMBER},
-    .properties = COMMAND_WHOLE_NAME | COMMAND_TAKES_LONG,
+    .properties = COMMAND_NO_ABBREVIATION | COMMAND_TAKES_LONG,
 };

@@ -5,7 +5,7 @@
 #include "shell/commands/inspection.h"
 #include "shell/commands/member.h"
 #include "shell/commands/stop_turn.h"
-#include "shell/commands/storing.h"
+#include "shell/commands/write_probe.h"
 #include "tools/triage/judge/tolerance.h"
 
 #include <jansson.h>
@@ -39,7 +39,7 @@ static const char *listed(struct words names, struct arena *arena)
     return arena_escape_line(arena, text);
 }
 
-/* Like members_called, for the members of a model. */
+/* Like members_match, for the members of a model. */
 static uint64_t find_in_model(const struct model *model, const char *word)
 {
     uint64_t id = 0, named = 0;
@@ -113,15 +113,16 @@ static void check_turn(const struct flag_set *flags, struct stop_turn turn, stru
 static uint64_t find_storing(struct bulk_client bulk, const struct model *model, uint64_t tested,
                              struct arena *arena)
 {
-    struct storing_member members[MODEL_MEMBERS_MAX];
+    struct write_probe_member members[MODEL_MEMBERS_MAX];
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         members[i] =
-            (struct storing_member){.id = member->id,
-                                    .endpoint = model_member_is_ours(model, member) ? member->endpoint : NULL,
-                                    .is_tested = (tested & facts_bit(i)) != 0};
+            (struct write_probe_member){.id = member->id,
+                                        .endpoint =
+                                            model_member_is_ours(model, member) ? member->endpoint : NULL,
+                                        .is_tested = (tested & facts_bit(i)) != 0};
     }
-    storing_test(bulk, members, model->member_count, arena);
+    write_probe_run(bulk, members, model->member_count, arena);
 
     uint64_t storing = 0;
     for (size_t i = 0; i < model->member_count; i++)
@@ -277,5 +278,5 @@ const struct command command_member_ok_to_stop = {
     .refine = refine,
     .run = run_ok_to_stop,
     .takes = {WORD_MEMBER, WORD_MEMBER, WORD_MEMBER},
-    .properties = COMMAND_FINDS_CLUSTER | COMMAND_WHOLE_NAME | COMMAND_TAKES_LONG,
+    .properties = COMMAND_FINDS_CLUSTER | COMMAND_NO_ABBREVIATION | COMMAND_TAKES_LONG,
 };

@@ -417,6 +417,6 @@ const struct command command_revert = {
     .check = check_revert,
     .operand = OPERAND_PREFIX_WORD,
     .run = run_revert,
-    .properties = COMMAND_RUNS_DRY | COMMAND_WHOLE_NAME,
+    .properties = COMMAND_SUPPORTS_DRY_RUN | COMMAND_NO_ABBREVIATION,
     .takes = {WORD_KEY},
 };

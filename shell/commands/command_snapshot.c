@@ -274,7 +274,7 @@ static const struct command snapshot_status = {
     .operand = OPERAND_SOURCE_WORD,
     .run = run_status,
     .takes = {WORD_FILE},
-    .properties = COMMAND_ONLY_READS | COMMAND_GIVES_WAY,
+    .properties = COMMAND_ONLY_READS | COMMAND_LOSES_ABBREVIATION,
 };
 
 static int run_restore(struct shell *shell, const struct invocation *line)
@@ -303,5 +303,5 @@ const struct command command_snapshot = {
     .usage = "<subcommand>",
     .summary = "Manages snapshots, the backups of a cluster",
     .children = snapshot_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };

@@ -151,7 +151,7 @@ static void explain_comparison(void *context, size_t index, const struct record 
     buf_append_string(&text,
                       record != NULL ? " did not hold: it was " : " did not hold: there was no such key");
     if (record != NULL) txn_text_compared(&text, compare->target, record, &failure->shell->style.values);
-    const char *surprise = txn_caution_surprise(compare, record);
+    const char *surprise = txn_caution_unexpected_result(compare, record);
     if (surprise != NULL) buf_printf(&text, "; %s", surprise);
     escape_text(&visible, buf_bytes(&text));
     shell_print_error(failure->shell, "(%s)\n", buf_string(&visible));
@@ -245,7 +245,7 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     }
     shell->comparisons_failed = !((const Etcdserverpb__TxnResponse *)response)->succeeded;
     status = shell_show(shell, &present_txn, response, NULL);
-    if (shell->dry_run == NULL && (edits || shell->streams.manner == SHELL_CONVERSING))
+    if (shell->dry_run == NULL && (edits || shell->streams.manner == SHELL_INTERACTIVE))
         explain_result(shell, &request, (const Etcdserverpb__TxnResponse *)response);
     if (edits && is_one_shot && shell->dry_run == NULL)
         tell_way_back(shell, &request, (const Etcdserverpb__TxnResponse *)response);
@@ -269,5 +269,5 @@ const struct command command_txn = {
         "empty line sends it; the shell asks first.",
     .flags = txn_flags,
     .run = run_txn,
-    .properties = COMMAND_RUNS_DRY,
+    .properties = COMMAND_SUPPORTS_DRY_RUN,
 };

@@ -126,7 +126,7 @@ static int show_response(struct shell *shell, const struct watch_request *reques
 void watch_explain_denial(struct shell *shell, struct blocking_client *client,
                           const struct watch_request *request, const struct client_error *error)
 {
-    if (shell->streams.manner != SHELL_CONVERSING || !client_error_is(error, API_ERROR_PERMISSION_DENIED))
+    if (shell->streams.manner != SHELL_INTERACTIVE || !client_error_is(error, API_ERROR_PERMISSION_DENIED))
         return;
     struct denial denial = denial_of_watch(access_query_wait(client, 0), request->options.key,
                                            request->options.range_end, shell->arena);

@@ -54,7 +54,7 @@ static bool is_readable(struct bytes value)
     return value.size <= READ_VALUE_MAX && bytes_find_byte(value, 0) == NULL;
 }
 
-const char *txn_caution_surprise(const Etcdserverpb__Compare *compare, const struct record *record)
+const char *txn_caution_unexpected_result(const Etcdserverpb__Compare *compare, const struct record *record)
 {
     if (compare->target != ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE) return NULL;
     if (record == NULL)

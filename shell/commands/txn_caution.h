@@ -15,6 +15,6 @@ struct access_range txn_caution_keys(const Etcdserverpb__Compare *compare,
 const char *txn_caution_denial(const struct access *access, const Etcdserverpb__Compare *compare,
                                const Etcdserverpb__RequestOp *operation, struct arena *arena);
 /* Returns why a reader would expect the opposite result for this record (NULL: no such key), or NULL. */
-const char *txn_caution_surprise(const Etcdserverpb__Compare *compare, const struct record *record);
+const char *txn_caution_unexpected_result(const Etcdserverpb__Compare *compare, const struct record *record);
 
 #endif

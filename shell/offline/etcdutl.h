@@ -34,7 +34,7 @@ int etcdutl_set_text_format(struct shell *shell, const struct invocation *line);
 struct error *etcdutl_stat(const char *path) __attribute__((warn_unused_result));
 
 /* Waits up to --timeout while a server has the files open, and says so. */
-struct etcdutl_patience {
+struct etcdutl_lock_wait {
     struct shell *shell;
     const char *path;
     const char *advice;     /* appended to the message about waiting */
@@ -42,17 +42,17 @@ struct etcdutl_patience {
     bool told;
 };
 
-struct etcdutl_patience etcdutl_patience_of(struct shell *shell, const struct invocation *line,
-                                            const char *path);
+struct etcdutl_lock_wait etcdutl_lock_wait_of(struct shell *shell, const struct invocation *line,
+                                              const char *path);
 /* Returns whether to try again after *error. Frees the error if so. */
-bool etcdutl_wait_for_lock(struct etcdutl_patience *patience, struct error **error);
+bool etcdutl_wait_for_lock(struct etcdutl_lock_wait *patience, struct error **error);
 
 /* For applying the entries of a log (rescue/rescue.h). */
 struct node_config etcdutl_node_config(void);
 
 /* What root creates is of no use to a server that runs as another user. So this gives what root owns from `path` down to
  * the owner of `like`. Does nothing for other users, who cannot give files away. */
-struct error *etcdutl_give_to_owner(const char *path, const char *like) __attribute__((warn_unused_result));
+struct error *etcdutl_chown_like(const char *path, const char *like) __attribute__((warn_unused_result));
 
 void etcdutl_sha1(struct bytes data, uint8_t digest[20]);
 

@@ -155,7 +155,7 @@ static struct error *make_database(struct restoring *restoring, const char *path
 {
     const struct flag_value *skip = flag_find(&restoring->steps.line->flags, "skip-hash-check");
     if (skip != NULL && skip->boolean) restoring->accepted |= ARCHIVE_DOUBT_HASH;
-    restoring->restore.target.takes_unhashed = skip != NULL && skip->boolean;
+    restoring->restore.target.accepts_unhashed = skip != NULL && skip->boolean;
     restoring->restore.output = path;
     const struct archive_advisor advisor = {offer_point, restoring};
     struct error *error = archive_restore_checked(&restoring->restore, restoring->accepted, &advisor,
@@ -381,7 +381,7 @@ static int run_keep(struct shell *shell, const struct invocation *line)
         error = named_point_add(fs_real(), directory, restoring.restore.output, shell->arena, &point);
     if (error == NULL)
         error =
-            etcdutl_give_to_owner(arena_printf(shell->arena, "%s/" NAMED_POINT_FOLDER, directory), directory);
+            etcdutl_chown_like(arena_printf(shell->arena, "%s/" NAMED_POINT_FOLDER, directory), directory);
     remove_scratch(&restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
 
@@ -452,7 +452,7 @@ const struct command etcdutl_snapshot_release = {
     .flags = release_flags,
     .operand = OPERAND_SOURCE_FROM,
     .run = run_release,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NO_ABBREVIATION,
 };
 
 /* ---- verify ---- */
@@ -730,6 +730,6 @@ int etcdutl_verify_archive(struct shell *shell, const struct invocation *line,
         return remote_copy_verify(shell, line, place, verify_place);
 
     status = verify_place(shell, line, place);
-    remote_copy_tell(shell, place);
+    remote_copy_print_status(shell, place);
     return status;
 }

@@ -25,7 +25,7 @@ static uint64_t now_nanoseconds(void *context)
     return (uint64_t)client_now();
 }
 
-static struct error *open_patiently(struct fs *fs, struct etcdutl_patience *patience,
+static struct error *open_patiently(struct fs *fs, struct etcdutl_lock_wait *patience,
                                     const struct backend_options *options, struct backend **backend)
 {
     struct error *error;
@@ -45,7 +45,7 @@ static const struct flag defrag_flags[] = {
 static struct error *defragment(struct shell *shell, const struct invocation *line, const char *path)
 {
     const struct backend_options options = {.logger = etcdutl_logger(shell), .now = now_nanoseconds};
-    struct etcdutl_patience patience = etcdutl_patience_of(shell, line, path);
+    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(shell, line, path);
     struct backend *backend;
     bool is_fatal;
     patience.advice = " To defrag a running etcd instance, use `etcdctl defrag` instead.";
@@ -195,7 +195,7 @@ static struct error *hash_input(struct stored_input *input, const struct invocat
     TRY(stored_input_open_word(input, line));
     TRY(find_state(input, line, time, &revision, &path));
 
-    struct etcdutl_patience patience = etcdutl_patience_of(shell, line, path);
+    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(shell, line, path);
     const struct backend_options options = {.read_only = true, .logger = etcdutl_logger(shell)};
     struct backend *backend;
     struct mvcc_store *store = NULL;
@@ -284,7 +284,7 @@ static int run_migrate(struct shell *shell, const struct invocation *line)
         status = parse_target(shell, flag_string(&line->flags, "target-version"), &target);
     if (status != SHELL_OK) return status;
     const char *data = flag_string(&line->flags, "data-dir");
-    struct etcdutl_patience patience = etcdutl_patience_of(shell, line, data);
+    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(shell, line, data);
     struct error *error;
     do
         error =

@@ -255,5 +255,5 @@ const struct command etcdutl_cert = {
     .summary = "Makes and renews certificates",
     .inherited = cert_flags,
     .children = cert_children,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NO_ABBREVIATION,
 };

@@ -69,10 +69,10 @@ struct error *etcdutl_stat(const char *path)
     return error_system(errno, "stat %s", path);
 }
 
-struct etcdutl_patience etcdutl_patience_of(struct shell *shell, const struct invocation *line,
-                                            const char *path)
+struct etcdutl_lock_wait etcdutl_lock_wait_of(struct shell *shell, const struct invocation *line,
+                                              const char *path)
 {
-    return (struct etcdutl_patience){
+    return (struct etcdutl_lock_wait){
         .shell = shell,
         .path = path,
         .advice = "",
@@ -81,7 +81,7 @@ struct etcdutl_patience etcdutl_patience_of(struct shell *shell, const struct in
     };
 }
 
-bool etcdutl_wait_for_lock(struct etcdutl_patience *patience, struct error **error)
+bool etcdutl_wait_for_lock(struct etcdutl_lock_wait *patience, struct error **error)
 {
     int64_t waited = client_now() - patience->began;
     if (!error_is(*error, ERROR_LOCKED)) return false;
@@ -103,7 +103,7 @@ bool etcdutl_wait_for_lock(struct etcdutl_patience *patience, struct error **err
     return true;
 }
 
-struct error *etcdutl_give_to_owner(const char *path, const char *like)
+struct error *etcdutl_chown_like(const char *path, const char *like)
 {
     struct stat owner;
     if (geteuid() != 0 || stat(like, &owner) != 0 || owner.st_uid == 0) return NULL;

@@ -22,8 +22,8 @@ static struct error *give_back(const struct member_options *options)
 {
     struct datadir directory;
     datadir_init(&directory, options->data_directory, options->wal_directory);
-    struct error *error = etcdutl_give_to_owner(directory.member, directory.database);
-    if (error == NULL) error = etcdutl_give_to_owner(directory.wal, directory.database);
+    struct error *error = etcdutl_chown_like(directory.member, directory.database);
+    if (error == NULL) error = etcdutl_chown_like(directory.wal, directory.database);
     datadir_deinit(&directory);
     return error;
 }
@@ -37,7 +37,7 @@ static int run_edit(struct shell *shell, const struct invocation *line, edit_fun
         .logger = &log_discard,
     };
     const struct node_config node = etcdutl_node_config();
-    struct etcdutl_patience patience = etcdutl_patience_of(shell, line, options.data_directory);
+    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(shell, line, options.data_directory);
     struct edit edit;
     struct error *error;
     do error = edit_open(&edit, &options, &node);
@@ -220,5 +220,5 @@ const struct command etcdutl_member = {
     .usage = "<subcommand>",
     .summary = "Edits the member list of a stopped member",
     .children = member_children,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NO_ABBREVIATION,
 };

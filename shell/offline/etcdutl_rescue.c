@@ -66,7 +66,7 @@ static struct error *open_source(struct sources *sources, size_t position)
     if (position == 0) sources->has_separate_log = opened->wal[0] != 0;
 
     const struct rescue_backups backups = {opened->place, sources->scratch};
-    struct etcdutl_patience patience = etcdutl_patience_of(sources->shell, sources->line, word);
+    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(sources->shell, sources->line, word);
     struct error *error;
     patience.advice = " For a running member, use `etcdctl diagnose` instead.";
     do
@@ -637,7 +637,7 @@ const struct command etcdutl_doctor = {
     .flags = doctor_flags,
     .operand = OPERAND_SOURCE_WORD,
     .run = run_doctor,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NO_ABBREVIATION,
 };
 
 /* ---- rescue ---- */
@@ -793,10 +793,10 @@ static struct error *finish_directory(const struct rescuing *rescuing, struct ar
     struct error *error = output_file_write(arena_printf(arena, "%s/" REPORT_NAME, restore->data_directory),
                                             OUTPUT_FILE_PRIVATE, buf_bytes(&report));
     buf_deinit(&report);
-    if (error == NULL) error = etcdutl_give_to_owner(restore->data_directory, restore->data_directory);
-    if (error == NULL) error = etcdutl_give_to_owner(restore->data_directory, like);
+    if (error == NULL) error = etcdutl_chown_like(restore->data_directory, restore->data_directory);
+    if (error == NULL) error = etcdutl_chown_like(restore->data_directory, like);
     if (error == NULL && restore->wal_directory[0] != 0)
-        error = etcdutl_give_to_owner(restore->wal_directory, restore->data_directory);
+        error = etcdutl_chown_like(restore->wal_directory, restore->data_directory);
     return error;
 }
 

@@ -453,7 +453,7 @@ static int read_line(struct job *job)
     bool names_state =
         flag_changed(flags, "at") || flag_changed(flags, "rev") || flag_changed(flags, "point");
     job->plan.is_newest = has_backups(job) && !names_state;
-    job->target.doubts_history = true;
+    job->target.reports_other_histories = true;
     if (job->is_first) return etcdutl_read_target(job->shell, job->line, &job->input.opened, &job->target);
 
     if (names_state || flag_changed(flags, "above"))
@@ -534,5 +534,5 @@ const struct command etcdutl_restore = {
                    "each other host. If the backup leaves a doubt, it changes nothing and lists the choices.",
     .flags = flags,
     .run = run_restore,
-    .properties = COMMAND_WHOLE_NAME,
+    .properties = COMMAND_NO_ABBREVIATION,
 };

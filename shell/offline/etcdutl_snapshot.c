@@ -228,10 +228,10 @@ static int check_bump(struct shell *shell, uint64_t amount, bool mark)
 /* An empty volume has been prepared for the user that the member runs as. */
 static struct error *give_to_volume_owners(const struct restore_options *options)
 {
-    TRY(etcdutl_give_to_owner(options->data_directory, options->data_directory));
+    TRY(etcdutl_chown_like(options->data_directory, options->data_directory));
     if (options->wal_directory[0] == 0) return NULL;
-    TRY(etcdutl_give_to_owner(options->wal_directory, options->wal_directory));
-    return etcdutl_give_to_owner(options->wal_directory, options->data_directory);
+    TRY(etcdutl_chown_like(options->wal_directory, options->wal_directory));
+    return etcdutl_chown_like(options->wal_directory, options->data_directory);
 }
 
 static int restore_input(struct shell *shell, const struct invocation *line, struct restore_options *options)
@@ -297,5 +297,5 @@ const struct command etcdutl_snapshot = {
     .usage = "<subcommand>",
     .summary = "Manages snapshots, the backups of a cluster",
     .children = snapshot_children,
-    .properties = COMMAND_HELPS,
+    .properties = COMMAND_DEFAULTS_TO_HELP,
 };

@@ -203,7 +203,7 @@ static struct error *note_result(const char *original, int64_t result, struct ar
     const char *folder = arena_printf(arena, "%s/" SHIPPING_FOLDER, original);
     if (!has_file(original, SHIPPING_FOLDER, arena)) return NULL;
     TRY(ship_queue_write_trial(fs_real(), original, result));
-    return etcdutl_give_to_owner(folder, folder);
+    return etcdutl_chown_like(folder, folder);
 }
 
 int remote_copy_verify(struct shell *shell, const struct invocation *line,
@@ -242,7 +242,7 @@ int remote_copy_verify(struct shell *shell, const struct invocation *line,
     return status;
 }
 
-void remote_copy_tell(struct shell *shell, const struct archive_place *originals)
+void remote_copy_print_status(struct shell *shell, const struct archive_place *originals)
 {
     for (size_t i = 0; i < originals->count; i++) {
         const char *original = originals->directories[i];

@@ -14,6 +14,6 @@ typedef int remote_copy_check(struct shell *shell, const struct invocation *line
 int remote_copy_verify(struct shell *shell, const struct invocation *line,
                        const struct archive_place *originals, remote_copy_check *check);
 /* Prints, for each shipped directory, whether its remote copy has passed a test. */
-void remote_copy_tell(struct shell *shell, const struct archive_place *originals);
+void remote_copy_print_status(struct shell *shell, const struct archive_place *originals);
 
 #endif

@@ -331,7 +331,7 @@ static struct error *give_away(const struct restore_site *site, const char *fold
     }
     if (fchownat(AT_FDCWD, new_files, site->owner, site->group, AT_SYMLINK_NOFOLLOW) != 0)
         return error_system(errno, "give %s to user %u", new_files, site->owner);
-    return etcdutl_give_to_owner(new_files, new_files);
+    return etcdutl_chown_like(new_files, new_files);
 }
 
 /* Durably moves the files that match `pattern`. Creates the folder `to` only if there is something to

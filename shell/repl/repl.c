@@ -106,7 +106,7 @@ static int run(struct repl *repl, const struct words *words, const struct repl_f
 {
     struct shell_streams before = repl->shell->streams;
     /* Set before connecting, because the client's messages depend on it. */
-    repl->shell->streams.manner = repl->has_terminal ? SHELL_CONVERSING : SHELL_SCRIPTED;
+    repl->shell->streams.manner = repl->has_terminal ? SHELL_INTERACTIVE : SHELL_SCRIPTED;
     int status = shell_connect(repl->shell, words);
     if (status != SHELL_OK) return status;
     if (!repl_terminal_open(repl)) return SHELL_FAILED;

@@ -191,8 +191,8 @@ static void complete_item(enum line_part_name part, size_t start)
     struct arena *arena = arena_new();
     for (struct txn_read read; txn_completion_wants(completion, repl_access(completing), &read);) {
         const ProtobufCMessage *response = NULL;
-        client_error_free(repl_call(completing, (enum client_rpc)read.method, &read.message,
-                                    REPL_TAB_PATIENCE, arena, &response));
+        client_error_free(repl_call(completing, (enum client_rpc)read.method, &read.message, REPL_TAB_TIMEOUT,
+                                    arena, &response));
         txn_completion_handle_response(completion, response);
     }
     struct buf completed = {0}, choices = {0};

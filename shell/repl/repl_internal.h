@@ -22,7 +22,7 @@ enum {
 };
 
 /* The longest time that Tab may take. */
-#define REPL_TAB_PATIENCE (500 * MILLISECOND)
+#define REPL_TAB_TIMEOUT (500 * MILLISECOND)
 
 /* The destination of the running command's output. */
 struct repl_output {

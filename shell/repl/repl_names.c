@@ -46,7 +46,7 @@ static void add_keys(struct repl *repl, struct completions *completions)
     const struct access *access = repl_access(repl);
     if (access_to_prefix(access, completions->typed) != ACCESS_TO_ALL)
         completions->gap = access_text(access, completions->arena);
-    note_failure(completions, repl_add_keys(repl, completions, REPL_TAB_PATIENCE));
+    note_failure(completions, repl_add_keys(repl, completions, REPL_TAB_TIMEOUT));
 }
 
 /* Makes a call whose request has no fields set. Returns the response, or NULL after noting the failure. */
@@ -54,7 +54,7 @@ static const void *read_list(struct repl *repl, struct completions *completions,
 {
     const ProtobufCMessage *response;
     note_failure(completions,
-                 repl_call(repl, rpc, EMPTY_REQUEST, REPL_TAB_PATIENCE, completions->arena, &response));
+                 repl_call(repl, rpc, EMPTY_REQUEST, REPL_TAB_TIMEOUT, completions->arena, &response));
     return response;
 }
 

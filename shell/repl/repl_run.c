@@ -220,7 +220,7 @@ static int preflight_script(struct preflight *preflight, const struct script *sc
                                                               arena_printf(arena, "%s: %s", path, mistake)});
         else if (includes && path != NULL && !preflight->may_change)
             status = preflight_file(preflight, path, is_plain && is_sure ? depth + 1 : -1, arena);
-        else if (includes || (command != NULL && (command->properties & COMMAND_RUNS_DRY) == 0))
+        else if (includes || (command != NULL && (command->properties & COMMAND_SUPPORTS_DRY_RUN) == 0))
             preflight->may_miss = true;
         is_sure = is_sure && !is_named(statement, "\\q");
         arena_reset(arena);
@@ -347,7 +347,7 @@ static int run_with_output(struct repl *repl, const struct line_statement *state
 static bool trim_for_dry_run(struct run *run, struct line_statement *statement, const struct command *command)
 {
     bool runs = command != NULL
-                    ? (command->properties & COMMAND_RUNS_DRY) != 0 && !statement->in_background
+                    ? (command->properties & COMMAND_SUPPORTS_DRY_RUN) != 0 && !statement->in_background
                     : (run->name == NULL || !is_named(statement, "\\ls")) && !is_named(statement, "\\watch");
     const char *shown =
         repl_is_secret(statement->text) ? "(a command that may contain a password)" : statement->text;
@@ -763,7 +763,7 @@ bool repl_may_run_apart(struct repl *repl, const struct repl_line *line)
     return nature == NATURE_TAKES_LONG && !repl->is_dry;
 }
 
-void repl_hand_over(struct repl *from, struct repl *to, const struct repl_line *line)
+void repl_copy_state(struct repl *from, struct repl *to, const struct repl_line *line)
 {
     variables_copy(&to->variables, &from->variables);
     buf_append_bytes(&to->last_line, buf_bytes(&from->last_line));

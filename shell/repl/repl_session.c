@@ -126,7 +126,7 @@ void repl_redirect_streams(struct repl *repl)
         .ask = frontend->ask,
         .run_editor = frontend->run_editor,
         .context = frontend->context,
-        .manner = repl->has_terminal ? SHELL_CONVERSING : SHELL_SCRIPTED,
+        .manner = repl->has_terminal ? SHELL_INTERACTIVE : SHELL_SCRIPTED,
         .follows_context = true,
     };
     repl->input = repl->shell->streams.in.descriptor;

@@ -74,7 +74,7 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line);
  * no key for the undo journal. Another session with the same connection can then run it. */
 bool repl_may_run_apart(struct repl *repl, const struct repl_line *line);
 /* Gives the variables and settings of `from` to a new session, which is going to run this line in its place. */
-void repl_hand_over(struct repl *from, struct repl *to, const struct repl_line *line);
+void repl_copy_state(struct repl *from, struct repl *to, const struct repl_line *line);
 
 /* Stops the running line, and later ones until repl_forget_interrupt. Safe in any thread or signal handler. */
 void repl_interrupt(struct repl *repl);

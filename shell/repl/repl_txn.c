@@ -210,7 +210,7 @@ static void arrive_at_end(struct form *form)
         return;
     }
     if (!form->asks) {
-        wait_for_keys(form, REPL_TAB_PATIENCE);
+        wait_for_keys(form, REPL_TAB_TIMEOUT);
         form->outcome = FORM_SENT;
         return;
     }
@@ -264,7 +264,7 @@ static void obey(struct form *form, enum repl_key key, struct bytes pasted)
         break;
     case REPL_KEY_TAB:
         txn_editor_complete(editor);
-        for (int64_t deadline = client_now() + REPL_TAB_PATIENCE;
+        for (int64_t deadline = client_now() + REPL_TAB_TIMEOUT;
              editor->completion != NULL && ask_for_keys(form) && await_response(form, deadline);) {
         }
         break;

@@ -154,7 +154,9 @@ const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place 
                             "a part with more than %d lines is refused, unless --max-txn-ops is raised",
                             USUAL_OPERATIONS_MAX);
     if (line->operation != NULL) return caution_on_operation(draft, place);
-    return line->keys.state == TXN_KEYS_KNOWN ? txn_caution_surprise(line->compare, line->keys.record) : NULL;
+    return line->keys.state == TXN_KEYS_KNOWN
+               ? txn_caution_unexpected_result(line->compare, line->keys.record)
+               : NULL;
 }
 
 /* ---- The summary ---- */

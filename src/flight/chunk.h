@@ -24,7 +24,7 @@ enum chunk_kind {
     CHUNK_HEAD,
     CHUNK_EVENT,
     /* The next three are samples. Their kind lets a reader skip uneventful ones without decoding them. */
-    CHUNK_CALM,
+    CHUNK_NORMAL,
     CHUNK_TROUBLED,   /* signs of trouble, unchanged for a while */
     CHUNK_TRANSITION, /* a trouble has just begun, changed or ended */
     CHUNK_UNKNOWN,
@@ -39,7 +39,7 @@ struct chunk_record {
 
 static inline bool chunk_is_sample(enum chunk_kind kind)
 {
-    return kind >= CHUNK_CALM && kind <= CHUNK_TRANSITION;
+    return kind >= CHUNK_NORMAL && kind <= CHUNK_TRANSITION;
 }
 
 /* Encodes a record. One of kind CHUNK_HEAD begins a new chunk. `previous` is the time of the chunk's last record. */

@@ -24,7 +24,7 @@ static void flip(Cetcdpb__Occurrence **list, size_t count, uint64_t uptime, uint
     for (size_t i = 0; i < count; i++) list[i]->age = ((uint32_t)uptime - list[i]->age) / grain * grain;
 }
 
-void sample_flip_ages(Cetcdpb__Report *report, uint32_t grain)
+void sample_swap_ages_and_uptimes(Cetcdpb__Report *report, uint32_t grain)
 {
     flip(report->stalls, report->n_stalls, report->uptime, grain);
     flip(report->slow_calls, report->n_slow_calls, report->uptime, grain);

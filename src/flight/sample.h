@@ -27,7 +27,7 @@ void sample_put_calls(Cetcdpb__FlightSample *sample, const struct call_counts *c
 struct call_counts sample_calls(const Cetcdpb__FlightSample *sample);
 
 /* Turns the ages in a report into uptimes, or back. The results are rounded down to a multiple of `grain`. */
-void sample_flip_ages(Cetcdpb__Report *report, uint32_t grain);
+void sample_swap_ages_and_uptimes(Cetcdpb__Report *report, uint32_t grain);
 /* Truncates a client list to `count` clients and kinds of requests. Each client keeps `details` kinds and `details` - 1
  * connections. */
 void sample_trim_clients(Cetcdpb__ClientListResponse *list, size_t count, size_t details);

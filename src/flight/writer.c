@@ -185,7 +185,7 @@ static void keep_for_week(struct flight_writer *writer, const Cetcdpb__FlightSam
         if (is_detail && seconds->sample != NULL && minutes->sampled.wall != seconds->sampled.wall)
             write_thinned(writer, seconds->sample, seconds->sampled);
         write_thinned(writer, sample, record);
-    } else if (record.kind != CHUNK_CALM && wait >= 200 && wait > writer->peak.wait) {
+    } else if (record.kind != CHUNK_NORMAL && wait >= 200 && wait > writer->peak.wait) {
         struct arena *arena = arena_new();
         arena_free(writer->peak.arena);
         record.kind = CHUNK_TRANSITION;
@@ -200,7 +200,7 @@ static enum chunk_kind classify(struct flight_writer *writer, uint32_t number, u
     if (signs != writer->all_signs) writer->transition_samples = TRANSITION_SAMPLES;
     writer->all_signs = signs;
 
-    if (writer->transition_samples == 0) return signs != 0 ? CHUNK_TROUBLED : CHUNK_CALM;
+    if (writer->transition_samples == 0) return signs != 0 ? CHUNK_TROUBLED : CHUNK_NORMAL;
     writer->transition_samples--;
     return CHUNK_TRANSITION;
 }

@@ -134,13 +134,13 @@ static void last_words_are_not_replaced_by_an_older_report(void **state)
     report.started = 100;
     last = report;
     last.last_words = arena_printf(arena, "no space");
-    conditions_hear(&last);
-    conditions_hear(&report);
-    assert_string_equal(conditions_heard(7, arena)->last_words, "no space");
+    conditions_store_peer_report(&last);
+    conditions_store_peer_report(&report);
+    assert_string_equal(conditions_peer_report(7, arena)->last_words, "no space");
     report.started = 101;
-    conditions_hear(&report);
-    assert_string_equal(conditions_heard(7, arena)->last_words, "");
-    assert_null(conditions_heard(8, arena));
+    conditions_store_peer_report(&report);
+    assert_string_equal(conditions_peer_report(7, arena)->last_words, "");
+    assert_null(conditions_peer_report(8, arena));
 }
 
 static void each_end_of_a_run_is_told_apart(void **state)

@@ -43,7 +43,7 @@ static int read_truncated(bool is_ours)
 
     setrlimit(RLIMIT_CORE, &(const struct rlimit){0});
     (void)signal(SIGBUS, SIG_DFL);
-    fatal_signals_blank_bad_pages();
+    fatal_signals_zero_unreadable_pages();
     must(fs_open(fs_real(), "file", FS_READ, &file));
     must(fs_file_map(file, SIZE, &map));
     if (!is_ours) {

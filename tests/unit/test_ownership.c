@@ -351,12 +351,12 @@ static void the_table_has_a_limit(void **state)
     (void)state;
     for (int i = 1; i <= OWNERSHIP_KEYS_MAX + 1; i++) {
         struct bytes name = bytes_of(&i, sizeof(i));
-        assert_int_equal(ownership_surplus(ownership, &key), 0);
+        assert_int_equal(ownership_evict(ownership, &key), 0);
         assert_int_equal(ownership_read(ownership, name, 0, &kv), OWNERSHIP_WANTED);
         assert_true(ownership_acquired(ownership, name, i, NULL, 0));
     }
-    assert_int_equal(ownership_surplus(ownership, &key), 1); /* the tenure of the first */
-    assert_int_equal(ownership_surplus(ownership, &key), 0);
+    assert_int_equal(ownership_evict(ownership, &key), 1); /* the tenure of the first */
+    assert_int_equal(ownership_evict(ownership, &key), 0);
     buf_deinit(&key);
     ownership_free(ownership);
 }
@@ -391,7 +391,7 @@ static void a_full_table_remembers_the_end_of_a_tenure(void **state)
     assert_int_equal(ownership_read(ownership, name_of(0), 0, &kv), OWNERSHIP_WANTED);
     ownership_end(ownership, name_of(0), 6, 0);
     fill(ownership);
-    assert_int_equal(ownership_surplus(ownership, &key), 0);
+    assert_int_equal(ownership_evict(ownership, &key), 0);
     (void)ownership_read(ownership, name_of(0), 0, &kv);
     assert_false(ownership_acquired(ownership, name_of(0), 5, NULL, 0)); /* a late answer */
     buf_deinit(&key);

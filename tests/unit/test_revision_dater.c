@@ -112,7 +112,7 @@ static void start(struct life *life, int64_t waiting)
     for (; waiting > 0; waiting--) commit(life);
     apply(life);
     life->cached.date = life->now + life->error;
-    revision_dater_look(&life->dater, view_of(life, true));
+    revision_dater_tick(&life->dater, view_of(life, true));
     save(life);
 }
 

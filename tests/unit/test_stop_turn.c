@@ -2,7 +2,7 @@
 #include "base/duration.h"
 #include "base/rng.h"
 #include "shell/commands/stop_turn.h"
-#include "shell/commands/storing.h"
+#include "shell/commands/write_probe.h"
 #include "tools/triage/judge/tolerance.h"
 
 #include <setjmp.h>
@@ -87,7 +87,7 @@ static bool is_seen_storing(struct cluster *cluster, size_t index, const struct 
     if (measured > arrived) report->log_wait = process->disk_hangs ? (uint32_t)(measured - arrived) : 5;
     if (tells_index) report->stored_index = measured > arrived && !process->disk_hangs ? ENTRY : ENTRY - 1;
 
-    bool is_seen = storing_is_reported(report, is_index_known ? ENTRY : 0, asked * MILLISECOND);
+    bool is_seen = write_probe_is_confirmed(report, is_index_known ? ENTRY : 0, asked * MILLISECOND);
     if (made >= 2000 && measured > arrived && !process->disk_hangs) assert_true(is_seen);
     return is_seen;
 }

@@ -154,7 +154,7 @@ static void begin(bool is_ascii, bool read_only)
                                            .command = on_command,
                                            .stop_command = ignore_stop,
                                            .answer_command = ignore_answer,
-                                           .give_command = ignore_secret,
+                                           .send_text_to_command = ignore_secret,
                                            .terminal = ignore,
                                            .follow = ignore_stream,
                                            .drop = ignore_stream,

@@ -145,7 +145,7 @@ static void check_view_names(struct settings *settings)
         for (size_t k = 0; k < VIEW_COUNT; k++)
             is_known |= view_types[k]->recall != NULL &&
                         bytes_equal(view, bytes_from_string(view_saved_name(view_types[k])));
-        if (!is_known) settings_complain(settings, "there is no setting %s", name);
+        if (!is_known) settings_note_problem(settings, "there is no setting %s", name);
     }
 }
 
@@ -220,7 +220,7 @@ static void go_on_typing(struct app *app, bool is_command, struct bytes text)
         app_prompt(app, &field, 1, drop_answer);
 }
 
-void app_renew(struct app *app, const struct model *model, bool read_only)
+void app_reset(struct app *app, const struct model *model, bool read_only)
 {
     const struct view_type *tab = app_marked_view(app);
     bool shows_page = app_shows(app, &view_pager);

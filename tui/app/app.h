@@ -50,9 +50,10 @@ struct app_edges {
      * if 0, for programs. The next three are called only for a run that is active. */
     void (*command)(void *context, struct run *run, size_t columns);
     void (*stop_command)(void *context, const struct run *run);
-    void (*answer_command)(void *context, const struct run *run, bool yes);        /* answers app_run_asks */
-    void (*give_command)(void *context, const struct run *run, struct bytes text); /* a secret or value */
-    void (*terminal)(void *context); /* lends it to etcdctl's interactive shell */
+    void (*answer_command)(void *context, const struct run *run, bool yes); /* answers app_run_asks */
+    void (*send_text_to_command)(void *context, const struct run *run,
+                                 struct bytes text); /* a secret or value */
+    void (*terminal)(void *context);                 /* lends it to etcdctl's interactive shell */
     /* See contexts_read. NULL: the cluster cannot be changed. */
     struct error *(*read_contexts)(struct contexts *contexts, struct arena *arena);
     /* The source of all feeds. */
@@ -142,7 +143,7 @@ struct app_identity {
 void app_set_identity(struct app *app, struct app_identity identity);
 /* For another cluster or user: makes all views anew, and frees the streams. Only the commands with their page and
  * the history of the command line stay. The old model must still exist. */
-void app_renew(struct app *app, const struct model *model, bool read_only);
+void app_reset(struct app *app, const struct model *model, bool read_only);
 void app_handle(struct app *app, const struct input *input);
 /* Call this after each refresh of the model. */
 void app_tick(struct app *app);

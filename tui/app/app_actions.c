@@ -14,7 +14,7 @@ static bool is_in_pane(const struct view *view)
 
 const char *app_why_not_follow(const struct view *view)
 {
-    if (view->pane != NULL && pane_line_leads_on(pane_current(view->pane))) return NULL;
+    if (view->pane != NULL && pane_line_is_actionable(pane_current(view->pane))) return NULL;
     return is_in_pane(view) ? "this line is no link to another view"
                             : "the details have no link to another view";
 }
@@ -171,7 +171,7 @@ bool app_only_moves(const struct binding *binding)
 
 /* ---- Whether it can run ---- */
 
-struct obstacle app_ban_of(const struct app *app, const struct binding *binding)
+struct obstacle app_prohibition_of(const struct app *app, const struct binding *binding)
 {
     if (app->model->access.is_limited && (binding->flags & BINDING_ROOT) != 0)
         return (struct obstacle){"needs root", " needs a user with the root role", MODEL_NOTE};
@@ -189,7 +189,7 @@ struct obstacle app_ban_of(const struct app *app, const struct binding *binding)
 struct obstacle app_obstacle(const struct app *app, const struct binding *binding)
 {
     const struct view *view = app_current(app);
-    struct obstacle ban = app_ban_of(app, binding);
+    struct obstacle ban = app_prohibition_of(app, binding);
     if (ban.brief != NULL) return ban;
     if ((binding->flags & BINDING_ROW) != 0 && list_selected(view) == NULL)
         return (struct obstacle){.brief = "no row is selected"};

@@ -423,7 +423,7 @@ static void give_value(struct view *view, struct app *app, const char *const *an
     struct buf value = {0};
     (void)view;
     value_parse_line(bytes_from_string(answers[0]), &value);
-    app_give_run(app, buf_bytes(&value));
+    app_send_text_to_run(app, buf_bytes(&value));
     buf_deinit(&value);
 }
 
@@ -450,11 +450,11 @@ void app_answer_run(struct app *app, bool yes)
     app->edges.answer_command(app->edges.context, run, yes);
 }
 
-void app_give_run(struct app *app, struct bytes text)
+void app_send_text_to_run(struct app *app, struct bytes text)
 {
     struct run *run = end_question(app);
     run->ends_as = RUN_ACTIVE;
-    app->edges.give_command(app->edges.context, run, text);
+    app->edges.send_text_to_command(app->edges.context, run, text);
 }
 
 void app_decline_run(struct app *app)

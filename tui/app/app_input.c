@@ -134,7 +134,7 @@ static void enter_number(struct app *app)
 static void enter_secret(struct app *app)
 {
     struct buf *text = &app->prompt.text;
-    app_give_run(app, buf_bytes(text));
+    app_send_text_to_run(app, buf_bytes(text));
     if (text->size > 0) explicit_bzero(text->data, text->size);
     buf_clear(text);
 }
@@ -285,7 +285,7 @@ static void click_in_view(struct app *app, int x, int y)
 {
     struct view *view = app_current(app);
     if (view->pane != NULL && pane_click(view->pane, x, y)) {
-        if (pane_line_leads_on(pane_current(view->pane))) app_follow_line(view, app);
+        if (pane_line_is_actionable(pane_current(view->pane))) app_follow_line(view, app);
         return;
     }
     app_leave_pane(view);

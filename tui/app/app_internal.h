@@ -199,7 +199,7 @@ struct obstacle {
 };
 
 /* What forbids an action in any view and on any row: the user's role, the past, stored data or --read-only. */
-struct obstacle app_ban_of(const struct app *app, const struct binding *binding);
+struct obstacle app_prohibition_of(const struct app *app, const struct binding *binding);
 /* That, or what the visible view has against it now. */
 struct obstacle app_obstacle(const struct app *app, const struct binding *binding);
 bool app_can_run(const struct app *app, const struct binding *binding);
@@ -235,7 +235,7 @@ const char *app_login_advice(const struct app *app);
 void app_enter_line(struct app *app, const char *line);
 /* These pass on the user's answer to the open question of a command: y or n, a text, or that it was cancelled. */
 void app_answer_run(struct app *app, bool yes);
-void app_give_run(struct app *app, struct bytes text);
+void app_send_text_to_run(struct app *app, struct bytes text);
 void app_decline_run(struct app *app);
 /* The active run that keeps other commands from starting; or NULL. */
 const struct run *app_blocking_run(const struct app *app);

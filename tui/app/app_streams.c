@@ -66,7 +66,7 @@ static struct stream *show_stream_of(struct app *app, struct bytes key, struct b
         struct stream *stream = app->streams.items[i];
         if (watch_feed_has_failed(&stream->feed) || !has_range(stream, (struct access_range){key, range_end}))
             continue;
-        stream_adopt(stream, app->present);
+        stream_make_explicit(stream, app->present);
         show_stream(app, i);
         return stream;
     }
@@ -232,7 +232,7 @@ static void save_to_typed_path(struct view *view, struct app *app, const char *c
     if (!is_listed(app, app->asked_stream) ||
         !app->edges.save(app->edges.context, app->asked_stream, answers[0]))
         return;
-    stream_adopt(app->asked_stream, app->present);
+    stream_make_explicit(app->asked_stream, app->present);
     app_message(app, MODEL_NOTE, "saving to %s: f stops saving", answers[0]);
 }
 

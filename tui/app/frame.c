@@ -18,14 +18,14 @@ int frame_table_width(struct panel body, int wish, const struct pane *pane)
 }
 
 /* If the two do not fit above each other, the table keeps its share, or all that the pane leaves. */
-static int table_height_above(int body, struct frame_wish wish, int pane)
+static int table_height_above(int body, struct frame_request wish, int pane)
 {
     if (body < BELOW_LEAST) return body;
     int share = wish.favours_pane ? MAX(body / 3, TABLE_HEIGHT_LEAST) : body * 3 / 5;
     return MIN(wish.table_height, MAX(share, body - pane));
 }
 
-void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish, struct pane *pane)
+void frame_layout(struct frame *frame, struct panel body, struct frame_request wish, struct pane *pane)
 {
     if (body.width != frame->body.width) frame->pane_height = 0;
     frame->body = body;

@@ -10,7 +10,7 @@
 enum { FRAME_TOP = 2 }; /* the rows of the top line and the bar of tabs */
 
 /* What a view would like to have. Sizes include the frames. */
-struct frame_wish {
+struct frame_request {
     int table_width, table_height;
     int value_height; /* rows below the pane's lines, for pane_rest */
     bool has_charts;
@@ -27,7 +27,7 @@ struct frame {
 /* The width that frame_layout gives to a table. */
 int frame_table_width(struct panel body, int wish, const struct pane *pane);
 /* Also lays out the pane. */
-void frame_layout(struct frame *frame, struct panel body, struct frame_wish wish, struct pane *pane);
+void frame_layout(struct frame *frame, struct panel body, struct frame_request wish, struct pane *pane);
 /* After frame_layout: leaves the charts at most this height, and gives the other rows to what is above them. */
 void frame_limit_charts(struct frame *frame, int height, struct pane *pane);
 /* Draws the view's name and filter in the top line, and the table's frame with its remarks, which may be "". */

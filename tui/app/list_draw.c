@@ -212,9 +212,9 @@ static void layout_table(struct list *list, struct panel body)
     measure_columns(list);
     list->window = window;
 
-    struct frame_wish wish = {.table_width = whole_width(list),
-                              .has_charts =
-                                  list->view.type->list->draw_figure != NULL && list->figure_height == 0};
+    struct frame_request wish = {.table_width = whole_width(list),
+                                 .has_charts =
+                                     list->view.type->list->draw_figure != NULL && list->figure_height == 0};
     int notes = write_notes(list, NULL,
                             (struct panel){.width = frame_table_width(body, wish.table_width, &list->pane) -
                                                     MARGINS});

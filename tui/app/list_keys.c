@@ -238,13 +238,13 @@ void list_recall(struct view *view, struct settings *settings)
     list->columns = view->type->list->columns;
     list->column_count = view->type->list->column_count;
     if (sort != NULL && !read_sort(list, sort))
-        settings_complain(settings, "%s.sort = %s is not a column name followed by up or down",
-                          view_saved_name(view->type), sort);
+        settings_note_problem(settings, "%s.sort = %s is not a column name followed by up or down",
+                              view_saved_name(view->type), sort);
 
     struct bytes unknown = columns != NULL ? show_columns(list, columns) : BYTES_EMPTY;
     if (unknown.size > 0)
-        settings_complain(settings, "%s has no column %.*s", view->type->name, (int)unknown.size,
-                          unknown.data);
+        settings_note_problem(settings, "%s has no column %.*s", view->type->name, (int)unknown.size,
+                              unknown.data);
 }
 
 /* ---- The table of keys ---- */

@@ -115,7 +115,7 @@ void pane_heading(struct pane *pane, const char *text)
 
 /* ---- Layout ---- */
 
-bool pane_line_leads_on(const struct pane_line *line)
+bool pane_line_is_actionable(const struct pane_line *line)
 {
     return line != NULL && (line->target.view != NULL || line->is_command);
 }
@@ -137,7 +137,7 @@ static int label_width(const struct pane *pane, int width)
 
 static int indent_of(const struct pane_line *line, int labels)
 {
-    return line->label != NULL ? labels + ARROW_WIDTH : pane_line_leads_on(line) ? ARROW_WIDTH - 1 : 0;
+    return line->label != NULL ? labels + ARROW_WIDTH : pane_line_is_actionable(line) ? ARROW_WIDTH - 1 : 0;
 }
 
 /* Breaks the lines into rows for an inside of this width, and returns their number. `rows` may be NULL. */
@@ -197,7 +197,7 @@ const struct pane_line *pane_current(const struct pane *pane)
 {
     if (pane->at.has_focus && pane->rows != NULL) return pane->rows[pane->at.rows.selected].line;
     for (size_t i = 0; i < pane->line_count && !pane->keeps_enter; i++)
-        if (pane_line_leads_on(&pane->lines[i])) return &pane->lines[i];
+        if (pane_line_is_actionable(&pane->lines[i])) return &pane->lines[i];
     return NULL;
 }
 
@@ -206,7 +206,7 @@ void pane_focus(struct pane *pane)
     struct selection *rows = &pane->at.rows;
     pane->at.has_focus = true;
     for (size_t i = MIN(rows->count, rows->height); i-- > 0;)
-        if (pane_line_leads_on(pane->rows[i].line)) rows->selected = i;
+        if (pane_line_is_actionable(pane->rows[i].line)) rows->selected = i;
 }
 
 bool pane_click(struct pane *pane, int x, int y)
@@ -231,11 +231,11 @@ static void draw_row(const struct pane *pane, const struct pane_row *row, struct
     bool is_first = row == pane->rows || row[-1].line != line;
     if (is_first && line->label != NULL)
         canvas_left(canvas, area.x, area.y, pane->label_width, STYLE_DIM, line->label);
-    if (is_first && pane_line_leads_on(line))
+    if (is_first && pane_line_is_actionable(line))
         canvas_right(canvas, area.x + indent - 3, area.y, 2,
                      line == pane_current(pane) ? STYLE_KEY : STYLE_DIM, canvas->glyphs->arrow);
     canvas_put(canvas, area.x + indent, area.y, area.width - indent,
-               pane_line_leads_on(line) ? STYLE_ACCENT : line->style, row->text);
+               pane_line_is_actionable(line) ? STYLE_ACCENT : line->style, row->text);
 }
 
 void pane_draw(const struct pane *pane, struct canvas *canvas)

@@ -84,7 +84,7 @@ void pane_draw(const struct pane *pane, struct canvas *canvas);
 
 /* The line that Enter acts on: the selected one if the pane has the focus, else the first reference; or NULL. */
 const struct pane_line *pane_current(const struct pane *pane);
-bool pane_line_leads_on(const struct pane_line *line);
+bool pane_line_is_actionable(const struct pane_line *line);
 /* Selects the first reference. */
 void pane_focus(struct pane *pane);
 /* Selects the line at this position of the screen. Returns false if there is none. */

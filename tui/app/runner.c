@@ -416,7 +416,7 @@ static struct session *session_new_apart(struct runner *runner, const struct rep
         session->origin_flags = command_root_flags(&command_root, session->arena);
         flag_set_take_defaults(&session->origin_flags, &shell->session_flags);
     }
-    if (session->repl != NULL) repl_hand_over(from->repl, session->repl, line);
+    if (session->repl != NULL) repl_copy_state(from->repl, session->repl, line);
 
     size_t place = MAIN + 1;
     while (place < SESSIONS && runner->sessions[place] != NULL) place++;
@@ -498,7 +498,7 @@ void runner_answer(struct runner *runner, const struct run *run, bool yes)
     if (session != NULL) answer(session, yes, BYTES_EMPTY);
 }
 
-void runner_give(struct runner *runner, const struct run *run, struct bytes text)
+void runner_send_text(struct runner *runner, const struct run *run, struct bytes text)
 {
     struct session *session = session_of(runner, run);
     if (session != NULL) answer(session, true, text);

@@ -17,7 +17,7 @@ struct runner;
 
 struct runner_handler {
     void *context;
-    /* It gets the command's output, questions and watches. runner_answer and runner_give answer the questions. */
+    /* It gets the command's output, questions and watches. runner_answer and runner_send_text answer the questions. */
     struct app *app;
     void (*on_change)(void *context); /* the app has something new to draw */
     void (*on_end)(void *context, struct run *run, struct repl_outcome outcome);
@@ -42,7 +42,7 @@ void runner_start(struct runner *runner, struct run *run, const struct repl_line
 void runner_stop(struct runner *runner, const struct run *run);
 void runner_answer(struct runner *runner, const struct run *run, bool yes);
 /* Passes the text that the command has asked for. */
-void runner_give(struct runner *runner, const struct run *run, struct bytes text);
+void runner_send_text(struct runner *runner, const struct run *run, struct bytes text);
 
 /* Whether a typed line is run for what it prints. */
 bool runner_wants_page(const char *line);

@@ -50,7 +50,7 @@ static struct bytes trim(struct bytes text)
     return bytes_trim_end(bytes_trim_start(text, " \t"), " \t\r");
 }
 
-void settings_complain(struct settings *settings, const char *format, ...)
+void settings_note_problem(struct settings *settings, const char *format, ...)
 {
     if (settings->problem != NULL) return;
     struct buf text = {0};
@@ -80,7 +80,7 @@ static void read_line(struct settings *settings, struct bytes line)
     size_t size = 0;
     while (size < line.size && line.data[size] != '=' && line.data[size] != ':') size++;
     if (size == 0 || size == line.size) {
-        settings_complain(settings, "\"%.*s\" is not NAME = VALUE", (int)line.size, line.data);
+        settings_note_problem(settings, "\"%.*s\" is not NAME = VALUE", (int)line.size, line.data);
         return;
     }
     struct buf name = {0}, value = {0};
@@ -110,7 +110,7 @@ void settings_load(struct settings *settings)
     if (settings->path == NULL) return;
     struct buf text = {0};
     struct error *error = access(settings->path, F_OK) == 0 ? plain_text_read(settings->path, &text) : NULL;
-    if (error != NULL) settings_complain(settings, "%s", error->text);
+    if (error != NULL) settings_note_problem(settings, "%s", error->text);
     error_free(error);
     settings_read(settings, buf_bytes(&text));
     buf_deinit(&text);

@@ -32,7 +32,7 @@ void settings_set(struct settings *settings, const char *name, const char *value
 /* Writes all settings to the file, replacing it. */
 struct error *settings_save(const struct settings *settings) __attribute__((warn_unused_result));
 
-void settings_complain(struct settings *settings, const char *format, ...)
+void settings_note_problem(struct settings *settings, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Parses text in the file's format. Invalid lines are skipped, and the first is reported in `problem`. */

@@ -103,7 +103,7 @@ static void rest_if_spent(struct stream *stream)
 {
     if (!watch_budget_is_spent(stream->budget) || watch_feed_has_failed(&stream->feed)) return;
     watch_feed_stop(&stream->feed);
-    stream->has_rested = true;
+    stream->was_suspended = true;
 }
 
 static void on_event(struct feed *feed, struct position at, const Mvccpb__Event *from, int64_t wall)
@@ -141,10 +141,10 @@ void stream_start(struct stream *stream, const struct feed_source *source)
 /* Starts the feed of an automatic stream where it has stopped or, if it has missed too much, behind a gap. */
 static void resume(struct stream *stream, const struct model *model)
 {
-    struct position from = {watch_budget_start(stream->budget, model, stream->has_rested), 0};
+    struct position from = {watch_budget_start(stream->budget, model, stream->was_suspended), 0};
     struct position end = stream->recent.end;
-    bool may_catch_up = end.revision != 0 && !stream->has_rested;
-    stream->has_rested = false;
+    bool may_catch_up = end.revision != 0 && !stream->was_suspended;
+    stream->was_suspended = false;
     if (!position_is_before(end, from) ||
         (may_catch_up && watch_budget_catch_up(stream->budget, end.revision, stream->watched_size))) {
         from = end;
@@ -168,7 +168,7 @@ void stream_pace(struct stream *stream, const struct model *model, bool is_seen)
     if (stream->feed.state != FEED_IDLE) stream->watched_size = stream->budget->size;
 }
 
-void stream_adopt(struct stream *stream, const struct model *model)
+void stream_make_explicit(struct stream *stream, const struct model *model)
 {
     if (stream->budget != NULL && stream->feed.state == FEED_IDLE) resume(stream, model);
     stream->budget = NULL;
@@ -200,7 +200,7 @@ void stream_pause(struct stream *stream, bool paused)
 
 struct completeness stream_completeness(const struct stream *stream)
 {
-    if (stream->has_rested)
+    if (stream->was_suspended)
         return completeness_stopped("a watches without limits", "too many or too large writes");
     if (is_in_future(stream))
         return completeness_within("waiting for revision %s", units_grouped(stream->start_revision).text);

@@ -25,7 +25,7 @@ struct stream {
     uint64_t serial;             /* tells it from all other streams */
 
     struct feed feed;
-    bool has_rested;           /* the budget has stopped the feed */
+    bool was_suspended;        /* the budget has stopped the feed */
     int64_t watched_size;      /* the budget's `size` when the feed last ran */
     struct event_queue recent; /* the newest events of the feed, without regard to the filter */
     struct stream_window window;
@@ -59,7 +59,7 @@ void stream_start(struct stream *stream, const struct feed_source *source);
 /* Stops or resumes an automatic stream. Call this after each watch_budget_tick. */
 void stream_pace(struct stream *stream, const struct model *model, bool is_seen);
 /* Makes an automatic stream one that the user has asked for. */
-void stream_adopt(struct stream *stream, const struct model *model);
+void stream_make_explicit(struct stream *stream, const struct model *model);
 /* Restarts those of the stream's watches that have failed. */
 void stream_retry(struct stream *stream);
 /* Accepts NULL. */

@@ -13,7 +13,7 @@ enum {
     HEAD_SHOWN = 12,              /* bytes shown before the change when a long line is cut */
 };
 
-bool value_looks_alike(const struct value_look *a, const struct value_look *b)
+bool value_look_equal(const struct value_look *a, const struct value_look *b)
 {
     return a->columns == b->columns && a->glyphs == b->glyphs &&
            a->options.shows_secrets == b->options.shows_secrets &&

@@ -12,7 +12,7 @@ struct value_look {
     const struct glyphs *glyphs;
 };
 
-bool value_looks_alike(const struct value_look *a, const struct value_look *b);
+bool value_look_equal(const struct value_look *a, const struct value_look *b);
 
 /* Writes the value, with syntax colours for JSON and YAML. */
 void value_paint(struct coloured *out, const struct value *value, int columns);

@@ -39,10 +39,10 @@ bool watch_budget_is_spent(const struct watch_budget *budget)
     return budget->ticked < budget->rests_until;
 }
 
-int64_t watch_budget_start(struct watch_budget *budget, const struct model *model, bool has_rested)
+int64_t watch_budget_start(struct watch_budget *budget, const struct model *model, bool was_suspended)
 {
     budget->started_at = model->revision;
-    return MAX(model->revision + 1 - (has_rested ? 0 : WATCH_BUDGET_PAST), 1);
+    return MAX(model->revision + 1 - (was_suspended ? 0 : WATCH_BUDGET_PAST), 1);
 }
 
 bool watch_budget_catch_up(struct watch_budget *budget, int64_t revision, int64_t size)

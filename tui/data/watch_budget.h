@@ -29,7 +29,7 @@ void watch_budget_tick(struct watch_budget *budget, const struct model *model);
 bool watch_budget_is_spent(const struct watch_budget *budget);
 /* Returns the revision at which a watch may begin. That is a little in the past, so that a quiet cluster shows something.
  * But a watch that has rested does not fetch the burst again. */
-int64_t watch_budget_start(struct watch_budget *budget, const struct model *model, bool has_rested);
+int64_t watch_budget_start(struct watch_budget *budget, const struct model *model, bool was_suspended);
 /* Call this after watch_budget_start. Returns whether the watch may begin at the earlier `revision` instead, because the
  * credit covers what was written since. `size` is what budget->size was then: its growth tells of large values before
  * they are fetched. */

@@ -228,8 +228,8 @@ const char *client_list_next_label(const struct view *view)
 
 const char *client_why_no_rule(const struct view *view, const Cetcdpb__Client *client)
 {
-    if (!app_model(view->app)->clients.takes_rules) return "no member has said that it takes rules";
-    return client != NULL && suspect_speaks_for_others(client)
+    if (!app_model(view->app)->clients.supports_rules) return "no member has said that it takes rules";
+    return client != NULL && suspect_is_intermediary(client)
                ? "a rule would hit all who use this API server or proxy; select a prefix among the requests"
                : NULL;
 }

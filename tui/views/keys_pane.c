@@ -160,10 +160,10 @@ static void divide(struct keys_view *keys, struct panel body, int table_width)
     int pane = MAX(keys->frame.pane_height, pane_height(&keys->pane, body.width) + value);
     /* The table gets some of the rows that the pane leaves, so that opening a directory seldom moves the frames. */
     int least = MIN(body.height * 2 / 5, body.height - pane);
-    struct frame_wish wish = {.table_width = table_width,
-                              .table_height = MAX(PANEL_FRAME + 1 + MAX(rows, 1), least),
-                              .value_height = value,
-                              .has_charts = table_width <= body.width};
+    struct frame_request wish = {.table_width = table_width,
+                                 .table_height = MAX(PANEL_FRAME + 1 + MAX(rows, 1), least),
+                                 .value_height = value,
+                                 .has_charts = table_width <= body.width};
     frame_layout(&keys->frame, body, wish, &keys->pane);
     if (keys->frame.charts.height == 0 || panel_shows_activity(keys->frame.charts, app_model(keys->view.app)))
         return;

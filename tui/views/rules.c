@@ -21,7 +21,7 @@ static struct completeness fill(struct list *list, const struct model *model)
                                     .more = bytes_from_string(status->rule->reason)});
     }
     if (view_lacks_our_server(model)) return completeness_stopped(NULL, VIEW_NEEDS_OURS);
-    if (model->members_up > 0 && !model->clients.takes_rules)
+    if (model->members_up > 0 && !model->clients.supports_rules)
         return completeness_stopped(
             NULL, "no member has listed its rules; that needs this release and the root role");
     return view_members_completeness(&list->view, model);
@@ -76,7 +76,7 @@ static const struct list_type rules_list = {
 
 static const char *why_not_add(const struct view *view)
 {
-    return app_model(view->app)->clients.takes_rules ? NULL : "no member has said that it takes rules";
+    return app_model(view->app)->clients.supports_rules ? NULL : "no member has said that it takes rules";
 }
 
 static void run_add(struct view *view, struct app *app)

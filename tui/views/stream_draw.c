@@ -233,7 +233,7 @@ void stream_view_layout(struct view *view, const struct model *model, int width,
     describe(own);
 
     /* Events and values have no end, so both parts take all that they can get. */
-    frame_layout(&own->frame, body, (struct frame_wish){width, body.height, .value_height = body.height},
+    frame_layout(&own->frame, body, (struct frame_request){width, body.height, .value_height = body.height},
                  &own->pane);
     place_tables(own, own->frame.table);
     for (struct stream_table *table = own->tables; table < own->tables + own->table_count; table++) {

@@ -52,7 +52,7 @@ static struct completeness completeness(const struct timeline_view *view)
                                     "no log or flight recorder has that time");
 
     struct buf limit = {0};
-    struct completeness result = timeline_say_limit(view->timeline, 0, &limit)
+    struct completeness result = timeline_write_limit(view->timeline, 0, &limit)
                                      ? completeness_within("not seen: %s", buf_string(&limit))
                                      : completeness_complete();
     buf_deinit(&limit);
@@ -63,15 +63,15 @@ static struct completeness completeness(const struct timeline_view *view)
 static const char *summary_of(const struct timeline *timeline, struct arena *arena)
 {
     struct buf text = {0}, limit = {0};
-    if (timeline->has_seen) timeline_say_summary(timeline, &text);
-    for (size_t i = 0; timeline_say_limit(timeline, i, &limit); i++) {
+    if (timeline->has_seen) timeline_write_summary(timeline, &text);
+    for (size_t i = 0; timeline_write_limit(timeline, i, &limit); i++) {
         buf_printf(&text, "%snot seen: %s", text.size > 0 ? "\n" : "", buf_string(&limit));
         buf_clear(&limit);
     }
     buf_deinit(&limit);
     if (timeline->reading.lines > 0) {
         if (text.size > 0) buf_append_byte(&text, '\n');
-        timeline_say_reading(timeline, &text);
+        timeline_write_line_counts(timeline, &text);
     }
     return arena_take_text(arena, &text);
 }
@@ -138,7 +138,7 @@ static void describe_steps(const struct episode *episode, struct pane *pane)
     for (const struct episode_step *step = episode->steps; step < episode->steps + episode->step_count;
          step++) {
         struct buf text = {0};
-        timeline_say_step(step, &text);
+        timeline_write_step(step, &text);
         pane_say(pane, step->span.begin > 0 ? units_clock(step->span.begin).text : "", STYLE_NORMAL, "%s",
                  arena_take_text(pane->arena, &text));
         if (step->is_cause && !has_quoted) pane_say(pane, "", STYLE_DIM, "%s", step->quote);
@@ -151,8 +151,8 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     const struct timeline *timeline = shown_timeline(&list->view);
     const struct episode *episode = item;
     struct buf span = {0}, harm = {0};
-    timeline_say_span(timeline, episode->span, &span);
-    timeline_say_harm(timeline, episode, &harm);
+    timeline_write_span(timeline, episode->span, &span);
+    timeline_write_impact(timeline, episode, &harm);
     pane->keeps_enter = true;
     pane_title(pane, "episode %zu", number_of(list, episode));
     pane_remark(pane, "%s%s", arena_take_text(pane->arena, &span), episode->goes_on ? ", not over" : "");
@@ -186,7 +186,7 @@ static struct span axis_of(const struct list *list)
     }
     if (all.span.end == 0) return timeline->span;
 
-    struct span wide = timeline_surroundings(&all), seen = span_join(all.span, timeline->seen);
+    struct span wide = timeline_padded_span(&all), seen = span_join(all.span, timeline->seen);
     return (struct span){max_int64(wide.begin, seen.begin), min_int64(wide.end, seen.end)};
 }
 
@@ -194,7 +194,7 @@ static struct span axis_of(const struct list *list)
 static void draw_close_up(const struct list *list, struct canvas *canvas, struct span axis)
 {
     const struct timeline *timeline = shown_timeline(&list->view);
-    struct span close = timeline_surroundings(list_item(&list->view));
+    struct span close = timeline_padded_span(list_item(&list->view));
     struct panel area = pane_rest(&list->pane);
     bool has_room =
         area.height >= (int)timeline->member_count + CHART_LINES && area.width >= TIMELINE_CHART_WIDTH_LEAST;

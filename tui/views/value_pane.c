@@ -90,7 +90,7 @@ void value_pane_update(struct value_pane *pane, const struct key_detail *detail,
     bool same_page = bytes_equal(buf_bytes(&pane->built_from.key), buf_bytes(&detail->key)) &&
                      pane->built_from.with_history == detail->with_history;
     bool same_value = same_page && pane->built_from.state == detail->state &&
-                      value_looks_alike(&pane->built_from.look, look) &&
+                      value_look_equal(&pane->built_from.look, look) &&
                       pane->built_from.revision == detail->now.mod_revision &&
                       pane->built_from.timed_at == detail->timed_at &&
                       pane->built_from.versions <= detail->history_count;

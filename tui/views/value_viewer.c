@@ -222,7 +222,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     viewer->look.columns = MAX(panel_inside(viewer->panel).width, 1);
     bool is_new =
         viewer->built_from.changes != viewer->cursor.changes || viewer->built_from.is_diff != is_diff(viewer);
-    bool is_remade = is_new || !value_looks_alike(&viewer->built_from.look, &viewer->look) ||
+    bool is_remade = is_new || !value_look_equal(&viewer->built_from.look, &viewer->look) ||
                      viewer->built_from.cuts_lines != viewer->cuts_lines;
 
     if (is_remade) {

@@ -101,7 +101,7 @@ static bool fits_log(const struct evidence *evidence)
     if (changes_compare(at, series->changes[0].position) == 0 && evidence->backup->time < series->created)
         return false;
     return before.index == at.index ||
-           (!changes_is_partial(before) && changes_may_lead(at, evidence->after.position));
+           (!changes_is_partial(before) && changes_may_precede(at, evidence->after.position));
 }
 
 /* Whether the change file proves that the series had the backup's state. If so, *base describes the backup as

@@ -151,7 +151,7 @@ bool changes_affects_restore(const struct changes_entry *entry)
     return false;
 }
 
-bool changes_fills_in(const struct changes_entry *entry)
+bool changes_is_backfilled(const struct changes_entry *entry)
 {
     return changes_is_partial(entry->position) ||
            (entry->operations.size > 0 && entry->operations.data[0] == CHANGES_CLEAR);

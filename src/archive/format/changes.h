@@ -49,7 +49,7 @@ static inline bool changes_is_partial(struct changes_position position)
 
 /* Whether one raft log can lead from `a` to `b`, given that each revision needs at least one entry. A restore
  * resets the index, and so begins another log. */
-static inline bool changes_may_lead(struct changes_position a, struct changes_position b)
+static inline bool changes_may_precede(struct changes_position a, struct changes_position b)
 {
     return a.revision <= b.revision && a.index <= b.index &&
            (uint64_t)(b.revision - a.revision) <= b.index - a.index;
@@ -118,7 +118,7 @@ bool changes_next_operation(struct bytes *operations, struct changes_operation *
 /* Whether the entry changes more than the list of members, which a restore replaces anyway. */
 bool changes_affects_restore(const struct changes_entry *entry);
 /* Whether the entry was rebuilt from the database, because the writer had missed the original ones. */
-bool changes_fills_in(const struct changes_entry *entry);
+bool changes_is_backfilled(const struct changes_entry *entry);
 
 /* ---- files ---- */
 

@@ -43,7 +43,7 @@ static void finish_start(struct revision_dater *dater, int64_t now)
     dater->looked_at = now;
 }
 
-bool revision_dater_look(struct revision_dater *dater, struct dater_view view)
+bool revision_dater_tick(struct revision_dater *dater, struct dater_view view)
 {
     if (dater->state == DATER_STARTING && view.is_published) finish_start(dater, view.now);
     /* The outage comes after the replayed entries. */
@@ -62,9 +62,9 @@ bool revision_dater_look(struct revision_dater *dater, struct dater_view view)
 
 void revision_dater_has_read(struct revision_dater *dater, struct dater_view view, int64_t began)
 {
-    revision_dater_look(dater, view);
+    revision_dater_tick(dater, view);
     if (dater->state != DATER_STARTING && view.now - began <= TIME_PRECISION) dater->state = DATER_CURRENT;
-    revision_dater_look(dater, view);
+    revision_dater_tick(dater, view);
 }
 
 /* The period of a replayed entry that came after `revision`, and before the next one. */
@@ -88,7 +88,7 @@ struct revision_period revision_dater_stamp(struct revision_dater *dater, struct
     dater->is_replaying = dater->state == DATER_STARTING && dater->committed_by != 0 &&
                           index <= dater->committed &&
                           (committed_by <= view.now || view.now < times->known_until);
-    revision_dater_look(dater, view);
+    revision_dater_tick(dater, view);
     bool makes_revision = revision > dater->stamped;
     dater->stamped = revision;
     if (!is_new && makes_revision) return revision_times_find(times, revision);

@@ -48,7 +48,7 @@ struct revision_dater {
 void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint32_t boot,
                           int64_t election_timeout);
 /* Call this several times a second. Returns whether the member is current. */
-bool revision_dater_look(struct revision_dater *dater, struct dater_view view);
+bool revision_dater_tick(struct revision_dater *dater, struct dater_view view);
 /* A linearizable read that began at the time `began` has succeeded. */
 void revision_dater_has_read(struct revision_dater *dater, struct dater_view view, int64_t began);
 /* The member is about to apply changes that were made some time ago, such as a snapshot. */

@@ -77,7 +77,7 @@ static enum standing standing_of(const struct inventory *inventory, const struct
     if (!shares_member(inventory->fs, plan, file->path)) /* but a restore gives a cluster new members */
         return is_ahead && (is_proven || was_raised_past(high, low)) ? OTHER_HISTORY : OTHER_CLUSTER;
 
-    bool fits_log = has_indexes ? changes_may_lead(low, high) : !was_raised_past(high, low);
+    bool fits_log = has_indexes ? changes_may_precede(low, high) : !was_raised_past(high, low);
     if (changes_digests_differ(its, planned) || (!is_proven && !fits_log)) return OTHER_HISTORY;
     if (!is_proven && keys_contradict(inventory->fs, file, plan->base)) return OTHER_HISTORY;
 
@@ -177,8 +177,8 @@ static bool is_overtaken(const struct restore_plan *plan, const struct inventory
            archive_is_dated_before(loose->found.time, plan->at.time);
 }
 
-void loose_snapshots_weigh(const struct inventory *inventory, struct archive_target target, bool is_newest,
-                           struct restore_plan *plan)
+void loose_snapshots_compare(const struct inventory *inventory, struct archive_target target, bool is_newest,
+                             struct restore_plan *plan)
 {
     assert(plan->base != NULL);
     const struct inventory_loose *end = inventory->loose + inventory->loose_count;

@@ -14,8 +14,8 @@
 void loose_snapshots_find(const struct inventory *inventory, struct archive_target target,
                           struct restore_plan *plan);
 /* With `is_newest`, moves the plan on to a newer snapshot. Then accounts for all that the plan does not use. */
-void loose_snapshots_weigh(const struct inventory *inventory, struct archive_target target, bool is_newest,
-                           struct restore_plan *plan);
+void loose_snapshots_compare(const struct inventory *inventory, struct archive_target target, bool is_newest,
+                             struct restore_plan *plan);
 /* Adds the snapshot with the highest revision to the choices of a plan that has failed. */
 void loose_snapshots_offer(const struct inventory *inventory, struct restore_plan *plan);
 /* Appends a line for each snapshot, to an error message. */

@@ -111,7 +111,7 @@ static bool was_restored(const struct copy *copy)
 {
     const struct changes_position start =
         copy->series != NULL ? copy->series->bases[0].position : copy->end.position;
-    return (copy->series == NULL || !copy->series->is_from_api) && !changes_may_lead(CHANGES_EMPTY, start);
+    return (copy->series == NULL || !copy->series->is_from_api) && !changes_may_precede(CHANGES_EMPTY, start);
 }
 
 /* Whether `other` may be more recent than `chosen`, even though its revision is not higher. */
@@ -182,7 +182,7 @@ static bool is_listed(const struct inventory *inventory, const struct copy *list
         if (rival->series != NULL && rival->series->base_count == 0) continue;
         enum relation relation = relation_of(inventory, rival, other);
         if (relation == CONTINUES ||
-            (relation == UNKNOWN && changes_may_lead(other->end.position, rival->end.position)))
+            (relation == UNKNOWN && changes_may_precede(other->end.position, rival->end.position)))
             return true;
     }
     return false;

@@ -192,7 +192,7 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
     const struct changes_position at = restoring->reader.at.position,
                                   seen = restoring->plan.at.checksum.position;
     if (restoring->has_checksum && changes_compare(entry->position, seen) > 0)
-        TRY(pass_checksum(restoring, at, changes_fills_in(entry) && changes_compare(at, seen) < 0));
+        TRY(pass_checksum(restoring, at, changes_is_backfilled(entry) && changes_compare(at, seen) < 0));
     restoring->is_compacted = false;
 
     for (struct changes_operation operation; changes_next_operation(&rest, &operation);) {
@@ -284,7 +284,7 @@ static struct error *open_base(struct restoring *restoring)
     struct changes_mark mark;
     TRY(archive_report_progress(&restoring->restore->progress, ARCHIVE_COPYING, 0, 0));
     error_free(fs_remove(restore->place.fs, restore->output));
-    bool skips_digest = restoring->plan.is_loose && restore->target.takes_unhashed &&
+    bool skips_digest = restoring->plan.is_loose && restore->target.accepts_unhashed &&
                         !snapshot_file_has_digest(fs_size_or_zero(restore->place.fs, base->path));
     if (base->path != NULL)
         TRY(snapshot_file_copy(restore->place.fs, base->path, restore->output, skips_digest));

@@ -17,11 +17,11 @@ struct archive_target {
     int64_t revision; /* the state just after this revision was made */
     int64_t time;     /* nanoseconds since 1970 */
     struct archive_point point;
-    const char *name;        /* a named point (named_point.h) */
-    bool stops_at_damage;    /* accept the last state before a damaged file */
-    bool leaves_out_backups; /* never prefer a full backup to a series */
-    bool doubts_history;     /* report other histories for a time or a revision, too */
-    bool takes_unhashed;     /* accept a loose snapshot that has no SHA-256 */
+    const char *name;             /* a named point (named_point.h) */
+    bool stops_at_damage;         /* accept the last state before a damaged file */
+    bool leaves_out_backups;      /* never prefer a full backup to a series */
+    bool reports_other_histories; /* report other histories for a time or a revision, too */
+    bool accepts_unhashed;        /* accept a loose snapshot that has no SHA-256 */
 };
 
 /* A snapshot that no member has filed in its archive (loose_snapshots.h). */

@@ -22,7 +22,7 @@ static void list_rivals(struct buf *text, const struct archive_restore *restore,
         struct archive_restore trial = *restore;
         struct archive_restored state;
         trial.target = (struct archive_target){.point = rivals->points[i],
-                                               .takes_unhashed = restore->target.takes_unhashed};
+                                               .accepts_unhashed = restore->target.accepts_unhashed};
         trial.purpose = ARCHIVE_FOR_TRIAL;
 
         struct error *error = archive_restore(&trial, arena, &state);
@@ -98,7 +98,7 @@ struct error *archive_restore_checked(const struct archive_restore *restore, uns
 struct error *archive_restore_to_read(struct archive_restore restore, struct arena *arena,
                                       struct archive_restored *restored)
 {
-    restore.target.stops_at_damage = restore.target.takes_unhashed = true;
+    restore.target.stops_at_damage = restore.target.accepts_unhashed = true;
     TRY(archive_restore(&restore, arena, restored));
     const char *doubt = archive_find_note(&restored->notes, ARCHIVE_DOUBT_PASSED_OVER);
     if (doubt == NULL) return NULL;

@@ -443,7 +443,7 @@ static bool backup_continues_series(const struct inventory *inventory, const str
 {
     const struct archive_series *series = plan->series;
     return series != NULL && !series->is_from_api && series->change_count > 0 &&
-           changes_may_lead(plan->at.position, backup->position) &&
+           changes_may_precede(plan->at.position, backup->position) &&
            backup_has_member(inventory->fs, backup->path, series->changes[series->change_count - 1].writer);
 }
 
@@ -561,8 +561,8 @@ struct error *restore_plan_choose(const struct inventory *inventory, struct arch
     if (plan->base == NULL) loose_snapshots_find(inventory, target, plan);
     if (plan->base == NULL) return refuse_target(inventory, target);
     if (target.revision != 0 && plan->series == NULL) TRY(check_rival_backups(inventory, plan->base));
-    if (is_newest(target) || (target.doubts_history && !has_point(target)))
+    if (is_newest(target) || (target.reports_other_histories && !has_point(target)))
         other_histories_find(inventory, plan, is_newest(target));
-    loose_snapshots_weigh(inventory, target, is_newest(target), plan);
+    loose_snapshots_compare(inventory, target, is_newest(target), plan);
     return NULL;
 }

@@ -70,7 +70,7 @@ static bool visit_entry(void *context, const struct changes_entry *entry)
         add_reading(scan, entry->position,
                     (struct time_period){is_change ? entry->earliest : entry->time, entry->time}, is_change);
     if (entry->position.revision > before.revision) note_wanted(scan, entry);
-    if (changes_fills_in(entry) && entry->time <= scan->record.focus)
+    if (changes_is_backfilled(entry) && entry->time <= scan->record.focus)
         scan->evidence.filled_in = entry->position;
     return true;
 }

@@ -125,7 +125,7 @@ static bool is_spared(const struct survey *survey, const struct archive_series *
     const struct series_link *link = series_link_to(own, series);
     bool leads_here = series->cluster == survey->place->cluster &&
                       !(link != NULL ? link->is_other_history : survey->place->has_other_history) &&
-                      changes_may_lead(last, is_before ? own->changes[0].position : survey->position);
+                      changes_may_precede(last, is_before ? own->changes[0].position : survey->position);
     /* A full backup may stand in for a missing base. */
     bool has_data =
         series->base_count > 0 ||

@@ -17,7 +17,7 @@
 struct shipper {
     struct ship_command *command;
     char *directory;
-    shipper_tell *tell;
+    shipper_status_fn *tell;
     void *context;
     metric_gauge waiting, waits_since, has_failed;
     metric_gauge trial; /* the last result of ship_queue_read_trial */
@@ -93,7 +93,7 @@ static void run(void *context)
     }
 }
 
-struct error *shipper_new(struct ship_command *command, const char *directory, shipper_tell *tell,
+struct error *shipper_new(struct ship_command *command, const char *directory, shipper_status_fn *tell,
                           void *context, struct shipper **out)
 {
     struct shipper *shipper = mem_zalloc(1, sizeof(*shipper));

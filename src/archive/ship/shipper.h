@@ -12,10 +12,10 @@
 struct shipper;
 
 /* Called on the shipper's thread with the error when shipping begins to fail, and with NULL when it works again. */
-typedef void shipper_tell(void *context, const char *trouble);
+typedef void shipper_status_fn(void *context, const char *trouble);
 
 /* Starts the thread. Takes ownership of `command`, and copies the string `directory`. */
-struct error *shipper_new(struct ship_command *command, const char *directory, shipper_tell *tell,
+struct error *shipper_new(struct ship_command *command, const char *directory, shipper_status_fn *tell,
                           void *context, struct shipper **shipper) __attribute__((warn_unused_result));
 /* Ships the pending files for a few seconds at most, then frees the shipper. `tell` is not called afterwards.
  * Accepts NULL. */

@@ -575,7 +575,7 @@ static struct error *find_series(struct client_archive *archive, const struct ar
     struct archive_series *all;
     size_t count;
     TRY(series_list(place->fs, place->directory, archive->arena, &all, &count));
-    TRY(series_trail_look(&archive->trail, all, count, found));
+    TRY(series_trail_choose(&archive->trail, all, count, found));
     save_trail(archive);
     if (*found != NULL) return NULL;
 

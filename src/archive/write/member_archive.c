@@ -158,7 +158,7 @@ static struct error *open_series(struct member_archive *archive, const struct ar
     const struct writer_config *config = &archive->config.writer;
     const struct archive_series *own, *newest = NULL;
     uint64_t expected = archive->trail.memory.expected;
-    TRY(series_trail_look(&archive->trail, all, count, &own));
+    TRY(series_trail_choose(&archive->trail, all, count, &own));
     if (archive->writer != NULL && archive->trail.memory.expected != expected) remember_trail(archive);
     if (own != NULL && !is_writing(archive, own)) TRY(return_to(archive, own));
 
@@ -340,7 +340,7 @@ static struct error *catch_up(struct member_archive *archive, struct catching_up
         leave_series(archive, "the changes after its end were compacted before they could be written", true);
     else if (changes_digests_differ(catching->digest, tail.digest) ||
              (!changes_is_partial(tail.position) &&
-              !changes_may_lead(tail.position, archive->backlog.from.position)))
+              !changes_may_precede(tail.position, archive->backlog.from.position)))
         leave_series(archive, "it has a different history", false);
     /* If the database has not been committed up to the start of the backlog yet, retry in a later step. */
     if (archive->writer == NULL ||

@@ -182,8 +182,8 @@ static const struct archive_series *choose(struct series_trail *trail, const str
     return chosen;
 }
 
-struct error *series_trail_look(struct series_trail *trail, const struct archive_series *all, size_t count,
-                                const struct archive_series **chosen)
+struct error *series_trail_choose(struct series_trail *trail, const struct archive_series *all, size_t count,
+                                  const struct archive_series **chosen)
 {
     struct arena *arena = arena_new();
     struct sight sight = {all, count, .note_path = note_path(trail, arena)};

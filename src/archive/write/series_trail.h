@@ -35,8 +35,8 @@ struct series_trail {
 /* Call this about once a second, and before beginning a series, with the result of series_list. Updates the
  * warning and the memory. Sets *chosen to the series to write, or to NULL if the directory has none of the trail. After
  * an error, the writer must not enter a series. */
-struct error *series_trail_look(struct series_trail *trail, const struct archive_series *all, size_t count,
-                                const struct archive_series **chosen) __attribute__((warn_unused_result));
+struct error *series_trail_choose(struct series_trail *trail, const struct archive_series *all, size_t count,
+                                  const struct archive_series **chosen) __attribute__((warn_unused_result));
 /* Leaves the note if the last look has found a loss. Call this before beginning a series, or taking up one that nobody
  * writes. A writer that joins the series of another needs no note: that one has left it, or its loss was accepted. */
 struct error *series_trail_note_loss(struct series_trail *trail) __attribute__((warn_unused_result));

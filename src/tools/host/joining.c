@@ -107,7 +107,7 @@ static const char *check_listener(const char *url, const Etcdserverpb__MemberLis
     return arena_printf(arena, "something listens there, and %s", sign_entry(found.sign)->meaning);
 }
 
-const char *joining_doubt_url(const char *text, const Etcdserverpb__MemberListResponse *list,
+const char *joining_check_url(const char *text, const Etcdserverpb__MemberListResponse *list,
                               const Etcdserverpb__Member *leaving, const struct client_tls_options *tls,
                               struct arena *arena)
 {

@@ -9,7 +9,7 @@
 
 /* Returns why this new peer URL looks wrong from this host, or NULL. `leaving`, which may be NULL, gives up its URLs
  * first. Blocks: it looks up names, and asks the URL and a member's for /version. */
-const char *joining_doubt_url(const char *url, const Etcdserverpb__MemberListResponse *list,
+const char *joining_check_url(const char *url, const Etcdserverpb__MemberListResponse *list,
                               const Etcdserverpb__Member *leaving, const struct client_tls_options *tls,
                               struct arena *arena);
 

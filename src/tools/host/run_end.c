@@ -78,7 +78,7 @@ struct run_end run_end_of(const struct member_log *log, size_t start, size_t end
 
     for (const struct member_log_line *other = &log->lines[start]; sign == SIGN_FAILED && other < line;
          other++)
-        if (other->level >= LOG_WARN && line->wall - other->wall <= ENDING_TAKES &&
+        if (other->level >= LOG_WARN && line->wall - other->wall <= ENDING_DURATION_MAX &&
             strstr(line->error, other->error) == NULL)
             told.prelude = other;
     return told;

@@ -304,7 +304,7 @@ static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t cal
 
     for (; point > track->points && point + 1 < track->points + track->point_count; point++) {
         int64_t step =
-            point->record.kind == CHUNK_CALM ? calm_step : clamp_int64(calm_step / 5, SECOND, MINUTE);
+            point->record.kind == CHUNK_NORMAL ? calm_step : clamp_int64(calm_step / 5, SECOND, MINUTE);
         if (point->record.kind == CHUNK_TRANSITION || point[1].record.kind == CHUNK_TRANSITION ||
             !track_continues(point, point + 1) || point->record.wall / step != tick / step)
             break;

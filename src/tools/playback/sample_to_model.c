@@ -20,7 +20,7 @@ void sample_to_model_reports(const struct member_sample *from, int64_t now, int6
     Cetcdpb__ConditionsResponse response = CETCDPB__CONDITIONS_RESPONSE__INIT;
     response.report = (void *)message_copy(&from->sample->report->base, arena);
     response.report->age = (uint32_t)(age / MILLISECOND);
-    sample_flip_ages(response.report, 1);
+    sample_swap_ages_and_uptimes(response.report, 1);
 
     const Cetcdpb__FlightSample *sample = from->sample;
     response.others = arena_alloc(arena, sample->n_others * sizeof(void *));

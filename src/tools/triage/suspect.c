@@ -36,7 +36,7 @@ static bool is_api_server(const Cetcdpb__Client *client)
 }
 
 /* Of all proxies, only our grpc-proxy can be recognized. */
-bool suspect_speaks_for_others(const Cetcdpb__Client *client)
+bool suspect_is_intermediary(const Cetcdpb__Client *client)
 {
     return is_api_server(client) || string_starts_with(client->caller->agent, "etcd/");
 }
@@ -87,7 +87,7 @@ static const char *group_key(const Cetcdpb__Client *client, enum grouping groupi
     if (grouping == ALONE) return client->id;
     if (grouping == ALL) return "all";
     if (grouping == API_SERVERS) return is_api_server(client) ? "all" : "";
-    if (suspect_speaks_for_others(client)) return "";
+    if (suspect_is_intermediary(client)) return "";
     if (grouping == BY_KEYS && client->n_requests == 0) return "";
     if (grouping == BY_KEYS)
         return client->requests[0]->has_keys ? client->requests[0]->prefix : client->requests[0]->method;

@@ -28,7 +28,7 @@ const char *suspect_name(struct suspect suspect, struct arena *arena) __attribut
 const Cetcdpb__Connection *suspect_main_connection(const Cetcdpb__Client *client, enum measure_id id);
 bool suspect_is_dashboard(const Cetcdpb__Client *client);
 /* Whether it is an API server or a proxy. */
-bool suspect_speaks_for_others(const Cetcdpb__Client *client);
+bool suspect_is_intermediary(const Cetcdpb__Client *client);
 /* Whether the rule names the client, and a prefix that it uses. */
 bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule);
 /* Returns the share of the recent writes that the rule may apply to. `list` may be NULL. */

@@ -64,7 +64,7 @@ static void derive_rules(struct model *model)
     EACH_ROW (member, model) {
         if (!member->is_up) member->rules = NULL; /* another release may come back in its place */
         if (member->rules == NULL) continue;
-        model->clients.takes_rules = true;
+        model->clients.supports_rules = true;
         EACH_LISTED (status, member->rules, rules) add_rule(&model->clients, status);
     }
 }

@@ -21,7 +21,7 @@ struct model_clients {
     /* The operator's rules at any member, with the sums of their counts; in now_arena. */
     Cetcdpb__RuleStatus *rules;
     size_t rule_count;
-    bool takes_rules; /* a member has listed its rules, even if it has none */
+    bool supports_rules; /* a member has listed its rules, even if it has none */
 };
 
 void clients_apply(struct model *model, uint64_t serial, const Cetcdpb__ClientListResponse *response,

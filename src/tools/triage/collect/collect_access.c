@@ -25,7 +25,7 @@ static void on_learnt(void *context, const struct access *learnt)
     collector->learning.is_running = false;
     collector->learning.has_failed = learnt->kind == ACCESS_UNDETERMINED;
     if (!collector->closed && access_update(&collector->model->access, learnt) && was_known) {
-        collector->learning.was_in_vain = false;
+        collector->learning.found_no_change = false;
         collector->access_asked = 0;
         if (!access_needs_login(learnt)) retry_refused(collector);
     }
@@ -80,14 +80,14 @@ void collector_learn_access(struct collector *collector)
     /* A simple token does not reveal its user's name, so retrying a failed query would not help. */
     bool is_nameless = model->access.user == NULL && collector->health_is_refused;
     /* No permission explains a member that refuses every token, so it must not keep the queries going. */
-    bool is_wanted = learning->is_wanted && (has_paused || !learning->was_in_vain);
+    bool is_wanted = learning->is_wanted && (has_paused || !learning->found_no_change);
     if (!may_differ && !is_wanted && !(has_paused && learning->has_failed && !is_nameless)) return;
 
     if (may_differ) model->auth_may_have_changed = false;
     if (may_differ && learning->begun != 0) retry_refused(collector);
     learning->has_resent_password = model->access.kind == ACCESS_LOGIN_REFUSED && !learning->is_urgent;
     learning->is_wanted = learning->is_urgent = false;
-    learning->was_in_vain = !may_differ;
+    learning->found_no_change = !may_differ;
     learning->is_running = true;
     learning->begun = now;
     if (!learning->has_failed) collector_hold_reads(collector);

@@ -32,9 +32,10 @@ struct collector {
     struct tls *probe_tls;   /* for probing whether a port speaks TLS; or NULL */
     struct learning {        /* the query that updates model.access */
         bool is_running, has_failed;
-        bool is_wanted;   /* an unexpected refusal calls for a query */
-        bool is_urgent;   /* the user has asked for a reload */
-        bool was_in_vain; /* only a refusal or failure caused the last query, and it has shown no change */
+        bool is_wanted; /* an unexpected refusal calls for a query */
+        bool is_urgent; /* the user has asked for a reload */
+        bool
+            found_no_change; /* only a refusal or failure caused the last query, and it has shown no change */
         bool has_resent_password; /* a refused password has had its one automatic retry */
         int64_t begun;
         struct question *hold; /* keeps the round open while reads wait; otherwise NULL */

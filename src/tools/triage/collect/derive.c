@@ -264,7 +264,7 @@ static void derive_report(const struct model *model, struct model_member *member
 static unsigned ruled_codes(const struct model *model, const struct model_member *member)
 {
     const Cetcdpb__Report *report = member->report;
-    if (report == NULL || (model->clients.takes_rules && model->clients.rule_count == 0)) return 0;
+    if (report == NULL || (model->clients.supports_rules && model->clients.rule_count == 0)) return 0;
 
     unsigned codes = 1U << GRPC_PERMISSION_DENIED | 1U << GRPC_RESOURCE_EXHAUSTED;
     EACH_LISTED (refusal, report, refusals)

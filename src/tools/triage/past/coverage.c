@@ -2,7 +2,7 @@
  *
  * A healthy member logs closed connections, refused dials and elections whenever a peer starts or stops. Such lines are
  * a fault only because no start or stop goes with them, and a missing line proves nothing where its log is missing too.
- * So a state is carried forward only as far as coverage_reach, and all facts pass coverage_weigh. */
+ * So a state is carried forward only as far as coverage_reach, and all facts pass coverage_qualify_fact. */
 #include "tools/triage/past/history_internal.h"
 
 #define EDGE_UNSEEN MINUTE /* the shortest gap that is reported */
@@ -60,7 +60,7 @@ static bool fits_restart(const struct history *history, const struct timed_fact 
     int64_t begin = timed->span.begin;
     size_t member = timed->fact.subject;
     enum fact_kind kind = timed->fact.kind;
-    if (kind == F_WAS_KILLED || kind == F_LINK_FAILED || span_length(timed->span) >= RESTART_TAKES)
+    if (kind == F_WAS_KILLED || kind == F_LINK_FAILED || span_length(timed->span) >= RESTART_DURATION_MAX)
         return false;
     /* A short excerpt need not mention the other members. */
     bool knows_members = begin > history->seen.begin + EDGE_UNSEEN || history->events[EVENT_STARTS].count > 0;
@@ -72,7 +72,7 @@ static bool fits_restart(const struct history *history, const struct timed_fact 
     return timed->has_ended && leaders_at(history, begin) != member;
 }
 
-void coverage_weigh(const struct history *history, struct timed_fact *timed)
+void coverage_qualify_fact(const struct history *history, struct timed_fact *timed)
 {
     static const bool needs_evidence[FACT_KINDS] = {
         [F_WAS_STOPPED] = true,   [F_WAS_KILLED] = true,    [F_WAS_MISSED] = true,  [F_NAME_FAILED] = true,

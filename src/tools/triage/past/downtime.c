@@ -85,8 +85,8 @@ static bool has_sample_at(const struct run *run, int64_t time)
 /* Returns when the member served again after this start, or the time of the start if something held it up. */
 static int64_t time_back(const struct history *history, const struct event *start)
 {
-    const struct event *serves =
-        history_first(history, EVENT_SERVES, start->member, ANY_MEMBER, start->end, start->end + START_TAKES);
+    const struct event *serves = history_first(history, EVENT_SERVES, start->member, ANY_MEMBER, start->end,
+                                               start->end + START_DURATION_MAX);
     bool is_direct =
         serves != NULL && !history_has(history, EVENT_CANNOT_JOIN, start->member, start->end, serves->end) &&
         !history_has(history, EVENT_STARTS, start->member, start->end + START_BURST, serves->end);
@@ -169,7 +169,7 @@ static void advance_run(struct run *run, const struct event *event)
         *run = (struct run){.history = run->history, .member = run->member, .start = event};
         if (complaint != NULL && complaint->end > event->end) ending_add(&run->end, complaint);
     } else if (is_step && record != NULL && record->kind != EVENT_STOPS &&
-               event->end > run->ended + START_TAKES) {
+               event->end > run->ended + START_DURATION_MAX) {
         if (record->kind != EVENT_EXITS || event->kind == EVENT_EXITS)
             end_run(run, event); /* the start in between is not in the log */
         run->end.record = NULL;
@@ -346,7 +346,7 @@ static void conclude(struct history *history, const struct absence *absence, enu
     if (absence->kind == F_WAS_MISSED && absence->event->kind == EVENT_PEER_CLOSES)
         timed->context = F_UNCONFIRMED;
     else if (absence->kind == F_WAS_MISSED && is_newcomer(history, absence->event))
-        timed->context = history->votes_from[absence->member] > absence->span.begin + RESTART_TAKES
+        timed->context = history->votes_from[absence->member] > absence->span.begin + RESTART_DURATION_MAX
                              ? F_JUST_LEARNS
                              : F_JUST_ADDED;
     else if (absence->kind == F_WAS_STOPPED && may_be_planned(history, absence) &&

@@ -22,7 +22,7 @@ static bool tells_more(const struct event *event, const struct event *earlier)
 {
     if (earlier == NULL) return true;
     /* What follows a fatal error at once is its stack trace. A later error is from a start that was not logged. */
-    bool is_later = earlier->kind == EVENT_FAILS && event->end > earlier->end + ENDING_TAKES;
+    bool is_later = earlier->kind == EVENT_FAILS && event->end > earlier->end + ENDING_DURATION_MAX;
     if (is_later && weight_of(event) >= UNKNOWN_ERROR && event->kind != EVENT_EXITS) return true;
     if (weight_of(event) != weight_of(earlier)) return weight_of(event) > weight_of(earlier);
     /* Of two exits, the earlier row of error_signatures.def is the more specific. */
@@ -39,7 +39,7 @@ void ending_add(struct ending *run, const struct event *event)
     bool may_be_fatal = event->kind == EVENT_OTHER_ERROR ? event->is_printed || !run->has_served
                                                          : event->kind == EVENT_ERROR && is_known(event);
     const struct event *former = run->complaint;
-    bool follows_known = former != NULL && is_known(former) && event->end - former->end < ENDING_TAKES;
+    bool follows_known = former != NULL && is_known(former) && event->end - former->end < ENDING_DURATION_MAX;
     if (may_be_fatal && (is_known(event) || !follows_known)) run->complaint = event;
     if (event->kind == EVENT_SERVES) run->complaint = NULL;
 }
@@ -48,7 +48,8 @@ const struct event *ending_cause(const struct ending *run, int64_t last_line)
 {
     const struct event *record = run->record, *complaint = run->complaint;
     int64_t ended = record != NULL ? min_int64(record->end, last_line) : last_line;
-    if (complaint == NULL || complaint->end < ended - ENDING_TAKES || complaint->begin - SECOND > ended)
+    if (complaint == NULL || complaint->end < ended - ENDING_DURATION_MAX ||
+        complaint->begin - SECOND > ended)
         return record;
     if (record == NULL) return is_known(complaint) && !run->has_served ? complaint : NULL;
     if (record->sign == SIGN_EXIT_FAILURE || record->sign == SIGN_CONTROL_FAILED) return complaint;

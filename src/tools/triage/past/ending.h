@@ -8,7 +8,7 @@
 #include "base/duration.h"
 #include "tools/triage/past/event.h"
 
-#define ENDING_TAKES (3 * SECOND) /* lines that are further apart are not about the same end */
+#define ENDING_DURATION_MAX (3 * SECOND) /* lines that are further apart are not about the same end */
 
 /* What the events of a run have shown so far. It begins as zeros, and borrows the events. */
 struct ending {

@@ -531,7 +531,7 @@ bool history_awaits_peer(const struct history *history, const struct event *even
 {
     if (up == NULL || event->peer == FACTS_CLUSTER || event->member == FACTS_CLUSTER) return false;
     const struct event *start =
-        history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, up->end - START_TAKES,
+        history_last(history, EVENT_STARTS, event->member, ANY_MEMBER, up->end - START_DURATION_MAX,
                      min_int64(event->end, event->begin + JOIN_GAP));
     return start != NULL &&
            history_first(history, EVENT_PEER_UP, event->member, event->peer, start->end, up->end) == up;

@@ -15,8 +15,8 @@ enum { HISTORY_OPEN_EVENTS = 1024, HISTORY_TOPICS = 16381, ANY_MEMBER = FACTS_SU
 
 enum { FIRST_TERM = 2 }; /* in which a new cluster elects its first leader */
 
-#define START_TAKES   MINUTE        /* how long it may take to start all members by hand */
-#define RESTART_TAKES (20 * SECOND) /* how long its peers may miss a member that is restarted */
+#define START_DURATION_MAX   MINUTE        /* how long it may take to start all members by hand */
+#define RESTART_DURATION_MAX (20 * SECOND) /* how long its peers may miss a member that is restarted */
 
 /* Sorts a list by time. Its items must begin with a struct span. */
 #define SORT_BY_SPAN(list) history_sort((list).items, (list).count, sizeof(*(list).items))
@@ -136,7 +136,7 @@ int64_t coverage_reach(const struct history *history, size_t member, int64_t tim
 /* Whether the member's own log shows that it ran in the middle of the span, unless an absence says otherwise. */
 bool coverage_includes(const struct history *history, size_t member, struct span span);
 /* Sets the fact's has_ended, lacks_evidence and may_be_routine. */
-void coverage_weigh(const struct history *history, struct timed_fact *timed);
+void coverage_qualify_fact(const struct history *history, struct timed_fact *timed);
 /* Fills in all of the timeline but its episodes. */
 void coverage_describe(struct history *history, struct timeline *timeline);
 

@@ -21,7 +21,7 @@ static bool is_starting(const struct history *history, size_t member, int64_t ti
 {
     const struct event *start =
         history_last(history, EVENT_STARTS, history_is_complete(history, member) ? member : ANY_MEMBER,
-                     ANY_MEMBER, time - START_TAKES, time);
+                     ANY_MEMBER, time - START_DURATION_MAX, time);
     return start != NULL && !history_has(history, EVENT_LEADER, member, start->end, time - 1);
 }
 
@@ -61,13 +61,13 @@ static void conclude_leaderless(struct history *history, const struct event *eve
         (is_transfer(history, event->begin) || leaders_at(history, event->begin - SECOND) != found->peer))
         return;
     bool is_young = event->value == FIRST_TERM - 1 || is_starting(history, event->member, span.end);
-    if (is_young && found != NULL && span_length(span) < START_TAKES) return;
+    if (is_young && found != NULL && span_length(span) < START_DURATION_MAX) return;
     if (found == NULL && downtime_within(history, event->member, span, TRANSFER_TAKES) >= span_length(span))
         return;
 
     struct timed_fact *timed = history_conclude(history, F_HAD_NO_LEADER, event, span);
     timed->fact.value = (double)span_length(span) / 1e9;
-    timed->fact.degree = -(int)(is_brief || (is_young && span_length(span) < RESTART_TAKES));
+    timed->fact.degree = -(int)(is_brief || (is_young && span_length(span) < RESTART_DURATION_MAX));
 }
 
 void leaders_conclude(struct history *history)
@@ -77,7 +77,7 @@ void leaders_conclude(struct history *history)
     EACH_IN (event, history->events[EVENT_CANNOT_JOIN]) {
         const struct event *serves = history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
                                                    event->end, event->end + CAMPAIGN_PAUSE);
-        if (serves == NULL || span_length(span_of(event)) > START_TAKES)
+        if (serves == NULL || span_length(span_of(event)) > START_DURATION_MAX)
             history_conclude(history, F_COULD_NOT_JOIN, event, span_of(event));
     }
 }

@@ -566,7 +566,7 @@ const struct timeline *timeline_of(struct history *history)
     leaders_conclude(history);
     link_faults_conclude(history);
     warnings_conclude(history);
-    EACH_IN (timed, history->facts) coverage_weigh(history, timed);
+    EACH_IN (timed, history->facts) coverage_qualify_fact(history, timed);
     SORT_BY_SPAN(history->facts);
     drop_contradicted(history);
 

@@ -60,7 +60,7 @@ static json_t *episode_json(const struct timeline *timeline, const struct episod
     json_t *steps = json_array();
     struct buf harm = {0}, advice = {0};
     finding_join_steps(&advice, episode->is_advice_for_later ? "if it happens again: " : "", episode->advice);
-    timeline_say_harm(timeline, episode, &harm);
+    timeline_write_impact(timeline, episode, &harm);
     EACH_OF (step, episode->steps, episode->step_count) json_array_append_new(steps, step_json(step));
 
     const struct json_field fields[] = {
@@ -95,7 +95,7 @@ json_t *timeline_report_json(const struct timeline *timeline)
         json_object_set_new(item, "id", take(&text));
         json_array_append_new(members, item);
     }
-    for (size_t i = 0; timeline_say_limit(timeline, i, &text); i++)
+    for (size_t i = 0; timeline_write_limit(timeline, i, &text); i++)
         json_array_append_new(limits, take(&text));
 
     const struct json_field fields[] = {

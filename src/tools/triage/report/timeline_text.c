@@ -46,7 +46,7 @@ static void say_range(struct span span, int64_t today, struct buf *out)
         buf_printf(out, " to %s", moment_brief(span.end, span.begin).text);
 }
 
-void timeline_say_span(const struct timeline *timeline, struct span span, struct buf *out)
+void timeline_write_span(const struct timeline *timeline, struct span span, struct buf *out)
 {
     say_range(span, timeline->span.end, out);
 }
@@ -60,7 +60,7 @@ static void say_dated(struct span span, struct buf *out)
     if (localtime_r(&seconds, &time) != NULL) buf_printf(out, " %s", time.tm_zone);
 }
 
-void timeline_say_summary(const struct timeline *timeline, struct buf *out)
+void timeline_write_summary(const struct timeline *timeline, struct buf *out)
 {
     if (!timeline->has_seen) {
         buf_append_string(
@@ -82,7 +82,7 @@ void timeline_say_summary(const struct timeline *timeline, struct buf *out)
     buf_append_string(out, " of it");
 }
 
-void timeline_say_harm(const struct timeline *timeline, const struct episode *episode, struct buf *out)
+void timeline_write_impact(const struct timeline *timeline, const struct episode *episode, struct buf *out)
 {
     size_t start = out->size;
     if (episode->has_failures) {
@@ -113,7 +113,7 @@ void timeline_say_harm(const struct timeline *timeline, const struct episode *ep
                                                 : "calls suffered meanwhile, but not clearly from this");
 }
 
-void timeline_say_step(const struct episode_step *step, struct buf *out)
+void timeline_write_step(const struct episode_step *step, struct buf *out)
 {
     buf_append_string(out, step->text);
     if (step->count > 1) buf_printf(out, ", %" PRIu64 " times", step->count);
@@ -125,7 +125,7 @@ void timeline_say_step(const struct episode_step *step, struct buf *out)
     buf_append_byte(out, ')');
 }
 
-bool timeline_say_limit(const struct timeline *timeline, size_t index, struct buf *out)
+bool timeline_write_limit(const struct timeline *timeline, size_t index, struct buf *out)
 {
     uint64_t unseen = 0;
     for (size_t i = 0; i < timeline->member_count; i++)
@@ -135,7 +135,7 @@ bool timeline_say_limit(const struct timeline *timeline, size_t index, struct bu
         buf_append_string(out, ": no log and no flight recorder");
     } else if (index < timeline->gap_count) {
         buf_printf(out, "%s: nothing from ", timeline->members[timeline->gaps[index].member].name);
-        timeline_say_span(timeline, timeline->gaps[index].span, out);
+        timeline_write_span(timeline, timeline->gaps[index].span, out);
     } else if (index - timeline->gap_count < timeline->note_count) {
         buf_append_string(out, timeline->notes[index - timeline->gap_count]);
     } else {
@@ -144,7 +144,7 @@ bool timeline_say_limit(const struct timeline *timeline, size_t index, struct bu
     return true;
 }
 
-void timeline_say_reading(const struct timeline *timeline, struct buf *out)
+void timeline_write_line_counts(const struct timeline *timeline, struct buf *out)
 {
     const struct timeline_reading *reading = &timeline->reading;
     buf_printf(out, "Read %s line%s in %" PRIu64 " log%s; %s not understood",
@@ -152,7 +152,7 @@ void timeline_say_reading(const struct timeline *timeline, struct buf *out)
                reading->files == 1 ? "" : "s", units_grouped((int64_t)reading->unknown).text);
 }
 
-struct span timeline_surroundings(const struct episode *episode)
+struct span timeline_padded_span(const struct episode *episode)
 {
     int64_t margin = span_length(episode->span) / 5 + 5 * SECOND;
     return (struct span){episode->span.begin - margin, episode->span.end + margin};
@@ -181,7 +181,7 @@ static struct buf *begin_part(struct page *page, const char *label)
 
 static void write_title(struct page *page, const struct episode *episode)
 {
-    timeline_say_span(page->timeline, episode->span, &page->line);
+    timeline_write_span(page->timeline, episode->span, &page->line);
     buf_printf(&page->line, "  %s  %s  [%s]", finding_severity_name(episode->severity), episode->title,
                episode->code);
     end_line(page);
@@ -192,13 +192,13 @@ static void write_episode(struct page *page, const struct episode *episode)
     end_line(page);
     write_title(page, episode);
     lines_add(page->out, LINES_LABEL "%s", episode->is_guess ? "maybe" : "likely", episode->cause);
-    timeline_say_harm(page->timeline, episode, begin_part(page, "clients"));
+    timeline_write_impact(page->timeline, episode, begin_part(page, "clients"));
     end_line(page);
 
     bool has_quoted = false;
     EACH_OF (step, episode->steps, episode->step_count) {
-        timeline_say_step(step,
-                          begin_part(page, step->span.begin > 0 ? units_clock(step->span.begin).text : ""));
+        timeline_write_step(step,
+                            begin_part(page, step->span.begin > 0 ? units_clock(step->span.begin).text : ""));
         end_line(page);
         if (step->quote[0] == 0 || strcmp(step->quote, episode->cause) == 0 ||
             !(page->is_verbose || (step->is_cause && !has_quoted)))
@@ -219,7 +219,7 @@ static void write_episode(struct page *page, const struct episode *episode)
 static void write_lanes(struct page *page, const struct episode *episode)
 {
     const struct timeline *timeline = page->timeline;
-    struct span span = timeline_surroundings(episode);
+    struct span span = timeline_padded_span(episode);
     if (span.begin <= 0 || timeline->member_count < 2 || timeline->member_count > LANES_MAX) return;
 
     end_line(page);
@@ -252,7 +252,7 @@ static void write_others(struct page *page, size_t from)
 static void write_limits(struct page *page)
 {
     size_t count = 0;
-    for (; timeline_say_limit(page->timeline, count, &page->line); count++) {
+    for (; timeline_write_limit(page->timeline, count, &page->line); count++) {
         if (count < LIMITS_LISTED || page->is_verbose) {
             buf_append_string(page->out, count == 0 ? "\nNot seen:\n    " : "    ");
             end_line(page);
@@ -264,14 +264,14 @@ static void write_limits(struct page *page)
     if (page->timeline->reading.lines == 0) return;
 
     end_line(page);
-    timeline_say_reading(page->timeline, page->out);
+    timeline_write_line_counts(page->timeline, page->out);
     buf_append_string(page->out, ".\n");
 }
 
 void timeline_report_text(const struct timeline *timeline, bool is_verbose, struct buf *out)
 {
     struct page page = {.timeline = timeline, .is_verbose = is_verbose, .out = out};
-    timeline_say_summary(timeline, &page.line);
+    timeline_write_summary(timeline, &page.line);
     buf_append_string(&page.line, timeline->incident_count > 1 ? ". The worst comes first." : ".");
     end_line(&page);
 

@@ -1,4 +1,4 @@
-#include "shell/commands/storing.h"
+#include "shell/commands/write_probe.h"
 
 #include "base/duration.h"
 
@@ -17,7 +17,7 @@ static const Etcdserverpb__AlarmRequest list_alarms = ETCDSERVERPB__ALARM_REQUES
 /* ---- Members that can be asked ---- */
 
 struct trial {
-    struct storing_member *member;
+    struct write_probe_member *member;
     struct client_call_options options; /* for the current entry */
     int applied;
 };
@@ -45,7 +45,7 @@ static bool goes_on(struct bulk_client bulk, const struct trial *trial, const st
     return may_pass && bulk_pause(bulk, PAUSE);
 }
 
-static void test_directly(struct bulk_client bulk, struct storing_member *members, size_t count,
+static void test_directly(struct bulk_client bulk, struct write_probe_member *members, size_t count,
                           struct arena *arena)
 {
     struct blocking_inbox *inbox = blocking_inbox_new(bulk.client);
@@ -75,7 +75,7 @@ static void test_directly(struct bulk_client bulk, struct storing_member *member
 
 /* ---- Members that are only heard of ---- */
 
-bool storing_is_reported(const Cetcdpb__Report *report, uint64_t index, int64_t elapsed)
+bool write_probe_is_confirmed(const Cetcdpb__Report *report, uint64_t index, int64_t elapsed)
 {
     if (index != 0 && report->stored_index != 0) return report->stored_index >= index;
 
@@ -84,12 +84,12 @@ bool storing_is_reported(const Cetcdpb__Report *report, uint64_t index, int64_t 
     return measured_after >= ARRIVAL_TIME && report->log_wait * MILLISECOND < measured_after / 2;
 }
 
-static bool awaits_report(const struct storing_member *member)
+static bool awaits_report(const struct write_probe_member *member)
 {
     return member->is_tested && member->endpoint == NULL && !member->stores;
 }
 
-static bool awaits_reports(const struct storing_member *members, size_t count)
+static bool awaits_reports(const struct write_probe_member *members, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (awaits_report(&members[i])) return true;
@@ -103,7 +103,7 @@ struct test_entry {
 };
 
 /* Asks at `endpoint` for the last report of a member. */
-static void read_report(struct bulk_client bulk, const char *endpoint, struct storing_member *member,
+static void read_report(struct bulk_client bulk, const char *endpoint, struct write_probe_member *member,
                         struct test_entry entry, struct arena *arena)
 {
     const struct client_call_options options = {.endpoint = endpoint,
@@ -117,11 +117,11 @@ static void read_report(struct bulk_client bulk, const char *endpoint, struct st
         blocking_call(bulk.client, CLIENT_CONDITIONS, &request.base, &options, arena, &response));
     for (size_t i = 0; response != NULL && i < response->n_others; i++)
         if (response->others[i]->member_id == member->id)
-            member->stores = storing_is_reported(response->others[i], entry.index, elapsed);
+            member->stores = write_probe_is_confirmed(response->others[i], entry.index, elapsed);
 }
 
 /* Makes sure that an entry has been committed since the test began. */
-static bool commit_entry(struct bulk_client bulk, const struct storing_member *members, size_t count,
+static bool commit_entry(struct bulk_client bulk, const struct write_probe_member *members, size_t count,
                          struct arena *arena)
 {
     for (size_t i = 0; i < count; i++)
@@ -130,8 +130,8 @@ static bool commit_entry(struct bulk_client bulk, const struct storing_member *m
 }
 
 /* Returns the commit index of a member that has applied a test entry, or 0 if none tells it. */
-static uint64_t committed_index(struct bulk_client bulk, const struct storing_member *members, size_t count,
-                                struct arena *arena)
+static uint64_t committed_index(struct bulk_client bulk, const struct write_probe_member *members,
+                                size_t count, struct arena *arena)
 {
     static const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     for (size_t i = 0; i < count; i++) {
@@ -146,7 +146,7 @@ static uint64_t committed_index(struct bulk_client bulk, const struct storing_me
     return 0;
 }
 
-static void test_by_reports(struct bulk_client bulk, struct storing_member *members, size_t count,
+static void test_by_reports(struct bulk_client bulk, struct write_probe_member *members, size_t count,
                             struct arena *arena)
 {
     if (!awaits_reports(members, count) || !commit_entry(bulk, members, count, arena)) return;
@@ -161,7 +161,8 @@ static void test_by_reports(struct bulk_client bulk, struct storing_member *memb
                     read_report(bulk, members[asked].endpoint, &members[i], entry, arena);
 }
 
-void storing_test(struct bulk_client bulk, struct storing_member *members, size_t count, struct arena *arena)
+void write_probe_run(struct bulk_client bulk, struct write_probe_member *members, size_t count,
+                     struct arena *arena)
 {
     for (size_t i = 0; i < count; i++) members[i].stores = false;
     test_directly(bulk, members, count, arena);
