@@ -1,7 +1,7 @@
 /* config_check: `etcd --check-config` tells whether a member would start and work with a configuration. It locks, serves,
  * writes and sends nothing, so it can run beside that member.
  *
- * It makes a dry run of the start itself. Its own checks are for mistakes with which a member starts. */
+ * It makes a dry run of the start itself. Further checks find mistakes that would not stop the start. */
 #ifndef SERVER_CONFIG_CHECK_H
 #define SERVER_CONFIG_CHECK_H
 
@@ -21,9 +21,9 @@ struct config_check {
     const struct server *server; /* after server_dry_run */
 };
 
-/* Prints and frees the error, which may be NULL. Returns whether it is. */
+/* Prints and frees the error, which may be NULL. Returns true if it is NULL. */
 bool config_check_expect(struct config_check *check, const char *subject, struct error *error);
-/* The same for what need not be a mistake. */
+/* The same, but prints it as a warning. */
 void config_check_warn(struct config_check *check, const char *subject, struct error *error);
 
 void config_check_certificates(struct config_check *check);

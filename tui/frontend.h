@@ -1,7 +1,7 @@
 /* frontend: connects the app (tui/app/app.h) to the terminal, the clipboard and the settings file.
  *
- * The live dashboard (dashboard.h) and the playback of a recording (playback_mode.h) share it. Each embeds a frontend as its
- * first member, so that one pointer is the context of all callbacks. */
+ * The live dashboard (dashboard.h) and the playback of a recording (playback_mode.h) share it. Each embeds a frontend
+ * as its first member, so that one pointer is the context of all callbacks. */
 #ifndef TUI_FRONTEND_H
 #define TUI_FRONTEND_H
 

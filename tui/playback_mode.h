@@ -1,5 +1,5 @@
-/* playback_mode: runs etcdtop on files instead of a cluster: on a recording, or on flight recorders and logs. The usual views
- * draw a model that is rebuilt from the files, and their requests are refused. */
+/* playback_mode: runs etcdtop on files instead of a cluster: on a recording, or on flight recorders and logs. The usual
+ * views draw a model that is rebuilt from the files, and their requests are refused. */
 #ifndef TUI_PLAYBACK_MODE_H
 #define TUI_PLAYBACK_MODE_H
 

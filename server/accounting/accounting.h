@@ -52,8 +52,8 @@ Cetcdpb__ClientListResponse *accounting_heaviest(struct accounting *accounting, 
  * it before the engine stops. */
 void accounting_close_loop(struct accounting *accounting, struct loop *loop);
 
-/* Takes note of a connection that a listener has accepted. If it makes no call, and its host has many, it is listed as a
- * client of which only the host is known. `is_crowded`: it may not last, so it is listed at once. */
+/* Records an accepted connection. If it makes no call and its host has many connections, it is listed as a client of
+ * which only the host is known. With `is_crowded` it may soon be evicted, so it is listed at once. */
 void accounting_accept(struct accounting *accounting, struct transport *transport, bool is_crowded);
 /* Links a new call to its connection. Call it before any other function here sees the call. */
 void accounting_begin_call(struct accounting *accounting, struct grpc_call *call);

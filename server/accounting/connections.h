@@ -8,11 +8,11 @@ struct accounting;
 struct connection;
 struct grpc_call;
 
-/* It lasts as long as the call. NULL: the server has made the call itself. */
+/* Returns the call's connection, valid as long as the call; NULL if the server has made the call itself. */
 struct connection *connection_of_call(const struct grpc_call *call);
-/* A key that is the same before and after its first call, unlike the pointer. Any thread. */
+/* Identifies the connection. Unlike its pointer, this does not change at its first call. Any thread. */
 const void *connection_identity(const struct connection *connection);
-/* Its address and certificate. Any thread. */
+/* The client's address and certificate. Any thread. */
 const struct caller_names *connection_names(const struct connection *connection)
     __attribute__((returns_nonnull));
 

@@ -19,7 +19,8 @@ struct trust_report {
 /* Call it before clients are served. The settings are borrowed, and may be NULL. */
 void trust_report_init(struct accounting *accounting, const struct tls *client, const struct tls *peer,
                        const struct tls *dial);
-/* Looks at the files. The I/O loop does this when a call begins, because the node must not wait for a disk. */
+/* Updates the report from the certificate files. The I/O loop does this when a call begins, because the node must not
+ * wait for a disk. */
 void trust_report_refresh(struct accounting *accounting);
 /* Node thread. */
 void trust_report_write(struct accounting *accounting, struct arena *arena,

@@ -2,8 +2,8 @@
  * reports of the other members. `etcdctl diagnose` and etcdtop fetch these reports, so they need no access to logs.
  *
  * A condition is a logged warning or error with its recent occurrences; warnings.def exempts some messages. The
- * rest of a report is measured by server/self_monitor.c and server/peer/peer_conditions.c. All tables have a size limit.
- * A process has one set of conditions, as it has one log. Any thread.
+ * rest of a report is measured by server/self_monitor.c and server/peer/peer_conditions.c. All tables have a size
+ * limit. A process has one set of conditions, as it has one log. Any thread.
  */
 #ifndef SERVER_CONDITIONS_CONDITIONS_H
 #define SERVER_CONDITIONS_CONDITIONS_H
@@ -49,7 +49,7 @@ void conditions_set_links(Cetcdpb__Link **links, size_t count, const char *liste
 void conditions_set_fenced(bool is_fenced);
 /* Asks this member to test its links with new connections. Later reports have the results. */
 void conditions_request_handshakes(void);
-/* Whether that was asked since the last call. */
+/* Whether conditions_request_handshakes was called since the last call of this function. */
 bool conditions_take_handshake_request(void);
 /* Sets the fatal error with which this member ends, for its final report. "" clears it. */
 void conditions_set_fatal_error(const char *error);

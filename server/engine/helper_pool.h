@@ -28,7 +28,7 @@ struct helper_job {
     void (*done)(struct helper_job *job); /* runs on the thread of `loop` */
     struct loop *loop;
     uint64_t source[HELPER_SOURCE_DEPTH]; /* who asks, from the widest group to the narrowest */
-    bool is_dropped; /* for `done`: it has not run, because it gave way or was canceled */
+    bool is_dropped;                      /* for `done`: it has not run, because it was evicted or canceled */
 
     /* Private to helper_pool.c. */
     struct loop_task delivery;

@@ -28,11 +28,12 @@ enum { CHANGEABLE_COUNT = 11, CHANGEABLE_TEXT_MAX = 64 };
 
 extern const struct changeable changeables[CHANGEABLE_COUNT];
 
-/* By its name or that of its unit; NULL if the option cannot change. */
+/* Finds an option by its name or that of its `unit`; NULL if it cannot change. */
 const struct changeable *changeable_find(const char *name);
 /* Says why changeable_find has returned NULL. */
 struct error *changeable_refuse(const char *name) __attribute__((returns_nonnull, warn_unused_result));
-/* Takes a value as people type it. The options then borrow from `text` and the arena. An error changes nothing. */
+/* Parses and sets a value as people type it. The options then borrow from `text` and the arena. An error changes
+ * nothing. */
 struct error *changeable_set(struct options *options, const struct changeable *changeable, const char *text,
                              struct arena *arena) __attribute__((warn_unused_result));
 /* Equal values have equal texts, however they were typed. */

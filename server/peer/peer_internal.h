@@ -208,7 +208,7 @@ struct peer {
     } certificates;
     struct {
         bool are_taken, has_failed;
-        bool are_doubted; /* its last news were, and that has been logged */
+        bool are_doubted; /* its last update was doubted, which has been logged */
         struct http1_client *client;
     } rules;
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
@@ -274,8 +274,8 @@ struct peers {
 
 struct peer *peers_find(const struct peers *peers, uint64_t id);
 bool peers_member_is_healing(const struct peers *peers); /* node_is_rejoining */
-/* Whether this process heals, and nobody connects to it. It may then be a copy of a member that runs elsewhere. So it
- * exchanges no messages, and does not take the streams away from that one. */
+/* Whether this member is healing, and nobody connects to it. It may then be a copy of a member that runs elsewhere. So
+ * it exchanges no messages, and does not take the streams away from that one. */
 bool peers_must_stay_silent(const struct peers *peers);
 /* Passes a message from `peer` to the node, or drops it if too many are waiting. Takes ownership. */
 void peer_receive(struct peer *peer, struct raft_message *message);
@@ -289,7 +289,7 @@ void peer_became_inactive(struct peer *peer, const char *why);
 void peer_report_unreachable(struct peer *peer);
 /* Tells the node, after the messages that were received. */
 void peer_report_gone(struct peer *peer);
-/* What it has said when it opened a stream. An election timeout of 0 is unknown. */
+/* Tells the node what the peer announced when it opened a stream. An election timeout of 0 is unknown. */
 void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports,
                           bool has_overrides);
 void peers_report_snapshot(struct peers *peers, uint64_t id, bool success);
@@ -338,8 +338,8 @@ void peer_streams_report_if_dead(struct peer *peer);
 
 /* ---- peer_liveness.c ---- */
 
-/* Begins to find out whether the member's process runs, unless that is under way. Calls peer_streams_report_if_dead when the
- * state has become PEER_LIVENESS_DEAD, perhaps before it returns. */
+/* Begins to find out whether the member's process runs, unless that is under way. Calls peer_streams_report_if_dead
+ * when the state has become PEER_LIVENESS_DEAD, perhaps before it returns. */
 void peer_liveness_check(struct peer *peer);
 /* Forgets the result. */
 void peer_liveness_stop(struct peer *peer);

@@ -4,7 +4,7 @@
  * memory, and nobody else may write to the key before the owner has given it back. The protocol is that of
  * etcd's client/v3/leasing, so etcd's proxies can stand beside this one. It consists of keys at the members:
  *
- *     PREFIX + KEY, with a lease of its owner     KEY is owned; its tenure is the create revision
+ *     PREFIX + KEY, with a lease of its owner     KEY is owned; the create revision identifies this tenure
  *     the same, with the value "REVOKE"           somebody waits for the owner to delete it
  *
  *     read       A client's first read of KEY goes to a member. Meanwhile the proxy tries to acquire KEY: one

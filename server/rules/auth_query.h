@@ -24,7 +24,7 @@ struct auth_query {
 /* Call it on the thread of `loop`, on which `done` runs later. */
 void auth_query_start(struct auth_query *query, struct engine *engine, struct loop *loop,
                       void (*done)(struct auth_query *query));
-/* Whether the member knows a leader. Until it does, a query only waits, and the node logs that. Any thread. */
+/* Whether the member knows a leader. Without one, a query only waits, and the node logs that. Any thread. */
 bool auth_query_has_leader(struct engine *engine);
 
 #endif

@@ -59,7 +59,7 @@ void rate_limit_init(struct rate_limit *rate_limit, struct rules *rules, const s
                      size_t request_size);
 /* Like rate_limit_init, for a stream of requests. Until it is closed, a new block finishes the call. */
 void rate_limit_open_stream(struct rate_limit *rate_limit, struct rules *rules, struct grpc_call *call);
-/* It can still be charged afterwards. */
+/* Unregisters the stream. It can still be charged afterwards. */
 void rate_limit_close_stream(struct rate_limit *rate_limit);
 
 enum charge_terms { CHARGE_ALWAYS, CHARGE_UNLESS_DEEP_IN_DEBT, CHARGE_UNLESS_IN_DEBT };

@@ -4,7 +4,7 @@
  *     members ─▶ rules_hear ───┴─▶ rulebook ───┴─▶ the active rules ─▶ node/guard.h, for every request
  *
  * A rule acts as soon as it is in memory, so neither a disk nor another member can hold it up. The flags --max-range-*
- * and --max-client-bytes-per-second are built-in rules, which do not travel.
+ * and --max-client-bytes-per-second are built-in rules, which are not sent to other members.
  */
 #ifndef SERVER_RULES_RULES_H
 #define SERVER_RULES_RULES_H

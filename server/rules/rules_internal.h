@@ -51,7 +51,7 @@ struct cap {
 struct active_rule {
     struct arena *arena; /* holds this struct */
     const Cetcdpb__Rule *rule;
-    uint64_t serial; /* refers to it from what may outlive it */
+    uint64_t serial; /* an id for references that may outlive the rule */
     struct register_edit edit;
     struct node_verdict refusal;
     metric_counter refused, delayed;
@@ -135,7 +135,7 @@ struct attempt {
 
 /* Makes the active rules those of the registers, and measures the caps. Node thread. */
 void rules_refresh(struct rules *rules, struct node *node);
-/* By this member's own users. Any thread. */
+/* Whether authentication is on, by this member's own state. Any thread. */
 bool rules_have_authentication(const struct rules *rules);
 /* The registers have changed. Any thread. */
 void rules_wake(struct rules *rules);

@@ -7,7 +7,8 @@
 
 #include "grpc/grpc_server.h"
 
-/* Finishes the call with API_ERROR_UNFIT, in words that its client acts on. It must not have had any effect. */
+/* Finishes the call with API_ERROR_UNFIT, with a text that its client acts on. The call must not have had any
+ * effect. */
 void turn_away(struct grpc_call *call);
 
 #endif

@@ -1,12 +1,12 @@
 /* overrides: the settings that `etcdctl config set` has changed for the whole cluster (doc/settings.md).
  *
- * An override is a register (rules/registers.h), so it travels and lasts with the rules. Wherever it comes from, it
- * passes options/changeable.h before it counts.
+ * An override is a register (rules/registers.h), so it is replicated and saved with the rules. Wherever it comes from,
+ * it passes options/changeable.h before it counts.
  *
  * An edit of a member's own configuration wins over every override that was made without knowing of it. The member keeps
  * its configured values as the registers' note. When it starts with another one, it sets a mark: the register
  * "edited/SETTING/MEMBER". While that exists, it follows no override of this setting. A new override removes the marks
- * that have reached its writer. So neither clocks nor the order in which news arrives matter.
+ * that have reached its writer. So neither clocks nor the order in which updates arrive matter.
  *
  * Only overrides_current is for any thread. The others are for the node's, which holds the lock of any registers that
  * it passes. */

@@ -63,7 +63,7 @@ struct command_traits {
     size_t new_passwords; /* lines that it reads for a user's new password */
 };
 
-/* Those of the command, as the line's words and flags modify them. With --dry-run, any command only reads. */
+/* Returns the command's traits, as modified by the line's words and flags. With --dry-run, any command only reads. */
 struct command_traits invocation_traits(const struct invocation *line);
 
 /* What a positional word names. Completion offers the existing ones. */

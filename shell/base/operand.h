@@ -1,4 +1,4 @@
-/* operand: lets all commands take a prefix and a source in the same ways. members.h does that for a member.
+/* operand: lets all commands take a prefix and a source in the same ways. members.h does the same for naming a member.
  *
  *     a prefix    --prefix /app/    --prefix=/app/
  *     a source    PATH              --from PATH       also --data-dir PATH, unless that could name the output

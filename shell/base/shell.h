@@ -134,8 +134,8 @@ struct shell_found {
 /* The endpoint that was last taken from this host or by default. It lasts for the session. */
 struct shell_guess {
     char endpoint[512]; /* "": the host was not looked at */
-    uid_t stranger;     /* whose process has named it; 0: no stranger's */
-    bool is_found;      /* a process has named it, and also the authority that vouches for it */
+    uid_t stranger;     /* the untrusted user whose process has named it; 0: none */
+    bool is_found;      /* a local process has named both it and its CA */
 };
 
 /* The state of a shell, for the functions below and for commands. */
@@ -147,7 +147,7 @@ struct shell {
     bool input_ended;
     bool is_input_too_large; /* the last read has stopped at the limit */
     bool has_read_secret;    /* the owner of the shell resets it */
-    bool has_lost_output;    /* and has said so */
+    bool has_lost_output;    /* writing the output has failed, and that was reported */
 
     bool is_prepared;              /* options and style are set for the current command */
     struct client_options options; /* memory in the arena */
@@ -241,7 +241,7 @@ struct error *shell_open_stored(struct shell *shell, const char *path, struct so
 struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
                                 enum shell_patience patience, const char *endpoint, void *response)
     __attribute__((warn_unused_result));
-/* The same, past the journal and a dry run. */
+/* The same, but bypasses the undo journal and a dry run. */
 shell_call_fn shell_send;
 /* All that most commands do: makes the call, then prints the error (exit 1) or the response. */
 int shell_call_and_show(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
@@ -275,7 +275,7 @@ int shell_invoke(struct shell *shell, const struct invocation *line);
 void shell_warn_of_surplus(struct shell *shell, const struct invocation *line, size_t count);
 /* Adds an explanation to an error. Where a program may read etcd's texts, it is a line of the log. */
 void shell_hint(struct shell *shell, const char *hint);
-/* For a command that does not connect: takes the output format from the options. Returns a shell status. */
+/* For a command that does not connect: sets the output format from the options. Returns a shell status. */
 int shell_set_format(struct shell *shell, const struct flag_set *flags);
 /* Prints a response in the format of this command. If the response does not support the format, prints an
  * error and returns SHELL_BAD_FEATURE. */

@@ -1,7 +1,7 @@
-/* time_choice: words the refusal of a time that has only bounds (api/time_resolver.h), for every command.
+/* time_choice: writes the error for a time that maps to a range of revisions instead of one (api/time_resolver.h).
  *
- * The refusal is a choice: it gives the reason, both bounds with their times, how many of the command's keys differ between
- * them, and for each bound the user's own command line with that state in place of the time.
+ * The error offers a choice: it gives the reason, both bounds with their times, how many of the command's keys differ
+ * between them, and for each bound the user's own command line with that state in place of the time.
  */
 #ifndef SHELL_BASE_TIME_CHOICE_H
 #define SHELL_BASE_TIME_CHOICE_H

@@ -13,7 +13,7 @@ uint64_t whole_file_size_max(void);
 struct error *whole_file_refuse(const char *what, uint64_t limit)
     __attribute__((returns_nonnull, warn_unused_result));
 
-/* Judges the first lines of a long text, about 1 MiB, before the rest is read. */
+/* Checks the first lines of a long text, about 1 MiB, before the rest is read. */
 typedef struct error *whole_file_check_fn(const char *name, struct bytes lines);
 /* Reads the text into the arena; `path` and `start` are as for text_file_open. Also fails if its lines end in a carriage
  * return alone, and as soon as it is known to exceed the limit. `check` may be NULL. */

@@ -15,7 +15,7 @@ int rule_ask_members(struct shell *shell, const struct invocation *line, enum cl
                      struct broadcast *members);
 struct client_error *rule_ask_one(struct shell *shell, struct broadcast *members, size_t member,
                                   enum client_rpc rpc, const ProtobufCMessage *request);
-/* The member at which to make a change: if possible, one that has a quorum and whose changes all others take. */
+/* The member at which to make a change: if possible, one that has a quorum and whose changes all others accept. */
 size_t rule_choose_origin(const struct broadcast *members);
 void rule_wait_until_saved(struct shell *shell, struct broadcast *members);
 void rule_warn(struct shell *shell, const char *member, const char *what, const char *why);
@@ -33,7 +33,8 @@ bool rule_prints_text(const struct shell *shell);
 
 /* Prints the rules of all members, or with a `name` only that one. */
 int rule_show_list(struct shell *shell, const struct broadcast *members, const char *name);
-/* Prints whom the rule would hit, and sums that up in a sentence. Formats for programs get it only in a dry run. */
+/* Prints which clients the rule would affect, and sums that up in a sentence. Formats for programs get it only in a dry
+ * run. */
 int rule_preview(struct shell *shell, const struct broadcast *members, const Cetcdpb__Rule *rule, bool is_dry,
                  const char **summary);
 

@@ -1,6 +1,6 @@
 /* txn_caution: explains what the server does with a line of a transaction but never says: why it refuses the line, or
- * why a comparison comes out otherwise than it reads. The editor tells it before, and the txn command afterwards.
- * A line is a comparison or an operation; the other argument is NULL. There is no I/O here. */
+ * why a comparison comes out otherwise than it reads. The editor shows this before sending, and the txn command
+ * afterwards. A line is a comparison or an operation; the other argument is NULL. There is no I/O here. */
 #ifndef SHELL_COMMANDS_TXN_CAUTION_H
 #define SHELL_COMMANDS_TXN_CAUTION_H
 

@@ -50,8 +50,8 @@ bool etcdutl_wait_for_lock(struct etcdutl_lock_wait *patience, struct error **er
 /* For applying the entries of a log (rescue/rescue.h). */
 struct node_config etcdutl_node_config(void);
 
-/* What root creates is of no use to a server that runs as another user. So this gives what root owns from `path` down to
- * the owner of `like`. Does nothing for other users, who cannot give files away. */
+/* Changes the owner of root's files at and below `path` to the owner of `like`, because a server that runs as another
+ * user could not use them. Does nothing unless run as root. */
 struct error *etcdutl_chown_like(const char *path, const char *like) __attribute__((warn_unused_result));
 
 void etcdutl_sha1(struct bytes data, uint8_t digest[20]);

@@ -42,8 +42,9 @@ struct error *stored_input_to_database(const struct stored_input *input, const c
 /* Like etcdutl_fail, but points to the doctor if a snapshot is damaged. */
 int stored_input_fail(const struct stored_input *input, struct error *error);
 
-/* Words the refusal of --at (time_choice.h). `names` are the files as the user has named them, and `place` is NULL unless
- * they are backups. Takes over `error`, the source's own account, which may be NULL. Returns it if there are no bounds. */
+/* Writes the error for an inexact --at (time_choice.h). `names` are the files as the user has named them, and `place`
+ * is NULL unless they are backups. Takes ownership of the source's `error`, which may be NULL. Returns it if there are
+ * no bounds. */
 struct error *stored_input_refuse_time(struct shell *shell, const struct invocation *line,
                                        const struct archive_place *names, const struct archive_place *place,
                                        const struct archive_bounds *bounds, struct error *error)

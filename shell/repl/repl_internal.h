@@ -48,9 +48,9 @@ struct repl_connection {
 struct repl {
     struct shell *shell;
     const struct repl_frontend *frontend;
-    struct repl_line line;        /* that repl_enter runs; otherwise zeros */
+    struct repl_line line;        /* the line that repl_enter is running, or zeros */
     bool has_logged;              /* the frontend has got a statement of that line */
-    struct buf route;             /* that the client has */
+    struct buf route;             /* the endpoints that the client now uses */
     struct repl_connection first; /* once the session has left it; before that, flags.values is NULL */
     _Atomic(pid_t) filter_group;  /* the processes of the innermost filter; 0: none */
 
@@ -256,7 +256,7 @@ const char *repl_list_prefix(const struct words *words, struct bytes *prefix);
 
 /* Adds the existing names of this kind. If the cluster does not answer in time, there are none. */
 void repl_add_names(struct repl *repl, struct completions *completions, enum word_kind kind);
-/* Adds keys for so long at most. */
+/* Adds matching keys, within a time limit. */
 struct client_error *repl_add_keys(struct repl *repl, struct completions *completions, int64_t patience)
     __attribute__((warn_unused_result));
 /* What the user may read, as of a few seconds ago. */

@@ -2,8 +2,8 @@
  *
  * Between dry_run_begin and dry_run_end, shell_call sends no write. Puts, deletions, transactions and leases
  * are simulated in memory, and later commands see them. Untouched keys are read from the cluster. Every other call is
- * refused. Only commands with COMMAND_SUPPORTS_DRY_RUN may run meanwhile: others use their client directly. It belongs to the
- * shell's thread. */
+ * refused. Only commands with COMMAND_SUPPORTS_DRY_RUN may run meanwhile: others use their client directly. It belongs
+ * to the shell's thread. */
 #ifndef SHELL_TRANSFER_DRY_RUN_H
 #define SHELL_TRANSFER_DRY_RUN_H
 

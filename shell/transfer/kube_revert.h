@@ -23,9 +23,10 @@ struct kube_revert_item {
     const struct kube_revert_item *present; /* what its key holds now, or NULL */
     bool belongs;                           /* to the namespace that was asked for */
     bool is_written;
-    bool returns;                         /* it is written, and is now missing, replaced or terminating */
-    const struct kube_revert_item *rival; /* has its address or volume now, or names who has */
-    unsigned hazards;                     /* a set of bits, see kube_revert.c */
+    bool returns; /* it is written, and is now missing, replaced or terminating */
+    const struct kube_revert_item
+        *rival;       /* the object that now has its address or volume, or names the holder */
+    unsigned hazards; /* a set of bits, see kube_revert.c */
 };
 
 struct kube_revert_items {
@@ -51,7 +52,7 @@ struct kube_revert {
  * there. */
 struct error *kube_revert_find_revision(const struct kube_revert *kube, struct bulk_client source,
                                         int64_t *revision) __attribute__((warn_unused_result));
-/* Takes the keys that were read from `source`, which must still be open. */
+/* Loads the keys that were read from `source`, which must still be open. */
 void kube_revert_read_past(struct kube_revert *kube, struct bulk_client source, const struct records *old);
 /* Finds the namespace's objects that were deleted shortly before `revision`, newest first, as by `kubectl delete -f`.
  * Leaves out those that their owners would recreate. Returns the revision that has them all, or 0 if there are none. */

@@ -75,7 +75,7 @@ void txn_editor_down(struct txn_editor *editor);
 void txn_editor_recall(struct txn_editor *editor, int step);
 void txn_editor_complete(struct txn_editor *editor);
 /* Pastes lines at the cursor, without reaching the final prompt. They may be `txn if ... end`, or in etcd's form
- * (paste.h). It takes all of the text, or none. */
+ * (paste.h). It accepts all of the text, or none. */
 void txn_editor_paste(struct txn_editor *editor, struct bytes text);
 
 /* ---- The history. Entries are shell commands, and a draft is saved before it is replaced ---- */

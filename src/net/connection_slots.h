@@ -1,10 +1,10 @@
 /* connection_slots: shares the descriptors of a process among the connections that its listeners accept.
  *
- * Each connection has a slot, and a new one always gets one. If all are in use, another connection is evicted: of the host
- * with the most connections, and there of the program with the most, the oldest that has not been used lately.
+ * Each connection has a slot, and a new one always gets one. If all are in use, another connection is evicted: of the
+ * host with the most connections, and there of the program with the most, the oldest that has not been used lately.
  *
- * Programs are told apart by how a connection begins: it is silent, or has sent a greeting of some size, or has made its
- * first request with some user agent. That is a guess which a client can influence, so it decides only among the
+ * Programs are told apart by how a connection begins: it is silent, or has sent a greeting of some size, or has made
+ * its first request with some user agent. That is a guess which a client can influence, so it decides only among the
  * connections of one host, and grants no rights.
  *
  * The listeners that share the slots must run on one loop. Functions that take a transport run on its loop, and accept

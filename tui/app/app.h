@@ -133,7 +133,7 @@ void app_free(struct app *app);
 
 /* ---- For main ---- */
 
-/* Where the session is. The texts are borrowed. */
+/* The session's cluster and user. The texts are borrowed. */
 struct app_identity {
     const char *context, *user; /* or NULL */
     const char *first_endpoint; /* where it has begun, if that was in no context; else NULL */
@@ -182,7 +182,7 @@ const struct model *app_model(const struct app *app);
 const struct model *app_present(const struct app *app);
 /* Makes app_model that of this time, in nanoseconds since 1970, as soon as the flight recorders have been read. */
 void app_go_back(struct app *app, int64_t wall);
-/* A new `since` has the timeline read again, up to now, and ends the life of the one before. NULL for a recording and for
+/* With a new `since`, reads the timeline again up to now, and frees the previous one. NULL for a recording and for
  * stored data. */
 const struct app_history *app_history(const struct app *app, int64_t since);
 struct value_options app_values(const struct app *app);

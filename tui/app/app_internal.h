@@ -200,10 +200,10 @@ struct obstacle {
 
 /* What forbids an action in any view and on any row: the user's role, the past, stored data or --read-only. */
 struct obstacle app_prohibition_of(const struct app *app, const struct binding *binding);
-/* That, or what the visible view has against it now. */
+/* Like app_prohibition_of, but also asks the visible view. */
 struct obstacle app_obstacle(const struct app *app, const struct binding *binding);
 bool app_can_run(const struct app *app, const struct binding *binding);
-/* The label of a binding of the visible view, as things are. */
+/* The current label of a binding of the visible view. */
 const char *app_label(const struct app *app, const struct binding *binding);
 /* Runs the binding, or says why it cannot. */
 void app_run_binding(struct app *app, const struct binding *binding);

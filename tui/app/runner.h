@@ -1,4 +1,5 @@
-/* runner: the dashboard's face of the shell's sessions (shell/repl/repl_session.h), each of which runs on a thread.
+/* runner: the dashboard's interface to the shell's sessions (shell/repl/repl_session.h), each of which runs on a
+ * thread.
  *
  * The main session holds the variables, the settings and the undo journal, and runs one command at a time. A line that
  * may take long and needs to change none of these runs apart: it gets a session of its own, which starts as a copy of

@@ -49,7 +49,7 @@ struct binding {
      * answer governs the footer, the menu, the help page and the key, so `run` need not check again. It is only asked
      * if the flags allow the action. */
     const char *(*why_not)(const struct view *view);
-    /* Optional: the label as things are, such as "resume" for "pause". */
+    /* Optional: the label in the current state, such as "resume" for "pause". */
     const char *(*relabel)(const struct view *view);
 };
 
@@ -118,7 +118,7 @@ struct view_type {
     void (*tick)(struct view *view, struct app *app);  /* called at each refresh while the view is visible */
     /* Handles a key before any binding does; returns true if it did. For views that take text. */
     bool (*on_typed_key)(struct view *view, struct app *app, uint32_t key);
-    /* Takes pasted text, with \n between lines. NULL: it goes to the : line. */
+    /* Handles pasted text, with \n between lines. NULL: it goes to the : line. */
     void (*on_paste)(struct view *view, struct app *app, const char *text);
     /* Called at each refresh, visible or not, to record what is shown over time. */
     void (*note)(struct view *view, const struct model *model);
@@ -237,7 +237,7 @@ void view_log_take(struct view *view, struct local_log *log);
  * none, the form keeps its draft. */
 void view_transaction_open(struct view *from, struct app *app);
 bool view_transaction_is_unsent(struct view *view);
-/* Takes a command line for txn, which may be `txn if ... end`. */
+/* Loads a command line for txn, which may be `txn if ... end`. */
 bool view_transaction_load(struct view *view, const char *line, struct buf *reason);
 
 enum { VIEW_HELP_INDENT = 15 }; /* the width of the keys on the help page */
@@ -283,7 +283,7 @@ void view_draw_empty_wrapped(struct canvas *canvas, int x, int y, int width, int
 void view_draw_rule(struct canvas *canvas, int y);
 const char *view_severity_glyph(const struct glyphs *glyphs, enum model_severity severity);
 enum style view_severity_style(enum model_severity severity);
-/* For a member that is not up. That no recorder has seen it is nothing bad. */
+/* For a member that is not up. One that no recorder has seen is not shown as faulty. */
 const char *view_absence_glyph(const struct glyphs *glyphs, const struct model_member *member);
 enum style view_absence_style(const struct model_member *member);
 

@@ -1,7 +1,7 @@
 /* latest_changes: the last few changes of keys, for the overview.
  *
- * Nobody has asked for this watch, so it runs only while the overview is shown, and within a budget (watch_budget.h).
- * Values are dropped as they arrive. There is no I/O here. */
+ * The user has not asked for this watch, so it runs only while the overview is shown, and within a budget
+ * (watch_budget.h). Values are dropped as they arrive. There is no I/O here. */
 #ifndef TUI_DATA_LATEST_CHANGES_H
 #define TUI_DATA_LATEST_CHANGES_H
 

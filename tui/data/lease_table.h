@@ -41,7 +41,7 @@ struct lease_table {
     size_t count;
     int64_t chosen; /* the lease that the user has selected, or 0; the view sets it */
 
-    /* The table's own. */
+    /* Private. */
     size_t listed_count;
     int64_t listed_at, unlisted;
     int64_t asked[LEASE_REQUESTS_MAX]; /* the lease of each request under way, by its id less one; 0: none */
@@ -50,8 +50,8 @@ struct lease_table {
 };
 
 void lease_table_deinit(struct lease_table *table);
-/* Takes the model's leases, and keeps what is known about them. `unlisted` is a further lease, which the model may not
- * have yet; or 0. */
+/* Updates the table to the model's leases, and keeps what is known about them. `unlisted` is a further lease, which the
+ * model may not have yet; or 0. */
 void lease_table_follow(struct lease_table *table, const struct model *model, int64_t unlisted);
 /* NULL: it is not in the table. */
 struct lease *lease_table_find(const struct lease_table *table, int64_t id);

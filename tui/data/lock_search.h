@@ -14,7 +14,7 @@
 struct lock_search {
     struct lock_table locks; /* the result; it also has locks that nobody holds any more */
 
-    /* The search's own. */
+    /* Private. */
     struct lease_table leases;
     size_t reads_left, turn; /* of new leases in this refresh, and the index of the next one to read again */
     size_t turns_left;

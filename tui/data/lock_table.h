@@ -32,7 +32,7 @@ struct lock_queue {
     bool has_value; /* `value` is that of the first key */
     struct buf value;
 
-    /* The table's own. */
+    /* Private. */
     uint64_t serial, read_in; /* the latter counts refreshes */
     bool is_wanted, is_asked, needs_value;
     struct arena *arena;
@@ -44,7 +44,7 @@ struct lock_table {
     size_t count;
     bool is_full; /* a lock was left out */
 
-    /* The table's own. */
+    /* Private. */
     uint64_t serials, refreshes;
     size_t reads;
     struct buf key, range_end; /* of the last request */

@@ -1,4 +1,4 @@
-/* watch_budget: limits the load of watches that nobody has asked for, so that they cost the cluster next to nothing.
+/* watch_budget: limits the load of watches that etcdtop opens by itself, so that they cost the cluster next to nothing.
  *
  * Such watches run only while writes are few and small. After a burst they rest for a while. There is no I/O here. */
 #ifndef TUI_DATA_WATCH_BUDGET_H

@@ -97,7 +97,7 @@ const char *client_list_next_label(const struct view *view);
 /* For `why_not`: why no rule can be made for the client or for the prefix of these requests; or NULL. */
 const char *client_why_no_rule(const struct view *view, const Cetcdpb__Client *client);
 const char *client_why_no_prefix_rule(const struct view *view, const Cetcdpb__RequestKind *kind);
-/* Put a throttle on the command line, where it can be changed. The command shows its preview, and asks. */
+/* These put a throttle on the command line, where it can be changed. The command shows its preview, and asks. */
 void client_begin_rule(struct app *app, const Cetcdpb__Client *client);
 void client_begin_prefix_rule(struct app *app, const Cetcdpb__RequestKind *kind);
 

@@ -113,7 +113,7 @@ void keys_revert(struct view *view, struct app *app);
 void keys_delete(struct view *view, struct app *app);
 void keys_rename(struct view *view, struct app *app);
 void keys_duplicate(struct view *view, struct app *app);
-/* Takes the count of one range of keys->deletion. After the last one, asks the user to confirm. */
+/* Handles the count of one range of keys->deletion. After the last one, asks the user to confirm. */
 void keys_handle_count(struct keys_view *keys, const struct key_answer *answer);
 
 /* ---- keys_table.c ---- */

@@ -1,9 +1,10 @@
-/* loose_snapshots: weighs the snapshots that people, cron or a distribution have saved, with or without an archive.
+/* loose_snapshots: evaluates the snapshots that people, cron or a distribution have saved, with or without an archive.
  *
  * Only its content can show that one is recent: not its name, its date, or a revision that a restore has raised.
  * A snapshot is newer than a state if it has a higher
  * revision, has a member in common with it, and does not contradict its last change or its raft index. The newest one is
- * restored. Every other one is named with the reason, and is a doubt if the operator may have meant it.
+ * restored. Every other one is named with the reason, and adds a note (archive_doubt) if the operator may have meant
+ * it.
  */
 #ifndef ARCHIVE_RESTORE_LOOSE_SNAPSHOTS_H
 #define ARCHIVE_RESTORE_LOOSE_SNAPSHOTS_H

@@ -167,7 +167,7 @@ void archive_date(const struct archive_place *place, const int64_t *revisions, c
 struct error *archive_restore(const struct archive_restore *restore, struct arena *arena,
                               struct archive_restored *restored) __attribute__((warn_unused_result));
 
-/* Takes a database that was copied from a snapshot file, and finishes it as archive_restore would for that
+/* Finishes a database that was copied from a snapshot file, as archive_restore would for that
  * file. Fills in *restored, with a time of 0. */
 struct error *archive_adopt(struct fs *fs, const char *database, struct arena *arena,
                             struct archive_restored *restored) __attribute__((warn_unused_result));

@@ -21,8 +21,8 @@ struct archive_advisor {
 struct error *archive_restore_checked(const struct archive_restore *restore, unsigned accepted,
                                       const struct archive_advisor *advisor, struct arena *arena,
                                       struct archive_restored *restored) __attribute__((warn_unused_result));
-/* Like archive_restore, for commands that only read: it takes what can be read, and refuses only to pass over a loose
- * snapshot or a data directory that may be newer. */
+/* Like archive_restore, for commands that only read: it accepts whatever can be read, and refuses only to pass over a
+ * loose snapshot or a data directory that may be newer. */
 struct error *archive_restore_to_read(struct archive_restore restore, struct arena *arena,
                                       struct archive_restored *restored) __attribute__((warn_unused_result));
 

@@ -57,7 +57,7 @@ void backlog_drop(struct backlog *backlog, struct bytes entries, const struct ch
 /* From now on, keeps the entries that are dropped, as long as all fit into BACKLOG_SIZE_MAX. Does nothing if the backlog
  * is holding already. */
 void backlog_hold(struct backlog *backlog);
-/* Takes back the dropping of the held entries, and goes on holding. */
+/* Puts the held entries back into the backlog, and goes on holding. */
 void backlog_rewind(struct backlog *backlog);
 void backlog_release(struct backlog *backlog);
 

@@ -55,8 +55,9 @@ const struct document_value *host_yaml_entry(const struct document_value *block,
 const char *host_yaml_text(const struct document_value *block, const char *key);
 /* Call this after a failed read. If errno is EACCES, it records the path in host->denied. */
 void host_note_denied(struct host *host, const char *path);
-/* Runs journalctl with the NULL-terminated `arguments`, and passes its output to `on_text` until that returns false. While
- * journalctl is silent, `on_text` is called periodically with empty text. Returns false if the output is incomplete. */
+/* Runs journalctl with the NULL-terminated `arguments`, and passes its output to `on_text` until that returns false.
+ * While journalctl is silent, `on_text` is called periodically with empty text. Returns false if the output is
+ * incomplete. */
 bool host_journal(const struct host *host, const char *const *arguments, int64_t timeout,
                   bool (*on_text)(void *context, struct bytes text), void *context);
 /* Splits the text at the separator, trims each part, and drops the empty ones. */

@@ -1,5 +1,5 @@
-/* playback: feeds the samples of flight recorders (recorder_data.h) into triage's model, as the answers that a collector
- * would have got then. So the judge and every view work on the past as they do on the present.
+/* playback: feeds the samples of flight recorders (recorder_data.h) into triage's model, as the answers that a
+ * collector would have got then. So the judge and every view work on the past as they do on the present.
  *
  * A member without a sample counts as down or as hanging only if its own recorder or the others' links show that.
  * Otherwise it is not seen (model_member.is_unseen), which is no finding. If the recorders are of several clusters,

@@ -1,5 +1,5 @@
-/* recall: gives a model that has only just begun to watch the memory of the last minutes, from the members' flight
- * recorders. So a look of two seconds finds a fault that comes and goes, as etcdtop does after watching it. */
+/* recall: adds the last minutes of the members' flight recorders to a new model. So a diagnosis of two seconds finds a
+ * fault that comes and goes, as etcdtop does after watching it. */
 #ifndef TOOLS_PLAYBACK_RECALL_H
 #define TOOLS_PLAYBACK_RECALL_H
 

@@ -18,7 +18,8 @@
 
 struct source;
 
-/* Opens what opener.h takes; `path` may list several, with commas. `wal` is the member's --wal-dir, or "". */
+/* Opens anything that opener.h accepts; `path` may list several, with commas. `wal` is the member's --wal-dir, or
+ * "". */
 struct error *source_open(const char *path, const char *wal, struct source **source)
     __attribute__((warn_unused_result));
 /* Releases a reference to a source. The last release closes the connections and the files. Accepts NULL. */

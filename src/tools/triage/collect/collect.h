@@ -47,17 +47,19 @@ void collector_free(struct collector *collector);
 void collector_close(struct collector *collector);
 
 void collector_round(struct collector *collector);
-/* For more samples between two rounds: makes the reads, and asks again for pages that a load balancer has misled. */
+/* For more samples between two rounds: makes the reads, and asks again for pages that a load balancer has sent to
+ * another member. */
 void collector_read(struct collector *collector);
 /* Asks for the members, the leases and the user's access now, and lets refused calls try again. For after a command,
  * which may have changed them, and for a reload. */
 void collector_ask_lists(struct collector *collector);
-/* Takes the reply to a call that somebody else has made with the collector's client. It is left out of the cluster's
+/* Records the reply to a call that somebody else has made with the collector's client. It is left out of the cluster's
  * load and failures, and a refusal makes the collector check the user's access. */
 void collector_note_reply(struct collector *collector, enum client_rpc rpc, const struct client_reply *reply);
 /* A monotonic clock that stands still while this program is kept from running. It also updates model.slack. */
 int64_t collector_clock(struct collector *collector);
-/* The caller has just waited so long for something else. Neither a member nor a lack of CPU is blamed for that. */
+/* Excludes a time that the caller has just spent waiting for something else, so that neither a member nor a lack of CPU
+ * is blamed for it. */
 void collector_excuse(struct collector *collector, int64_t waited);
 /* For model.login. */
 enum model_login collect_login(const struct client_options *options);

@@ -1,5 +1,5 @@
-/* distance: measures how much of a call's time is only the way that it travels, from here to a member and on to a
- * quorum. Every limit on time starts from there (experience_limit), so that no member is blamed for where it is, or
+/* distance: measures how much of a call's time is network latency, from here to a member and on to a
+ * quorum. Every latency threshold is added to that (experience_limit), so that no member is blamed for where it is, or
  * for where this program runs. */
 #ifndef TOOLS_TRIAGE_COLLECT_DISTANCE_H
 #define TOOLS_TRIAGE_COLLECT_DISTANCE_H

@@ -6,7 +6,7 @@
  * as `const struct model *`. The model does no I/O, reads no clock and knows nothing about screens. Times are
  * passed in, in nanoseconds: `now` is monotonic, `wall` counts from 1970.
  *
- * A model that has been watching must come to say what a new one says. So what is known of a member goes when
+ * A long-running model must converge on what a new one would say. So what is known of a member goes when
  * another answers at its address, an endpoint gets its own row back when it no longer leads to its member, and
  * the whole model begins anew when another cluster has taken the place of this one.
  *
@@ -145,7 +145,7 @@ struct model_member {
     uint8_t late_pages;
     /* The same for pages that came, from whichever member, and for those that the other end broke off, in TLS or later. */
     uint8_t good_pages, rejected_pages;
-    char rejection[MODEL_TEXT]; /* the words of the last of those */
+    char rejection[MODEL_TEXT]; /* the error text of the last of those */
     uint16_t late_answers;      /* bits for statuses and pages that took as long as a retransmission */
     uint64_t intruder;          /* the id in the last page that was no known member's; 0: none */
     int64_t intruded_at;        /* monotonic */
@@ -230,7 +230,7 @@ struct model_event {
 
 enum { MODEL_SHARES = 3, MODEL_PATH_SHOWN = 72 };
 
-/* A prefix or a key, with what it takes. */
+/* A prefix or a key, with the space that it uses. */
 struct model_share {
     char name[MODEL_PATH_SHOWN + 32]; /* in ASCII; empty: none */
     struct usage usage;
@@ -243,7 +243,7 @@ struct model_usage {
     struct model_share prefixes[MODEL_SHARES], key; /* the largest */
 };
 
-/* The memory of a finding that has been there lately. */
+/* A finding that was seen recently. */
 struct model_episode {
     struct model_finding finding; /* as last seen */
     size_t times;                 /* how often it has come */
@@ -374,11 +374,11 @@ void model_time_metrics(struct model *model, uint64_t serial, int64_t took);
 void model_fail_metrics(struct model *model, uint64_t serial, struct model_failure failure);
 void model_apply_members(struct model *model, const Etcdserverpb__MemberListResponse *list, int64_t now,
                          int64_t wall);
-/* Takes the status of whoever answers at the member's advertised client URL. */
+/* Applies the status of whoever answers at the member's advertised client URL. */
 void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserverpb__StatusResponse *status,
                             int64_t now);
 void model_fail_advertised(struct model *model, uint64_t serial, struct model_failure failure);
-/* Takes the member list as it is told at an alias. */
+/* Applies the member list that an alias has returned. */
 void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list);
 void model_fail_alias(struct model *model, uint64_t serial, struct model_failure failure);
 void model_apply_usage(struct model *model, uint64_t serial, const Cetcdpb__UsageResponse *response);
@@ -391,9 +391,10 @@ void model_apply_conditions(struct model *model, uint64_t serial, const Cetcdpb_
 /* If no member serves, one that waits tells who the members are. */
 void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Waiting *waiting, int64_t now,
                          int64_t wall);
-/* Takes why a member does not answer (tools/host/postmortem.h), or with the serial 0 the survey of this host (tools/host/survey.h). */
+/* Records why a member does not answer (tools/host/postmortem.h), or with the serial 0 the survey of this host
+ * (tools/host/survey.h). */
 void model_apply_local(struct model *model, uint64_t serial, const char *account);
-/* Of the member that has sent this header; NULL if it is not known. */
+/* Returns our own load at the member that has sent this header; NULL if that member is not known. */
 struct model_own *model_own_at(struct model *model, const Etcdserverpb__ResponseHeader *header);
 void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResponse *list, int64_t now);
 /* These two record the result of a question. */
@@ -421,7 +422,7 @@ bool model_member_is_original(const struct model_member *member);
 const char *model_setting(const struct model_member *member, const char *name);
 /* Whether its reports still come on time. Only then does the last one tell what it is doing now. */
 bool model_member_reports(const struct model_member *member);
-/* Whether it tells, us or the others, that it runs but does not serve clients yet. */
+/* Whether it reports, to us or to other members, that it runs but does not serve clients yet. */
 bool model_member_waits(const struct model_member *member);
 /* Whether it tells us itself what it sees of the others: it answers, or it waits and gives its report. */
 bool model_member_is_informant(const struct model_member *member);
