@@ -770,6 +770,7 @@ struct error *lesson_begin_run(const struct lesson *homework, struct session *se
 
     int format = journal_format(&journal->options);
     TRY(session_read(session, lab_printf("members 3\nseed 1\nreset\nformat %d\n", format).text));
+    session_want_loose_delays(session, journal->has_loose_delays);
     for (size_t i = 0; i < homework->start.count; i++) TRY(session_do(session, homework->start.lines[i]));
     TRY(session_do(session, "begin"));
     if (journal_begins_with(journal, session_journal(session)) && end >= session_frame(session)->event)

@@ -28,7 +28,8 @@
 #include "tui/lab/words/words.h"
 
 enum {
-    LESSON_FORMAT = 5,      /* adds links that are cut one way, and the rule keep-entries */
+    LESSON_FORMAT = 6,
+    LESSON_LOOSE_DELAYS = 5, /* the last format in which `slow` and `latency` are not exact */
     LESSON_ETCD_FORMAT = 3, /* the last format that knew only etcd's behaviour */
     LESSON_OLD_FORMAT = 2,  /* the last format without `allow`, and with `{a|b}` as plain text */
     LESSON_PAGES_MAX = 64,

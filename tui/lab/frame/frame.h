@@ -34,7 +34,7 @@ enum lab_behaviour {
 struct lab_settings {
     int64_t timeout_min, timeout_max; /* the range of the election timeout */
     int64_t heartbeat;
-    int64_t latency;           /* a message takes between 1 and 1.5 times this long */
+    int64_t latency, jitter;   /* a message takes `latency`, and a random time below `jitter` more */
     bool has_no_op;            /* a new leader adds an empty entry (§8) */
     bool has_empty_heartbeats; /* missing entries follow the reply to a heartbeat, instead of going with it */
     bool has_serials;          /* clients number their commands (§8) */

@@ -11,7 +11,8 @@
 const struct lab_settings lab_default_settings = {.timeout_min = SECOND,
                                                   .timeout_max = 2 * SECOND,
                                                   .heartbeat = 100 * MILLISECOND,
-                                                  .latency = 20 * MILLISECOND};
+                                                  .latency = 20 * MILLISECOND,
+.jitter = 10 * MILLISECOND};
 
 /* Adds a mode. `value` fills the placeholder in `text`, and the command `undo` ends the mode. */
 static void add(struct lab_modes *modes, enum lab_text text, const char *value, const char *undo)
@@ -39,9 +40,8 @@ static void add_of_paper(const struct lab_settings *set, struct lab_modes *modes
     if (set->heartbeat != usual->heartbeat)
         add(modes, SAY_MODE_HEARTBEAT, IN_MS(set->heartbeat),
             lab_printf("heartbeat %s", IN_MS(usual->heartbeat)).text);
-    if (set->latency != usual->latency)
-        add(modes, SAY_MODE_LATENCY, IN_MS(set->latency),
-            lab_printf("latency %s", IN_MS(usual->latency)).text);
+    if (set->latency != usual->latency || set->jitter != usual->jitter)
+        add(modes, SAY_MODE_LATENCY, IN_MS(set->latency), "latency default");
 }
 
 /* Adds etcd's non-default settings. Members read them at startup, so undoing them restarts the cluster. */

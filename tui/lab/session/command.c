@@ -135,6 +135,7 @@ static struct error *run_format(struct player *player, struct lab_words *words)
     uint64_t format;
     TRY(lab_parse_number(lab_word(words, 0), 1, &format));
     if (format > JOURNAL_FORMAT) return lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, LAB_NUMBER(format));
+    player_history(player)->wants_loose_delays = format <= JOURNAL_LOOSE_DELAYS;
     if (format <= JOURNAL_ONLY_ETCD && is_paper(player)) {
         journal_set_behaviour(&options, LAB_ETCD);
         options.log = journal_defaults().log;
@@ -370,7 +371,7 @@ static struct error *run_slow(struct player *player, struct lab_words *words)
     int64_t delay;
     TRY(lab_parse_time(lab_word(words, 0), 0, &delay));
     TRY(lab_parse_groups(player_frame(player), words, 1, &groups));
-    stage_slow(player_stage(player), groups, delay);
+    stage_slow(player_stage(player), groups, delay, !player_history(player)->journal.has_loose_delays);
     return NULL;
 }
 
@@ -517,8 +518,8 @@ static const struct lab_command commands[] = {
     PAPER("state", "STATE...", LAB_CHANGE, paper_run_state, SAY_HELP_STATE),
     PAPER("spoil", "MEMBER WHAT...", LAB_CHANGE, paper_run_spoil, SAY_HELP_SPOIL),
     PAPER("timeouts", "MIN|off [MAX]", LAB_CHANGE, paper_run_timeouts, SAY_HELP_TIMEOUTS),
-    PAPER("heartbeat", "TIME", LAB_CHANGE, paper_run_timing, SAY_HELP_HEARTBEAT),
-    PAPER("latency", "TIME", LAB_CHANGE, paper_run_timing, SAY_HELP_LATENCY),
+    PAPER("heartbeat", "TIME", LAB_CHANGE, paper_run_heartbeat, SAY_HELP_HEARTBEAT),
+    PAPER("latency", "TIME|default", LAB_CHANGE, paper_run_latency, SAY_HELP_LATENCY),
     PAPER("incr", "[KEY] [MEMBER]", LAB_CHANGE, paper_run_increment, SAY_HELP_INCREMENT),
     PAPER("retry", "[MEMBER]", LAB_CHANGE, paper_run_retry, SAY_HELP_RETRY),
     PAPER("serials", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_SERIALS),

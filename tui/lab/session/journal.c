@@ -1,6 +1,7 @@
 #include "tui/lab/session/journal.h"
 
 #include "base/cstring.h"
+#include "tui/lab/words/words.h"
 
 #include <inttypes.h>
 #include <stddef.h>
@@ -34,7 +35,7 @@ struct stage_options journal_defaults(void)
 int journal_format(const struct stage_options *options)
 {
     if (options->behaviour == LAB_PAPER)
-        return options->snapshot_count != 0 ? JOURNAL_FORMAT : JOURNAL_TWO_WAY;
+        return options->snapshot_count != 0 ? JOURNAL_LOOSE_DELAYS : JOURNAL_TWO_WAY;
     if (options->has_old_commands) return JOURNAL_OLD_COMMANDS;
     if (options->has_old_conditions) return JOURNAL_OLD_CONDITIONS;
     return options->has_old_grading ? JOURNAL_OLD_GRADING : JOURNAL_ONLY_ETCD;
@@ -99,6 +100,20 @@ void history_begin(struct history *history, const struct stage_options *options)
     history->outcomes.timeline++;
 }
 
+static bool sets_delay(const char *line)
+{
+    return lab_begins_with_name(line, "slow") || lab_begins_with_name(line, "latency");
+}
+
+void history_choose_delays(struct history *history)
+{
+    struct journal *journal = &history->journal;
+    for (size_t i = 0; i < journal->count; i++)
+        if (sets_delay(journal->actions[i].line)) return;
+    journal->has_loose_delays =
+        history->wants_loose_delays || journal_format(&journal->options) < JOURNAL_ONLY_ETCD;
+}
+
 void history_branch(struct history *history)
 {
     copy(&history->branches[history->branch], &history->journal);
@@ -128,7 +143,8 @@ static int format_of_action(const char *line)
     };
     struct lab_words words;
     lab_words_split(line, &words);
-    if (comma_list_has("snapshot,progress,empty-heartbeats", words.command)) return JOURNAL_FORMAT;
+    if (comma_list_has("snapshot,progress,empty-heartbeats", words.command)) return JOURNAL_LOOSE_DELAYS;
+    if (comma_list_has("fast-backtracking,mistake", words.command)) return JOURNAL_FORMAT;
     if (comma_list_has("cut,heal,slow", words.command) && strchr(words.rest, '>') != NULL)
         return JOURNAL_ONE_WAY;
     return of_rules[lab_rule_of_action(line)];
@@ -139,9 +155,15 @@ static int format_of_action(const char *line)
 static int format_up_to(const struct journal *journal, uint64_t event)
 {
     int format = journal_format(&journal->options);
-    for (size_t i = 0; i < journal->count && journal->actions[i].event <= event; i++)
-        if (format >= JOURNAL_ONLY_ETCD) format = MAX(format, format_of_action(journal->actions[i].line));
-    return format;
+    bool has_delay = false;
+    if (format < JOURNAL_ONLY_ETCD) return format;
+
+    for (size_t i = 0; i < journal->count && journal->actions[i].event <= event; i++) {
+        format = MAX(format, format_of_action(journal->actions[i].line));
+        has_delay |= sets_delay(journal->actions[i].line);
+    }
+    if (!has_delay) return format;
+    return journal->has_loose_delays ? MIN(format, JOURNAL_LOOSE_DELAYS) : JOURNAL_FORMAT;
 }
 
 void history_write(const struct history *history, uint64_t event, struct buf *out)

@@ -16,7 +16,8 @@
 #include "tui/lab/stage/stage.h"
 
 enum {
-    JOURNAL_FORMAT = 8,         /* the newest file format; a file that names none has format 1 */
+    JOURNAL_FORMAT = 9,         /* the newest file format; a file that names none has format 1 */
+    JOURNAL_LOOSE_DELAYS = 8,   /* the last format with journal.has_loose_delays */
     JOURNAL_ONE_WAY = 7,        /* the last format without snapshots and `progress` in the paper's model */
     JOURNAL_TWO_WAY = 6,        /* the last format without one-way links and the rule keep-entries */
     JOURNAL_ONLY_ETCD = 5,      /* the last format without the paper's model; etcd's runs still use it */
@@ -33,6 +34,7 @@ enum {
 struct journal {
     struct stage_options options; /* the callback and `outcomes` are not set here */
     uint64_t end;                 /* the furthest event that this timeline has reached */
+    bool has_loose_delays; /* `slow` and `latency` add a random time, as they do in old runs and lessons */
     size_t count;
     struct journal_action {
         uint64_t event;
@@ -66,6 +68,7 @@ struct history {
     bool wants_process; /* an external run must be rewound to `reached`, which takes a new process */
     struct search_progress search; /* the most recent search for a violation */
     bool is_replay;                /* the run is never rewound, so it needs no checkpoints */
+    bool wants_loose_delays; /* the current command is from an old run or lesson; see history_choose_delays */
     bool has_outcomes;
     struct stage_outcomes outcomes; /* what became of the messages in the current timeline */
 };
@@ -91,6 +94,9 @@ void history_init(struct history *history);
 void history_deinit(struct history *history);
 /* Begins a timeline without actions, and forgets all others. */
 void history_begin(struct history *history, const struct stage_options *options);
+/* Call this before a new action. The first delay that a timeline sets decides whether all its delays are loose or
+ * exact, because a saved run has only one format. */
+void history_choose_delays(struct history *history);
 /* Forks the current timeline. At JOURNAL_BRANCHES_MAX, drops the oldest branch other than the original. */
 void history_branch(struct history *history);
 void history_switch(struct history *history, size_t branch);

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/modes.h"
 #include "tui/lab/frame/state_parser.h"
 #include "tui/lab/session/player.h"
 #include "tui/lab/words/words.h"
@@ -234,13 +235,23 @@ struct error *paper_run_timeouts(struct player *player, struct lab_words *words)
     return NULL;
 }
 
-struct error *paper_run_timing(struct player *player, struct lab_words *words)
+struct error *paper_run_heartbeat(struct player *player, struct lab_words *words)
 {
     struct lab_settings settings = stage_settings(player_stage(player));
-    if (strcmp(words->command, "latency") == 0)
+    TRY(parse_time(lab_word(words, 0), 10 * MILLISECOND, &settings.heartbeat));
+    return stage_set_settings(player_stage(player), &settings);
+}
+
+struct error *paper_run_latency(struct player *player, struct lab_words *words)
+{
+    struct lab_settings settings = stage_settings(player_stage(player));
+    if (strcmp(lab_word(words, 0), "default") == 0) {
+        settings.latency = lab_default_settings.latency;
+        settings.jitter = lab_default_settings.jitter;
+    } else {
         TRY(parse_time(lab_word(words, 0), MILLISECOND, &settings.latency));
-    else
-        TRY(parse_time(lab_word(words, 0), 10 * MILLISECOND, &settings.heartbeat));
+        settings.jitter = player_history(player)->journal.has_loose_delays ? settings.latency / 2 : 0;
+    }
     return stage_set_settings(player_stage(player), &settings);
 }
 

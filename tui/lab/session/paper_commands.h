@@ -31,8 +31,8 @@ struct error *paper_run_increment(struct player *player, struct lab_words *words
 struct error *paper_run_retry(struct player *player, struct lab_words *words);
 struct error *paper_run_snapshot(struct player *player, struct lab_words *words);
 struct error *paper_run_progress(struct player *player, struct lab_words *words);
-/* Runs `heartbeat` or `latency`. */
-struct error *paper_run_timing(struct player *player, struct lab_words *words);
+struct error *paper_run_heartbeat(struct player *player, struct lab_words *words);
+struct error *paper_run_latency(struct player *player, struct lab_words *words);
 /* Runs `no-op`, `serials` or `early-exit`. */
 struct error *paper_run_switch(struct player *player, struct lab_words *words);
 

@@ -206,6 +206,7 @@ static struct error *change(struct player *player, const char *typed)
     TRY(check_room(player, line));
 
     player->history->outcomes.timeline++;
+    history_choose_delays(player->history);
     TRY(act(player, line));
     add_action(player, line);
     return NULL;

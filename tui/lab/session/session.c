@@ -230,6 +230,11 @@ struct error *session_do(struct session *session, const char *line)
     return ask(session, REQUEST_DO, line);
 }
 
+void session_want_loose_delays(struct session *session, bool wants)
+{
+    session->shared->history.wants_loose_delays = wants;
+}
+
 struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
 {
     session->shared->target = event;
@@ -368,6 +373,7 @@ struct error *session_read_with_warning(struct session *session, const char *tex
     const char *first = history_start_in(text), *last = bookmark_read(text, &bookmark);
     bool has_several = history_second_in(text) != NULL;
     struct reading reading = {.has_rules = false};
+    session_want_loose_delays(session, false); /* until the text names an old format */
     struct error *error = history_has_first_format(text) ? session_do(session, "format 1") : NULL;
     *first_warning = NULL;
     guard_set_budget(session->reading_limit);

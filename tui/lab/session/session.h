@@ -34,6 +34,8 @@ struct error *session_do(struct session *session, const char *line) __attribute_
 /* Like session_do, but Raft's rules that are off stay off when a command other than `reset` restarts the cluster. */
 struct error *session_do_keeping_rules(struct session *session, const char *line)
     __attribute__((warn_unused_result));
+/* Tells whether the next commands come from an old run or lesson, whose delays are not exact (journal.h). */
+void session_want_loose_delays(struct session *session, bool wants);
 /* Goes forward to that event, but stops where the condition holds. */
 struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
     __attribute__((warn_unused_result));

@@ -4,8 +4,6 @@
 #include <assert.h>
 #include <stdio.h>
 
-#define USUAL_JITTER (10 * MILLISECOND)
-
 enum { LOG_SEGMENT = 1 << 16 };
 
 int stage_member_of(const struct stage *stage, uint64_t id)
@@ -115,7 +113,7 @@ static struct error *bootstrap(struct stage *stage)
     stage->cluster = sim_cluster_new(&(const struct sim_cluster_options){
         .seed = options->seed,
         .members = options->members,
-        .link = {.delay = lab_default_settings.latency, .jitter = USUAL_JITTER},
+        .link = {.delay = lab_default_settings.latency, .jitter = lab_default_settings.jitter},
         .snapshot_count = options->snapshot_count,
         .catch_up_entries = options->snapshot_count,
         .wal_segment_size = LOG_SEGMENT,

@@ -281,16 +281,17 @@ void stage_hold_timers(struct stage *stage, bool holds)
 }
 
 /* Changes the delay of all links, except those that the command `slow` has set. */
-static void set_latency(struct stage *stage, int64_t latency)
+static void set_latency(struct stage *stage, int64_t latency, int64_t jitter)
 {
     for (size_t from = 0; from < LAB_MEMBERS_MAX; from++)
         for (size_t to = 0; to < LAB_MEMBERS_MAX; to++) {
-            if (from == to) continue;
+            if (from == to || stage->has_exact_delay[from][to]) continue;
             struct sim_link *link = sim_network_link(stage->network, from, to);
             if (link->delay == stage->latency) link->delay = latency;
-            link->jitter = latency / 2;
+            link->jitter = jitter;
         }
     stage->latency = latency;
+    stage->jitter = jitter;
 }
 
 struct error *stage_set_settings(struct stage *stage, const struct lab_settings *settings)
@@ -304,7 +305,7 @@ struct error *stage_set_settings(struct stage *stage, const struct lab_settings 
     }
 
     stage->paper->world.settings = *settings;
-    set_latency(stage, settings->latency);
+    set_latency(stage, settings->latency, settings->jitter);
     if (settings->heartbeat != before.heartbeat) reset_timers(stage, true);
     if (settings->is_without_raft != before.is_without_raft) reset_timers(stage, false);
     return NULL;

@@ -55,7 +55,7 @@ static void add_member(struct stage *stage)
 static struct error *bootstrap(struct stage *stage)
 {
     const struct sim_link link = {.delay = lab_default_settings.latency,
-                                  .jitter = lab_default_settings.latency / 2};
+                                  .jitter = lab_default_settings.jitter};
     stage->paper = mem_zalloc(1, sizeof(*stage->paper));
     stage->paper->world =
         (struct paper_environment){.settings = lab_default_settings,

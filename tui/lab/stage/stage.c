@@ -21,6 +21,7 @@ static struct error *create_cluster(const struct stage_options *options, struct 
     stage->options = *options;
     stage->engine = options->behaviour == LAB_PAPER ? &paper_engine : &etcd_engine;
     stage->latency = lab_default_settings.latency;
+    stage->jitter = lab_default_settings.jitter;
     stage->highlight_ends = -1;
     stage->fired.member = LAB_NOBODY;
     if (options->external == NULL) stage->safety = safety_new();
@@ -309,17 +310,22 @@ void stage_cut(struct stage *stage, struct lab_groups groups, bool cut)
             if (lab_groups_have_link(groups, a, b)) sim_network_link(stage->network, a, b)->cut = cut;
 }
 
-void stage_slow(struct stage *stage, struct lab_groups groups, int64_t delay)
+void stage_slow(struct stage *stage, struct lab_groups groups, int64_t delay, bool is_exact)
 {
     for (size_t a = 0; a < LAB_MEMBERS_MAX; a++)
-        for (size_t b = 0; b < LAB_MEMBERS_MAX; b++)
-            if (lab_groups_have_link(groups, a, b)) sim_network_link(stage->network, a, b)->delay = delay;
+        for (size_t b = 0; b < LAB_MEMBERS_MAX; b++) {
+            if (!lab_groups_have_link(groups, a, b)) continue;
+            struct sim_link *link = sim_network_link(stage->network, a, b);
+            link->delay = delay;
+            link->jitter = is_exact ? 0 : stage->jitter;
+            stage->has_exact_delay[a][b] = is_exact;
+        }
 }
 
 void stage_heal(struct stage *stage)
 {
     stage_cut(stage, LAB_ALL_LINKS, false);
-    stage_slow(stage, LAB_ALL_LINKS, stage->latency);
+    stage_slow(stage, LAB_ALL_LINKS, stage->latency, false);
 }
 
 static struct error *no_message(uint64_t message)

@@ -122,7 +122,8 @@ STAGE_ACTION struct error *stage_time_out(struct stage *stage, size_t member);
 /* Cuts the links that the groups select, or restores them if `cut` is false. */
 void stage_cut(struct stage *stage, struct lab_groups groups, bool cut);
 void stage_heal(struct stage *stage);
-void stage_slow(struct stage *stage, struct lab_groups groups, int64_t delay);
+/* Sets the delay of the links that the groups select. Unless it is exact, the usual jitter is added to it. */
+void stage_slow(struct stage *stage, struct lab_groups groups, int64_t delay, bool is_exact);
 STAGE_ACTION struct error *stage_drop(struct stage *stage, uint64_t message);
 void stage_drop_all(struct stage *stage);
 STAGE_ACTION struct error *stage_duplicate(struct stage *stage, uint64_t message);

@@ -47,7 +47,8 @@ struct stage {
     struct sim_cluster *cluster; /* NULL with the paper engine */
     struct paper_cluster *paper; /* NULL with the etcd engine */
     struct sim_network *network;
-    int64_t latency;           /* the delay of a link that `slow` has not changed */
+    int64_t latency, jitter;   /* of a link that `slow` has not changed */
+    bool has_exact_delay[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* [from][to]: `slow` has set it */
     struct stage_steps firing; /* the rules applied in the current event */
     struct stage_steps fired;  /* the rules that the screen shows as applied */
     struct stage_options options;
