@@ -167,7 +167,8 @@ static bool is_linearizable(const char *calls)
     struct safety *safety = safety_new();
     for (; *calls != 0; calls += strcspn(calls, " "), calls += strspn(calls, " ")) {
         if (calls[0] == 'p' || calls[0] == 'g')
-            safety_call(safety, 0, "x", calls[0] == 'p' ? (char[]){calls[1], 0} : NULL);
+            safety_call(safety, (struct call_request){calls[0] == 'p' ? CALL_PUT : CALL_GET, 0, "x",
+                                                      (char[]){calls[1], 0}});
         else
             safety_answer(safety, (size_t)(calls[0] - '0'), calls[1] == '=' ? (char[]){calls[2], 0} : NULL);
     }

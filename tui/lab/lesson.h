@@ -30,8 +30,8 @@
 enum {
     LESSON_FORMAT = 6,
     LESSON_LOOSE_DELAYS = 5, /* the last format in which `slow` and `latency` are not exact */
-    LESSON_ETCD_FORMAT = 3, /* the last format that knew only etcd's behaviour */
-    LESSON_OLD_FORMAT = 2,  /* the last format without `allow`, and with `{a|b}` as plain text */
+    LESSON_ETCD_FORMAT = 3,  /* the last format that knew only etcd's behaviour */
+    LESSON_OLD_FORMAT = 2,   /* the last format without `allow`, and with `{a|b}` as plain text */
     LESSON_PAGES_MAX = 64,
     LESSON_LINES_MAX = 32,
     LESSON_PHRASES_MAX = 4

@@ -75,8 +75,17 @@ enum lab_property {
     LAB_SAFETY_PROPERTIES = LAB_PROGRESS,
 };
 
+enum lab_doubt {
+    LAB_NO_DOUBT,
+#define DOUBT(name) LAB_DOUBT_##name,
+#include "tui/lab/frame/doubts.def"
+#undef DOUBT
+};
+
+/* What the check of a property has found. The property holds only if it is neither broken nor in doubt. */
 struct lab_violation {
     bool is_broken;
+    enum lab_doubt doubt; /* why the property cannot be judged; LAB_NO_DOUBT if it is broken */
     int member, other;
     uint64_t term, index;
     char key[LAB_TEXT];

@@ -12,7 +12,7 @@ const struct lab_settings lab_default_settings = {.timeout_min = SECOND,
                                                   .timeout_max = 2 * SECOND,
                                                   .heartbeat = 100 * MILLISECOND,
                                                   .latency = 20 * MILLISECOND,
-.jitter = 10 * MILLISECOND};
+                                                  .jitter = 10 * MILLISECOND};
 
 /* Adds a mode. `value` fills the placeholder in `text`, and the command `undo` ends the mode. */
 static void add(struct lab_modes *modes, enum lab_text text, const char *value, const char *undo)

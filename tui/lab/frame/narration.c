@@ -91,22 +91,36 @@ struct error *lab_no_property(const char *phrase)
     return lab_guess_error(&guess, SAY_NO_PROPERTY);
 }
 
+static enum lab_text how_broken(const struct lab_violation *violation, enum lab_property property)
+{
+    enum lab_text text = lab_properties[property].violation;
+    if (violation->member == violation->other && text == SAY_APPLIED_OTHER) return SAY_APPLIED_ANEW;
+    if (violation->member == violation->other && text == SAY_LEADER_LACKS) return SAY_LEADER_LACKS_OWN;
+    if (violation->other == LAB_NOBODY && text == SAY_LEADER_LACKS) return SAY_LEADER_LACKS_TYPED;
+    if (violation->other == LAB_NOBODY && text == SAY_TWO_LEADERS) return SAY_TWO_LEADERS_TYPED;
+    return text == SAY_STALE_READ && violation->index != 0 ? SAY_APPLIED_TWICE : text;
+}
+
 struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_property property)
 {
+    static const enum lab_text doubts[] = {
+        SAY_NOTHING,
+#define DOUBT(name) SAY_DOUBT_##name,
+#include "tui/lab/frame/doubts.def"
+#undef DOUBT
+    };
     const struct lab_violation *violation = &frame->violations[property];
     const struct lab_value values[] = {{"member", lab_name(violation->member)},
                                        {"other", lab_name(violation->other)},
                                        {"term", LAB_NUMBER(violation->term)},
                                        {"index", LAB_NUMBER(violation->index)},
                                        {"key", violation->key}};
-    enum lab_text text = lab_properties[property].violation;
-    if (violation->member == violation->other && text == SAY_APPLIED_OTHER) text = SAY_APPLIED_ANEW;
-    if (violation->member == violation->other && text == SAY_LEADER_LACKS) text = SAY_LEADER_LACKS_OWN;
-    if (violation->other == LAB_NOBODY && text == SAY_LEADER_LACKS) text = SAY_LEADER_LACKS_TYPED;
-    if (text == SAY_STALE_READ && violation->index != 0) text = SAY_APPLIED_TWICE;
+    enum lab_text text = violation->is_broken ? how_broken(violation, property) : doubts[violation->doubt];
+    if (text == SAY_NOTHING) return (struct lab_string){""};
 
     struct buf out = {0};
-    lab_say(&out, SAY_BROKEN, lab_text(lab_properties[property].title));
+    lab_say(&out, violation->is_broken ? SAY_BROKEN : SAY_NOT_JUDGED,
+            lab_text(lab_properties[property].title));
     lab_fill(&out, lab_text(text), values, ARRAY_COUNT(values));
     return lab_string_take(&out);
 }

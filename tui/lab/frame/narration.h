@@ -46,6 +46,7 @@ struct lab_property_words {
 extern const struct lab_property_words lab_properties[LAB_PROPERTIES];
 /* Returns the error for an unknown property, with a suggestion. */
 struct error *lab_no_property(const char *phrase) __attribute__((warn_unused_result));
+/* Says how the property is broken, or why it cannot be judged. Empty if it holds. */
 struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_property property);
 
 #endif

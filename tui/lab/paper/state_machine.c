@@ -55,12 +55,11 @@ static void write_key(struct paper_machine *machine, const struct paper_command 
     long long next = (long long)(strtoull(key->value, NULL, 10) + 1);
     free(key->value);
     key->value = command->operation == PAPER_PUT ? mem_strdup(command->value) : mem_printf("%lld", next);
-    key->writer = command;
 }
 
 enum paper_effect paper_machine_apply(struct paper_machine *machine, const struct paper_command *command)
 {
-    if (command->operation != PAPER_PUT && command->operation != PAPER_INCREMENT) return PAPER_APPLIED;
+    if (command->operation != PAPER_PUT && command->operation != PAPER_INCREMENT) return PAPER_NO_WRITE;
 
     bool is_known = false;
     for (size_t i = 0; i < machine->request_count && command->request != 0; i++)

@@ -8,7 +8,6 @@
 struct paper_key {
     const char *key;
     char *value;
-    const struct paper_command *writer; /* the command that last wrote the key */
 };
 
 /* A zeroed struct is an empty store. */
@@ -20,6 +19,7 @@ struct paper_machine {
 };
 
 enum paper_effect {
+    PAPER_NO_WRITE,
     PAPER_APPLIED,
     PAPER_APPLIED_AGAIN, /* a retry without a serial number has taken effect twice */
     PAPER_SKIPPED,       /* a retry was recognised by its serial number */

@@ -88,6 +88,9 @@ int draw_property(const struct lab_frame *frame, enum lab_property property, boo
     const char *name =
         lab_text(is_short ? lab_properties[property].short_title : lab_properties[property].title);
     bool is_broken = frame->violations[property].is_broken;
+    if (frame->violations[property].doubt != LAB_NO_DOUBT)
+        return canvas_printf(canvas, x, y, STYLE_WARNING, "? %s ", name);
+
     int width = canvas_text(canvas, x, y, is_broken ? STYLE_BAD : STYLE_GOOD,
                             is_broken ? signs_of(canvas)->no : signs_of(canvas)->yes);
     return width + canvas_printf(canvas, x + width, y, is_broken ? STYLE_BAD : STYLE_DIM, " %s ", name);

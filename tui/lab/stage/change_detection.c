@@ -75,14 +75,15 @@ static bool is_without_raft(const struct stage *stage)
     return stage->paper != NULL && stage_settings(stage).is_without_raft;
 }
 
-static void check_safety(struct stage *stage, size_t member, uint64_t typed_term)
+static void check_safety(struct stage *stage, size_t member, uint64_t typed_term, uint64_t commit_term)
 {
     const struct safety_source source = {.stage = stage,
                                          .term_at = stage->engine->term_at,
                                          .checksum_at = stage->engine->checksum_at,
                                          .keeps_committed = stage->paper == NULL,
                                          .has_terms = !is_without_raft(stage),
-                                         .typed_term = typed_term};
+                                         .typed_term = typed_term,
+                                         .commit_term = commit_term};
     safety_check_member(stage->safety, (int)member, &stage->known[member], &source);
 }
 
@@ -94,10 +95,19 @@ static void keep_committed(struct stage *stage, size_t member, uint64_t commit)
     }
 }
 
+/* The latest term in which the entry at a typed commit index can have been committed. A leader commits by an entry of
+ * its own term, and that entry stays in the logs that have the committed one. */
+static uint64_t latest_commit_term(const struct stage *stage, size_t member)
+{
+    uint64_t index = stage->known[member].commit, latest = 0;
+    for (size_t i = 0; i < stage->engine->members(stage); i++)
+        if (stage->engine->term_at(stage, i, index) == stage->engine->term_at(stage, member, index))
+            latest = MAX(latest, stage->known[i].last_term);
+    return MIN(latest, stage->known[member].term);
+}
+
 void stage_reset_baseline(struct stage *stage, bool is_all_typed)
 {
-    safety_free(stage->safety);
-    stage->safety = safety_new();
     stage->committed = 0;
     stage->noted_violations = stage->fired.steps = 0;
 
@@ -107,7 +117,7 @@ void stage_reset_baseline(struct stage *stage, bool is_all_typed)
         newest = MAX(newest, state.role == RAFT_LEADER ? state.term : state.last_term);
     }
     for (size_t i = 0; i < stage->engine->members(stage); i++) {
-        check_safety(stage, i, is_all_typed ? newest : 0);
+        check_safety(stage, i, is_all_typed ? newest : 0, latest_commit_term(stage, i));
         keep_committed(stage, i, stage->known[i].commit);
     }
     for (unsigned i = 0; i < LAB_PROPERTIES; i++)
@@ -153,7 +163,10 @@ static bool compare_member(struct stage *stage, size_t member)
                       known->vote != before.vote || known->last != before.last ||
                       known->last_term != before.last_term || known->commit != before.commit;
     bool has_changed = is_notable || known->stored != before.stored || known->applied != before.applied;
-    if (has_changed && stage->safety != NULL) check_safety(stage, member, 0);
+    /* Entries can be replaced without any change at the end of the log. */
+    bool has_replaced =
+        stage->firing.member == (int)member && lab_has(stage->firing.steps, LAB_STEP_TRUNCATE);
+    if ((has_changed || has_replaced) && stage->safety != NULL) check_safety(stage, member, 0, known->term);
     if (!before.is_up) return true;
 
     stage->is_notable = stage->is_notable || is_notable;

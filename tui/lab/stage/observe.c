@@ -115,6 +115,17 @@ static void observe_links(const struct stage *stage, struct lab_frame *frame)
         }
 }
 
+/* ---- properties ---- */
+
+static void observe_properties(const struct stage *stage, struct lab_frame *frame)
+{
+    static const enum lab_property about_terms[] = {LAB_ELECTION_SAFETY, LAB_APPEND_ONLY, LAB_LOG_MATCHING,
+                                                    LAB_COMPLETENESS};
+    memcpy(frame->violations, safety_violations(stage->safety), sizeof(frame->violations));
+    for (size_t i = 0; i < ARRAY_COUNT(about_terms) && frame->settings.is_without_raft; i++)
+        frame->violations[about_terms[i]] = (struct lab_violation){.doubt = LAB_DOUBT_NO_RAFT};
+}
+
 /* ---- renumbering, so that the first visible entry has index 1 ---- */
 
 static void shift(uint64_t *index, uint64_t hidden)
@@ -199,8 +210,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
     lab_notes_show(&stage->notes, frame);
     for (size_t i = 0; i < frame->call_count; i++)
         frame->calls[i] = stage->shown_calls[(stage->call_count - 1 - i) % LAB_CALLS_MAX];
-    if (frame->is_checked)
-        memcpy(frame->violations, safety_violations(stage->safety), sizeof(frame->violations));
+    if (frame->is_checked) observe_properties(stage, frame);
 
     renumber(frame, stage_hidden_entries(stage));
     for (size_t i = 0; i < frame->members; i++) observe_earlier_terms(stage, i, frame);

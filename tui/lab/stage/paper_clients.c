@@ -24,14 +24,6 @@ static void end_call(struct stage *stage, size_t number, enum lab_call_state sta
         cluster->first_waiting++;
 }
 
-/* Whether the linearizability check knows the key's value. It sees clients' puts, but not states that the user
- * typed. */
-static bool is_known_to_check(const struct stage *stage, const struct paper_key *key)
-{
-    return key == NULL ||
-           (key->writer->call != 0 && stage->paper->calls[key->writer->call - 1].checked != SAFETY_UNCHECKED);
-}
-
 static void answer(struct stage *stage, size_t number)
 {
     struct paper_call *call = &stage->paper->calls[number];
@@ -47,8 +39,7 @@ static void answer(struct stage *stage, size_t number)
     bool reads = call->command->operation == PAPER_GET;
     const struct paper_key *key =
         reads ? paper_machine_find(&stage->paper->members[call->member].machine, call->command->key) : NULL;
-    if (is_known_to_check(stage, key))
-        safety_answer(stage->safety, call->checked, key != NULL ? key->value : NULL);
+    safety_answer(stage->safety, call->checked, key != NULL ? key->value : NULL);
 
     if (key != NULL)
         end_call(stage, number, LAB_CALL_VALUE, key->value);
@@ -63,6 +54,21 @@ void paper_end_calls(struct stage *stage, size_t member)
             end_call(stage, i, LAB_CALL_STOPPED, "server stopped");
 }
 
+/* Tells the linearizability check that a member has applied the write at `index`. */
+static void check_write(struct stage *stage, int member, uint64_t index, enum paper_effect effect)
+{
+    const struct paper_entry *entry = &server_of(stage, (size_t)member)->log[index - 1];
+    const struct paper_command *command = entry->command;
+    bool is_put = command->operation == PAPER_PUT;
+    size_t call = command->call != 0 ? stage->paper->calls[command->call - 1].checked : SAFETY_UNCHECKED;
+
+    const struct call_request write = {is_put ? CALL_PUT : CALL_INCREMENT, member, command->key,
+                                       command->value};
+    safety_applied_write(stage->safety, call, write, index, entry->term);
+    if (effect == PAPER_APPLIED_AGAIN && !is_put)
+        safety_applied_twice(stage->safety, member, index, command->key);
+}
+
 void paper_on_apply(void *context, int member, uint64_t index)
 {
     struct stage *stage = context;
@@ -71,8 +77,7 @@ void paper_on_apply(void *context, int member, uint64_t index)
     if (index == 1) paper_machine_clear(&cluster->members[member].machine);
     enum paper_effect effect = paper_machine_apply(&cluster->members[member].machine, command);
 
-    if (effect == PAPER_APPLIED_AGAIN && command->operation == PAPER_INCREMENT)
-        safety_applied_twice(stage->safety, member, index, command->key);
+    if (effect == PAPER_APPLIED || effect == PAPER_APPLIED_AGAIN) check_write(stage, member, index, effect);
     if (effect == PAPER_SKIPPED)
         lab_notes_add(&stage->answers,
                       (struct lab_note){.kind = LAB_NOTE_REPEATED, .member = member, .index = index});
@@ -210,7 +215,9 @@ void paper_request(struct stage *stage, size_t member, const struct lab_request 
 struct error *stage_increment(struct stage *stage, size_t member, const char *key)
 {
     TRY(stage_check_up(stage, member, SAY_NOBODY_ANSWERS));
-    ask(stage, member, new_write(stage, PAPER_INCREMENT, key, NULL), mem_printf("incr %s", key));
+    struct paper_call *call =
+        ask(stage, member, new_write(stage, PAPER_INCREMENT, key, NULL), mem_printf("incr %s", key));
+    call->checked = safety_call(stage->safety, (struct call_request){CALL_INCREMENT, (int)member, key, NULL});
     return NULL;
 }
 

@@ -84,11 +84,18 @@ static bool complete(struct stage *stage)
     return is_decided;
 }
 
-static size_t find_flaws(struct stage *stage)
+/* Looks for reasons why the typed state cannot occur, and tells the safety checks what it shows of its past.
+ * `is_complete` is the result of `complete`. */
+static void judge_past(struct stage *stage, bool is_complete)
 {
     struct lab_frame frame;
     stage_observe(stage, &frame);
-    return lab_find_flaws(&frame, stage->paper->flaws);
+    stage->paper->flaw_count = is_complete ? lab_find_flaws(&frame, stage->paper->flaws) : 0;
+    if (stage->paper->flaw_count > 0) safety_impossible_state(stage->safety);
+
+    struct lab_safe safe = lab_safe_entries(&frame);
+    for (size_t i = 0; i < frame.members; i++)
+        safety_accept_typed(stage->safety, (int)i, frame.member[i].term, safe.up_to[i]);
 }
 
 /* Replaces a member's vote requests in flight with ones that fit its edited state. */
@@ -205,12 +212,12 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
     for (size_t i = 0; i < cluster->count; i++)
         for (size_t k = 0; k < cluster->count; k++) share_commands(server_of(stage, i), server_of(stage, k));
     bool is_decided = has_acted || complete(stage);
-    for (size_t i = 0; i < stage->call_count; i++) cluster->calls[i].checked = SAFETY_UNCHECKED;
+    safety_restart(stage->safety);
     for (size_t i = 0; i < cluster->count; i++) rebuild(stage, i, typed->member);
     for (size_t i = 0; i < cluster->count && !has_acted; i++) infer_progress(stage, server_of(stage, i));
 
     stage_reset_baseline(stage, !has_acted);
-    cluster->flaw_count = is_decided ? find_flaws(stage) : 0;
+    judge_past(stage, is_decided);
     cluster->is_typed = true;
     for (size_t i = 0; i < cluster->count; i++)
         if (!has_acted || i == typed->member) renew_requests(stage, i);

@@ -8,8 +8,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define NEVER UINT64_MAX
-
 struct entry {
     uint64_t term;
     uint32_t content; /* a checksum of the entry's data */
@@ -28,13 +26,21 @@ struct member {
     struct entries log;
     uint64_t leads; /* the term in which the member is leader; 0: it is no leader */
     uint64_t commit, applied;
+    uint64_t typed_term; /* its term in the typed state */
 };
 
-struct call {
+/* An entry together with its index. */
+struct placed_entry {
+    uint64_t index;
+    struct entry entry;
+};
+
+/* An election, and the winner's log at that time: the first `shared` entries of safety.committed, and then `rest`. */
+struct leader {
     int member;
-    bool is_put;
-    char *key, *value;     /* value NULL: no such key */
-    uint64_t began, ended; /* by safety.clock; NEVER: no success yet, though a put may still take effect */
+    uint64_t term;
+    size_t shared;
+    struct entries rest;
 };
 
 /* How far the leader of one term has replicated its own entries. */
@@ -50,10 +56,15 @@ struct safety {
     size_t replication_count;
     struct member members[LAB_MEMBERS_MAX];
     struct entries committed, applied;
-    struct entries leaders; /* one for each election: term and member */
-    struct call *calls;
-    size_t call_count;
-    uint64_t clock; /* counts the beginnings and ends of calls */
+    struct placed_entry *rivals; /* committed at an index where `committed` has another entry */
+    size_t rival_count;
+    struct leader *leaders;
+    size_t leader_count;
+    struct entries typed_safe;         /* the safe entries of a typed state */
+    struct entries typed_terms;        /* an entry of each term in the logs of a typed state */
+    struct placed_entry *typed_writes; /* those that a member has applied */
+    size_t typed_write_count;
+    struct call_history calls;
     struct lab_violation violations[LAB_PROPERTIES];
 };
 
@@ -62,19 +73,26 @@ struct safety *safety_new(void)
     return mem_zalloc(1, sizeof(struct safety));
 }
 
+/* Frees everything but the calls. */
+static void free_logs(struct safety *safety)
+{
+    for (size_t i = 0; i < LAB_MEMBERS_MAX; i++) free(safety->members[i].log.items);
+    for (size_t i = 0; i < safety->leader_count; i++) free(safety->leaders[i].rest.items);
+    free(safety->committed.items);
+    free(safety->applied.items);
+    free(safety->rivals);
+    free(safety->leaders);
+    free(safety->typed_safe.items);
+    free(safety->typed_terms.items);
+    free(safety->typed_writes);
+    free(safety->replications);
+}
+
 void safety_free(struct safety *safety)
 {
     if (safety == NULL) return;
-    for (size_t i = 0; i < LAB_MEMBERS_MAX; i++) free(safety->members[i].log.items);
-    for (size_t i = 0; i < safety->call_count; i++) {
-        free(safety->calls[i].key);
-        free(safety->calls[i].value);
-    }
-    free(safety->committed.items);
-    free(safety->applied.items);
-    free(safety->leaders.items);
-    free(safety->calls);
-    free(safety->replications);
+    free_logs(safety);
+    call_history_deinit(&safety->calls);
     free(safety);
 }
 
@@ -87,6 +105,13 @@ static void report(struct safety *safety, enum lab_property property, struct lab
 {
     violation.is_broken = true;
     if (!safety->violations[property].is_broken) safety->violations[property] = violation;
+}
+
+/* Records the first reason why a property cannot be judged. A violation replaces it. */
+static void doubt(struct safety *safety, enum lab_property property, struct lab_violation reason)
+{
+    struct lab_violation *known = &safety->violations[property];
+    if (!known->is_broken && known->doubt == LAB_NO_DOUBT) *known = reason;
 }
 
 /* ---- logs ---- */
@@ -140,40 +165,125 @@ static void check_matching(struct safety *safety, int one, int other)
 
 /* ---- leaders ---- */
 
-static void check_complete(struct safety *safety, int leader, size_t from)
+static bool had_entry(const struct safety *safety, const struct leader *leader, uint64_t index,
+                      const struct entry *entry)
 {
-    const struct member *member = &safety->members[leader];
-    for (size_t i = from; i < safety->committed.count; i++) {
-        const struct entry *entry = &safety->committed.items[i];
-        if (entry->in_term >= member->leads ||
-            (i < member->log.count && is_same(entry, &member->log.items[i])))
-            continue;
-        report(safety, LAB_COMPLETENESS,
-               (struct lab_violation){
-                   .member = leader, .other = entry->member, .index = i + 1, .term = member->leads});
+    if (index <= leader->shared) return is_same(entry, &safety->committed.items[index - 1]);
+    return index - leader->shared <= leader->rest.count &&
+           is_same(entry, &leader->rest.items[index - leader->shared - 1]);
+}
+
+/* Checks that a leader had a committed entry, if its term is later than the commit. */
+static void check_complete(struct safety *safety, const struct leader *leader, uint64_t index,
+                           const struct entry *entry)
+{
+    if (entry->in_term >= leader->term || had_entry(safety, leader, index, entry)) return;
+    report(safety, LAB_COMPLETENESS,
+           (struct lab_violation){
+               .member = leader->member, .other = entry->member, .index = index, .term = leader->term});
+}
+
+static const struct leader *add_leader(struct safety *safety, int member, uint64_t term)
+{
+    const struct entries *log = &safety->members[member].log;
+    struct leader leader = {.member = member, .term = term};
+    while (leader.shared < MIN(log->count, safety->committed.count) &&
+           is_same(&log->items[leader.shared], &safety->committed.items[leader.shared]))
+        leader.shared++;
+    for (size_t i = leader.shared; i < log->count; i++) append(&leader.rest, log->items[i]);
+
+    ARRAY_ADD(safety->leaders, safety->leader_count, leader);
+    return &safety->leaders[safety->leader_count - 1];
+}
+
+static bool has_term(const struct entries *entries, uint64_t term)
+{
+    for (size_t i = 0; i < entries->count; i++)
+        if (entries->items[i].term == term) return true;
+    return false;
+}
+
+static void check_only_leader(struct safety *safety, int member, uint64_t term)
+{
+    struct lab_violation finding = {.member = member, .other = LAB_NOBODY, .term = term};
+    for (size_t i = 0; i < safety->leader_count && finding.other == LAB_NOBODY; i++)
+        if (safety->leaders[i].term == term) finding.other = safety->leaders[i].member;
+    if (finding.other == member) return;
+
+    /* A typed entry proves that its term has had a leader. That cannot be a member that had not reached the term. */
+    bool had_unknown_leader = finding.other == LAB_NOBODY && has_term(&safety->typed_terms, term);
+    if (had_unknown_leader && safety->members[member].typed_term >= term) {
+        finding.doubt = LAB_DOUBT_UNKNOWN_LEADER;
+        doubt(safety, LAB_ELECTION_SAFETY, finding);
+    } else if (had_unknown_leader || finding.other != LAB_NOBODY) {
+        report(safety, LAB_ELECTION_SAFETY, finding);
     }
 }
 
-static void check_election(struct safety *safety, int leader, uint64_t term)
+static void check_election(struct safety *safety, int member, uint64_t term)
 {
-    for (size_t i = 0; i < safety->leaders.count; i++) {
-        const struct entry *earlier = &safety->leaders.items[i];
-        if (earlier->term == term && earlier->member != leader)
-            report(safety, LAB_ELECTION_SAFETY,
-                   (struct lab_violation){.member = leader, .other = earlier->member, .term = term});
+    check_only_leader(safety, member, term);
+
+    const struct leader *leader = add_leader(safety, member, term);
+    for (size_t i = 0; i < safety->committed.count; i++)
+        check_complete(safety, leader, i + 1, &safety->committed.items[i]);
+    for (size_t i = 0; i < safety->rival_count; i++)
+        check_complete(safety, leader, safety->rivals[i].index, &safety->rivals[i].entry);
+
+    for (size_t i = 0; i < safety->typed_safe.count; i++) {
+        const struct entry *entry = &safety->typed_safe.items[i];
+        if (entry->term >= term || had_entry(safety, leader, i + 1, entry)) continue;
+        doubt(safety, LAB_COMPLETENESS,
+              (struct lab_violation){
+                  .doubt = LAB_DOUBT_MAYBE_COMMITTED, .member = member, .index = i + 1, .term = term});
     }
-    append(&safety->leaders, (struct entry){.term = term, .member = leader});
-    check_complete(safety, leader, 0);
 }
 
-/* Extends a cluster-wide list of committed or applied entries from a member's log, up to index `last`. */
-static void extend(struct entries *all, const struct entries *log, uint64_t last, int member, uint64_t term)
+/* ---- commits ---- */
+
+/* Returns the record of the entry's commit, or NULL. */
+static struct entry *find_commit(struct safety *safety, uint64_t index, const struct entry *entry)
 {
-    while (all->count < last && all->count < log->count) {
-        struct entry entry = log->items[all->count];
+    if (index > safety->committed.count) return NULL;
+    if (is_same(entry, &safety->committed.items[index - 1])) return &safety->committed.items[index - 1];
+
+    for (size_t i = 0; i < safety->rival_count; i++)
+        if (safety->rivals[i].index == index && is_same(entry, &safety->rivals[i].entry))
+            return &safety->rivals[i].entry;
+    return NULL;
+}
+
+/* Records a commit. Delayed messages let an old leader commit after newer ones have come and gone, so all are checked. */
+static void commit_entry(struct safety *safety, uint64_t index, struct entry entry)
+{
+    struct entry *known = find_commit(safety, index, &entry);
+    if (known != NULL && known->in_term <= entry.in_term) return;
+
+    if (known != NULL)
+        known->in_term = entry.in_term;
+    else if (index > safety->committed.count)
+        append(&safety->committed, entry);
+    else
+        ARRAY_ADD(safety->rivals, safety->rival_count, (struct placed_entry){index, entry});
+    for (size_t i = 0; i < safety->leader_count; i++)
+        check_complete(safety, &safety->leaders[i], index, &entry);
+}
+
+/* Records that `member` has committed the log up to index `last`, in `term`. */
+static void commit_log(struct safety *safety, const struct entries *log, uint64_t last, int member,
+                       uint64_t term)
+{
+    const struct entry *committed = safety->committed.items;
+    size_t end = MIN(last, log->count), known = MIN(end, safety->committed.count);
+    while (known > 0 &&
+           (committed[known - 1].chain != log->items[known - 1].chain || committed[known - 1].in_term > term))
+        known--;
+
+    for (size_t i = known; i < end; i++) {
+        struct entry entry = log->items[i];
         entry.member = member;
         entry.in_term = term;
-        append(all, entry);
+        commit_entry(safety, i + 1, entry);
     }
 }
 
@@ -208,7 +318,7 @@ static void count_copy(struct safety *safety, int number, const struct stage_mem
         unsigned holders = 0;
         for (int k = 0; k < LAB_MEMBERS_MAX; k++) holders |= (unsigned)(replication->stored[k] >= index) << k;
         if (lab_is_majority(replication->quorums, holders))
-            extend(&safety->committed, log, index, replication->leader, term);
+            commit_log(safety, log, index, replication->leader, term);
     }
 }
 
@@ -220,6 +330,24 @@ uint64_t safety_last_committed(const struct safety *safety)
 bool safety_is_committed(const struct safety *safety, uint64_t index, uint64_t term)
 {
     return index - 1 < safety->committed.count && safety->committed.items[index - 1].term == term;
+}
+
+/* ---- members ---- */
+
+/* Compares the entries that the member has newly applied with those that were first applied at their indexes. */
+static void check_applied(struct safety *safety, int number, uint64_t applied)
+{
+    const struct member *member = &safety->members[number];
+    for (size_t i = MIN(member->applied, safety->applied.count); i < MIN(applied, member->log.count); i++) {
+        struct entry entry = member->log.items[i];
+        entry.member = number;
+        if (i == safety->applied.count) append(&safety->applied, entry);
+        if (is_same(&entry, &safety->applied.items[i])) continue;
+        report(safety, LAB_STATE_MACHINE,
+               (struct lab_violation){.member = number,
+                                      .other = safety->applied.items[i].member,
+                                      .index = i + 1});
+    }
 }
 
 void safety_check_member(struct safety *safety, int number, const struct stage_member *state,
@@ -234,20 +362,12 @@ void safety_check_member(struct safety *safety, int number, const struct stage_m
                (struct lab_violation){.member = number, .index = replaced, .term = term});
     if (member->leads != 0 && member->leads != led) check_election(safety, number, term);
 
-    size_t committed = safety->committed.count;
-    extend(&safety->committed, &member->log, state->commit, number, term);
+    commit_log(safety, &member->log, state->commit, number, source->commit_term);
     count_copy(safety, number, state, source->typed_term);
-    for (int other = 0; other < LAB_MEMBERS_MAX; other++) {
-        if (source->has_terms) check_matching(safety, number, other);
-        check_complete(safety, other, committed);
-    }
-    extend(&safety->applied, &member->log, state->applied, number, term);
-    for (size_t i = member->applied; i < state->applied && i < member->log.count; i++)
-        if (!is_same(&member->log.items[i], &safety->applied.items[i]))
-            report(safety, LAB_STATE_MACHINE,
-                   (struct lab_violation){.member = number,
-                                          .other = safety->applied.items[i].member,
-                                          .index = i + 1});
+    for (int other = 0; other < LAB_MEMBERS_MAX && source->has_terms; other++)
+        check_matching(safety, number, other);
+    check_applied(safety, number, state->applied);
+
     member->commit = state->commit;
     member->applied = state->applied;
 }
@@ -257,70 +377,97 @@ void safety_member_down(struct safety *safety, int member)
     safety->members[member].leads = safety->members[member].commit = safety->members[member].applied = 0;
 }
 
+/* ---- typed states ---- */
+
+void safety_restart(struct safety *safety)
+{
+    free_logs(safety);
+    *safety = (struct safety){.calls = safety->calls};
+    call_history_forget(&safety->calls);
+}
+
+void safety_accept_typed(struct safety *safety, int number, uint64_t term, uint64_t safe)
+{
+    struct member *member = &safety->members[number];
+    member->typed_term = term;
+
+    for (size_t i = 0; i < member->log.count; i++) {
+        const struct entry *entry = &member->log.items[i];
+        if (!has_term(&safety->typed_terms, entry->term)) append(&safety->typed_terms, *entry);
+        if (i < safe && i == safety->typed_safe.count) append(&safety->typed_safe, *entry);
+    }
+}
+
+void safety_impossible_state(struct safety *safety)
+{
+    static const enum lab_property about_past[] = {LAB_ELECTION_SAFETY, LAB_APPEND_ONLY, LAB_COMPLETENESS};
+    for (size_t i = 0; i < ARRAY_COUNT(about_past); i++)
+        doubt(safety, about_past[i], (struct lab_violation){.doubt = LAB_DOUBT_IMPOSSIBLE_STATE});
+}
+
 /* ---- clients ---- */
 
-size_t safety_call(struct safety *safety, int member, const char *key, const char *value)
+static struct lab_violation finding_about(int member, const char *key)
 {
-    ARRAY_ADD(safety->calls, safety->call_count,
-              (struct call){.member = member,
-                            .is_put = value != NULL,
-                            .key = mem_strdup(key),
-                            .value = value == NULL ? NULL : mem_strdup(value),
-                            .began = ++safety->clock,
-                            .ended = NEVER});
-    return safety->call_count - 1;
+    struct lab_violation finding = {.member = member};
+    snprintf(finding.key, sizeof(finding.key), "%s", key);
+    return finding;
 }
 
-static bool has_value_of(const struct call *a, const struct call *b)
+size_t safety_call(struct safety *safety, struct call_request request)
 {
-    return a->value == NULL || b->value == NULL ? a->value == b->value : strcmp(a->value, b->value) == 0;
+    return call_history_begin(&safety->calls, request);
 }
 
-/* Reports a stale read. A get is stale if a call with a different value began after the get's value was certainly
- * stored, and ended before the get began. */
-static void check_get(struct safety *safety, const struct call *get)
+static void check_read(struct safety *safety, const struct call_request *read)
 {
-    uint64_t stored_by = 0, first_seen = NEVER, replaced_after = 0;
-    size_t puts = 0;
-    for (size_t i = 0; i < safety->call_count; i++) {
-        const struct call *call = &safety->calls[i];
-        if (strcmp(call->key, get->key) != 0 || (!call->is_put && call->ended == NEVER)) continue;
-        if (!has_value_of(call, get)) {
-            if (call->ended < get->began && call->began > replaced_after) replaced_after = call->began;
-        } else if (call->is_put) {
-            puts++;
-            if (call->ended > stored_by) stored_by = call->ended;
-        } else if (call->ended < first_seen) {
-            first_seen = call->ended;
-        }
+    const struct lab_violation *known = &safety->violations[LAB_LINEARIZABILITY];
+    struct lab_violation finding = finding_about(read->member, read->key);
+    if (known->is_broken) return;
+
+    /* The usual case needs one search: all is well even with the serializable reads. */
+    enum call_judgement strict = call_history_judge(&safety->calls, read->key, true);
+    if (strict == CALLS_LINEARIZABLE) return;
+
+    if (call_history_judge(&safety->calls, read->key, false) == CALLS_NOT_LINEARIZABLE) {
+        report(safety, LAB_LINEARIZABILITY, finding);
+    } else {
+        finding.doubt =
+            strict == CALLS_TOO_MANY_ORDERS ? LAB_DOUBT_TOO_MANY_ORDERS : LAB_DOUBT_SERIALIZABLE_READ;
+        doubt(safety, LAB_LINEARIZABILITY, finding);
     }
+}
 
-    if (puts == 1 && first_seen < stored_by) stored_by = first_seen;
-    if (replaced_after <= stored_by) return;
-    struct lab_violation violation = {.member = get->member};
-    snprintf(violation.key, sizeof(violation.key), "%s", get->key);
-    report(safety, LAB_LINEARIZABILITY, violation);
+void safety_answer(struct safety *safety, size_t number, const char *value)
+{
+    if (!call_history_has(&safety->calls, number)) return;
+    call_history_end(&safety->calls, number, value);
+
+    /* The answer to a write cannot spoil a history: the write fits at the end of any order that lacks it. */
+    const struct call_request *request = call_history_request(&safety->calls, number);
+    if (request->operation == CALL_GET || request->operation == CALL_SERIALIZABLE_GET)
+        check_read(safety, request);
+}
+
+void safety_applied_write(struct safety *safety, size_t call, struct call_request write, uint64_t index,
+                          uint64_t term)
+{
+    if (call_history_has(&safety->calls, call)) return;
+    for (size_t i = 0; i < safety->typed_write_count; i++)
+        if (safety->typed_writes[i].index == index && safety->typed_writes[i].entry.term == term) return;
+
+    ARRAY_ADD(safety->typed_writes, safety->typed_write_count, (struct placed_entry){index, {.term = term}});
+    call_history_end(&safety->calls, call_history_begin(&safety->calls, write), NULL);
 }
 
 void safety_applied_twice(struct safety *safety, int member, uint64_t index, const char *key)
 {
-    struct lab_violation violation = {.member = member, .index = index};
-    snprintf(violation.key, sizeof(violation.key), "%s", key);
+    struct lab_violation violation = finding_about(member, key);
+    violation.index = index;
     report(safety, LAB_LINEARIZABILITY, violation);
 }
 
 void safety_no_progress(struct safety *safety)
 {
     report(safety, LAB_PROGRESS, (struct lab_violation){0});
-}
-
-void safety_answer(struct safety *safety, size_t number, const char *value)
-{
-    if (number == SAFETY_UNCHECKED) return;
-    struct call *call = &safety->calls[number];
-    if (call->ended != NEVER) return; /* a retry was answered a second time */
-    call->ended = ++safety->clock;
-    if (call->is_put) return;
-    call->value = value == NULL ? NULL : mem_strdup(value);
-    check_get(safety, call);
 }

@@ -52,8 +52,10 @@ struct error *stage_request(struct stage *stage, size_t member, struct lab_reque
     if (request.is_put && strcmp(request.key, "x") == 0)
         stage->numbers = (unsigned)strtoul(request.value, NULL, 10);
 
-    size_t checked = SAFETY_UNCHECKED;
-    if (!request.serializable) checked = safety_call(stage->safety, (int)member, request.key, request.value);
+    enum call_operation read = request.serializable ? CALL_SERIALIZABLE_GET : CALL_GET;
+    const struct call_request call = {request.is_put ? CALL_PUT : read, (int)member, request.key,
+                                      request.value};
+    size_t checked = safety_call(stage->safety, call);
     stage->engine->request(stage, member, &request, checked);
     return NULL;
 }

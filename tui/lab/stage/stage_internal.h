@@ -47,10 +47,10 @@ struct stage {
     struct sim_cluster *cluster; /* NULL with the paper engine */
     struct paper_cluster *paper; /* NULL with the etcd engine */
     struct sim_network *network;
-    int64_t latency, jitter;   /* of a link that `slow` has not changed */
+    int64_t latency, jitter;                                /* of a link that `slow` has not changed */
     bool has_exact_delay[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* [from][to]: `slow` has set it */
-    struct stage_steps firing; /* the rules applied in the current event */
-    struct stage_steps fired;  /* the rules that the screen shows as applied */
+    struct stage_steps firing;                              /* the rules applied in the current event */
+    struct stage_steps fired;                               /* the rules that the screen shows as applied */
     struct stage_options options;
     struct node_limits limits; /* stored here because members that are added later need them */
     struct hooks hooks;
@@ -94,7 +94,7 @@ bool stage_is_in_flight(const struct stage *stage, uint64_t number);
 const struct stage_flight *stage_flight(const struct stage *stage, uint64_t number);
 /* Called after each event: records changes in the notes. Returns whether something visible has changed. */
 bool stage_detect_changes(struct stage *stage);
-/* Makes the current state the starting point: the safety checks begin again, and no change is noted. */
+/* Makes the current state the starting point: it is checked, but no change is noted. Call safety_restart first. */
 void stage_reset_baseline(struct stage *stage, bool is_all_typed);
 void stage_note_arrival(struct stage *stage, enum lab_note_kind kind, int from, int to,
                         enum raft_message_type type);

@@ -286,13 +286,19 @@ function revealChoices({ title, choices }) {
   revealed = { title, asks };
 }
 
+// A property has a tick only if it is neither broken nor in doubt.
+function propertyItem(i, why, doubt) {
+  const [name, definition] = properties[i], holds = !why && !doubt;
+  return make("li", { class: why ? "bad" : "", title: why || doubt || definition },
+    make("span", { class: holds ? "good" : "" }, holds ? "✓ " : why ? "✗ " : "? "), name);
+}
+
 function drawFacts(moment) {
-  const { broken, notes, progress, behaviour } = moment.rest;
+  const { broken, doubts, notes, progress, behaviour } = moment.rest;
   drawLogs(moment);
   update($("variables"), [moment.members, progress], () => variableRows(moment));
   update($("legend"), null, legend);
-  update($("properties"), broken, () => broken.map((why, i) => make("li", { class: why ? "bad" : "", title: why || properties[i][1] },
-                                                                    make("span", { class: why ? "" : "good" }, why ? "✗ " : "✓ "), properties[i][0])));
+  update($("properties"), [broken, doubts], () => broken.map((why, i) => propertyItem(i, why, doubts[i])));
   update($("story"), notes, () => notes.map(([time, text]) => make("li", {}, make("time", {}, seconds(time)), text)));
   update($("off"), moment.rest.modes, () => moment.rest.modes.map(modeLabel));
   update($("behaviour"), behaviour, () => [behaviour]);

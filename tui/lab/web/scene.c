@@ -214,6 +214,11 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
         json_add_go_string(out, NULL,
                            frame->violations[i].is_broken ? lab_violation_text(frame, i).text : "");
     json_close(out, ']');
+    json_open(out, "doubts", '[');
+    for (enum lab_property i = 0; i < shown && frame->is_checked; i++)
+        json_add_go_string(out, NULL,
+                           frame->violations[i].is_broken ? "" : lab_violation_text(frame, i).text);
+    json_close(out, ']');
     write_modes(writer, frame);
     write_figure_2(writer, frame);
 
