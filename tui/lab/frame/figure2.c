@@ -92,6 +92,10 @@ size_t lab_message_fields(const struct lab_message *message, struct lab_field fi
         break;
     case RAFT_APP_RESP:
         fields[count++] = field("success", message->reject ? "false" : "true");
+        if (message->conflict_index == 0) break;
+        fields[count++] =
+            field("conflictTerm", message->conflict_term != 0 ? LAB_NUMBER(message->conflict_term) : "null");
+        fields[count++] = field("conflictIndex", LAB_NUMBER(message->conflict_index));
         break;
     default:
         break;

@@ -37,9 +37,11 @@ struct lab_settings {
     int64_t latency, jitter;   /* a message takes `latency`, and a random time below `jitter` more */
     bool has_no_op;            /* a new leader adds an empty entry (§8) */
     bool has_empty_heartbeats; /* missing entries follow the reply to a heartbeat, instead of going with it */
-    bool has_serials;          /* clients number their commands (§8) */
-    bool steps_down_early;     /* a leader gives up once it has logged a configuration without itself */
-    bool is_without_raft;      /* every member applies writes at once, and sends the others a copy */
+    bool
+        backtracks_fast; /* a refusal says where the conflict begins, so that nextIndex skips a term (§5.3) */
+    bool has_serials;    /* clients number their commands (§8) */
+    bool steps_down_early; /* a leader gives up once it has logged a configuration without itself */
+    bool is_without_raft;  /* every member applies writes at once, and sends the others a copy */
 };
 
 enum lab_flaw_kind {
@@ -175,9 +177,10 @@ struct lab_message {
     enum lab_behaviour behaviour;
     bool is_routine; /* a heartbeat or reply that tells its receiver nothing new */
     uint64_t term, log_term, index, commit;
-    size_t entries;                /* number of entries after `index` */
-    char text[LAB_TEXT];           /* the content of the last entry */
-    uint64_t terms[LAB_BATCH_MAX]; /* the terms of the first entries */
+    size_t entries;                         /* number of entries after `index` */
+    char text[LAB_TEXT];                    /* the content of the last entry */
+    uint64_t terms[LAB_BATCH_MAX];          /* the terms of the first entries */
+    uint64_t conflict_index, conflict_term; /* of a refusal with fast backtracking; else 0 */
     int64_t sent_at, arrives;
     int row; /* the screen row, constant during the flight */
     struct lab_outcome outcome;

@@ -31,6 +31,7 @@ static void add_of_paper(const struct lab_settings *set, struct lab_modes *modes
     if (set->steps_down_early) add(modes, SAY_EXITS_EARLY, NULL, "early-exit off");
     if (set->has_no_op) add(modes, SAY_MODE_NO_OP, NULL, "no-op off");
     if (set->has_empty_heartbeats) add(modes, SAY_MODE_EMPTY_HEARTBEATS, NULL, "empty-heartbeats off");
+    if (set->backtracks_fast) add(modes, SAY_MODE_FAST_BACKTRACKING, NULL, "fast-backtracking off");
     if (set->has_serials) add(modes, SAY_MODE_SERIALS, NULL, "serials off");
 
     if (set->timeout_min != usual->timeout_min || set->timeout_max != usual->timeout_max)

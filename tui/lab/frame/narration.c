@@ -159,6 +159,7 @@ static void fill_message(struct buf *out, enum lab_text text, const struct lab_m
         {"commit", LAB_NUMBER(message->commit)},
         {"first", LAB_NUMBER(message->index + 1)},
         {"last", LAB_NUMBER(message->index + message->entries)},
+        {"conflictterm", LAB_NUMBER(message->conflict_term)},
         {"text", message->text},
         {"own", LAB_NUMBER(outcome->term)},
         {"other", lab_name(outcome->other)},

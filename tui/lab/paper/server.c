@@ -175,13 +175,18 @@ static void send_to(struct paper_server *server, int to, struct paper_message *m
     server->world->send(server->world->context, message);
 }
 
+static struct paper_message reply_to(const struct paper_message *request, bool success)
+{
+    return (struct paper_message){.type = request->type == RAFT_VOTE ? RAFT_VOTE_RESP : RAFT_APP_RESP,
+                                  .index = request->index,
+                                  .count = request->count,
+                                  .success = success,
+                                  .request_term = request->term};
+}
+
 static void reply(struct paper_server *server, const struct paper_message *request, bool success)
 {
-    struct paper_message message = {.type = request->type == RAFT_VOTE ? RAFT_VOTE_RESP : RAFT_APP_RESP,
-                                    .index = request->index,
-                                    .count = request->count,
-                                    .success = success,
-                                    .request_term = request->term};
+    struct paper_message message = reply_to(request, success);
     send_to(server, request->from, &message);
 }
 
@@ -257,15 +262,35 @@ static void leave_joint_config(struct paper_server *server)
     advance_commit_index(server);
 }
 
+/* Lowers nextIndex after a refusal: by one, or as far as the refusal's hint allows. §5.3 only sketches the hint; this
+ * is the form in the "Students' Guide to Raft". */
+static enum lab_verdict back_up(const struct paper_server *server, const struct paper_message *refusal,
+                                uint64_t *next)
+{
+    *next = refusal->index;
+    if (refusal->conflict_index == 0) return LAB_DECREMENTS;
+
+    if (refusal->conflict_term == 0) {
+        *next = refusal->conflict_index;
+        return LAB_SKIPS_TO_END;
+    }
+
+    while (*next > 1 && paper_server_term_at(server, *next - 1) != refusal->conflict_term) --*next;
+    if (*next > 1) return LAB_SKIPS_TO_OWN;
+    *next = refusal->conflict_index;
+    return LAB_SKIPS_TERM;
+}
+
 static enum lab_verdict on_append_refused(struct paper_server *server, const struct paper_message *message)
 {
     uint64_t *next = &server->next_index[message->from];
     if (message->index + 1 != *next || *next == 1) return LAB_KNEW_THAT;
 
+    enum lab_verdict verdict = back_up(server, message, next);
     fire(server, LAB_STEP_BACK_UP);
-    name_entry(server, --*next);
+    name_entry(server, *next);
     send_entries(server, message->from, server->world->batch);
-    return LAB_DECREMENTS;
+    return verdict;
 }
 
 /* Returns how far a successful reply shows the follower's log to match. */
@@ -431,13 +456,25 @@ static bool passes_consistency_check(struct paper_server *server, const struct p
     return paper_breaks(server, has_previous ? LAB_RULE_PREVIOUS_ENTRY : LAB_RULE_MISSING_ENTRY);
 }
 
+/* Adds the hint for fast backtracking to a refusal. */
+static void locate_conflict(const struct paper_server *server, struct paper_message *refusal)
+{
+    uint64_t first = MIN(refusal->index, server->last + 1);
+    refusal->conflict_term = paper_server_term_at(server, first);
+    while (refusal->conflict_term != 0 && paper_server_term_at(server, first - 1) == refusal->conflict_term)
+        first--;
+    refusal->conflict_index = first;
+}
+
 static enum lab_verdict on_append_entries(struct paper_server *server, const struct paper_message *message)
 {
     bool knows_leader = server->leader == message->from;
     follow(server, message->from);
 
     bool accepts = passes_consistency_check(server, message);
-    reply(server, message, accepts);
+    struct paper_message answer = reply_to(message, accepts);
+    if (!accepts && server->world->settings.backtracks_fast) locate_conflict(server, &answer);
+    send_to(server, message->from, &answer);
     if (!accepts && !paper_breaks(server, LAB_RULE_REPLY_FALSE)) {
         fire(server, LAB_STEP_MISMATCH);
         name_entry(server, message->index);

@@ -54,6 +54,9 @@ struct paper_message {
     const struct paper_snapshot *snapshot;
     bool success; /* the paper's `success` or `voteGranted` */
     uint64_t request_term;
+    /* With fast backtracking, a refusal has the term of the follower's entry at prevLogIndex, and the first index of
+     * that term. If the log is too short, it has the term 0 and the index after the end. Otherwise both are 0. */
+    uint64_t conflict_term, conflict_index;
 };
 
 /* What the servers of a cluster share. */

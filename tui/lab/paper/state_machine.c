@@ -57,15 +57,23 @@ static void write_key(struct paper_machine *machine, const struct paper_command 
     key->value = command->operation == PAPER_PUT ? mem_strdup(command->value) : mem_printf("%lld", next);
 }
 
+static bool has_applied(const struct paper_machine *machine, const struct paper_command *command)
+{
+    for (size_t i = 0; i < machine->request_count && command->request != 0; i++)
+        if (machine->requests[i] == command->request) return true;
+    return false;
+}
+
+bool paper_machine_is_duplicate(const struct paper_machine *machine, const struct paper_command *command)
+{
+    return command->has_serial && has_applied(machine, command);
+}
+
 enum paper_effect paper_machine_apply(struct paper_machine *machine, const struct paper_command *command)
 {
     if (command->operation != PAPER_PUT && command->operation != PAPER_INCREMENT) return PAPER_NO_WRITE;
 
-    bool is_known = false;
-    for (size_t i = 0; i < machine->request_count && command->request != 0; i++)
-        is_known |= machine->requests[i] == command->request;
-    if (is_known && command->has_serial) return PAPER_SKIPPED;
-
+    bool is_known = has_applied(machine, command);
     ARRAY_ADD(machine->requests, machine->request_count, command->request);
     write_key(machine, command);
     return is_known ? PAPER_APPLIED_AGAIN : PAPER_APPLIED;

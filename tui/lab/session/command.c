@@ -525,6 +525,7 @@ static const struct lab_command commands[] = {
     PAPER("serials", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_SERIALS),
     PAPER("no-op", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_NO_OP),
     PAPER("empty-heartbeats", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_EMPTY_HEARTBEATS),
+    PAPER("fast-backtracking", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_FAST_BACKTRACKING),
     PAPER("snapshot", "[MEMBER]", LAB_CHANGE, paper_run_snapshot, SAY_HELP_SNAPSHOT),
     PAPER("progress", "", LAB_CHANGE, paper_run_progress, SAY_HELP_PROGRESS),
     PAPER("early-exit", "[on|off]", LAB_CHANGE, paper_run_switch, SAY_HELP_EARLY_EXIT),

@@ -258,11 +258,18 @@ struct error *paper_run_latency(struct player *player, struct lab_words *words)
 struct error *paper_run_switch(struct player *player, struct lab_words *words)
 {
     struct lab_settings settings = stage_settings(player_stage(player));
-    bool *on = strcmp(words->command, "no-op") == 0        ? &settings.has_no_op
-               : strcmp(words->command, "serials") == 0    ? &settings.has_serials
-               : strcmp(words->command, "early-exit") == 0 ? &settings.steps_down_early
-                                                           : &settings.has_empty_heartbeats;
-    TRY(lab_parse_switch(lab_word(words, 0), *on, on));
+    const struct {
+        const char *command;
+        bool *on;
+    } switches[] = {{"no-op", &settings.has_no_op},
+                    {"serials", &settings.has_serials},
+                    {"early-exit", &settings.steps_down_early},
+                    {"empty-heartbeats", &settings.has_empty_heartbeats},
+                    {"fast-backtracking", &settings.backtracks_fast}};
+
+    for (size_t i = 0; i < ARRAY_COUNT(switches); i++)
+        if (strcmp(words->command, switches[i].command) == 0)
+            TRY(lab_parse_switch(lab_word(words, 0), *switches[i].on, switches[i].on));
     return stage_set_settings(player_stage(player), &settings);
 }
 

@@ -33,7 +33,7 @@ struct error *paper_run_snapshot(struct player *player, struct lab_words *words)
 struct error *paper_run_progress(struct player *player, struct lab_words *words);
 struct error *paper_run_heartbeat(struct player *player, struct lab_words *words);
 struct error *paper_run_latency(struct player *player, struct lab_words *words);
-/* Runs `no-op`, `serials` or `early-exit`. */
+/* Runs a command that switches one of the settings on or off, such as `no-op`. */
 struct error *paper_run_switch(struct player *player, struct lab_words *words);
 
 #endif

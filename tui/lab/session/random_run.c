@@ -27,8 +27,17 @@ static const struct kind {
     {"restart ", "", CRASHED, 10},
     {"snapshot ", "", LEADER, 4},
     {"empty-heartbeats on", "", NOBODY, 1},
+    {"incr x ", "", LEADER, 10},
+    {"retry ", "", LEADER, 10},
 };
-enum { WEIGHT_MAX = 10 };
+enum { WEIGHT_MAX = 10, RETRY_KINDS = 2 };
+
+/* Whether the run has clients that retry, and so uses the last RETRY_KINDS kinds. Other mistakes are found sooner
+ * without them. */
+static bool needs_retries(struct player *player)
+{
+    return lab_has(player_frame(player)->rules_off, LAB_RULE_DUPLICATE_CHECK);
+}
 
 static bool fits(const struct stage_member *member, enum subject subject)
 {
@@ -38,13 +47,13 @@ static bool fits(const struct stage_member *member, enum subject subject)
 }
 
 /* The pauses end before a request arrives, before its reply does, after one round trip, and after several. */
-static struct random_move choose_move(const struct stage *stage, struct rng *rng)
+static struct random_move choose_move(const struct stage *stage, struct rng *rng, bool has_retries)
 {
     static const int64_t pauses[] = {10, 40, 70, 300};
     const struct kind *kind;
     size_t member;
     do {
-        kind = &kinds[rng_below(rng, ARRAY_COUNT(kinds))];
+        kind = &kinds[rng_below(rng, ARRAY_COUNT(kinds) - (has_retries ? 0 : RETRY_KINDS))];
         member = (size_t)rng_below(rng, SEARCH_MEMBERS);
     } while (!fits(stage_member(stage, member), kind->subject) || !rng_chance(rng, kind->weight, WEIGHT_MAX));
 
@@ -82,9 +91,12 @@ void random_run_generate(struct player *player, uint64_t seed, struct random_run
     rng_init(&rng, seed);
     run->stays_down = (size_t)rng_below(&rng, SEARCH_MEMBERS + 1);
     run->count = 1 + (size_t)rng_below(&rng, RANDOM_RUN_MOVES_MAX);
+    run->has_retries = needs_retries(player);
+
+    if (run->has_retries) play(player, "serials on", 0);
     for (size_t i = 0; i < run->count; i++) {
         run->moves[i] = i == 0 ? (struct random_move){"timeout S1", 70 * MILLISECOND}
-                               : choose_move(player_stage(player), &rng);
+                               : choose_move(player_stage(player), &rng, run->has_retries);
         play(player, run->moves[i].line, run->moves[i].pause);
     }
     ask_for_progress(player, run->stays_down);
@@ -92,6 +104,7 @@ void random_run_generate(struct player *player, uint64_t seed, struct random_run
 
 void random_run_replay(struct player *player, const struct random_run *run)
 {
+    if (run->has_retries) play(player, "serials on", 0);
     for (size_t i = 0; i < run->count; i++) play(player, run->moves[i].line, run->moves[i].pause);
     ask_for_progress(player, run->stays_down);
 }

@@ -16,6 +16,7 @@ struct random_run {
         int64_t pause; /* simulated time after the command */
     } moves[RANDOM_RUN_MOVES_MAX];
     size_t count;
+    bool has_retries;  /* clients number their writes, and send some again */
     size_t stays_down; /* a server; any other number: none */
 };
 

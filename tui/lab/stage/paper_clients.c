@@ -54,9 +54,11 @@ void paper_end_calls(struct stage *stage, size_t member)
             end_call(stage, i, LAB_CALL_STOPPED, "server stopped");
 }
 
-/* Tells the linearizability check that a member has applied the write at `index`. */
+/* Tells the linearizability check what a member has done by applying its entry `index`. */
 static void check_write(struct stage *stage, int member, uint64_t index, enum paper_effect effect)
 {
+    if (effect == PAPER_NO_WRITE) return;
+
     const struct paper_entry *entry = &server_of(stage, (size_t)member)->log[index - 1];
     const struct paper_command *command = entry->command;
     bool is_put = command->operation == PAPER_PUT;
@@ -74,13 +76,16 @@ void paper_on_apply(void *context, int member, uint64_t index)
     struct stage *stage = context;
     struct paper_cluster *cluster = stage->paper;
     const struct paper_command *command = cluster->members[member].server.log[index - 1].command;
-    if (index == 1) paper_machine_clear(&cluster->members[member].machine);
-    enum paper_effect effect = paper_machine_apply(&cluster->members[member].machine, command);
+    struct paper_machine *machine = &cluster->members[member].machine;
+    if (index == 1) paper_machine_clear(machine);
 
-    if (effect == PAPER_APPLIED || effect == PAPER_APPLIED_AGAIN) check_write(stage, member, index, effect);
-    if (effect == PAPER_SKIPPED)
+    if (paper_machine_is_duplicate(machine, command) &&
+        !paper_breaks(server_of(stage, (size_t)member), LAB_RULE_DUPLICATE_CHECK))
         lab_notes_add(&stage->answers,
                       (struct lab_note){.kind = LAB_NOTE_REPEATED, .member = member, .index = index});
+    else
+        check_write(stage, member, index, paper_machine_apply(machine, command));
+
     if (command->operation == PAPER_CONFIGURE && index > cluster->config_index) {
         cluster->config = command->config;
         cluster->config_index = index;
@@ -149,6 +154,7 @@ void paper_run_call(struct stage *stage, size_t number)
     bool is_without_raft = server->world->settings.is_without_raft;
     bool trusts_itself =
         server->role == RAFT_LEADER && lab_has(server->world->rules_off, LAB_RULE_CONFIRM_READ);
+    bool checks_in_handler = lab_has(server->world->rules_off, LAB_RULE_DUPLICATE_CHECK);
     call->arrives = 0;
 
     if (stage_now(stage) >= call->expires) {
@@ -162,6 +168,9 @@ void paper_run_call(struct stage *stage, size_t number)
         write_without_raft(stage, server, call->command);
     } else if (server->role != RAFT_LEADER) {
         redirect(stage, number, server->leader);
+    } else if (checks_in_handler && paper_machine_is_duplicate(&member->machine, call->command)) {
+        lab_notes_add(&stage->answers, (struct lab_note){.kind = LAB_NOTE_KNOWN_RETRY, .member = server->id});
+        answer(stage, number);
     } else {
         call->index = server->last + 1;
         paper_server_propose(server, call->command);

@@ -212,6 +212,7 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
     for (size_t i = 0; i < cluster->count; i++)
         for (size_t k = 0; k < cluster->count; k++) share_commands(server_of(stage, i), server_of(stage, k));
     bool is_decided = has_acted || complete(stage);
+    cluster->world.rules_off = stage->hooks.rules_off;
     safety_restart(stage->safety);
     for (size_t i = 0; i < cluster->count; i++) rebuild(stage, i, typed->member);
     for (size_t i = 0; i < cluster->count && !has_acted; i++) infer_progress(stage, server_of(stage, i));

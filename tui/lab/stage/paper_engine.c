@@ -357,6 +357,8 @@ static void describe(const struct stage *stage, const struct sim_packet *packet,
     shown->log_term = message.log_term;
     shown->index = message.index + (message.success ? message.count : 0);
     shown->commit = message.leader_commit;
+    shown->conflict_term = message.conflict_term;
+    shown->conflict_index = message.conflict_index;
     shown->entries = is_reply ? 0 : message.count;
     for (size_t i = 0; i < shown->entries; i++) shown->terms[i] = message.entries[i].term;
     if (shown->entries > 0) memcpy(shown->text, message.entries[message.count - 1].command->text, LAB_TEXT);
