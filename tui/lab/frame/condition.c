@@ -464,15 +464,33 @@ static bool is_electable(const struct query *query)
     return lab_electability_of(query->frame, (size_t)query->member).can_win;
 }
 
-static bool is_safe(const struct query *query)
+/* Whether some member has an entry with this fate at the query's index, and of its term if it names one. */
+static bool has_fate(const struct query *query, enum lab_fate fate)
 {
-    struct lab_safe safe = lab_safe_entries(query->frame);
+    struct lab_fates fates = lab_entry_fates(query->frame);
     struct query own = *query;
     uint64_t index = strtoull(query->text, NULL, 10);
-    for (own.member = 0; own.member < (int)own.frame->members; own.member++)
-        if (index <= safe.up_to[own.member] && (has_entry(&own) || strchr(own.text, ' ') == NULL))
-            return true;
+    for (own.member = 0; own.member < (int)own.frame->members; own.member++) {
+        bool has_it =
+            strchr(own.text, ' ') != NULL ? has_entry(&own) : index <= own.frame->member[own.member].last;
+        if (has_it && lab_fate_of(&fates, own.member, index) == fate) return true;
+    }
     return false;
+}
+
+static bool is_safe(const struct query *query)
+{
+    return has_fate(query, LAB_FATE_SAFE);
+}
+
+static bool is_undecided(const struct query *query)
+{
+    return has_fate(query, LAB_FATE_UNDECIDED);
+}
+
+static bool is_doomed(const struct query *query)
+{
+    return has_fate(query, LAB_FATE_DOOMED);
 }
 
 static bool is_impossible(const struct query *query)
@@ -625,6 +643,8 @@ static const struct condition {
     CONDITION("begun", "", has_begun, BEGUN),
     COUNTABLE("electable", "M", is_electable, ELECTABLE),
     CONDITION("safe", "I", is_safe, SAFE),
+    CONDITION("undecided", "I", is_undecided, UNDECIDED),
+    CONDITION("doomed", "I", is_doomed, DOOMED),
     CONDITION("impossible", "", is_impossible, IMPOSSIBLE),
     CONDITION("fired", "S", has_fired, FIRED),
     QUANTITY("last-of", "M", last_of, LAST_OF),

@@ -1,4 +1,4 @@
-/* Computes who can win an election, and which entries are safe. */
+/* Computes who can win an election, and which entries are safe, undecided or doomed. */
 #include "tui/lab/frame/state_analysis.h"
 
 #include "base/memory.h"
@@ -137,7 +137,10 @@ void lab_say_winners(const struct lab_frame *frame, struct buf *out)
  *
  * It is not enough to ask who can win now. A winner may replace the end of a voter's log by older entries, and then
  * crash; that voter will vote for logs that it has refused before. So the search follows such futures. In them, every
- * log is the beginning of a log of the present. */
+ * log is the beginning of a log of the present.
+ *
+ * A winner can commit its whole log. So an entry is safe if all winners in all futures have it, and doomed if none
+ * has. */
 
 struct prefix {
     uint32_t source, length; /* the first `length` entries of the log of the member `source` */
@@ -154,7 +157,9 @@ struct search {
     unsigned leaders; /* a bit for each member that can add an entry without a new election */
     struct future *futures;
     size_t count;
+    bool is_cut_short;
     struct lab_safe safe;
+    uint64_t viable[LAB_MEMBERS_MAX]; /* as in struct lab_fates */
 };
 
 static struct prefix whole_log(const struct search *search, int member)
@@ -202,11 +207,13 @@ static bool can_win_in(const struct search *search, const struct future *future,
            is_majority(search->frame, (int)future->logs[member].source, votes);
 }
 
-/* Records that a leader can be elected with this log: entries that it lacks are not safe. */
+/* Records that a leader can be elected with this log: entries that it lacks are not safe, and those that it has are
+ * not doomed. */
 static void note_winner(struct search *search, struct prefix log)
 {
     for (int i = 0; i < search->members; i++) {
         uint64_t shared = shared_by(search, whole_log(search, i), log);
+        search->viable[i] = MAX(search->viable[i], shared);
         if (shared >= search->safe.up_to[i]) continue;
         search->safe.up_to[i] = shared;
         search->safe.rival[i] = (int)log.source;
@@ -228,6 +235,20 @@ static bool is_any_threatened(const struct search *search)
     return false;
 }
 
+/* Whether an entry that no winner has had so far might still be committed. It cannot if it contradicts a safe one.
+ * This is meaningful only once no safe entry is threatened. */
+static bool is_any_open(const struct search *search)
+{
+    for (int i = 0; i < search->members; i++) {
+        bool is_open = search->viable[i] < search->frame->member[i].last;
+        for (int k = 0; k < search->members; k++)
+            if (search->shared[i][k] <= search->viable[i] && search->shared[i][k] < search->safe.up_to[k])
+                is_open = false;
+        if (is_open) return true;
+    }
+    return false;
+}
+
 static void add_future(struct search *search, struct future future, int member, struct prefix log)
 {
     /* Equal logs get the same source, so that equal futures are recognised. */
@@ -238,7 +259,7 @@ static void add_future(struct search *search, struct future future, int member, 
     for (size_t i = 0; i < search->count; i++)
         if (memcmp(&search->futures[i], &future, sizeof(future)) == 0) return;
     if (search->count == FUTURES_MAX)
-        search->safe.is_uncertain = true;
+        search->is_cut_short = true;
     else
         search->futures[search->count++] = future;
 }
@@ -341,9 +362,11 @@ static struct lab_safe committed_entries(const struct lab_frame *frame)
     return safe;
 }
 
-struct lab_safe lab_safe_entries(const struct lab_frame *frame)
+/* Explores futures until the safe entries are known, and if `wants_doomed` until the doomed ones are, too. */
+static struct lab_fates search_fates(const struct lab_frame *frame, bool wants_doomed)
 {
-    if (!shows_enough(frame)) return committed_entries(frame);
+    if (!shows_enough(frame))
+        return (struct lab_fates){.safe = committed_entries(frame), .is_uncertain = true};
 
     struct search search = {.frame = frame, .members = (int)frame->members, .count = 1};
     search.futures = mem_zalloc(FUTURES_MAX, sizeof(*search.futures));
@@ -357,18 +380,43 @@ struct lab_safe lab_safe_entries(const struct lab_frame *frame)
 
     size_t explored = 0;
     do explore(&search, &search.futures[explored++]);
-    while (explored < search.count && !search.safe.is_uncertain && is_any_threatened(&search));
+    while (explored < search.count && !search.is_cut_short &&
+           (is_any_threatened(&search) || (wants_doomed && is_any_open(&search))));
     free(search.futures);
 
     /* After an incomplete search, entries that might still be overwritten do not count as safe. */
-    search.safe.is_uncertain &= is_any_threatened(&search);
+    search.safe.is_uncertain = search.is_cut_short && is_any_threatened(&search);
     while (search.safe.is_uncertain && is_any_threatened(&search))
         for (int i = 0; i < search.members; i++) search.safe.up_to[i] -= search.safe.up_to[i] > 0;
 
     for (int i = 0; i < search.members; i++)
         if (search.safe.up_to[i] > search.safe.last) search.safe.last = search.safe.up_to[i];
-    return search.safe;
+
+    struct lab_fates fates = {.safe = search.safe,
+                              .is_uncertain = search.is_cut_short && is_any_open(&search)};
+    memcpy(fates.viable, search.viable, sizeof(fates.viable));
+    return fates;
 }
+
+struct lab_safe lab_safe_entries(const struct lab_frame *frame)
+{
+    return search_fates(frame, false).safe;
+}
+
+struct lab_fates lab_entry_fates(const struct lab_frame *frame)
+{
+    return search_fates(frame, true);
+}
+
+enum lab_fate lab_fate_of(const struct lab_fates *fates, int member, uint64_t index)
+{
+    if (index <= fates->safe.up_to[member]) return LAB_FATE_SAFE;
+    if (index <= fates->viable[member])
+        return fates->safe.is_uncertain ? LAB_FATE_UNKNOWN : LAB_FATE_UNDECIDED;
+    return fates->is_uncertain ? LAB_FATE_UNKNOWN : LAB_FATE_DOOMED;
+}
+
+/* ---- the fates in words ---- */
 
 /* Returns a bit for each member that has all safe entries. */
 static unsigned holders_of_safe(const struct lab_frame *frame, const struct lab_safe *safe)
@@ -378,31 +426,74 @@ static unsigned holders_of_safe(const struct lab_frame *frame, const struct lab_
     return holders;
 }
 
+/* Returns a bit for each member that has this entry of the member. */
+static unsigned holders_of(const struct lab_frame *frame, int member, uint64_t index)
+{
+    unsigned holders = 0;
+    for (int i = 0; i < (int)frame->members; i++)
+        holders |= (unsigned)(log_shared(frame, member, i) >= index) << i;
+    return holders;
+}
+
+/* Returns the end of the series of the member's entries that have the same term, holders and fate as entry `first`. */
+static uint64_t end_of_series(const struct lab_frame *frame, const struct lab_fates *fates, int member,
+                              uint64_t first)
+{
+    uint64_t last = first, limit = frame->member[member].last;
+    for (int i = 0; i < (int)frame->members; i++)
+        if (log_shared(frame, member, i) >= first) limit = MIN(limit, log_shared(frame, member, i));
+
+    while (last < limit && log_term(frame, member, last + 1) == log_term(frame, member, first) &&
+           lab_fate_of(fates, member, last + 1) == lab_fate_of(fates, member, first))
+        last++;
+    return last;
+}
+
+/* Writes a line about a series of entries that are not safe. */
+static void say_series(const struct lab_frame *frame, const struct lab_fates *fates, int member,
+                       uint64_t first, uint64_t last, struct buf *out)
+{
+    enum lab_fate fate = lab_fate_of(fates, member, first);
+    unsigned holders = holders_of(frame, member, first);
+    int rival = fates->safe.rival[member];
+    enum lab_text text = fate == LAB_FATE_DOOMED ? SAY_IS_DOOMED : SAY_FATE_UNKNOWN;
+    if (fate == LAB_FATE_UNDECIDED) {
+        /* Prefer a rival that can win at once. */
+        text = SAY_IS_UNDECIDED_LATER;
+        for (int i = 0; i < (int)frame->members && text != SAY_IS_UNDECIDED; i++) {
+            if (lab_has(holders, i) || !chance_in_new_election(frame, (size_t)i).can_win) continue;
+            text = SAY_IS_UNDECIDED;
+            rival = i;
+        }
+    }
+
+    lab_say(out, text, LAB_NUMBER(first), LAB_NUMBER(log_term(frame, member, first)), names_of(holders).text,
+            lab_name(rival));
+    if (last > first) lab_say(out, last == first + 1 ? SAY_SO_IS_NEXT : SAY_SO_ARE_NEXT, LAB_NUMBER(last));
+    buf_append_byte(out, '\n');
+}
+
 void lab_say_safe(const struct lab_frame *frame, struct buf *out)
 {
-    struct lab_safe safe = lab_safe_entries(frame);
+    struct lab_fates fates = lab_entry_fates(frame);
+    const struct lab_safe *safe = &fates.safe;
     say_assumption(frame, out);
     lab_say(out,
-            safe.last == 0   ? SAY_NONE_IS_SAFE
-            : safe.last == 1 ? SAY_FIRST_IS_SAFE
-                             : SAY_ARE_SAFE,
-            LAB_NUMBER(safe.last), names_of(holders_of_safe(frame, &safe)).text);
-    if (safe.is_uncertain) lab_say(out, SAY_MORE_MAY_BE_SAFE);
+            safe->last == 0   ? SAY_NONE_IS_SAFE
+            : safe->last == 1 ? SAY_FIRST_IS_SAFE
+                              : SAY_ARE_SAFE,
+            LAB_NUMBER(safe->last), names_of(holders_of_safe(frame, safe)).text);
+    if (safe->is_uncertain) lab_say(out, SAY_MORE_MAY_BE_SAFE);
     buf_append_byte(out, '\n');
 
-    unsigned told = 0;
-    for (int i = 0; i < (int)frame->members && !safe.is_uncertain; i++) {
-        if (safe.rival[i] == LAB_NOBODY || lab_has(told, i)) continue;
-        uint64_t index = safe.up_to[i] + 1;
-        unsigned holders = 0;
-        for (int k = 0; k < (int)frame->members; k++)
-            holders |= (unsigned)(log_shared(frame, i, k) >= index) << k;
-        told |= holders;
-
-        bool wins_now =
-            lab_electability_of(frame, (size_t)safe.rival[i]).can_win && !lab_has(holders, safe.rival[i]);
-        lab_say(out, wins_now ? SAY_IS_UNSAFE : SAY_IS_UNSAFE_LATER, LAB_NUMBER(index),
-                LAB_NUMBER(log_term(frame, i, index)), names_of(holders).text, lab_name(safe.rival[i]));
-        buf_append_byte(out, '\n');
+    /* Each entry is listed with the first member that has it. */
+    for (int i = 0; i < (int)frame->members && !safe->is_uncertain; i++) {
+        uint64_t listed = safe->up_to[i];
+        for (int k = 0; k < i; k++) listed = MAX(listed, log_shared(frame, i, k));
+        while (listed < frame->member[i].last) {
+            uint64_t first = listed + 1;
+            listed = end_of_series(frame, &fates, i, first);
+            say_series(frame, &fates, i, first, listed, out);
+        }
     }
 }

@@ -1,5 +1,5 @@
 /* state_analysis: answers typical exam questions about a cluster's state (frame.h): who can win an election, which
- * entries are safe, and whether the state can occur at all. It assumes that all rules of Raft hold from now on, and
+ * entries are safe or doomed, and whether the state can occur at all. It assumes that all rules of Raft hold from now on, and
  * that each message in flight may arrive or be lost. */
 #ifndef TUI_LAB_FRAME_STATE_ANALYSIS_H
 #define TUI_LAB_FRAME_STATE_ANALYSIS_H
@@ -22,7 +22,7 @@ struct lab_electability lab_electability_of(const struct lab_frame *frame, size_
 /* Writes a line for each member that says whether it can win, and with whose votes. */
 void lab_say_winners(const struct lab_frame *frame, struct buf *out);
 
-/* ---- which entries are safe? ---- */
+/* ---- which entries are safe, undecided or doomed? ---- */
 
 /* An entry is safe if every future leader will have it, whatever fails. */
 struct lab_safe {
@@ -33,7 +33,26 @@ struct lab_safe {
 };
 
 struct lab_safe lab_safe_entries(const struct lab_frame *frame);
-/* Writes a line about the safe entries, and one for each entry that directly follows them in a log. */
+
+enum lab_fate {
+    LAB_FATE_SAFE,
+    LAB_FATE_UNDECIDED, /* one future commits the entry, and another loses it */
+    LAB_FATE_DOOMED,    /* no future commits it */
+    LAB_FATE_UNKNOWN,   /* the search was incomplete */
+};
+
+/* In each log, the safe entries come first, then the undecided ones, and then the doomed ones. */
+struct lab_fates {
+    struct lab_safe safe;
+    uint64_t viable[LAB_MEMBERS_MAX]; /* how many of each member's entries some future commits */
+    bool is_uncertain;                /* the search was incomplete, so more entries may be viable */
+};
+
+/* Searches further than lab_safe_entries, and so takes longer. */
+struct lab_fates lab_entry_fates(const struct lab_frame *frame);
+/* The fate of an entry that the member has. */
+enum lab_fate lab_fate_of(const struct lab_fates *fates, int member, uint64_t index);
+/* Writes a line about the safe entries, and one for each series of other entries that share term, holders and fate. */
 void lab_say_safe(const struct lab_frame *frame, struct buf *out);
 
 /* ---- can this state occur? ---- */
