@@ -522,6 +522,7 @@ static void tell_search(struct controller *controller)
         return;
     }
     controller->plays = false;
+    controller->pauses_at_mistake = true;
     controller_tell(controller, SAY_FOUND, LAB_NUMBER(result->moves));
 }
 
@@ -556,7 +557,7 @@ static struct error *check_line(struct controller *controller, const struct lab_
                                 const char *line)
 {
     const struct lab_frame *frame = session_frame(controller->session);
-    if (lab_command_is(command, "format,task,predicted"))
+    if (lab_command_is(command, "format,task,predicted,mistake"))
         return lab_error(ERROR_INVALID, SAY_FOR_FILES, command->name);
     if (frame->is_live && lab_command_is(command, "lesson,go,rules,save,variables,summary,questions"))
         return lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, command->name);
@@ -653,6 +654,15 @@ struct error *controller_do(struct controller *controller, const char *line)
     return error;
 }
 
+/* Pauses at the mistake that `find` has marked, if playing has just passed it. Playing again leads on to the damage. */
+static void pause_at_mistake(struct controller *controller, uint64_t before)
+{
+    const struct lab_note *mistake = &session_frame(controller->session)->mistake;
+    if (!controller->pauses_at_mistake || mistake->kind == LAB_NOTE_NONE || mistake->event <= before) return;
+    controller->plays = false;
+    error_free(controller_run(controller, "to mistake"));
+}
+
 void controller_advance(struct controller *controller, int64_t nanoseconds)
 {
     if (!controller->plays) return;
@@ -668,6 +678,7 @@ void controller_advance(struct controller *controller, int64_t nanoseconds)
     uint64_t before = session_frame(controller->session)->event;
     struct error *error = controller_run(controller, line);
     free(line);
+    pause_at_mistake(controller, before);
 
     if (controller->play_until == NULL) controller->follows_solutions = false;
     if (error != NULL) {

@@ -261,6 +261,9 @@ static void describe_run(const struct panel *panel)
         lab_flaw_text(&panel->frame->flaws[0], out);
     }
 
+    if (panel->frame->mistake.kind != LAB_NOTE_NONE)
+        buf_append_string(add_paragraph(panel, STYLE_WARNING),
+                          lab_note_text(panel->frame, &panel->frame->mistake).text);
     for (enum lab_property i = 0; i < LAB_PROPERTIES && panel->picture->panel_count < 2; i++)
         if (panel->frame->violations[i].is_broken)
             buf_append_string(add_paragraph(panel, STYLE_BAD), lab_violation_text(panel->frame, i).text);

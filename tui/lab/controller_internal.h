@@ -58,6 +58,7 @@ struct controller {
     bool is_plain, shows_heartbeats, is_large, shows_variables;
     unsigned scrolled; /* how many of the newest entries are scrolled off the screen */
     bool plays;
+    bool pauses_at_mistake; /* the user has run `find`; an export plays on */
     double speed;
     int64_t clock;
 

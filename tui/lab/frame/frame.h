@@ -192,6 +192,7 @@ enum lab_note_kind {
 #include "tui/lab/frame/notes.def"
 #undef NOTE
     LAB_NOTE_BROKEN, /* `property` is violated */
+    LAB_NOTE_MISTAKE, /* without `rule`, the member first differs from a correct one, whose variable would be `text` */
 };
 
 struct lab_note {
@@ -202,6 +203,7 @@ struct lab_note {
     uint64_t term, index;
     enum raft_message_type type;
     enum lab_property property;
+    enum lab_rule rule;
     enum lab_verdict verdict; /* for LAB_NOTE_NO_VOTE: the reason */
     int other;                /* the member that the reason names */
     struct lab_call call;     /* for LAB_NOTE_ANSWER: the request, if it is known */
@@ -259,6 +261,7 @@ struct lab_frame {
     size_t note_count;
     uint64_t notes_in_all;
     struct lab_note last_event;
+    struct lab_note mistake;     /* the step that `find` has marked, once it has happened; or LAB_NOTE_NONE */
     struct lab_note last_answer; /* to a client, among the last LAB_NOTES_MAX changes; or LAB_NOTE_NONE */
     uint64_t trace;              /* digest of all events */
 };

@@ -35,8 +35,9 @@ const char *lab_role_name(const struct lab_member *member)
 static const struct {
     const char *name;
     enum lab_text text, missed; /* the rule, and what a message does without it */
+    enum lab_text mistake;      /* what a member does without it, and what a correct one would do */
 } rules[LAB_RULES] = {
-#define RULE(id, name, format) {name, SAY_RULE_##id, SAY_WITHOUT_##id},
+#define RULE(id, name, format) {name, SAY_RULE_##id, SAY_WITHOUT_##id, SAY_MISTAKE_##id},
 #include "tui/lab/frame/rules.def"
 #undef RULE
 };
@@ -342,6 +343,15 @@ enum lab_text lab_refusal_reason(enum lab_verdict verdict)
     return reasons[verdict];
 }
 
+static struct lab_string mistake_text(const struct lab_note *note)
+{
+    struct buf out = {0};
+    lab_say(&out, SAY_MISTAKE);
+    lab_say(&out, rules[note->rule].mistake, lab_name(note->member));
+    if (note->text[0] != 0) lab_say(&out, SAY_CORRECT_VARIABLE, note->text);
+    return lab_string_take(&out);
+}
+
 struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_note *note)
 {
     static const enum lab_text texts[] = {
@@ -350,6 +360,7 @@ struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_
 #undef NOTE
     };
     if (note->kind == LAB_NOTE_BROKEN) return lab_violation_text(frame, note->property);
+    if (note->kind == LAB_NOTE_MISTAKE) return mistake_text(note);
 
     struct lab_string asked = lab_call_request(&note->call), answer = lab_call_answer(&note->call);
     const struct lab_value values[] = {{"member", lab_name(note->member)},

@@ -7,6 +7,7 @@
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/frame/state_parser.h"
 #include "tui/lab/picture/paragraph.h"
+#include "tui/lab/session/mistake.h"
 #include "tui/lab/session/paper_commands.h"
 #include "tui/lab/session/player.h"
 #include "tui/lab/session/search.h"
@@ -254,6 +255,10 @@ static struct error *run_to(struct player *player, struct lab_words *words)
 {
     uint64_t event;
     if (strcmp(lab_word(words, 0), "end") == 0) return player_go(player, player_history(player)->journal.end);
+    if (strcmp(lab_word(words, 0), "mistake") == 0) {
+        const struct journal_action *mark = mistake_of(&player_history(player)->journal);
+        return mark != NULL ? player_go(player, mark->event) : lab_error(ERROR_NOT_FOUND, SAY_NO_MISTAKE);
+    }
     TRY(lab_parse_number(lab_word(words, 0), 0, &event));
     if (event > EVENTS_AHEAD_MAX + player_history(player)->journal.end)
         return lab_error(ERROR_LIMIT, SAY_TOO_FAR, LAB_NUMBER(EVENTS_AHEAD_MAX));
@@ -465,7 +470,7 @@ static const struct lab_command commands[] = {
     FORWARD("message", stage_step_message, 'm', 0, "m", "message", SAY_NOTHING, SAY_HELP_MESSAGE),
     KEY("until", "CONDITION", LAB_TIME, run_until, 'u', 0, "u", "until ", SAY_NOTHING, SAY_HELP_UNTIL),
     LINE("run", "[TIME]", LAB_TIME, run_run, SAY_HELP_RUN),
-    KEY("to", "EVENT|end", LAB_TIME, run_to, INPUT_HOME, 0, "Home", "to 0", SAY_NOTHING, SAY_HELP_TO),
+    KEY("to", "EVENT|end|mistake", LAB_TIME, run_to, INPUT_HOME, 0, "Home", "to 0", SAY_NOTHING, SAY_HELP_TO),
     KEY("to", "end", LAB_TIME, run_to, INPUT_END, 0, "End", "to end", SAY_NOTHING, SAY_HELP_TO_END),
     KEY("branch", "[N]", LAB_OTHER, run_branch, 'B', 0, "B", "branch", SAY_NOTHING, SAY_HELP_BRANCH),
     LINE("time", "NS [CONDITION]", LAB_TIME, run_time, SAY_HELP_TIME),
@@ -543,6 +548,7 @@ static const struct lab_command commands[] = {
     LINE("reset", "", LAB_SETUP, run_reset, SAY_HELP_RESET),
     LINE("begin", "", LAB_CHANGE, run_begin, SAY_HELP_BEGIN),
     LINE("format", "N", LAB_OTHER, run_format, SAY_HELP_FORMAT),
+    LINE("mistake", "MEMBER RULE...", LAB_CHANGE, mistake_run, SAY_HELP_MISTAKE),
     LINE("task", "NAME", LAB_OTHER, run_task, SAY_HELP_TASK),
     LINE("predicted", "PAGE CHOICE", LAB_OTHER, run_predicted, SAY_HELP_PREDICTED),
 

@@ -9,6 +9,7 @@
 #include "tui/lab/session/command.h"
 #include "tui/lab/session/grammar.h"
 #include "tui/lab/session/guard.h"
+#include "tui/lab/session/mistake.h"
 #include "tui/lab/stage/region.h"
 #include "tui/lab/words/words.h"
 
@@ -95,7 +96,7 @@ static struct error *act(struct player *player, const char *line)
     if (lab_action_needs_frame(obeyed)) lab_action_text(player_frame(player), obeyed, text);
     bool was_inside = region_enter();
     struct error *error = lab_command_act(player, line);
-    if (error == NULL) stage_note_action(player_stage(player), text, notes_before);
+    if (error == NULL && !mistake_is_mark(line)) stage_note_action(player_stage(player), text, notes_before);
     region_leave(was_inside);
     return region_take_error(error);
 }
@@ -117,6 +118,17 @@ static void replay_due_actions(void *context)
     }
     while (player->done < journal->count && journal->actions[player->done].event <= event)
         error_free(act(player, journal->actions[player->done++].line));
+}
+
+/* Actions are normally replayed just before the next event. A mark belongs to the event before it, so it cannot wait. */
+static void replay_due_mark(struct player *player)
+{
+    if (player->done == player->journal->count) return;
+    const struct journal_action *next = &player->journal->actions[player->done];
+    if (next->event != stage_event(player_stage(player)) || !mistake_is_mark(next->line)) return;
+
+    player->done++;
+    error_free(act(player, next->line));
 }
 
 struct error *player_restart(struct player *player)
@@ -247,6 +259,7 @@ struct error *player_do(struct player *player, const char *line)
             TRY(change(player, line));
     } else {
         error = lab_command_act(player, line); /* time may advance even if this fails */
+        replay_due_mark(player);
     }
     if (error != NULL && command->kind != LAB_TIME) return error;
 

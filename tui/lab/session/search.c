@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/session/guard.h"
+#include "tui/lab/session/mistake.h"
 #include "tui/lab/session/random_run.h"
 
 #include <stdarg.h>
@@ -397,6 +398,7 @@ struct error *search_violation(struct player *player, unsigned rules_off)
         (history->journal.options.behaviour == LAB_PAPER && history->journal.count > 0))
         history_branch(history);
     play_found(player, &job, rules_off);
+    TRY(mistake_mark(history, rules_off));
     history_branch(history);
     play_found(player, &job, 0);
     history_switch(history, history->branch - 1);

@@ -33,6 +33,20 @@ void stage_note_action(struct stage *stage, const char *text, uint64_t notes_bef
     stage->highlight_ends = -1; /* the action's effects begin a new highlight */
 }
 
+void stage_note_mistake(struct stage *stage, size_t member, enum lab_rule rule, const char *variables)
+{
+    struct lab_note *note = stage_note(stage, LAB_NOTE_MISTAKE, member);
+    note->rule = rule;
+    snprintf(note->text, sizeof(note->text), "%s", variables);
+    stage->mistake = *note;
+
+    /* If the same event has broken a property, the cause comes first. */
+    uint64_t place = stage->notes.count - 1;
+    for (const struct lab_note *before; (before = lab_notes_at(&stage->notes, place - 1)) != NULL; place--)
+        if (before->kind != LAB_NOTE_BROKEN || before->event != stage->mistake.event) break;
+    lab_notes_move_back(&stage->notes, place);
+}
+
 void stage_tell(struct stage *stage, const char *text)
 {
     snprintf(stage_note(stage, LAB_NOTE_TOLD, 0)->text, LAB_ANSWER, "%s", text);

@@ -197,6 +197,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
         .tally = stage->tally,
         .known_committed = stage->committed,
         .last_event = stage->last_event,
+        .mistake = stage->mistake,
         .behaviour = stage->options.behaviour,
         .fired = stage->fired.steps,
         .fired_by = stage->fired.member,

@@ -156,6 +156,9 @@ uint64_t stage_note_count(const struct stage *stage);
  * action. The note is inserted there, ahead of the notes about the action's effects. */
 void stage_note_action(struct stage *stage, const char *text, uint64_t notes_before);
 
+/* Marks the last step as the member's mistake. `variables` are what a correct member would have, or "". */
+void stage_note_mistake(struct stage *stage, size_t member, enum lab_rule rule, const char *variables);
+
 /* ---- actions that need the paper engine ---- */
 
 /* Overwrites a member's state, even with one that Raft cannot reach. Before the first event, the terms and votes that

@@ -77,7 +77,7 @@ struct stage {
     struct lab_notes notes;
     /* Replies to clients in the current event. They are held here so that they follow their cause in `notes`. */
     struct lab_notes answers;
-    struct lab_note last_event;
+    struct lab_note last_event, mistake;
     bool has_delivered;
     struct lab_outcome outcome; /* what became of the message that was just delivered or dropped */
     bool is_notable;            /* the current event deserves a highlight */
