@@ -95,6 +95,7 @@ struct error *lab_no_property(const char *phrase)
 static enum lab_text how_broken(const struct lab_violation *violation, enum lab_property property)
 {
     enum lab_text text = lab_properties[property].violation;
+    if (violation->member == LAB_NOBODY && text == SAY_LEADER_LACKS) return SAY_PAST_LEADER_LACKS;
     if (violation->member == violation->other && text == SAY_APPLIED_OTHER) return SAY_APPLIED_ANEW;
     if (violation->member == violation->other && text == SAY_LEADER_LACKS) return SAY_LEADER_LACKS_OWN;
     if (violation->other == LAB_NOBODY && text == SAY_LEADER_LACKS) return SAY_LEADER_LACKS_TYPED;

@@ -22,9 +22,10 @@ struct paper_command {
     enum paper_operation operation;
     const char *key, *value;
     struct paper_config config;
-    size_t call;     /* the client's call that has sent it, from 1; 0: none */
-    size_t request;  /* a number that a write shares with its retries, from 1; 0: none */
-    bool has_serial; /* servers may use `request` to detect a retry */
+    size_t call;       /* the client's call that has sent it, from 1; 0: none */
+    uint64_t typed_at; /* the index at which the user has typed it; 0: it was not typed */
+    size_t request;    /* a number that a write shares with its retries, from 1; 0: none */
+    bool has_serial;   /* servers may use `request` to detect a retry */
     char text[LAB_TEXT];
     struct lab_checksums checksums;
 };

@@ -145,8 +145,8 @@ static size_t variables_at(struct replay *replay, unsigned rules_off, struct dif
 }
 
 /* Inserts the mark. It lists the variables of figure 2 that differ, unless only one of the two members leads. */
-static void insert_mark(struct journal *journal, struct replay *replay, unsigned rules_off, struct difference difference,
-                        enum lab_rule rule)
+static void insert_mark(struct journal *journal, struct replay *replay, unsigned rules_off,
+                        struct difference difference, enum lab_rule rule)
 {
     struct lab_field correct[LAB_FIELDS_MAX], faulty[LAB_FIELDS_MAX];
     size_t count = variables_at(replay, 0, difference, correct);

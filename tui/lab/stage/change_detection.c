@@ -1,5 +1,6 @@
 /* Compares the cluster with its state before the last event or action, and records each change as a note. */
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/frame/state_analysis.h"
 #include "tui/lab/frame/tally.h"
 #include "tui/lab/stage/stage_internal.h"
 
@@ -134,6 +135,13 @@ void stage_reset_baseline(struct stage *stage, bool is_all_typed)
         check_safety(stage, i, is_all_typed ? newest : 0, latest_commit_term(stage, i));
         keep_committed(stage, i, stage->known[i].commit);
     }
+
+    struct lab_frame frame;
+    stage_observe(stage, &frame);
+    struct lab_safe safe = lab_safe_entries(&frame);
+    for (size_t i = 0; i < frame.members; i++)
+        safety_accept_typed(stage->safety, (int)i, frame.member[i].term, safe.up_to[i]);
+
     for (unsigned i = 0; i < LAB_PROPERTIES; i++)
         stage->noted_violations |= (unsigned)safety_violations(stage->safety)[i].is_broken << i;
 }

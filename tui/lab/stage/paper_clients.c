@@ -62,11 +62,12 @@ static void check_write(struct stage *stage, int member, uint64_t index, enum pa
     const struct paper_entry *entry = &server_of(stage, (size_t)member)->log[index - 1];
     const struct paper_command *command = entry->command;
     bool is_put = command->operation == PAPER_PUT;
-    size_t call = command->call != 0 ? stage->paper->calls[command->call - 1].checked : SAFETY_UNCHECKED;
+    const struct paper_call *call = command->call != 0 ? &stage->paper->calls[command->call - 1] : NULL;
 
     const struct call_request write = {is_put ? CALL_PUT : CALL_INCREMENT, member, command->key,
                                        command->value};
-    safety_applied_write(stage->safety, call, write, index, entry->term);
+    safety_applied_write(stage->safety, call != NULL ? call->checked : SAFETY_UNCHECKED, write,
+                         call != NULL ? call->index : command->typed_at, entry->term);
     if (effect == PAPER_APPLIED_AGAIN && !is_put)
         safety_applied_twice(stage->safety, member, index, command->key);
 }

@@ -11,12 +11,9 @@
 /* ---- typed logs ---- */
 
 /* Parses the command of a typed entry: x=3, x+1, or x+1#2 with a serial number. Any other text is only a label. */
-static const struct paper_command *command_of(struct paper_cluster *cluster, const char *text)
+static struct paper_command *command_of(struct paper_cluster *cluster, const char *text)
 {
-    static const struct paper_command blank = {.operation = PAPER_NOTHING};
     char key[LAB_TEXT];
-    if (*text == 0) return &blank;
-
     memcpy(key, text, sizeof(key));
     char *value = strchr(key + 1, '=');
     if (value != NULL) {
@@ -40,14 +37,18 @@ static const struct paper_command *command_of(struct paper_cluster *cluster, con
 static void set_log(struct paper_cluster *cluster, struct paper_server *server,
                     const struct typed_state *typed)
 {
+    static const struct paper_command blank = {.operation = PAPER_NOTHING};
     if (typed->keep < server->last) server->last = typed->keep;
 
     for (size_t i = 0; i < typed->count; i++) {
         uint64_t index = typed->first + i;
-        while (server->last < index)
-            paper_server_append(server, (struct paper_entry){0, command_of(cluster, "")});
-        server->log[index - 1] =
-            (struct paper_entry){typed->entries[i].term, command_of(cluster, typed->entries[i].text)};
+        while (server->last < index) paper_server_append(server, (struct paper_entry){0, &blank});
+        server->log[index - 1] = (struct paper_entry){typed->entries[i].term, &blank};
+        if (typed->entries[i].text[0] == 0) continue;
+
+        struct paper_command *command = command_of(cluster, typed->entries[i].text);
+        command->typed_at = index;
+        server->log[index - 1].command = command;
     }
     while (server->last > 0 && server->log[server->last - 1].term == 0) server->last--;
 }
@@ -84,18 +85,11 @@ static bool complete(struct stage *stage)
     return is_decided;
 }
 
-/* Looks for reasons why the typed state cannot occur, and tells the safety checks what it shows of its past.
- * `is_complete` is the result of `complete`. */
-static void judge_past(struct stage *stage, bool is_complete)
+static size_t find_flaws(struct stage *stage)
 {
     struct lab_frame frame;
     stage_observe(stage, &frame);
-    stage->paper->flaw_count = is_complete ? lab_find_flaws(&frame, stage->paper->flaws) : 0;
-    if (stage->paper->flaw_count > 0) safety_impossible_state(stage->safety);
-
-    struct lab_safe safe = lab_safe_entries(&frame);
-    for (size_t i = 0; i < frame.members; i++)
-        safety_accept_typed(stage->safety, (int)i, frame.member[i].term, safe.up_to[i]);
+    return lab_find_flaws(&frame, stage->paper->flaws);
 }
 
 /* Replaces a member's vote requests in flight with ones that fit its edited state. */
@@ -218,7 +212,8 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
     for (size_t i = 0; i < cluster->count && !has_acted; i++) infer_progress(stage, server_of(stage, i));
 
     stage_reset_baseline(stage, !has_acted);
-    judge_past(stage, is_decided);
+    cluster->flaw_count = is_decided ? find_flaws(stage) : 0;
+    if (cluster->flaw_count > 0) safety_impossible_state(stage->safety);
     cluster->is_typed = true;
     for (size_t i = 0; i < cluster->count; i++)
         if (!has_acted || i == typed->member) renew_requests(stage, i);

@@ -37,7 +37,7 @@ struct placed_entry {
 
 /* An election, and the winner's log at that time: the first `shared` entries of safety.committed, and then `rest`. */
 struct leader {
-    int member;
+    int member; /* LAB_NOBODY: only its entries in a typed state tell of it */
     uint64_t term;
     size_t shared;
     struct entries rest;
@@ -46,7 +46,9 @@ struct leader {
 /* How far the leader of one term has replicated its own entries. */
 struct replication {
     uint64_t term;
-    int leader; /* LAB_NOBODY: it led before a typed state */
+    int leader;     /* LAB_NOBODY: it led before a typed state */
+    uint64_t first; /* the index of the term's first entry */
+    uint32_t chain; /* of the leader's log up to there */
     unsigned quorums[2];
     uint64_t stored[LAB_MEMBERS_MAX];
 };
@@ -61,7 +63,6 @@ struct safety {
     struct leader *leaders;
     size_t leader_count;
     struct entries typed_safe;         /* the safe entries of a typed state */
-    struct entries typed_terms;        /* an entry of each term in the logs of a typed state */
     struct placed_entry *typed_writes; /* those that a member has applied */
     size_t typed_write_count;
     struct call_history calls;
@@ -83,7 +84,6 @@ static void free_logs(struct safety *safety)
     free(safety->rivals);
     free(safety->leaders);
     free(safety->typed_safe.items);
-    free(safety->typed_terms.items);
     free(safety->typed_writes);
     free(safety->replications);
 }
@@ -183,52 +183,53 @@ static void check_complete(struct safety *safety, const struct leader *leader, u
                .member = leader->member, .other = entry->member, .index = index, .term = leader->term});
 }
 
-static const struct leader *add_leader(struct safety *safety, int member, uint64_t term)
+/* Records an election, and checks that the winner had all that is committed. Its log was the first `count` entries. */
+static const struct leader *add_leader(struct safety *safety, int member, uint64_t term,
+                                       const struct entry *log, size_t count)
 {
-    const struct entries *log = &safety->members[member].log;
     struct leader leader = {.member = member, .term = term};
-    while (leader.shared < MIN(log->count, safety->committed.count) &&
-           is_same(&log->items[leader.shared], &safety->committed.items[leader.shared]))
+    while (leader.shared < MIN(count, safety->committed.count) &&
+           is_same(&log[leader.shared], &safety->committed.items[leader.shared]))
         leader.shared++;
-    for (size_t i = leader.shared; i < log->count; i++) append(&leader.rest, log->items[i]);
+    for (size_t i = leader.shared; i < count; i++) append(&leader.rest, log[i]);
+
+    for (size_t i = 0; i < safety->committed.count; i++)
+        check_complete(safety, &leader, i + 1, &safety->committed.items[i]);
+    for (size_t i = 0; i < safety->rival_count; i++)
+        check_complete(safety, &leader, safety->rivals[i].index, &safety->rivals[i].entry);
 
     ARRAY_ADD(safety->leaders, safety->leader_count, leader);
     return &safety->leaders[safety->leader_count - 1];
 }
 
-static bool has_term(const struct entries *entries, uint64_t term)
+/* Returns the first leader of the term, or NULL. */
+static const struct leader *leader_of(const struct safety *safety, uint64_t term)
 {
-    for (size_t i = 0; i < entries->count; i++)
-        if (entries->items[i].term == term) return true;
-    return false;
+    for (size_t i = 0; i < safety->leader_count; i++)
+        if (safety->leaders[i].term == term) return &safety->leaders[i];
+    return NULL;
 }
 
 static void check_only_leader(struct safety *safety, int member, uint64_t term)
 {
-    struct lab_violation finding = {.member = member, .other = LAB_NOBODY, .term = term};
-    for (size_t i = 0; i < safety->leader_count && finding.other == LAB_NOBODY; i++)
-        if (safety->leaders[i].term == term) finding.other = safety->leaders[i].member;
-    if (finding.other == member) return;
+    const struct leader *first = leader_of(safety, term);
+    if (first == NULL || first->member == member) return;
 
-    /* A typed entry proves that its term has had a leader. That cannot be a member that had not reached the term. */
-    bool had_unknown_leader = finding.other == LAB_NOBODY && has_term(&safety->typed_terms, term);
-    if (had_unknown_leader && safety->members[member].typed_term >= term) {
+    /* An unknown leader may have been this member, unless the member had not reached that term in the typed state. */
+    struct lab_violation finding = {.member = member, .other = first->member, .term = term};
+    if (first->member == LAB_NOBODY && safety->members[member].typed_term >= term) {
         finding.doubt = LAB_DOUBT_UNKNOWN_LEADER;
         doubt(safety, LAB_ELECTION_SAFETY, finding);
-    } else if (had_unknown_leader || finding.other != LAB_NOBODY) {
+    } else {
         report(safety, LAB_ELECTION_SAFETY, finding);
     }
 }
 
 static void check_election(struct safety *safety, int member, uint64_t term)
 {
+    const struct entries *log = &safety->members[member].log;
     check_only_leader(safety, member, term);
-
-    const struct leader *leader = add_leader(safety, member, term);
-    for (size_t i = 0; i < safety->committed.count; i++)
-        check_complete(safety, leader, i + 1, &safety->committed.items[i]);
-    for (size_t i = 0; i < safety->rival_count; i++)
-        check_complete(safety, leader, safety->rivals[i].index, &safety->rivals[i].entry);
+    const struct leader *leader = add_leader(safety, member, term, log->items, log->count);
 
     for (size_t i = 0; i < safety->typed_safe.count; i++) {
         const struct entry *entry = &safety->typed_safe.items[i];
@@ -282,17 +283,23 @@ static void commit_log(struct safety *safety, const struct entries *log, uint64_
     for (size_t i = known; i < end; i++) {
         struct entry entry = log->items[i];
         entry.member = member;
-        entry.in_term = term;
+        entry.in_term =
+            MAX(term, entry.term); /* a member's term is below its entry's if its disk has lost the term */
         commit_entry(safety, i + 1, entry);
     }
 }
 
-static struct replication *replication_of(struct safety *safety, uint64_t term)
+/* Returns the record for the term of the log's entry `index`. The first log with an entry of a term is its leader's. */
+static struct replication *replication_of(struct safety *safety, const struct entries *log, uint64_t index)
 {
+    uint64_t term = log->items[index - 1].term;
     for (size_t i = safety->replication_count; i > 0; i--)
         if (safety->replications[i - 1].term == term) return &safety->replications[i - 1];
+
+    while (index > 1 && log->items[index - 2].term == term) index--;
     ARRAY_ADD(safety->replications, safety->replication_count,
-              (struct replication){term, .leader = LAB_NOBODY});
+              (struct replication){term, .leader = LAB_NOBODY, .first = index,
+                                   .chain = log->items[index - 1].chain});
     return &safety->replications[safety->replication_count - 1];
 }
 
@@ -306,7 +313,10 @@ static void count_copy(struct safety *safety, int number, const struct stage_mem
     if (safety_violations(safety)[LAB_ELECTION_SAFETY].is_broken)
         return; /* a term no longer names the creator */
 
-    struct replication *replication = replication_of(safety, term);
+    struct replication *replication = replication_of(safety, log, stored);
+    /* A faulty follower may have put the entries after others than the leader's. That is no copy of the leader's log. */
+    if (stored < replication->first || log->items[replication->first - 1].chain != replication->chain) return;
+
     bool is_creator = state->role == RAFT_LEADER && term == state->term;
     if (is_creator) replication->leader = number;
     if (is_creator || (typed_term != 0 && replication->leader == LAB_NOBODY))
@@ -393,7 +403,9 @@ void safety_accept_typed(struct safety *safety, int number, uint64_t term, uint6
 
     for (size_t i = 0; i < member->log.count; i++) {
         const struct entry *entry = &member->log.items[i];
-        if (!has_term(&safety->typed_terms, entry->term)) append(&safety->typed_terms, *entry);
+        /* The entries before the first of a term are the log with which that term's leader was elected. */
+        if (entry->term != 0 && leader_of(safety, entry->term) == NULL)
+            add_leader(safety, LAB_NOBODY, entry->term, member->log.items, i);
         if (i < safe && i == safety->typed_safe.count) append(&safety->typed_safe, *entry);
     }
 }

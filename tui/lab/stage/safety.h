@@ -56,7 +56,8 @@ size_t safety_call(struct safety *safety, struct call_request request);
 /* Records that a call has succeeded. `value` is what a get has read; NULL: no such key. */
 void safety_answer(struct safety *safety, size_t call, const char *value);
 /* Records that a member has applied a write, which the call `call` has sent. A write of a typed state has no call that
- * the checker knows. It counts as begun and answered when the first member applies it. */
+ * the checker knows. It counts as begun and answered when the first member applies it. `index` and `term` identify it:
+ * they say where it was first logged, even if a faulty follower has put it elsewhere. */
 void safety_applied_write(struct safety *safety, size_t call, struct call_request write, uint64_t index,
                           uint64_t term);
 /* Reports that a request has taken effect twice, which violates linearizability. */
