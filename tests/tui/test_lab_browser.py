@@ -540,7 +540,7 @@ def test_timeouts_and_delays_are_set_in_a_form(browser):
 # Where the page answers each of the guide's exam questions, and with what.
 ANSWERS = [
     ("#texts", "cannot occur.*fall at entry 5"),
-    ("#answers", "Entries 1 to 2 of S1 S2 S3 S4 S5 are safe.*S4 can win without it"),
+    ("#answers", "Entries 1 to 2 of S1 S2 S3 S4 S5 are safe.*Entry 3 of term 2 .S1 S2 S3. is undecided, and can be lost if S4 wins"),
     ("#texts", "cannot occur.*must be equal"),
     ("#variables", "S43S18898"),
     ("#story", r"^([\d.]+ sS\d (starts an election for term \d\d|does not vote for S\d in term \d\d: it [a-zS ]+\d??))+$"),
@@ -553,6 +553,10 @@ ANSWERS = [
     ("#story", "S2 does not vote for S1 in term 3: its own log is newer"),
     ("#story", "S2 does not vote for S3 in term 1: it has voted for S1"),
     ("#texts", "S2 became leader of term 2 without entry 3"),
+    ("#answers", r"Entries 6 to 7 of term 4 \(S6\) are doomed"),
+    ("#off", "fast backtracking"),
+    ("#texts", "one request has changed x twice"),
+    ("#texts", "S1 answered a read of x with a value that was overwritten"),
 ]
 
 
@@ -563,6 +567,13 @@ def test_the_exam_questions_of_the_guide_are_answered(browser):
     for row, (place, answer) in zip(rows, ANSWERS, strict=True):
         enter(browser, *re.findall("`(.*?)`", row))
         assert re.search(answer, browser.text(place)), row
+
+
+@live
+def test_a_property_that_cannot_be_judged_has_no_tick(browser):
+    browser.open(FREE_PLAY)
+    enter(browser, "logs 1 2 leader term 3 / 1 2 / 1", "rule up-to-date off", "timeout S3", "run 1s")
+    assert "? Leader Completeness" in browser.text("#properties")
 
 
 @live

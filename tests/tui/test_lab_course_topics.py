@@ -1,4 +1,4 @@
-"""Poses the guide's exam questions about fates, backtracking, retries and reads, and looks at what a class sees."""
+"""Poses the guide's exam questions about retries and reads, and looks at what a class sees."""
 import re
 
 import pytest
@@ -6,7 +6,6 @@ from test_lab_exam import events, question  # noqa: F401
 
 
 def test_the_guide_has_the_right_answers(events):  # noqa: F811
-    assert "fast backtracking" in events(question(16))
     assert "one request has changed x twice" in events(question(17))
 
     story = events(question(18))

@@ -292,7 +292,7 @@ def test_a_rule_stays_off_when_the_cluster_starts_again(lab):
 
 def test_the_lesson_in_the_guide_works(tmp_path):
     guide = (SOURCE / "doc/laboratory.md").read_text(encoding="utf-8")
-    (tmp_path / "own.lesson").write_text(textwrap.dedent(re.search(r"    format: 5\n.*?\n\n(?=\|)", guide, re.DOTALL)[0]))
+    (tmp_path / "own.lesson").write_text(textwrap.dedent(re.search(r"    format: 6\n.*?\n\n(?=\|)", guide, re.DOTALL)[0]))
     run_lab("--check", "--lesson", tmp_path / "own.lesson")
 
 

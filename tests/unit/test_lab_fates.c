@@ -217,10 +217,10 @@ static void the_answer_names_each_entry_of_figure_7_once(void **state)
     static const char *const lines[] = {"Entries 1 to 9 of S1 S2 S4 S5 are safe",
                                         "Entry 10 of term 6 (S1 S4 S5) is undecided",
                                         "Entry 11 of term 6 (S4) is undecided",
-                                        "Entry 11 of term 7 (S5) is undecided",
-                                        "Entry 6 of term 4 (S6) is doomed",
-                                        "Entry 4 of term 2 (S7) is doomed",
-                                        "Entry 7 of term 3 (S7) is doomed"};
+                                        "Entries 11 to 12 of term 7 (S5) are undecided",
+                                        "Entries 6 to 7 of term 4 (S6) are doomed",
+                                        "Entries 4 to 6 of term 2 (S7) are doomed",
+                                        "Entries 7 to 11 of term 3 (S7) are doomed"};
     struct buf text = {0};
     struct session *session = BEGIN("figure 7");
     (void)state;
@@ -230,7 +230,6 @@ static void the_answer_names_each_entry_of_figure_7_once(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(lines); i++, line = strchr(line, '\n') + 1)
         if (strncmp(line, lines[i], strlen(lines[i])) != 0) fail_msg("%s", buf_string(&text));
     assert_string_equal(line, "");
-    assert_non_null(strstr(buf_string(&text), "The same holds up to entry 11.\n"));
     buf_deinit(&text);
     session_free(session);
 }

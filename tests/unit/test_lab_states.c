@@ -243,8 +243,8 @@ static void the_answers_name_voters_and_rivals(void **state)
 
     assert_non_null(strstr(buf_string(&text), "S4 can win, with the votes of S2 S3 S4 S6 S7.\n"));
     assert_non_null(strstr(buf_string(&text), "S6 cannot win: its log is behind S1 S2 S4 S5.\n"));
-    assert_non_null(strstr(buf_string(&text), "Entry 10 of term 6 (S1 S4 S5) is undecided: it can still be "
-                                              "committed, and it can be lost, since S2"));
+    assert_non_null(
+        strstr(buf_string(&text), "Entry 10 of term 6 (S1 S4 S5) is undecided, and can be lost if S2 wins"));
     buf_deinit(&text);
     session_free(session);
 }
@@ -273,7 +273,7 @@ static void the_answers_heed_late_votes_long_logs_and_broken_rules(void **state)
     struct buf run = {0};
     buf_printf(&run, "logs 1 leader term 1 / 1 2 / 1\ncut S1\n");
     for (int i = 0; i < LAB_ENTRIES_MAX + 5; i++) buf_printf(&run, "put x=1 S1\nrun 2ms\n");
-    assert_answers(buf_string(&run), "Entry 2 of term 1 (S1) is undecided");
+    assert_answers(buf_string(&run), "Entries 2 to 54 of term 1 (S1) are undecided");
     buf_deinit(&run);
 }
 

@@ -267,10 +267,11 @@ static void describe_run(const struct panel *panel)
     for (enum lab_property i = 0; i < LAB_PROPERTIES && panel->picture->panel_count < 2; i++)
         if (panel->frame->violations[i].is_broken)
             buf_append_string(add_paragraph(panel, STYLE_BAD), lab_violation_text(panel->frame, i).text);
-    for (enum lab_property i = 0; i < LAB_PROPERTIES && panel->picture->panel_count == 0; i++)
-        if (panel->frame->violations[i].doubt != LAB_NO_DOUBT && !panel->frame->settings.is_without_raft)
-            buf_append_string(add_paragraph(panel, STYLE_WARNING), lab_violation_text(panel->frame, i).text);
     const struct lesson *lesson = panel->controller->lesson;
+    for (enum lab_property i = 0; i < LAB_PROPERTIES && panel->picture->panel_count == 0; i++)
+        if (panel->frame->violations[i].doubt != LAB_NO_DOUBT && lesson == NULL &&
+            !panel->frame->settings.is_without_raft)
+            buf_append_string(add_paragraph(panel, STYLE_WARNING), lab_violation_text(panel->frame, i).text);
     if (lesson != NULL)
         lab_say(add_paragraph(panel, STYLE_GOOD), session_history(panel->controller->session)->task[0] != 0
                                                       ? SAY_HAND_IN

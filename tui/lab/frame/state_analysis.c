@@ -1,6 +1,7 @@
 /* Computes who can win an election, and which entries are safe, undecided or doomed. */
 #include "tui/lab/frame/state_analysis.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "tui/lab/frame/log_compare.h"
 #include "tui/lab/words/words.h"
@@ -456,20 +457,25 @@ static void say_series(const struct lab_frame *frame, const struct lab_fates *fa
     enum lab_fate fate = lab_fate_of(fates, member, first);
     unsigned holders = holders_of(frame, member, first);
     int rival = fates->safe.rival[member];
-    enum lab_text text = fate == LAB_FATE_DOOMED ? SAY_IS_DOOMED : SAY_FATE_UNKNOWN;
+    enum lab_text text = fate == LAB_FATE_DOOMED ? SAY_FATE_DOOMED : SAY_FATE_UNKNOWN;
     if (fate == LAB_FATE_UNDECIDED) {
         /* Prefer a rival that can win at once. */
-        text = SAY_IS_UNDECIDED_LATER;
-        for (int i = 0; i < (int)frame->members && text != SAY_IS_UNDECIDED; i++) {
+        text = SAY_FATE_UNDECIDED_LATER;
+        for (int i = 0; i < (int)frame->members && text != SAY_FATE_UNDECIDED; i++) {
             if (lab_has(holders, i) || !chance_in_new_election(frame, (size_t)i).can_win) continue;
-            text = SAY_IS_UNDECIDED;
+            text = SAY_FATE_UNDECIDED;
             rival = i;
         }
     }
 
-    lab_say(out, text, LAB_NUMBER(first), LAB_NUMBER(log_term(frame, member, first)), names_of(holders).text,
-            lab_name(rival));
-    if (last > first) lab_say(out, last == first + 1 ? SAY_SO_IS_NEXT : SAY_SO_ARE_NEXT, LAB_NUMBER(last));
+    const struct lab_string names = names_of(holders);
+    const struct lab_value values[] = {{"index", LAB_NUMBER(first)},
+                                       {"last", LAB_NUMBER(last)},
+                                       {"term", LAB_NUMBER(log_term(frame, member, first))},
+                                       {"holders", names.text},
+                                       {"rival", lab_name(rival)}};
+    lab_fill(out, lab_text(last > first ? SAY_SEVERAL_ENTRIES : SAY_ONE_ENTRY), values, ARRAY_COUNT(values));
+    lab_fill(out, lab_text(text), values, ARRAY_COUNT(values));
     buf_append_byte(out, '\n');
 }
 
