@@ -1,7 +1,7 @@
 /* property_oracle: judges the laboratory's six properties by their definitions, from the frames of a run.
  *
- * It shares no code with the laboratory's checker, remembers everything, and tries every order of the clients' calls. The
- * frames must show whole logs, the voters must not change, and clients must use one key and never retry. The
+ * It shares no code with the laboratory's checker, remembers everything, and tries every order of the clients' calls.
+ * The frames must show whole logs, the voters must not change, and clients must use one key and never retry. The
  * entries of a typed state must be puts of different values. */
 #ifndef TESTS_UNIT_PROPERTY_ORACLE_H
 #define TESTS_UNIT_PROPERTY_ORACLE_H

@@ -1,6 +1,6 @@
 /* state_analysis: answers typical exam questions about a cluster's state (frame.h): who can win an election, which
- * entries are safe or doomed, and whether the state can occur at all. It assumes that all rules of Raft hold from now on, and
- * that each message in flight may arrive or be lost. */
+ * entries are safe or doomed, and whether the state can occur at all. It assumes that all rules of Raft hold from now
+ * on, and that each message in flight may arrive or be lost. */
 #ifndef TUI_LAB_FRAME_STATE_ANALYSIS_H
 #define TUI_LAB_FRAME_STATE_ANALYSIS_H
 

@@ -16,8 +16,8 @@
 enum { SEARCH_MEMBERS = 3, SEARCH_MOVES_MAX = 4 };
 
 /* Searches with these rules off, and writes the result to the player's history. A violation adds two branches: the
- * violating run, and the same moves with all rules on. The first has its mistake marked (mistake.h). The player is left at the end of the violating run. A
- * stopped search resumes if the rules are the same. */
+ * violating run, and the same moves with all rules on. The first has its mistake marked (mistake.h). The player is left
+ * at the end of the violating run. A stopped search resumes if the rules are the same. */
 struct error *search_violation(struct player *player, unsigned rules_off) __attribute__((warn_unused_result));
 
 #endif

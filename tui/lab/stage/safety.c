@@ -254,7 +254,7 @@ static struct entry *find_commit(struct safety *safety, uint64_t index, const st
     return NULL;
 }
 
-/* Records a commit. Delayed messages let an old leader commit after newer ones have come and gone, so all are checked. */
+/* Records a commit. An old leader can commit after newer ones have come and gone, so all leaders are checked. */
 static void commit_entry(struct safety *safety, uint64_t index, struct entry entry)
 {
     struct entry *known = find_commit(safety, index, &entry);
@@ -283,8 +283,7 @@ static void commit_log(struct safety *safety, const struct entries *log, uint64_
     for (size_t i = known; i < end; i++) {
         struct entry entry = log->items[i];
         entry.member = member;
-        entry.in_term =
-            MAX(term, entry.term); /* a member's term is below its entry's if its disk has lost the term */
+        entry.in_term = MAX(term, entry.term); /* a spoiled disk may have lowered `term` */
         commit_entry(safety, i + 1, entry);
     }
 }
@@ -314,7 +313,7 @@ static void count_copy(struct safety *safety, int number, const struct stage_mem
         return; /* a term no longer names the creator */
 
     struct replication *replication = replication_of(safety, log, stored);
-    /* A faulty follower may have put the entries after others than the leader's. That is no copy of the leader's log. */
+    /* A faulty follower may have put the entries after others than the leader's. Such a copy does not count. */
     if (stored < replication->first || log->items[replication->first - 1].chain != replication->chain) return;
 
     bool is_creator = state->role == RAFT_LEADER && term == state->term;
