@@ -339,7 +339,7 @@ def test_a_run_of_an_earlier_release_opens_where_it_was_saved(lab):
 
 def test_a_rule_is_switched_off_and_its_violation_found(lab):
     session = lab()
-    session.send("X").wait("one-vote", "stale-reply")
+    session.send("X").wait("Elections", "one-vote", "timer-reset")
     session.send("1").wait("off: one-vote", "✓ Election Safety")
     session.send("F").expect("Searching")
     session.wait("Found, in 2 moves", "✗ Election Safety", "have both become leader of term 1", absent="Searching")

@@ -10,6 +10,7 @@
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/frame/state_analysis.h"
 #include "tui/lab/picture/paragraph.h"
+#include "tui/lab/rule_topics.h"
 #include "tui/lab/session/grammar.h"
 #include "tui/lab/session/random_run.h"
 #include "tui/lab/session/search.h"
@@ -79,11 +80,16 @@ const char *controller_error(const struct controller *controller)
     return controller->status[0] != 0 && controller->status_is_error ? controller->status : NULL;
 }
 
+bool controller_is_plain(const struct controller *controller)
+{
+    return controller->is_plain || controller->is_projected;
+}
+
 static struct lab_picture choice_of_messages(const struct controller *controller)
 {
     return (struct lab_picture){.frame = session_frame(controller->session),
                                 .message = controller->message,
-                                .is_plain = controller->is_plain,
+                                .is_plain = controller_is_plain(controller),
                                 .shows_heartbeats = controller->shows_heartbeats};
 }
 
@@ -171,8 +177,18 @@ static struct error *run_picture(struct controller *controller, const struct lab
     size_t picture = !controller->is_plain;
     if (words->count > 0) TRY(lab_parse_choice(words->items[0], pictures, &picture));
     controller->is_plain = picture == 1;
-    controller->shows_variables = false;
+    controller->shows_variables = controller->is_projected = false;
     return NULL;
+}
+
+static struct error *run_projector(struct controller *controller, const struct lab_words *words)
+{
+    return lab_parse_switch(lab_word(words, 0), controller->is_projected, &controller->is_projected);
+}
+
+static struct error *run_properties(struct controller *controller, const struct lab_words *words)
+{
+    return lab_parse_switch(lab_word(words, 0), controller->shows_properties, &controller->shows_properties);
 }
 
 static struct error *run_heartbeats(struct controller *controller, const struct lab_words *words)
@@ -308,6 +324,11 @@ static struct error *run_go(struct controller *controller, const struct lab_word
     return controller->lesson == NULL ? run_lesson(controller, words) : controller_go_on(controller);
 }
 
+static struct error *run_onward(struct controller *controller, const struct lab_words *words)
+{
+    return controller->lesson == NULL ? run_lesson(controller, words) : controller_go_onward(controller);
+}
+
 static struct error *run_page(struct controller *controller, const struct lab_words *words)
 {
     uint64_t page;
@@ -315,17 +336,32 @@ static struct error *run_page(struct controller *controller, const struct lab_wo
     return controller_turn_to(controller, page);
 }
 
+/* Lists the rules from `first` up to, but not including, `end` under the headings of their topics. */
+static void list_rules(const struct lab_frame *frame, enum lab_rule first, enum lab_rule end,
+                       struct buf *text)
+{
+    for (enum rule_topic topic = 0; topic < RULE_TOPICS; topic++) {
+        bool has_heading = false;
+        for (enum lab_rule i = first; i < end; i++) {
+            if (rule_topic_of(i) != topic) continue;
+            if (!has_heading) buf_printf(text, "%s\n", rule_topic_title(topic));
+            has_heading = true;
+            buf_printf(text, "  %s  %s  %-15s %s\n", i < LAB_COMMON_RULES ? LAB_NUMBER(i + 1) : " ",
+                       lab_text((frame->rules_off >> i & 1) != 0 ? SAY_OFF : SAY_ON), lab_rule_name(i),
+                       lab_rule_text(i));
+        }
+    }
+}
+
 static struct error *run_rules(struct controller *controller)
 {
     const struct lab_frame *frame = session_frame(controller->session);
     struct buf *text = open_overlay(controller, OVERLAY_RULES, SAY_KEY_RULES);
     lab_say(text, SAY_RULES_HOW);
-    for (enum lab_rule i = 0; i < LAB_RULES; i++) {
-        if (i == LAB_COMMON_RULES) lab_say(text, SAY_RULES_OF_PAPER);
-        buf_printf(text, "  %s  %s  %-15s %s\n", i < LAB_COMMON_RULES ? LAB_NUMBER(i + 1) : " ",
-                   lab_text((frame->rules_off >> i & 1) != 0 ? SAY_OFF : SAY_ON), lab_rule_name(i),
-                   lab_rule_text(i));
-    }
+    list_rules(frame, 0, LAB_COMMON_RULES, text);
+    lab_say(text, SAY_RULES_OF_PAPER);
+    list_rules(frame, LAB_COMMON_RULES, LAB_RULES, text);
+
     lab_say(text, SAY_PROPERTIES_ARE);
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
         lab_say(text, SAY_PROPERTY_IS, lab_text(lab_properties[i].title),
@@ -416,10 +452,20 @@ static const struct {
     const char *name;
     struct error *(*run)(struct controller *controller, const struct lab_words *words);
 } with_arguments[] = {
-    {"speed", run_speed},         {"select", run_select},   {"pick", run_pick},
-    {"lesson", run_lesson},       {"go", run_go},           {"page", run_page},
-    {"save", run_save},           {"picture", run_picture}, {"heartbeats", run_heartbeats},
-    {"variables", run_variables}, {"scroll", run_scroll},
+    {"speed", run_speed},
+    {"select", run_select},
+    {"pick", run_pick},
+    {"lesson", run_lesson},
+    {"go", run_go},
+    {"page", run_page},
+    {"save", run_save},
+    {"picture", run_picture},
+    {"heartbeats", run_heartbeats},
+    {"variables", run_variables},
+    {"scroll", run_scroll},
+    {"projector", run_projector},
+    {"properties", run_properties},
+    {"onward", run_onward},
 };
 
 /* The other commands of kind LAB_SCREEN. */
@@ -523,6 +569,7 @@ static void tell_search(struct controller *controller)
     }
     controller->plays = false;
     controller->pauses_at_mistake = true;
+    controller->shows_properties = true; /* they stay in sight on the branch with all rules, for comparison */
     controller_tell(controller, SAY_FOUND, LAB_NUMBER(result->moves));
 }
 
@@ -559,7 +606,8 @@ static struct error *check_line(struct controller *controller, const struct lab_
     const struct lab_frame *frame = session_frame(controller->session);
     if (lab_command_is(command, "format,task,predicted,mistake"))
         return lab_error(ERROR_INVALID, SAY_FOR_FILES, command->name);
-    if (frame->is_live && lab_command_is(command, "lesson,go,rules,save,variables,summary,questions"))
+    if (frame->is_live &&
+        lab_command_is(command, "lesson,go,onward,rules,save,variables,properties,summary,questions"))
         return lab_error(ERROR_INVALID, SAY_NOT_FOR_PROCESSES, command->name);
     TRY(grammar_check_command(line, frame));
     return command->kind == LAB_SETUP ? controller_check_saved(controller) : NULL;
@@ -605,7 +653,7 @@ static struct error *do_line(struct controller *controller, char *line)
 
     controller->command = command;
     /* Another command cancels a pending confirmation, except Enter when it only reopens the list of lessons. */
-    bool opens_list = controller->lesson == NULL && lab_command_is(command, "go");
+    bool opens_list = controller->lesson == NULL && lab_command_is(command, "go,onward");
     if (command != controller->warned && !opens_list) controller->warned = NULL;
     if (command->kind != LAB_SCREEN) grammar_strip_comment(line);
     TRY(check_line(controller, command, line));
@@ -666,7 +714,7 @@ static void pause_at_mistake(struct controller *controller, uint64_t before)
 void controller_advance(struct controller *controller, int64_t nanoseconds)
 {
     if (!controller->plays) return;
-    bool is_slow = controller->is_plain && controller_explained(controller) != NULL;
+    bool is_slow = controller_is_plain(controller) && controller_explained(controller) != NULL;
     int64_t clock =
         controller->clock + (int64_t)((double)nanoseconds * controller->speed * (is_slow ? SLOW_MOTION : 1));
     enum controller_lesson state = controller_lesson(controller);

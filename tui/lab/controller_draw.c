@@ -196,8 +196,9 @@ static void describe_page(const struct panel *panel)
 {
     const struct controller *controller = panel->controller;
     const struct lesson_page *page = panel->page;
-    if (controller->hints == 0 && controller_may_say(controller, &page->text, &page->must))
+    if (controller_may_say(controller, &page->text, &page->must))
         add_phrase(panel, STYLE_NORMAL, "", &page->text);
+    panel->picture->may_drop_first = controller->hints > 0 && panel->picture->panel_count > 0;
     if (controller->state == PAGE_READ && lesson_say(&page->ask) != NULL) {
         add_phrase(panel, STYLE_ACCENT, "? ", &page->ask);
         if (page->choices.count > 0) describe_choices(panel);
@@ -214,9 +215,12 @@ static void describe_lesson(const struct panel *panel)
 {
     const struct controller *controller = panel->controller;
     struct deviation deviation = controller_deviation(controller);
+    bool is_in_scene = controller->play_until != NULL && !controller->shows;
+    panel->picture->is_text_idle = is_in_scene;
+
     if (deviation.reason != SAY_NOTHING)
         describe_deviation(panel, deviation);
-    else if (controller->play_until != NULL && !controller->shows) /* the page's text is not true yet */
+    else if (is_in_scene) /* the page's text is not true yet */
         lab_say(add_paragraph(panel, STYLE_NORMAL), SAY_WATCH);
     else if (controller->state == PAGE_ANSWERED)
         describe_answer(panel);
@@ -244,9 +248,11 @@ static void describe_free_play(const struct panel *panel)
     if (figure != NULL && has_room) lab_say(add_paragraph(panel, STYLE_NORMAL), figure->caption);
     if (is_sound && (controller->shows_variables || controller->keeps_welcome) &&
         waits_for_timeout(panel->frame))
-        lab_say(add_paragraph(panel, STYLE_WARNING), SAY_NOBODY_CAMPAIGNS);
+        panel->picture->advice = lab_text(SAY_NOBODY_CAMPAIGNS);
 
-    panel->picture->is_welcome = has_room && panel->picture->panel_count == 0 && !controller->shows_variables;
+    bool is_empty = panel->picture->panel_count == 0 && panel->picture->advice == NULL;
+    bool is_wanted = controller->keeps_welcome || !controller->shows_variables;
+    panel->picture->is_welcome = has_room && is_empty && is_wanted;
     if (panel->picture->is_welcome)
         buf_printf(add_paragraph(panel, STYLE_NORMAL), "%s%s", lab_text(SAY_WELCOME),
                    lab_text(SAY_WHY_FIRST));
@@ -267,7 +273,11 @@ static void describe_run(const struct panel *panel)
     for (enum lab_property i = 0; i < LAB_PROPERTIES && panel->picture->panel_count < 2; i++)
         if (panel->frame->violations[i].is_broken)
             buf_append_string(add_paragraph(panel, STYLE_BAD), lab_violation_text(panel->frame, i).text);
+
     const struct lesson *lesson = panel->controller->lesson;
+    bool has_moved = panel->frame->event != (lesson != NULL ? panel->controller->opened : 0);
+    panel->picture->is_text_idle = has_moved && panel->picture->panel_count == 0;
+
     for (enum lab_property i = 0; i < LAB_PROPERTIES && panel->picture->panel_count == 0; i++)
         if (panel->frame->violations[i].doubt != LAB_NO_DOUBT && lesson == NULL &&
             !panel->frame->settings.is_without_raft)
@@ -373,6 +383,24 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     }
 }
 
+/* On a projector, the bottom line has only the title, the key of the remote, and the way out. */
+static void draw_projector_keys(struct controller *controller, struct canvas *canvas, int y)
+{
+    static const struct lab_command step = {.shown = "PgDn", .typed = "{step}"};
+    bool steps = controller_remote_steps(controller);
+    const struct lab_command *forward = steps ? &step : lab_command_of_line("onward"),
+                             *leave = lab_command_of_line("projector");
+    const char *forward_label = lab_text(steps ? SAY_KEY_STEP : SAY_KEY_GO_ON),
+               *leave_label = lab_text(SAY_KEY_LEAVE_PROJECTOR);
+
+    struct lab_string keys =
+        lab_printf("%s %s  %s %s ", forward->shown, forward_label, leave->shown, leave_label);
+    int x = canvas->width - canvas_text_width(canvas, bytes_from_string(keys.text));
+    canvas_put(canvas, 1, y, x - 2, STYLE_DIM, buf_bytes(&controller->title));
+    x = draw_button(controller, canvas, x, y, forward, forward_label);
+    draw_button(controller, canvas, x, y, leave, leave_label);
+}
+
 /* Draws the status message. A long error takes several rows instead of being cut, because its end says what to do. */
 static void draw_status(struct controller *controller, struct canvas *canvas)
 {
@@ -403,6 +431,8 @@ static void draw_bottom(struct controller *controller, struct canvas *canvas)
         draw_status(controller, canvas);
     else if (controller->places.is_text_cut && (canvas->width < 80 || canvas->height < 24))
         canvas_left(canvas, 1, y, canvas->width - 2, STYLE_WARNING, lab_text(SAY_TOO_SMALL));
+    else if (controller->is_projected)
+        draw_projector_keys(controller, canvas, y);
     else
         draw_buttons(controller, canvas, y);
 }
@@ -416,6 +446,14 @@ static void write_title(const struct controller *controller, struct buf *title)
     buf_append_string(title, lesson_say(&controller->lesson->title));
     if (controller_page_open(controller) != NULL)
         buf_printf(title, " %zu/%zu", controller->page + 1, controller->lesson->page_count);
+}
+
+/* The properties appear when the user asks for them, tries to break one by switching a rule off, or has broken one. */
+static bool shows_properties(const struct controller *controller)
+{
+    const struct lab_frame *frame = session_frame(controller->session);
+    return frame->is_checked &&
+           (controller->shows_properties || frame->rules_off != 0 || !lab_is_safe(frame));
 }
 
 void controller_picture(struct controller *controller, struct lab_picture *picture)
@@ -432,7 +470,10 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
         .end = history->journal.end,
         .member = controller->member,
         .message = controller->message,
-        .is_plain = controller->is_plain,
+        .is_plain = controller_is_plain(controller),
+        .is_projected = controller->is_projected,
+        .shows_properties = shows_properties(controller),
+        .has_lesson = controller->lesson != NULL,
         .is_large = controller->is_large && controller->is_plain && !controller->shows_variables &&
                     controller_page_open(controller) != NULL,
         .shows_heartbeats = controller->shows_heartbeats,

@@ -1,5 +1,5 @@
-/* controller_internal: declarations shared by controller.c (commands), controller_keys.c, controller_lesson.c and
- * controller_draw.c. */
+/* controller_internal: declarations shared by controller.c (commands), controller_keys.c, controller_lesson.c,
+ * controller_remote.c and controller_draw.c. */
 #ifndef TUI_LAB_CONTROLLER_INTERNAL_H
 #define TUI_LAB_CONTROLLER_INTERNAL_H
 
@@ -56,7 +56,8 @@ struct controller {
     int member;
     uint64_t message; /* the number of the selected message; 0: the next one to arrive */
     bool is_plain, shows_heartbeats, is_large, shows_variables;
-    unsigned scrolled; /* how many of the newest entries are scrolled off the screen */
+    bool is_projected, shows_properties; /* unlike the above, no lesson changes these */
+    unsigned scrolled;                   /* how many of the newest entries are scrolled off the screen */
     bool plays;
     bool pauses_at_mistake; /* the user has run `find`; an export plays on */
     double speed;
@@ -134,6 +135,8 @@ void controller_remember_action(struct controller *controller, const char *line,
                                 uint32_t deviation_checksum, const struct lab_frame *after);
 /* Whether the action lies in the past of the current branch, and so has not been undone. */
 bool controller_is_in_effect(const struct controller *controller, const struct student_action *action);
+/* Whether the picture is one with the ring, which folds heartbeats away and slows down for messages. */
+bool controller_is_plain(const struct controller *controller);
 /* Returns the message whose explanation is on the screen, or NULL. */
 const struct lab_message *controller_explained(const struct controller *controller);
 
@@ -197,5 +200,12 @@ struct error *controller_change_edition(struct controller *controller) __attribu
 struct error *controller_show_task(struct controller *controller) __attribute__((warn_unused_result));
 /* Shows the next hint. It never fails. */
 struct error *controller_hint(struct controller *controller);
+
+/* ---- a presentation remote ---- */
+
+/* Whether PgDn and PgUp step through the run, instead of turning pages. */
+bool controller_remote_steps(const struct controller *controller);
+/* Handles PgDn in a lesson. It acts like Enter, but does not stop at a task that has a solution: it plays that. */
+struct error *controller_go_onward(struct controller *controller) __attribute__((warn_unused_result));
 
 #endif

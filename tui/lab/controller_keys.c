@@ -21,7 +21,7 @@ static void open_prompt(struct controller *controller, const char *initial)
 static void type_line(struct controller *controller, const char *typed)
 {
     const struct lab_message *message = controller_explained(controller);
-    bool folds = controller->is_plain && !controller->shows_heartbeats;
+    bool folds = controller_is_plain(controller) && !controller->shows_heartbeats;
     if (message == NULL && strstr(typed, "{message}") != NULL) {
         controller_warn(controller, lab_text(SAY_NO_MESSAGE_UNDER_WAY));
         return;
@@ -178,6 +178,8 @@ void controller_press(struct controller *controller, uint32_t key)
         open_prompt(controller, "");
     } else if (key == INPUT_WHEEL_DOWN || key == INPUT_WHEEL_UP) {
         type_line(controller, key == INPUT_WHEEL_DOWN ? "{step}" : "{back}");
+    } else if (controller_remote_steps(controller) && (key == INPUT_PAGE_DOWN || key == INPUT_PAGE_UP)) {
+        type_line(controller, key == INPUT_PAGE_DOWN ? "{step}" : "{back}");
     } else if (controller_offers_choices(controller) && key >= '1' &&
                key - '0' <= controller_page_open(controller)->choices.count) {
         controller_choose(controller, key - '0');

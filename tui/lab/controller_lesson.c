@@ -925,7 +925,7 @@ struct error *controller_go_on(struct controller *controller)
     if (state == CONTROLLER_PLAYS_SCENE) {
         skip_scene(controller);
     } else if (controller_offers_choices(controller) &&
-               (!controller->was_asked_to_choose || controller->lesson->is_homework)) {
+               (!controller->was_asked_to_choose || session_history(controller->session)->task[0] != 0)) {
         controller->was_asked_to_choose = true;
         controller_tell(controller, SAY_PREDICT_FIRST, LAB_NUMBER(page->choices.count));
     } else if (state != CONTROLLER_OFF_TRACK && lesson_has_answer(page) && controller->state == PAGE_READ) {

@@ -6,7 +6,7 @@
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/lab/picture/paragraph.h"
 
-enum { TOP_ROWS = 2, WHY_ROWS = 2, NOTICES_SHORT = 26 };
+enum { TOP_ROWS = 2, WHY_ROWS = 2, NOTICES_SHORT = 26, NOTICES_LONG = 44 };
 
 const struct signs *signs_of(const struct canvas *canvas)
 {
@@ -76,6 +76,37 @@ void draw_add_place(struct lab_places *places, struct lab_place place)
     places->items[places->count++] = place;
 }
 
+struct border {
+    const char *top_left, *top_right, *bottom_left, *bottom_right, *horizontal, *vertical;
+};
+
+static const struct border *border_of(const struct canvas *canvas, bool is_strong)
+{
+    static const struct border borders[2][2] = {
+        {{"╭", "╮", "╰", "╯", "─", "│"}, {"╔", "╗", "╚", "╝", "═", "║"}},
+        {{"+", "+", "+", "+", "-", "|"}, {"#", "#", "#", "#", "=", "#"}},
+    };
+    return &borders[canvas->glyphs->ascii][is_strong];
+}
+
+void draw_box(struct canvas *canvas, struct area box, enum style style, bool is_strong)
+{
+    const struct border *border = border_of(canvas, is_strong);
+    for (int row = 0; row < box.height; row++) {
+        bool is_top = row == 0, is_bottom = row == box.height - 1;
+        canvas_fill(canvas, box.x, box.y + row, box.width, style,
+                    is_top || is_bottom ? border->horizontal : " ");
+        canvas_text(canvas, box.x, box.y + row, style,
+                    is_top      ? border->top_left
+                    : is_bottom ? border->bottom_left
+                                : border->vertical);
+        canvas_text(canvas, box.x + box.width - 1, box.y + row, style,
+                    is_top      ? border->top_right
+                    : is_bottom ? border->bottom_right
+                                : border->vertical);
+    }
+}
+
 static void draw_rule(struct canvas *canvas, int y, const char *title)
 {
     canvas_fill(canvas, 0, y, canvas->width, STYLE_BORDER, canvas->glyphs->horizontal);
@@ -132,9 +163,11 @@ static void write_notices(const struct lab_picture *picture, struct buf *out)
             buf_append_string(out, modes.items[i].text);
         }
     }
-    if (picture->frame->is_live) return;
 
-    if (out->size < NOTICES_SHORT) lab_say(out, picture->shows_variables ? SAY_TO_SUMMARY : SAY_TO_VARIABLES);
+    /* Name the keys of the other pictures as far as there is room. */
+    if (out->size < NOTICES_SHORT && !picture->frame->is_live)
+        lab_say(out, picture->shows_variables ? SAY_TO_SUMMARY : SAY_TO_VARIABLES);
+    if (out->size < NOTICES_LONG) lab_say(out, SAY_TO_PROJECTOR);
 }
 
 /* Draws the time line and returns its width. The past is bold, and events that the user has rewound are thin. A
@@ -217,6 +250,8 @@ static void draw_no_message(const struct lab_picture *picture, struct canvas *ca
                                       : SAY_NO_MESSAGE_UNDER_WAY));
     if (picture->is_plain && picture->panel_count > 0)
         draw_notes(picture, canvas, y + 1, WHY_ROWS);
+    else if (picture->advice != NULL)
+        paragraph_draw(canvas, y + 1, WHY_ROWS, STYLE_WARNING, picture->advice);
     else if (!frame->is_live && !picture->is_plain)
         canvas_left(canvas, 1, y + 1, canvas->width - 2, STYLE_DIM,
                     lab_note_text(frame, &frame->last_event).text);
@@ -238,7 +273,7 @@ static void draw_why(const struct lab_picture *picture, struct canvas *canvas, i
     paragraph_draw(canvas, y + 1, WHY_ROWS, STYLE_NORMAL, lab_explain(message).text);
 }
 
-static int panel_rows(const struct lab_picture *picture, const struct canvas *canvas)
+int draw_panel_rows(const struct lab_picture *picture, const struct canvas *canvas)
 {
     int rows = 0;
     for (size_t i = 0; i < picture->panel_count; i++) rows += paragraph_rows(canvas, picture->panel[i].text);
@@ -252,7 +287,10 @@ static void draw_panel(const struct lab_picture *picture, struct canvas *canvas,
         used +=
             paragraph_draw(canvas, y + used, rows - used, picture->panel[i].style, picture->panel[i].text);
     int gap = used > 0 && used + 2 < rows ? 1 : 0;
-    if (used == 0 || !picture->is_plain) draw_notes(picture, canvas, y + used + gap, rows - used - gap);
+    if (used == 0 || !picture->is_plain)
+        draw_notes(picture, canvas, y + used + gap, rows - used - gap);
+    else if (picture->advice != NULL) /* the events have taken its usual place */
+        paragraph_draw(canvas, y + used, rows - used, STYLE_WARNING, picture->advice);
 }
 
 static void draw_properties(const struct lab_frame *frame, struct canvas *canvas, int y)
@@ -263,47 +301,53 @@ static void draw_properties(const struct lab_frame *frame, struct canvas *canvas
         x += draw_property(frame, i, canvas->width < 120, canvas, x, y);
 }
 
-/* Draws the beginners' picture. A terminal has one font size, so the sentence stands out by the space around it. */
-static void draw_large(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
+/* Draws the picture for a projector, or the one for beginners, which has a title above it. */
+static void draw_slide(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
 {
-    int text = panel_rows(picture, canvas), rows = canvas->height - TOP_ROWS - 3;
-    int ring = plain_rows(picture->frame, rows, text), y = TOP_ROWS + ring + 2;
-    *places = (struct lab_places){.time_line = -1,
-                                  .bottom = canvas->height - 1,
-                                  .pointed = picture->pointed,
-                                  .is_text_cut = text > rows - ring};
-    draw_title(picture, canvas);
-    plain_draw(picture, canvas, (struct area){0, TOP_ROWS, canvas->width, ring}, places);
-
-    for (size_t i = 0; i < picture->panel_count; i++)
-        for (const char *line = picture->panel[i].text; *line != 0;) {
-            struct bytes part = paragraph_next_line(canvas, &line, canvas->width - 2);
-            canvas_put(canvas, (canvas->width - canvas_text_width(canvas, part)) / 2, y++, canvas->width,
-                       picture->panel[i].style == STYLE_NORMAL ? STYLE_TITLE : picture->panel[i].style, part);
-        }
-    if (picture->aside != NULL) draw_rule(canvas, TOP_ROWS + ring, picture->aside);
+    int top = picture->is_projected ? 0 : TOP_ROWS;
+    *places = (struct lab_places){.time_line = -1, .bottom = canvas->height - 1, .pointed = picture->pointed};
+    if (!picture->is_projected) {
+        draw_title(picture, canvas);
+        canvas_right(canvas, 0, 1, canvas->width, STYLE_DIM, lab_text(SAY_TO_PROJECTOR));
+    }
+    projector_draw(picture, canvas, (struct area){0, top, canvas->width, places->bottom - top}, places);
 }
 
-void lab_draw(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
+/* Draws the line above the panel. It has a remark on the panel, or the properties, or the key that shows them. */
+static void draw_panel_rule(const struct lab_picture *picture, struct canvas *canvas, int y,
+                            bool has_properties)
 {
-    if (picture->is_large) {
-        draw_large(picture, canvas, places);
-        return;
-    }
+    draw_rule(canvas, y, picture->aside);
+    if (picture->aside != NULL || has_properties || !picture->frame->is_checked) return;
 
-    /* These rows are shared by the cluster and the panel. The text has priority. */
-    int rows = canvas->height - TOP_ROWS - (1 + WHY_ROWS) - 1 - 1, text = panel_rows(picture, canvas);
-    int cluster = picture->shows_variables ? variables_rows(picture->frame, rows, text)
-                  : picture->is_plain      ? plain_rows(picture->frame, rows, text)
-                                           : detailed_rows(picture->frame, rows, text);
+    if (picture->shows_properties)
+        draw_properties(picture->frame, canvas, y);
+    else
+        canvas_text(canvas, 1, y, STYLE_DIM, lab_text(SAY_TO_PROPERTIES));
+}
+
+/* Returns the height of the cluster's picture, if it shares `rows` with the panel. The text has priority. */
+static int cluster_rows(const struct lab_picture *picture, const struct canvas *canvas, int rows)
+{
+    int text = draw_panel_rows(picture, canvas);
+    return picture->shows_variables ? variables_rows(picture->frame, rows, text)
+           : picture->is_plain      ? plain_rows(picture->frame, rows, text)
+                                    : detailed_rows(picture->frame, rows, text);
+}
+
+static void draw_screen(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
+{
+    int rows = canvas->height - TOP_ROWS - (1 + WHY_ROWS) - 1 - 1,
+        cluster = cluster_rows(picture, canvas, rows);
     struct area area = {.y = TOP_ROWS, .width = canvas->width, .height = cluster};
     int why = TOP_ROWS + cluster, panel = why + 1 + WHY_ROWS;
     *places = (struct lab_places){.time_line = 1,
                                   .pointed = picture->pointed,
                                   .bottom = canvas->height - 1,
-                                  .is_text_cut = text > rows - cluster};
+                                  .is_text_cut = draw_panel_rows(picture, canvas) > rows - cluster};
     draw_title(picture, canvas);
     places->width = draw_time_line(picture, canvas, places->time_line);
+
     bool has_properties = false;
     if (picture->shows_variables)
         variables_draw(picture, canvas, area, places);
@@ -311,9 +355,28 @@ void lab_draw(const struct lab_picture *picture, struct canvas *canvas, struct l
         has_properties = plain_draw(picture, canvas, area, places);
     else
         detailed_draw(picture, canvas, area, places);
+
     draw_why(picture, canvas, why);
-    draw_rule(canvas, panel, picture->aside);
-    if (picture->frame->is_checked && !has_properties && picture->aside == NULL)
-        draw_properties(picture->frame, canvas, panel);
+    draw_panel_rule(picture, canvas, panel, has_properties);
     draw_panel(picture, canvas, panel + 1, rows - cluster);
+}
+
+static void draw_once(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
+{
+    if (picture->is_projected || picture->is_large)
+        draw_slide(picture, canvas, places);
+    else
+        draw_screen(picture, canvas, places);
+}
+
+void lab_draw(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
+{
+    draw_once(picture, canvas, places);
+    if (!places->is_text_cut || !picture->may_drop_first) return;
+
+    struct lab_picture shorter = *picture;
+    shorter.panel_count--;
+    memcpy(shorter.panel, picture->panel + 1, shorter.panel_count * sizeof(*shorter.panel));
+    canvas_resize(canvas, canvas->width, canvas->height, canvas->glyphs);
+    draw_once(&shorter, canvas, places);
 }

@@ -1,7 +1,8 @@
 /* draw: draws a frame onto a canvas. The same frame always gives the same cells.
  *
  * From top to bottom: the time line; the cluster, in the plain picture or the detailed one; what will become of a
- * message; a panel for a lesson or for recent events. The last row is left to the caller. */
+ * message; a panel for a lesson or for recent events. On a projector, there are only the ring, the logs and
+ * the text. The last row is left to the caller. */
 #ifndef TUI_LAB_PICTURE_DRAW_H
 #define TUI_LAB_PICTURE_DRAW_H
 
@@ -25,8 +26,10 @@ struct lab_picture {
     bool is_plain, shows_heartbeats; /* the detailed picture always shows heartbeats */
     bool is_large; /* only servers, their values and one sentence, for people who do not know Raft yet */
     bool shows_variables; /* whole logs with the variables of figure 2, in place of either picture */
-    bool has_letters;     /* the logs from S2 on are also called (a), (b), ... */
-    unsigned scrolled;    /* how many of the newest entries are scrolled off the screen */
+    bool shows_properties;
+    bool is_projected; /* only the ring, the logs and the text; is_plain is set, too */
+    bool has_letters;  /* the logs from S2 on are also called (a), (b), ... */
+    unsigned scrolled; /* how many of the newest entries are scrolled off the screen */
     size_t branch, branch_count;
     uint64_t fork_points[LAB_BRANCHES_MAX]; /* the event after which each other branch leaves this one */
     const char *title;
@@ -35,8 +38,13 @@ struct lab_picture {
     struct lab_paragraph panel[LAB_PARAGRAPHS_MAX]; /* the lesson's text; empty: events are shown */
     bool is_welcome;                                /* the panel shows the greeting, not a lesson */
     size_t panel_count;
-    const char *aside; /* a remark on the panel; NULL: none */
-    unsigned pointed;  /* a bit for each enum lab_part that the panel's text refers to */
+    bool has_lesson;
+    bool
+        may_drop_first; /* the first paragraph has been read, and can be left out if the panel does not fit */
+    bool is_text_idle;  /* the panel says nothing about this moment, so a projector tells what is happening */
+    const char *advice; /* how to go on; it gets only room that nothing else needs. NULL: none */
+    const char *aside;  /* a remark on the panel; NULL: none */
+    unsigned pointed;   /* a bit for each enum lab_part that the panel's text refers to */
 };
 
 /* Where members and messages were drawn, for resolving mouse clicks. */
@@ -44,8 +52,8 @@ struct lab_places {
     int width, time_line, bottom;
     struct lab_place {
         int x, y, width, height;
-        int member; /* LAB_NOBODY: a message was drawn here */
-        uint64_t message;
+        int member;       /* LAB_NOBODY: a message was drawn here */
+        uint64_t message; /* of several with one label, the one that it names */
     } items[LAB_MESSAGES_MAX + 2 * LAB_MEMBERS_MAX];
     size_t count;
     bool is_text_cut;         /* there was no room for the whole text */

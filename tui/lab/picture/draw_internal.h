@@ -1,15 +1,12 @@
-/* draw_internal: the helpers that the terminal's three pictures share: plain.c, detailed.c and variables.c. */
+/* draw_internal: the helpers that the terminal's pictures share: plain.c, detailed.c, variables.c and projector.c. */
 #ifndef TUI_LAB_PICTURE_DRAW_INTERNAL_H
 #define TUI_LAB_PICTURE_DRAW_INTERNAL_H
 
 #include "tui/lab/frame/narration.h"
 #include "tui/lab/picture/draw.h"
+#include "tui/lab/picture/placement.h"
 
-enum { LOG_LABEL = 5, CELL_MIN = 6, CELL_WIDE = 8 };
-
-struct area {
-    int x, y, width, height;
-};
+enum { LOG_LABEL = 5, CELL_MIN = 6, CELL_WIDE = 8, CLIENTS_NARROW = 19 };
 
 /* The symbols that the laboratory needs in addition to the canvas's glyphs. */
 struct signs {
@@ -32,6 +29,10 @@ struct lab_string draw_votes(const struct lab_frame *frame, const struct lab_mem
                              const struct signs *signs);
 /* Wraps the text into the area, and removes the rows that it has used from the area. */
 void draw_wrapped(struct canvas *canvas, struct area *area, enum style style, const char *text);
+/* Draws a frame, a double one if `is_strong` is set, and clears its inside. */
+void draw_box(struct canvas *canvas, struct area box, enum style style, bool is_strong);
+/* Returns the number of rows that the panel's text needs. */
+int draw_panel_rows(const struct lab_picture *picture, const struct canvas *canvas);
 /* Records where a member or a message was drawn, for mouse clicks. */
 void draw_add_place(struct lab_places *places, struct lab_place place);
 /* Draws a row of indexes and each member's log. `cell_width` is the minimum for an entry that shows its content. */
@@ -41,8 +42,13 @@ void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct 
 int draw_property(const struct lab_frame *frame, enum lab_property property, bool is_short,
                   struct canvas *canvas, int x, int y);
 
-/* Draws the selected member's variables, and the rules that have fired, as far as they fit. */
-void draw_figure_2(const struct lab_picture *picture, struct canvas *canvas, struct area area);
+/* Returns how many requests the clients' box shows if it has room. */
+int clients_shown(const struct lab_frame *frame);
+/* Returns the height of a clients' box of this width that shows `calls` requests. */
+int clients_rows(int calls, int width);
+/* Draws the clients' box, with as many of the newest requests as its height allows. */
+void clients_draw(const struct lab_frame *frame, struct canvas *canvas, struct area box,
+                  struct lab_places *places);
 
 /* Each returns its picture's height, given `rows` for picture and panel together, and `text` rows of panel text. */
 int plain_rows(const struct lab_frame *frame, int rows, int text);
@@ -55,5 +61,11 @@ bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct
                 struct lab_places *places);
 void detailed_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                    struct lab_places *places);
+/* Draws what stands beside the ring: the logs, and below them the cut links and the clients. Returns the free rest. */
+struct area plain_draw_side(const struct lab_picture *picture, struct canvas *canvas, struct area area,
+                            struct lab_places *places);
+/* The area is for the cluster and the text together. */
+void projector_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
+                    struct lab_places *places);
 
 #endif

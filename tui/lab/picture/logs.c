@@ -153,6 +153,7 @@ void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct 
     for (uint64_t index = columns.first;; index++, cell.x += cell.width) {
         cell.width = width_of(frame, canvas, &columns, index);
         if (cell.x + cell.width > left + room) break;
+        if (picture->is_projected && index > columns.last + 1) break; /* one empty column is enough */
         draw_column(picture, index, index >= columns.first_wide, canvas, cell, places);
     }
 

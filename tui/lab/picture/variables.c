@@ -32,17 +32,6 @@ static void draw_fired(const struct lab_frame *frame, struct canvas *canvas, str
                          lab_printf("%s: %s", lab_name(frame->fired_by), lab_text(lab_steps[i].text)).text);
 }
 
-void draw_figure_2(const struct lab_picture *picture, struct canvas *canvas, struct area area)
-{
-    struct lab_field fields[LAB_FIELDS_MAX];
-    struct buf text = {0};
-    buf_printf(&text, "%s:", lab_name(picture->member));
-    write_fields(fields, lab_member_fields(picture->frame, (size_t)picture->member, fields), &text);
-
-    draw_wrapped(canvas, &area, STYLE_DIM, lab_string_take(&text).text);
-    draw_fired(picture->frame, canvas, &area);
-}
-
 static void draw_values(const struct lab_frame *frame, size_t number, struct canvas *canvas, int x, int y)
 {
     struct lab_field fields[LAB_FIELDS_MAX];

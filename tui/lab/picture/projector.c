@@ -1,0 +1,108 @@
+/* The picture for a projector: the ring, the logs and one text. The picture for beginners is the same without the logs.
+ * A terminal has one font size, so the text stands out by the space around it. */
+#include "tui/lab/picture/paragraph.h"
+#include "tui/lab/picture/ring.h"
+
+#include <sys/param.h>
+
+enum {
+    /* These rows are kept free even for a shorter text, so that the ring seldom changes its size. */
+    SENTENCE_ROWS = 2,
+    LESSON_ROWS = 4,
+    MEMBERS_WITH_CORNER = 4,
+    COLUMNS_PER_ROW = 7 /* a flatter ring would not look like one */
+};
+
+/* Returns what the chosen message will do or, while time runs, the last event. It is empty if there is neither. */
+static struct lab_string sentence_of_moment(const struct lab_picture *picture, const struct canvas *canvas)
+{
+    const struct lab_frame *frame = picture->frame;
+    const struct lab_message *message = lab_explained(picture);
+    if (message != NULL && !picture->plays)
+        return lab_printf("%s: %s", lab_message_name(message, canvas->glyphs->arrow).text,
+                          lab_explain(message).text);
+    return frame->note_count > 0 ? lab_note_text(frame, &frame->notes[0]) : (struct lab_string){""};
+}
+
+static void draw_centred_text(const struct lab_picture *picture, struct canvas *canvas, int y)
+{
+    for (size_t i = 0; i < picture->panel_count; i++) {
+        enum style style = picture->panel[i].style == STYLE_NORMAL ? STYLE_TITLE : picture->panel[i].style;
+        for (const char *text = picture->panel[i].text; *text != 0; y++) {
+            struct bytes line = paragraph_next_line(canvas, &text, canvas->width - 2);
+            canvas_put(canvas, (canvas->width - canvas_text_width(canvas, line)) / 2, y, canvas->width, style,
+                       line);
+        }
+    }
+}
+
+/* Draws the line between the cluster and the text. It has a remark on the text, or names the properties: all of them
+ * only if none is broken. */
+static void draw_remark(const struct lab_picture *picture, struct canvas *canvas, int y)
+{
+    const struct lab_frame *frame = picture->frame;
+    if (picture->aside != NULL) {
+        canvas_left(canvas, 1, y, canvas->width - 2, STYLE_DIM, picture->aside);
+        return;
+    }
+    if (!picture->shows_properties || picture->is_large) return;
+
+    bool is_safe = lab_is_safe(frame);
+    int x = 1;
+    for (enum lab_property i = 0; i < LAB_SAFETY_PROPERTIES; i++)
+        if (is_safe || frame->violations[i].is_broken) x += draw_property(frame, i, is_safe, canvas, x, y);
+}
+
+static void draw_side_by_side(const struct lab_picture *picture, struct canvas *canvas, struct area area,
+                              struct lab_places *places)
+{
+    int width = MAX(area.width * 11 / 20, RING_WIDTH_MIN);
+    ring_draw(picture, canvas, (struct area){0, area.y, width, area.height}, false, places);
+    plain_draw_side(picture, canvas, (struct area){width + 1, area.y, area.width - width - 1, area.height},
+                    places);
+}
+
+/* Draws the ring above `log_rows` rows of logs. A ring of many members has no free corner for the clients, so they
+ * then stand beside the logs. */
+static void draw_stacked(const struct lab_picture *picture, struct canvas *canvas, struct area area,
+                         int log_rows, struct lab_places *places)
+{
+    int rows = area.height - log_rows, width = MIN(area.width - 2, COLUMNS_PER_ROW * rows);
+    struct area ring = {(area.width - width) / 2, area.y, width, rows},
+                logs = {ring.x, area.y + rows, width, log_rows};
+    bool has_free_corner = picture->frame->members <= MEMBERS_WITH_CORNER || log_rows == 0;
+    ring_draw(picture, canvas, ring, has_free_corner, places);
+    if (log_rows == 0) return;
+
+    if (!has_free_corner && clients_shown(picture->frame) > 0) {
+        logs.width -= CLIENTS_NARROW;
+        clients_draw(picture->frame, canvas,
+                     (struct area){logs.x + logs.width, logs.y, CLIENTS_NARROW, log_rows}, places);
+    }
+    draw_logs(picture, canvas, logs, CELL_WIDE, places);
+}
+
+void projector_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
+                    struct lab_places *places)
+{
+    struct lab_picture shown = *picture;
+    struct lab_string sentence = sentence_of_moment(picture, canvas);
+    if (picture->is_text_idle && !picture->is_large && sentence.text[0] != 0) {
+        shown.panel[0] = (struct lab_paragraph){STYLE_NORMAL, sentence.text};
+        shown.panel_count = 1;
+    }
+
+    int text = draw_panel_rows(&shown, canvas);
+    int cluster = area.height - 1 - MAX(text, picture->has_lesson ? LESSON_ROWS : SENTENCE_ROWS);
+    places->is_text_cut = area.height - 1 - text < RING_ROWS_MIN;
+    cluster = MAX(cluster, RING_ROWS_MIN);
+
+    struct area above = {area.x, area.y, area.width, cluster};
+    int log_rows = picture->is_large ? 0 : 1 + (int)picture->frame->members;
+    if (cluster - log_rows >= RING_ROWS_MIN)
+        draw_stacked(picture, canvas, above, log_rows, places);
+    else
+        draw_side_by_side(picture, canvas, above, places);
+    draw_remark(picture, canvas, area.y + cluster);
+    draw_centred_text(&shown, canvas, area.y + cluster + 1);
+}
