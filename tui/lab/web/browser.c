@@ -9,6 +9,7 @@
 #include "tui/lab/frame/state_parser.h"
 #include "tui/lab/grade.h"
 #include "tui/lab/installed.h"
+#include "tui/lab/rule_topics.h"
 #include "tui/lab/web/menu.h"
 #include "tui/lab/web/scene.h"
 
@@ -46,9 +47,15 @@ static bool has_lesson(const char *name)
 /* Replaces the current session with this one, and takes ownership of it. */
 static void show(struct session *session)
 {
-    if (controller != NULL) session_free(controller->session);
-    controller_free(controller);
+    struct controller *old = controller;
     controller = controller_new(session, glyphs_get(false));
+    if (old != NULL) {
+        controller->is_projected = old->is_projected;
+        controller->shows_properties = old->shows_properties;
+        session_free(old->session);
+        controller_free(old);
+    }
+
     controller->asks_before_showing = controller->keeps_welcome = true;
     controller->clock = session_frame(session)->now;
     session_watch_search(session, is_users_search, NULL);
@@ -225,7 +232,6 @@ static void act(struct error *(*run)(const char *argument), const char *argument
     searches = error == NULL && is_users_search(NULL) && search->was_stopped;
     if (searches) controller_tell(controller, SAY_SEARCHING, LAB_NUMBER(search->runs));
     controller->is_plain = true;
-    controller->shows_variables = false; /* the page always shows the variables anyway */
     json_add_int(out, "failed", error != NULL);
     json_open(out, "moment", '[');
     buf_printf(json_key(out, NULL), "%.2f", (double)session_frame(controller->session)->now / 1e6);
@@ -264,15 +270,17 @@ static void write_fixed(struct buf *out)
 
     json_open(out, "rules", '[');
     for (enum lab_rule i = 0; i < LAB_RULES; i++)
-        scene_add_row(out, LAB_LIST(lab_rule_name(i), lab_rule_text(i)));
+        scene_add_row(out, LAB_LIST(lab_rule_name(i), lab_rule_text(i), rule_topic_title(rule_topic_of(i))));
+    json_close(out, ']');
+    json_open(out, "topics", '[');
+    for (enum rule_topic i = 0; i < RULE_TOPICS; i++) json_add_go_string(out, NULL, rule_topic_title(i));
     json_close(out, ']');
 
     json_open(out, "commands", '[');
     for (size_t i = 0; i < lab_command_count(); i++) {
         const struct lab_command *command = lab_command_at(i);
         bool has_key = command->shown != NULL && command->keys[0] != INPUT_TAB;
-        if (command->help != SAY_HELP_QUIT && command->help != SAY_HELP_PICTURE &&
-            command->help != SAY_HELP_VARIABLES)
+        if (command->help != SAY_HELP_QUIT && command->help != SAY_HELP_PICTURE)
             scene_add_row(out, LAB_LIST(has_key ? command->shown : "", command->name, command->arguments,
                                         lab_text(command->help)));
     }

@@ -1,15 +1,14 @@
 "use strict";
-// Draws scenes (scene.h) and passes input on to `engine`, which live.js or recording.js defines.
+// Draws scenes (scene.h), with ring.js, and passes input on to `engine`, which live.js or recording.js defines.
 // Texts reach the document only as text nodes and attribute values, never as markup.
 const $ = id => document.getElementById(id);
 const data = JSON.parse($("recording").textContent);
 const COLOURS = ["#9ec5f2", "#f7cd72", "#9fd9a4", "#e9aedb", "#8fdcd6", "#f5ab8b", "#c3b5f5", "#d5e07c", "#cfc6ba"];
 const SPEEDS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50];
-const RADIUS = 47, CELLS = 12; // so many entries are seen without scrolling
-const STAGE = { x: 320, y: 256, width: 640, height: 520 };
+const CELLS = 12; // so many entries are seen without scrolling
+const VIEWS = { projector: "j", variables: "f", properties: "e" }; // what can be switched on and off, with its key
 const VARIABLES = ["currentTerm", "votedFor", "commitIndex", "lastApplied", "nextIndex", "matchIndex"];
 const SVG_TAGS = ["g", "circle", "line", "rect", "text", "path"];
-const ruler = document.createElement("canvas").getContext("2d");
 const calm = matchMedia("(prefers-reduced-motion: reduce)");
 let words, properties, summary;
 
@@ -21,7 +20,6 @@ function make(tag, attributes, ...children) {
   element.append(...children);
   return element;
 }
-const label = (x, y, size, text, attributes) => make("text", { x, y, "font-size": size, ...attributes }, text);
 const paragraph = (look, text) => make("p", { class: look }, text);
 const filled = (text, values) => text.replace(/\{(\w+)\}/g, (whole, name) => values[name] ?? whole);
 const seconds = time => `${(time / 1000).toFixed(3)} s`;
@@ -64,143 +62,6 @@ function set(element, attributes) {
     if (element.getAttribute(name) !== String(value)) element.setAttribute(name, value);
 }
 
-// ---- room for labels ----
-// A box is its middle and its size. Members and clients have fixed ones, to which their texts are fitted; a message
-// gets the nearest one that is free. So no label can cover another.
-
-const family = getComputedStyle(document.body).fontFamily;
-function widthOf(text, size) {
-  ruler.font = `700 ${size}px ${family}`;
-  return ruler.measureText(text).width;
-}
-
-// Shrinks the text by up to a quarter, and then shortens it.
-function fitted(x, y, size, room, text, attributes) {
-  const letters = [...text];
-  size *= Math.max(.75, Math.min(1, (room - 1) / widthOf(text, size)));
-  while (widthOf(text, size) > room && letters.pop()) text = `${letters.join("")}…`;
-  return label(x, y, size, text, attributes);
-}
-
-const overlap = (a, b) => 2 * Math.abs(a.x - b.x) < a.width + b.width && 2 * Math.abs(a.y - b.y) < a.height + b.height;
-const isOnStage = box => 2 * Math.abs(box.x - STAGE.x) <= STAGE.width - box.width && 2 * Math.abs(box.y - STAGE.y) <= STAGE.height - box.height;
-const STEPS = Array.from({ length: 41 }, (_, i) => 5 * (i - 20));
-const SHIFTS = STEPS.flatMap(x => STEPS.map(y => [x, y])).sort((a, b) => Math.hypot(...a) - Math.hypot(...b));
-
-// Adds the free box that is nearest to the wanted one to `taken`, and returns it; nothing if there is none nearby.
-function claim(taken, wanted) {
-  for (const [x, y] of SHIFTS) {
-    const box = { ...wanted, x: wanted.x + x, y: wanted.y + y };
-    if (!isOnStage(box) || taken.some(other => overlap(box, other))) continue;
-    taken.push(box);
-    return box;
-  }
-}
-
-// ---- the ring ----
-
-function placeOf(number, count) {
-  if (count <= 2) return { x: 320 + 340 * (number - (count - 1) / 2), y: 270 };
-  const angle = 2 * Math.PI * number / count, high = count === 3 ? 222 : count % 2 === 1 ? 178 : 169;
-  return { x: 320 + 240 * Math.sin(angle), y: 86 + high * (1 - Math.cos(angle)) + (count > 5 && number > 0 && Math.cos(angle) > 0 ? 20 : 0) };
-}
-
-const bodyBox = place => ({ ...place, width: 2 * RADIUS + 12, height: 2 * RADIUS + 12 });
-const roleBox = place => ({ x: place.x, y: place.y + (place.y < 240 ? -1 : 1) * (RADIUS + 28), width: 150, height: 32 });
-const clientBox = number => ({ x: number === 0 ? 112 : 528, y: 38, width: 216, height: 80 });
-
-// In the beginners' picture, a member shows only its value and whether it leads.
-function memberPicture(member, name, place, isBare) {
-  const isDown = member.look === "down", leads = member.look === "leader", role = roleBox(place);
-  const inside = make("g", { class: "inside" }, label(0, isDown ? 0 : -24, 25, name, { "font-weight": 700 }));
-  const state = member.look === "candidate" ? member.votes.map(vote => "✗○●"[vote + 1]).join("") : member.keys.trim();
-  if (!isDown && isBare) inside.append(fitted(0, 13, 30, 80, member.keys.trim()));
-  else if (!isDown) inside.append(fitted(0, 4, 20, 88, member.termText, { "font-weight": 400 }), fitted(0, 28, 17, 70, state));
-  return [make("circle", { class: "timer", r: RADIUS + 7, transform: "rotate(-90)" }),
-          make("circle", { class: "body", r: RADIUS + (leads ? 6 : 0), fill: colourOf(isBare ? 1 : member.term), "data-part": leads ? "leader" : "" }), inside,
-          fitted(0, role.y - place.y, 22, role.width - 4, isBare && !isDown && !leads ? "" : (leads ? "★ " : "") + member.role, { class: "role" })];
-}
-
-function drawMembers(moment, state, places) {
-  const isBare = moment.page.isLarge || !moment.rest.hasRoles;
-  drawLayer($("members"), moment.members.map((_, i) => [`S${i + 1}`, i]), "circle", (i, group, picture, target) => {
-    const member = moment.members[i], name = group.dataset.name, around = 2 * Math.PI * (RADIUS + 7);
-    const left = Math.max(0, moment.timers[i] - (member.look === "frozen" || calm.matches ? 0 : state.clock - moment.time));
-    set(group, { transform: `translate(${places[i].x} ${places[i].y})`, class: `member ${member.look}${state.selected === i ? " selected" : ""}` });
-    set(target, { r: RADIUS + 15, tabindex: engine.isLive ? 0 : -1,
-                  "aria-label": [name, member.role, ...(member.look === "down" ? [] : [member.termText, member.keys])].join(", ") });
-    update(picture, [member, places[i], isBare], () => memberPicture(member, name, places[i], isBare));
-    set(picture.firstChild, { class: left < .15 * moment.rest.longestTimeout ? "timer soon" : "timer", "data-part": left > 0 ? "timer" : "",
-                              "stroke-dasharray": `${around * left / moment.rest.longestTimeout} ${around}` });
-  });
-}
-
-function drawLinks(moment, places) {
-  const pairs = places.flatMap((_, k) => places.slice(0, k).map((_, i) => [`S${i + 1} S${k + 1}`, [i, k]]));
-  drawLayer($("links"), pairs, "rect", ([i, k], group, picture, target) => {
-    const a = places[i], b = places[k], half = Math.hypot(b.x - a.x, b.y - a.y) / 2;
-    const isCutForth = moment.members[i].cut.includes(k), isCutBack = moment.members[k].cut.includes(i), isCut = isCutForth || isCutBack;
-    const way = isCutForth - isCutBack, [one, other] = (way < 0 ? [k, i] : [i, k]).map(member => `S${member + 1}`);
-    const angle = Math.atan2(b.y - a.y, b.x - a.x) * 180 / Math.PI, reach = half - RADIUS - 15;
-    set(group, { class: way ? "link cut one-way" : isCut ? "link cut" : "link",
-                 transform: `translate(${(a.x + b.x) / 2} ${(a.y + b.y) / 2}) rotate(${angle})` });
-    set(target, { x: -reach, y: -15, width: 2 * reach, height: 30, rx: 15, tabindex: engine.isLive ? 0 : -1,
-                  "aria-label": filled(way ? words.oneWay : isCut ? words.cutLink : words.link, { one, other }) });
-    // One cut direction is a crossed-out arrow, on the side of the link where its messages would travel.
-    const cross = "M-9 -9L9 9M9 -9L-9 9", arrow = "M-34 0H34M24 -7L34 0L24 7";
-    const mark = way ? { d: cross + arrow, transform: `scale(${way}) translate(0 15)` } : { d: cross };
-    update(picture, [isCut, way, half], () => [make("line", { x1: -half, x2: half }), ...(isCut ? [make("path", mark)] : [])]);
-  });
-}
-
-// Messages keep to the right of their link, so that a request and an answer pass each other. One that finds no room for
-// its label is a dot, as heartbeats are.
-function placeMessage(message, hasLabel, state, places, taken) {
-  const from = places[message.from], to = places[message.to], length = Math.hypot(to.x - from.x, to.y - from.y);
-  const dx = (to.x - from.x) / length, dy = (to.y - from.y) / length;
-  const gone = calm.matches ? 0.4 : Math.min(1, Math.max(0, (state.clock - message.sent) / (message.arrives - message.sent || 1)));
-  const margin = Math.min(RADIUS + (hasLabel ? 60 : 20), length / 2), way = margin + gone * (length - 2 * margin);
-  const point = { x: from.x + dx * way - dy * 17, y: from.y + dy * way + dx * 17 };
-  const pill = hasLabel && claim(taken, { ...point, width: Math.min(widthOf(message.word, 19), 110) + 46, height: 36 });
-  return { message, hasLabel: Boolean(pill), box: pill || claim(taken, { ...point, width: 14, height: 14 }) };
-}
-
-function drawMessages(moment, state, places, taken) {
-  const labelled = moment.page.isLarge && moment.rest.hasRoles ? [] : watched(moment);
-  const inOrder = [...new Set([...labelled, ...moment.messages])].filter(message => !(moment.page.isLarge && message.routine));
-  const placed = inOrder.map(message => placeMessage(message, labelled.includes(message), state, places, taken)).filter(({ box }) => box);
-  drawLayer($("messages"), placed.map(item => [String(item.message.number), item]), "rect", ({ message, hasLabel, box }, group, picture, target) => {
-    const { x, y, width, height } = box, to = places[message.to], isWatched = labelled.includes(message);
-    set(group, { class: `message${message.no ? " no" : message.reply ? " reply" : ""}${message === state.explained ? " explained" : ""}`,
-                 transform: `translate(${x} ${y})` });
-    set(target, { x: -width / 2, y: -height / 2, width, height, rx: 18, tabindex: isWatched ? 0 : -1, "aria-label": message.heading, "aria-hidden": !isWatched });
-    update(picture, [message.word, hasLabel], () => !hasLabel ? [make("circle", { class: "dot", r: 5 })] : [
-      make("rect", { class: "pill", x: 2 - width / 2, y: -16, width: width - 4, height: 32, rx: 16 }),
-      fitted(-11, 0, 19, width - 44, message.word), make("path", { d: "M11 0L1 -8V-2H-10V2H1V8Z" })]);
-    if (hasLabel) set(picture.lastChild, { transform: `translate(${width / 2 - 18}) rotate(${Math.atan2(to.y - y, to.x - x) * 180 / Math.PI})` });
-  });
-}
-
-// Whatever the answer is, the line is a solid arrow in the clients' own colour: red and broken lines are cut links.
-function callPicture(call, { x, y, width, height }, to) {
-  const length = Math.hypot(to.x - x, to.y - y) - RADIUS - 12, angle = Math.atan2(to.y - y, to.x - x) * 180 / Math.PI;
-  return make("g", { class: `call ${call.look}` },
-    make("path", { d: `M0 0H${length - 14}v-7l14 7l-14 7v-7`, transform: `translate(${x} ${y}) rotate(${angle})` }),
-    make("rect", { x: x - width / 2, y: y - height / 2, width, height, rx: 8, "data-part": "client" }),
-    fitted(x, y - 26, 17, width - 12, `${words.client} → S${call.member + 1}`, { color: "var(--client)" }),
-    fitted(x, y - 2, 19, width - 12, call.asked, { color: "var(--ink)" }), fitted(x, y + 24, 19, width - 12, call.answer, { "font-weight": 700 }));
-}
-
-function drawRing(moment, state) {
-  const places = moment.members.map((_, i) => placeOf(i, moment.members.length)), calls = moment.rest.calls.slice().reverse();
-  const height = places.length <= 2 ? 380 : STAGE.height;
-  set($("ring"), { viewBox: `0 ${STAGE.y - STAGE.height / 2} ${STAGE.width} ${height}` });
-  drawLinks(moment, places);
-  update($("calls"), [calls, places], () => calls.map((call, i) => callPicture(call, clientBox(i), places[call.member])));
-  drawMembers(moment, state, places);
-  drawMessages(moment, state, places, [...places.map(bodyBox), ...places.map(roleBox), ...calls.map((_, i) => clientBox(i))]);
-}
-
 // ---- logs and variables ----
 
 const mark = (part, text = "") => make("span", { class: `mark ${part}`, "data-part": part }, text);
@@ -233,7 +94,7 @@ function drawLogs({ members, rest, page }) {
   const heading = index => make("th", {}, index, index <= rest.committed ? mark("committed", "✓") : "");
   update($("logs"), [members, rest.progress, rest.committed, page.hasLetters], () => [make("tr", {}, make("th", {}, first > 1 ? "…" : words.log), ...indexes.map(heading)),
     ...members.map((member, i) => make("tr", {}, nameCell(member, i, page.hasLetters), ...cellsOf(member, rest.progress[i] ?? [], indexes)))]);
-  set($("facts"), { style: `--screens: ${indexes.length / (cells + 1)}` });
+  set($("facts"), { style: `--screens: ${indexes.length / (cells + 1)}; --rows: ${members.length}` });
   if (followsEnd) scroller.scrollLeft = scroller.scrollWidth;
 }
 
@@ -265,11 +126,46 @@ function drawSummary({ fired, firedBy }, follows) {
   list.scrollTop = lit[0].offsetTop - Math.max(0, spare() / 2);
 }
 
+// Without a name, this closes the side panel.
 function openTab(name) {
-  for (const tab of $("tabs").children) {
+  document.body.classList.toggle("has-side", Boolean(name));
+  for (const tab of document.querySelectorAll("#tabs [value]")) {
     tab.ariaPressed = tab.value === name;
     $(tab.value).hidden = tab.value !== name;
   }
+}
+
+function showViews(views) {
+  if (views.projector && !look.contains("is-projected")) openTab();
+  look.toggle("is-projected", Boolean(views.projector));
+  $("variables").hidden = !views.variables;
+  $("properties").classList.toggle("unasked", !views.properties);
+  for (const button of document.querySelectorAll("[data-view]")) button.ariaPressed = Boolean(views[button.dataset.view]);
+}
+
+// ---- the text on a projector ----
+
+// While the page has nothing to say, a projector tells what the chosen message will do or, if time runs, the last event.
+function textsOf({ page, rest }, { texts, explained, plays }) {
+  if (!page.views.projector || !page.isIdle || page.isLarge) return texts;
+  if (explained && !plays) return [["", `${explained.name}: ${explained.why}`]];
+  return rest.notes.length > 0 ? [["", rest.notes[0][1]]] : texts;
+}
+
+// Gives the text the largest size at which it fits its place. If it is too long even for the smallest, its end is shown,
+// where the task and its hint are.
+function fitText(isProjected) {
+  const page = $("page"), key = JSON.stringify([isProjected, $("texts").shown, $("buttons").shown, innerWidth, innerHeight]);
+  if (page.fittedTo === key) return;
+  page.fittedTo = key;
+  page.style.fontSize = "";
+  if (!isProjected) return;
+
+  for (const size of [1.7, 1.5, 1.3, 1.15, 1]) {
+    page.style.fontSize = `${size}rem`;
+    if (page.scrollHeight <= page.clientHeight) break;
+  }
+  page.scrollTop = page.scrollHeight;
 }
 
 function modeLabel([text, undo, startsOver]) {
@@ -321,16 +217,18 @@ function narrate(moment, state) {
 
 // state: clock, plays, position, end, speed, explained (a message), selected, said, texts, and buttons as [label, look, action].
 function draw(moment, state) {
-  const { page } = moment, message = state.explained;
+  const { page } = moment, message = state.explained, texts = textsOf(moment, state);
   const choices = page.choices.map((choice, i) => [choice, "choice", () => engine.choose(i)]);
   const buttons = [...choices, ...state.buttons], lastNotes = moment.rest.notes.slice(0, 3).map(note => note[1]);
   document.body.classList.toggle("is-large", Boolean(page.isLarge));
-  drawRing(moment, state);
+  showViews(page.views);
   drawFacts(moment);
   update($("title"), page.title, () => [document.title = page.title]);
-  update($("texts"), state.texts, () => state.texts.map(text => paragraph(...text)));
+  update($("texts"), texts, () => texts.map(text => paragraph(...text)));
   update($("buttons"), buttons, () => buttons.map(([text, look, onclick]) => make("button", { class: look, onclick }, text)));
   update($("why"), message ?? lastNotes, () => message ? explanation(message) : lastNotes.map((note, i) => paragraph(i > 0 ? "dim" : "", note)));
+  fitText(page.views.projector);
+  drawRing(moment, state); // it fills the room that the rest has left
   drawSummary(moment.rest, !state.plays || Boolean(message));
   for (const part of document.querySelectorAll("[data-part]")) part.classList.toggle("pointed", page.parts.includes(part.dataset.part));
   update($("play"), state.plays, () => [state.plays ? words.pause : words.play]);
@@ -368,8 +266,11 @@ $("play").classList.add("main");
 $("time").oninput = () => engine.seek(Number($("time").value));
 $("speed").append(...SPEEDS.map(speed => make("option", { value: speed }, `×${speed}`)));
 $("speed").onchange = () => engine.setSpeed(Number($("speed").value));
-for (const tab of $("tabs").children) tab.onclick = () => { openTab(tab.value); engine.redraw(); };
-openTab("summary");
+for (const tab of document.querySelectorAll("#tabs [value]"))
+  tab.onclick = () => { openTab($(tab.value).hidden ? tab.value : undefined); engine.redraw(); };
+for (const button of document.querySelectorAll("[data-view]")) button.onclick = () => engine.press(VIEWS[button.dataset.view]);
+$("onward").onclick = () => engine.press("PageDown");
+openTab();
 window.onresize = () => engine.redraw();
 
 // After a click, the keys belong to the laboratory again, and not to what was clicked.
@@ -381,6 +282,8 @@ document.onkeydown = event => {
   const focus = event.target, activates = event.key === "Enter" || event.key === " ";
   if (event.altKey || event.ctrlKey || event.metaKey || event.isComposing || $("dialog").open || focus.matches("#command")) return;
   if ((focus.matches("button") && activates) || (focus.matches("select, #scroller") && (activates || event.key.startsWith("Arrow")))) return;
+  // On a projector, the side panel covers the ring, and a remote must be able to get rid of it.
+  if (look.contains("is-projected") && ["Escape", "PageDown", "PageUp"].includes(event.key)) openTab();
   if (focus.matches(".target") && activates) focus.onclick();
   else if (!engine.press(event.key)) return;
   event.preventDefault();

@@ -1,4 +1,5 @@
 // The engine of the live page: it passes input on to the laboratory in WebAssembly (browser.h), and keeps its runs.
+const MEMBER_ACTIONS = 5; // a member's menu has this many, and then "more"
 const USUAL_SPEED = 0.2, FILE_SIZE_MAX = 2 << 20, FIRST_LESSON = "why-consensus";
 const KEYS = { Enter: 10, ...Object.fromEntries(["ArrowUp", "ArrowDown", "ArrowLeft", "ArrowRight", "Home", "End", "PageUp", "PageDown",
                                                  "Backspace"].map((key, i) => [key, 0x200000 + i])) }; // tui/screen/input.h
@@ -263,14 +264,18 @@ async function grade(files, homework = fixed.lessons.find(lesson => lesson.name 
 
 // Opens a dialog. With `near`, it is a menu beside that element.
 function showDialog(heading, content, near) {
-  const dialog = $("dialog"), box = near?.getBoundingClientRect();
+  const dialog = $("dialog");
   const closing = make("button", { "aria-label": words.close, onclick: () => dialog.close() }, "✕");
   dialog.replaceChildren(make("div", {}, make("h2", {}, make("span", { id: "heading" }, heading), closing), ...content));
   dialog.className = near ? "menu" : "";
   dialog.style.margin = "";
   if (!dialog.open) dialog.showModal();
   dialog.querySelector("input, .items button:enabled")?.focus();
-  if (!near) return;
+  if (near) placeMenu(near);
+}
+
+function placeMenu(near) {
+  const dialog = $("dialog"), box = near.getBoundingClientRect();
   const isBelow = near.matches("button"), within = (wanted, room) => `${Math.max(4, Math.min(wanted, room - 4))}px`;
   dialog.style.margin = `${within(isBelow ? box.bottom + 4 : box.top, innerHeight - dialog.offsetHeight)} 0 0 ` +
                         within(isBelow ? box.left : box.right + 4, innerWidth - dialog.offsetWidth);
@@ -279,10 +284,29 @@ function showDialog(heading, content, near) {
 const itemsOf = (look, items) => make("div", { class: `items ${look}` }, ...items.map(([text, note, onclick]) =>
   make("button", onclick ? { onclick } : { disabled: "", title: words.forbidden }, make("span", {}, text), make("kbd", {}, note))));
 
+// Hides all but the first items behind a button. Their keys still work.
+function foldItems(list, count, onUnfold) {
+  const folded = [...list.children].slice(count);
+  if (folded.length === 0) return;
+
+  const more = make("button", { class: "more", onclick() {
+    for (const item of folded) item.hidden = false;
+    more.remove();
+    onUnfold();
+    folded[0].focus();
+  } }, words.more);
+  for (const item of folded) item.hidden = true;
+  list.append(more);
+}
+
 function showMenu(target, near) {
-  const { heading, details, items } = call("menu", target);
+  const { heading, details, items } = call("menu", target), isMember = target.startsWith("S");
   const rows = items.map(([text, key, line, isAllowed]) => isAllowed ? [text, key, () => perform(line)] : [text, ""]);
-  showDialog(heading, [paragraph(target.startsWith("S") || !target ? "dim" : "", details), itemsOf(target && target !== "behaviour" ? "" : "wide", rows)], near);
+  if (isMember) rows.sort((a, b) => b.length - a.length); // what the task forbids has no action, and goes last
+
+  const list = itemsOf(target && target !== "behaviour" ? "" : "wide", rows);
+  if (isMember) foldItems(list, MEMBER_ACTIONS, () => placeMenu(near));
+  showDialog(heading, [paragraph(isMember || !target ? "dim" : "", details), list], near);
 }
 
 function showLessons() {
@@ -300,13 +324,24 @@ function showLessons() {
                                             ...(stored(`run ${VISIT}`) ? [[words.visit, "", choose(VISIT, opened)]] : [])])]);
 }
 
+const isRuleOn = number => (state.rulesOff >> number & 1) === 0;
+
+function ruleRow([name, text], number) {
+  const box = make("input", { type: "checkbox", onchange: () => act("do", `rule ${name} ${box.checked ? "on" : "off"}`) });
+  box.checked = isRuleOn(number);
+  return make("div", { class: "row" }, make("label", {}, box, make("b", {}, name), ` ${text}`),
+              make("button", { "aria-label": `${words.find} ${name}`, onclick: () => perform(`find ${name}`) }, words.find));
+}
+
+// A topic is open if one of its rules is off.
 function showRules() {
-  showDialog(words.rules, [paragraph("dim", words.rulesHow), ...fixed.rules.map(([name, text], i) => {
-    const box = make("input", { type: "checkbox", onchange: () => act("do", `rule ${name} ${box.checked ? "on" : "off"}`) });
-    box.checked = (state.rulesOff >> i & 1) === 0;
-    return make("div", { class: "row" }, make("label", {}, box, make("b", {}, name), ` ${text}`),
-                make("button", { "aria-label": `${words.find} ${name}`, onclick: () => perform(`find ${name}`) }, words.find));
-  }), ...properties.map(([name, text]) => make("p", { class: "dim" }, make("small", {}, make("b", {}, name), ` ${text}`)))]);
+  const section = (title, isOpen, rows) => make("details", isOpen ? { open: "" } : {}, make("summary", {}, title), ...rows);
+  const topics = fixed.topics.map(topic => {
+    const numbers = [...fixed.rules.keys()].filter(i => fixed.rules[i][2] === topic);
+    return section(topic, !numbers.every(isRuleOn), numbers.map(i => ruleRow(fixed.rules[i], i)));
+  });
+  const definitions = properties.map(([name, text]) => make("p", { class: "dim" }, make("b", {}, name), ` ${text}`));
+  showDialog(words.rules, [paragraph("dim", words.rulesHow), ...topics, section(words.properties, false, definitions)]);
 }
 
 function showJoint() {
@@ -367,7 +402,7 @@ const engine = {
   press(key) {
     if (key === "Escape") act(state.searches ? "stop" : "look");
     if (!KEYS[key] && [...key].length > 1) return false;
-    usesKeys ||= /^[1-7a-zA-Z]$/.test(key) && momentOf(state.moment).page.choices.length === 0;
+    usesKeys ||= /^[1-7a-zA-Z]$/.test(key) && !Object.values(VIEWS).includes(key) && momentOf(state.moment).page.choices.length === 0;
     if ("<>".includes(key)) $("scroller").scrollLeft += (key === "<" ? -.25 : .25) * $("scroller").clientWidth;
     if (key !== "q") pressing(key)();
     return true;

@@ -20,23 +20,24 @@ struct item {
     enum { BOTH, PAPER, ETCD } behaviour;
 };
 
+/* The most common come first, because the page folds all but the first few away. */
 static const struct item member_items[] = {
     {SAY_KEY_CRASH, "k", "crash {it}", NULL, BOTH},
     {SAY_KEY_RESTART, "r", "restart {it}", "not up {it}", BOTH},
     {SAY_KEY_TIMEOUT, "t", "timeout {it}", "up {it} and not leading {it}", BOTH},
     {SAY_KEY_CUT, "c", "cut {it}", NULL, BOTH},
+    {SAY_MENU_RECONNECT, "", "heal {it}", NULL, BOTH},
+    {SAY_MENU_PROMOTE, "o", "promote {it}", "learner {it}", BOTH},
+    {SAY_NOTHING, "", NULL, "up {it}", BOTH}, /* stands for the puts that the open task mentions */
+    {SAY_KEY_PUT, "p", "put {it}", "up {it}", BOTH},
+    {SAY_KEY_GET, "g", "get x {it}", "up {it}", BOTH},
+    {SAY_MENU_OTHER_PUT, "", "put x= {it} ", "up {it}", BOTH},
     {SAY_MENU_CUT_OUT, "O", "cut {it}>", NULL, BOTH},
     {SAY_MENU_CUT_IN, "I", "cut >{it}", NULL, BOTH},
-    {SAY_MENU_RECONNECT, "", "heal {it}", NULL, BOTH},
-    {SAY_KEY_PUT, "p", "put {it}", "up {it}", BOTH},
-    {SAY_NOTHING, "", NULL, "up {it}", BOTH}, /* stands for the puts that the open task mentions */
-    {SAY_MENU_OTHER_PUT, "", "put x= {it} ", "up {it}", BOTH},
     {SAY_MENU_INCREMENT, "", "incr x {it}", "up {it}", PAPER},
     {SAY_MENU_RETRY, "", "retry {it}", "up {it}", PAPER},
-    {SAY_KEY_GET, "g", "get x {it}", "up {it}", BOTH},
     {SAY_MENU_SERIALIZABLE, "G", "get x {it} serializable", "up {it}", BOTH},
     {SAY_MENU_TRANSFER, "l", "transfer {it}", "leading and not learner {it}", ETCD},
-    {SAY_MENU_PROMOTE, "o", "promote {it}", "learner {it}", BOTH},
     {SAY_MENU_FREEZE, "z", "freeze {it}", "up {it}", BOTH},
     {SAY_MENU_SET_NEXT, "", "spoil leader next {it} ", "leading and not leading {it}", PAPER},
     {SAY_MENU_LOSE_VOTE, "", "spoil {it} vote", NULL, PAPER},

@@ -14,6 +14,7 @@
 EMBED(page_html, "tui/lab/web/page.html");
 EMBED(page_css, "tui/lab/web/page.css");
 EMBED(page_draw_js, "tui/lab/web/draw.js");
+EMBED(page_ring_js, "tui/lab/web/ring.js");
 EMBED(page_live_js, "tui/lab/web/live.js");
 EMBED(page_pose_js, "tui/lab/web/pose.js");
 EMBED(page_recording_js, "tui/lab/web/recording.js");
@@ -111,6 +112,7 @@ struct error *page_write(struct session *session, struct controller *controller,
     const struct lab_value parts[] = {{"style", page_css},
                                       {"data", buf_string(&data)},
                                       {"draw", page_draw_js},
+                                      {"ring", page_ring_js},
                                       {"pose", options->is_recording ? "" : page_pose_js},
                                       {"engine", options->is_recording ? page_recording_js : page_live_js}};
     lab_fill(&page, page_html, parts, ARRAY_COUNT(parts));

@@ -4,6 +4,14 @@ const FAST = 0.35, SLOW = 0.018; // simulated time for each unit of real time, w
 const AT_ONCE = 3, last = moments.length - 1;
 let at = 0, clock = 0, plays = false, speed = 1, picked = null, verdict = null, lastFrame = 0;
 let reminded = null; // the page whose question somebody has just tried to pass
+const chosenViews = {}; // what the user has switched on or off, whatever the recording says
+
+const viewsNow = () => ({ ...moments[at].page.views, ...chosenViews });
+
+function toggleView(name) {
+  chosenViews[name] = !viewsNow()[name];
+  redraw();
+}
 
 function redraw() {
   const moment = moments[at], { page } = moment, texts = page.texts.slice(page.hasVerdict);
@@ -11,8 +19,8 @@ function redraw() {
   if (page.isTask) texts.push(["dim", at < last ? words.recorded : words.recordingEnds]);
   if (reminded === page) texts.push(["task", filled(words.predict, { count: page.choices.length })]);
   const buttons = at < last && moments.some(other => other.page.waits) ? [[words.goOn, "main", afterQuestion(goOn)]] : [];
-  draw(moment, { clock, plays, speed, texts, buttons, position: at, end: last,
-                 explained: moment.messages.includes(picked) ? picked : watched(moment)[0] });
+  draw({ ...moment, page: { ...page, views: viewsNow() } },
+       { clock, plays, speed, texts, buttons, position: at, end: last, explained: moment.messages.includes(picked) ? picked : watched(moment)[0] });
 }
 
 // Steps stop after something new, together with what follows from it at once.
@@ -96,6 +104,7 @@ const engine = {
   press(key) {
     const keys = { Home: this.start, End: () => go(last), ArrowLeft: this.back, PageUp: this.back, " ": this.play,
                    ArrowRight: this.step, PageDown: this.step, Enter: afterQuestion(goOn) };
+    for (const [name, letter] of Object.entries(VIEWS)) keys[letter] = () => toggleView(name);
     const action = /^[1-9]$/.test(key) ? () => choose(key - 1) : keys[key];
     action?.();
     return Boolean(action);

@@ -7,6 +7,7 @@
 #include "tui/lab/frame/figure2.h"
 #include "tui/lab/frame/modes.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/picture/seating.h"
 #include "tui/lab/session/command.h"
 #include "tui/lab/web/menu.h"
 
@@ -67,6 +68,9 @@ static void write_member(struct writer *writer, const struct lab_frame *frame, s
 {
     const struct lab_member *member = &frame->member[number];
     struct buf *out = &writer->part;
+    const struct seating seating = seating_of(frame);
+    json_add_uint(out, "seat", seating.seat[number]);
+    json_add_uint(out, "group", seating.group[number]);
     json_add_go_string(out, "look", look_of(member));
     json_add_go_string(out, "role", lab_role_name(member));
     json_add_go_string(&writer->part, "termText", lab_format(SAY_TERM, LAB_NUMBER(member->term)).text);
@@ -259,10 +263,17 @@ static void write_page(struct writer *writer, const struct lab_picture *picture)
                                                     : "";
         scene_add_row(out, LAB_LIST(look, picture->panel[i].text));
     }
+    if (picture->advice != NULL) scene_add_row(out, LAB_LIST("task", picture->advice));
     if (picture->aside != NULL) scene_add_row(out, LAB_LIST("dim", picture->aside));
     json_close(out, ']');
 
     json_add_int(out, "isLarge", picture->is_large);
+    json_add_int(out, "isIdle", picture->is_text_idle);
+    json_open(out, "views", '{');
+    json_add_int(out, "projector", picture->is_projected);
+    json_add_int(out, "variables", picture->shows_variables);
+    json_add_int(out, "properties", picture->shows_properties);
+    json_close(out, '}');
     json_add_int(out, "hasLetters", picture->has_letters);
     json_open(out, "parts", '[');
     for (enum lab_part i = 0; i < LAB_PARTS; i++)
