@@ -343,7 +343,7 @@ def test_a_rule_is_switched_off_and_its_violation_found(lab):
     session.send("1").wait("off: one-vote", "✓ Election Safety")
     session.send("F").expect("Searching")
     session.wait("Found, in 2 moves", "✗ Election Safety", "have both become leader of term 1", absent="Searching")
-    session.send("B").wait("branch 3/3", "✓ election", absent="off: one-vote")
+    session.send("B").wait("branch 3/3", "✓ Election Safety", absent="off: one-vote")
     session.send(":branch 2", ENTER, ":to 0", ENTER, RIGHT, RIGHT).wait("candidate", "✓ Election Safety")
 
 

@@ -6,7 +6,7 @@
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/lab/picture/paragraph.h"
 
-enum { TOP_ROWS = 2, WHY_ROWS = 2, NOTICES_SHORT = 26, NOTICES_LONG = 44 };
+enum { TOP_ROWS = 2, WHY_ROWS = 2, NOTICES_SHORT = 26 };
 
 const struct signs *signs_of(const struct canvas *canvas)
 {
@@ -163,11 +163,9 @@ static void write_notices(const struct lab_picture *picture, struct buf *out)
             buf_append_string(out, modes.items[i].text);
         }
     }
+    if (picture->frame->is_live) return;
 
-    /* Name the keys of the other pictures as far as there is room. */
-    if (out->size < NOTICES_SHORT && !picture->frame->is_live)
-        lab_say(out, picture->shows_variables ? SAY_TO_SUMMARY : SAY_TO_VARIABLES);
-    if (out->size < NOTICES_LONG) lab_say(out, SAY_TO_PROJECTOR);
+    if (out->size < NOTICES_SHORT) lab_say(out, picture->shows_variables ? SAY_TO_SUMMARY : SAY_TO_VARIABLES);
 }
 
 /* Draws the time line and returns its width. The past is bold, and events that the user has rewound are thin. A
@@ -313,17 +311,20 @@ static void draw_slide(const struct lab_picture *picture, struct canvas *canvas,
     projector_draw(picture, canvas, (struct area){0, top, canvas->width, places->bottom - top}, places);
 }
 
-/* Draws the line above the panel. It has a remark on the panel, or the properties, or the key that shows them. */
+/* Draws the line above the panel. It has a remark on the panel, or the properties, or keys for other views. */
 static void draw_panel_rule(const struct lab_picture *picture, struct canvas *canvas, int y,
                             bool has_properties)
 {
     draw_rule(canvas, y, picture->aside);
-    if (picture->aside != NULL || has_properties || !picture->frame->is_checked) return;
-
-    if (picture->shows_properties)
+    if (picture->aside != NULL) return;
+    if (picture->shows_properties && !has_properties) {
         draw_properties(picture->frame, canvas, y);
-    else
-        canvas_text(canvas, 1, y, STYLE_DIM, lab_text(SAY_TO_PROPERTIES));
+        return;
+    }
+
+    int x = 1 + canvas_text(canvas, 1, y, STYLE_DIM, lab_text(SAY_TO_PROJECTOR));
+    if (picture->frame->is_checked && !picture->shows_properties)
+        canvas_text(canvas, x, y, STYLE_DIM, lab_text(SAY_TO_PROPERTIES));
 }
 
 /* Returns the height of the cluster's picture, if it shares `rows` with the panel. The text has priority. */
