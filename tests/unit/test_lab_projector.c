@@ -320,8 +320,8 @@ static void check_partition(struct lab_frame *frame, const uint64_t *side, int w
     struct canvas canvas = {.cells = NULL};
     struct lab_places places = {.count = 0};
     canvas_resize(&canvas, width, height, glyphs_get(false));
-    ring_draw(&(struct lab_picture){.frame = frame}, &canvas, (struct area){0, 0, width, height}, false,
-              &places);
+    ring_draw(&(struct lab_picture){.frame = frame, .seating = seating_of(frame)}, &canvas,
+              (struct area){0, 0, width, height}, false, &places);
 
     for (int cell = 0; cell < width * height; cell++) {
         unsigned reached = walk(&canvas, &places, cell % width, cell / width);

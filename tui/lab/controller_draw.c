@@ -466,6 +466,7 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
 
     *picture = (struct lab_picture){
         .frame = session_frame(controller->session),
+        .seating = seating_of(session_frame(controller->session)),
         .clock = controller->clock,
         .end = history->journal.end,
         .member = controller->member,

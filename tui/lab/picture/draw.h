@@ -8,6 +8,7 @@
 
 #include "tui/lab/frame/frame.h"
 #include "tui/lab/picture/parts.h"
+#include "tui/lab/picture/seating.h"
 #include "tui/screen/canvas.h"
 
 enum { LAB_PARAGRAPHS_MAX = 4, LAB_BRANCHES_MAX = 9 };
@@ -19,10 +20,11 @@ struct lab_paragraph {
 
 struct lab_picture {
     const struct lab_frame *frame;
-    int64_t clock;    /* the displayed time, which lies between the frame's event and the next */
-    uint64_t end;     /* the furthest event that this timeline has reached */
-    int member;       /* selected member */
-    uint64_t message; /* the explained message; 0: the next one to arrive */
+    struct seating seating; /* of that frame */
+    int64_t clock;          /* the displayed time, which lies between the frame's event and the next */
+    uint64_t end;           /* the furthest event that this timeline has reached */
+    int member;             /* selected member */
+    uint64_t message;       /* the explained message; 0: the next one to arrive */
     bool is_plain, shows_heartbeats; /* the detailed picture always shows heartbeats */
     bool is_large; /* only servers, their values and one sentence, for people who do not know Raft yet */
     bool shows_variables; /* whole logs with the variables of figure 2, in place of either picture */

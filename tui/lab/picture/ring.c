@@ -24,7 +24,7 @@ static void seat_members(struct ring *ring, struct area area)
     size_t count = ring->picture->frame->members;
     double across[LAB_MEMBERS_MAX], down[LAB_MEMBERS_MAX], widest = 0.5, lowest = -0.5;
     for (size_t i = 0; i < count; i++) {
-        double angle = 2 * M_PI * (double)ring->seating.seat[i] / (double)count;
+        double angle = 2 * M_PI * (double)ring->picture->seating.seat[i] / (double)count;
         across[i] = sin(angle);
         down[i] = -cos(angle);
         /* Many members stand in two straight columns, which leaves more room between them. */
@@ -172,7 +172,7 @@ void ring_draw(const struct lab_picture *picture, struct canvas *canvas, struct 
                struct lab_places *places)
 {
     const struct lab_frame *frame = picture->frame;
-    struct ring ring = {.picture = picture, .canvas = canvas, .places = places, .seating = seating_of(frame)};
+    struct ring ring = {.picture = picture, .canvas = canvas, .places = places};
     placement_init(&ring.placement, area);
     seat_members(&ring, area);
 

@@ -6,7 +6,6 @@
 #define TUI_LAB_PICTURE_RING_H
 
 #include "tui/lab/picture/draw_internal.h"
-#include "tui/lab/picture/seating.h"
 
 /* The smallest area in which no two members overlap. */
 enum { RING_WIDTH_MIN = 44, RING_ROWS_MIN = 10 };
@@ -24,7 +23,6 @@ struct ring {
     struct canvas *canvas;
     struct lab_places *places;
     struct placement placement;
-    struct seating seating;
     struct area boxes[LAB_MEMBERS_MAX];
 };
 

@@ -3,7 +3,7 @@
  *
  *     [x=8]→S3        one message, going right
  *     S3←2×[x=8]      two that are alike, going left
- *     [x=8](+2)→S3    one, and two others */
+ *     [x=8] (+2)→S3   one, and two others */
 #include "tui/lab/picture/ring.h"
 
 #include <stdlib.h>
@@ -81,7 +81,7 @@ static struct lab_string content_of(const struct canvas *canvas, const struct bu
                           word.text, canvas->glyphs->ellipsis);
 
     if (bundle->count == 1) return word;
-    if (bundle->is_mixed) return lab_printf("%s(+%zu)", word.text, bundle->count - 1);
+    if (bundle->is_mixed) return lab_printf("%s (+%zu)", word.text, bundle->count - 1);
     return lab_printf("%zu%s%s", bundle->count, canvas->glyphs->ascii ? "x " : "×", word.text);
 }
 

@@ -7,7 +7,6 @@
 #include "tui/lab/frame/figure2.h"
 #include "tui/lab/frame/modes.h"
 #include "tui/lab/frame/narration.h"
-#include "tui/lab/picture/seating.h"
 #include "tui/lab/session/command.h"
 #include "tui/lab/web/menu.h"
 
@@ -64,13 +63,13 @@ static const char *look_of_entry(const struct lab_frame *frame, size_t number, u
     return member->entries[index - frame->first_entry].is_committed ? "committed" : "open";
 }
 
-static void write_member(struct writer *writer, const struct lab_frame *frame, size_t number)
+static void write_member(struct writer *writer, const struct lab_picture *picture, size_t number)
 {
+    const struct lab_frame *frame = picture->frame;
     const struct lab_member *member = &frame->member[number];
     struct buf *out = &writer->part;
-    const struct seating seating = seating_of(frame);
-    json_add_uint(out, "seat", seating.seat[number]);
-    json_add_uint(out, "group", seating.group[number]);
+    json_add_uint(out, "seat", picture->seating.seat[number]);
+    json_add_uint(out, "group", picture->seating.group[number]);
     json_add_go_string(out, "look", look_of(member));
     json_add_go_string(out, "role", lab_role_name(member));
     json_add_go_string(&writer->part, "termText", lab_format(SAY_TERM, LAB_NUMBER(member->term)).text);
@@ -303,7 +302,7 @@ void scene_write(struct controller *controller, scene_share *share, void *contex
     write_rest(&writer, frame);
 
     json_open(out, NULL, '[');
-    for (size_t i = 0; i < frame->members; i++) write_member(&writer, frame, i);
+    for (size_t i = 0; i < frame->members; i++) write_member(&writer, &picture, i);
     json_close(out, ']');
     json_open(out, NULL, '[');
     for (size_t i = 0; i < lab_messages_shown(frame); i++) write_message(&writer, &frame->messages[i]);
