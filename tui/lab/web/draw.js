@@ -155,10 +155,11 @@ function textsOf({ page, rest }, { texts, explained, plays }) {
 // Gives the text the largest size at which it fits its place. If it is too long even for the smallest, its end is shown,
 // where the task and its hint are.
 function fitText(isProjected) {
-  const page = $("page"), key = JSON.stringify([isProjected, $("texts").shown, $("buttons").shown, innerWidth, innerHeight]);
+  const covered = isProjected ? Math.max(0, $("notice").offsetHeight - $("remote").offsetHeight) : 0; // by a notice of several lines
+  const page = $("page"), key = JSON.stringify([isProjected, covered, $("texts").shown, $("buttons").shown, innerWidth, innerHeight]);
   if (page.fittedTo === key) return;
   page.fittedTo = key;
-  page.style.fontSize = "";
+  Object.assign(page.style, { fontSize: "", marginBottom: `${covered}px` });
   if (!isProjected) return;
 
   for (const size of [1.7, 1.5, 1.3, 1.15, 1]) {

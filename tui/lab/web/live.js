@@ -72,14 +72,14 @@ function shortcuts(moment) {
 
 function redraw() {
   const moment = momentOf(state.moment), looks = { Enter: "main", S: "main", L: state.lesson ? "" : "main", PgUp: "aside", Backspace: "aside" };
+  Object.assign($("notice"), { hidden: !state.said, className: state.isBad ? "bad" : "" });
+  $("said").textContent = state.said;
+  $("stop").hidden = !state.searches;
   draw(moment, { ...state, speed: state.speed / USUAL_SPEED, texts: [...moment.page.texts, ...(state.actionsLeft ? [["dim", state.actionsLeft]] : [])],
                  selected: usesKeys ? state.selected : null,
                  said: state.searches ? "" : state.said, explained: moment.messages.find(message => message.number === state.explained),
                  buttons: [...state.buttons.map(([text, key, line]) => [text, looks[key] ?? "", () => perform(line)]), ...shortcuts(moment)] });
   if (!$("answers").hidden) update($("answers"), [moment.members, moment.page.texts], answers);
-  Object.assign($("notice"), { hidden: !state.said, className: state.isBad ? "bad" : "" });
-  $("said").textContent = state.said;
-  $("stop").hidden = !state.searches;
   $("heal").hidden = moment.members.every(member => member.cut.length === 0);
   $("branch").hidden = state.branches === 1;
   update($("branch"), [state.branch, state.branches], () => [filled(words.branch, { number: state.branch, count: state.branches })]);
