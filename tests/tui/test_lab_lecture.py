@@ -34,7 +34,7 @@ FLAWS = """(() => {
 
   const filled = ['ring', 'logs', 'properties'].map(id => boxOf($(id)).width * boxOf($(id)).height).reduce((a, b) => a + b) / (innerWidth * innerHeight);
   if (filled < 2 / 3) flaws.push(`the ring and the logs fill only ${filled}`);
-  if (boxOf($('logs')).bottom > boxOf($('page')).top + 1) flaws.push('the logs reach into the text');
+  if (boxOf($('logs')).bottom > boxOf($('scroller')).bottom + 1) flaws.push('the last log is cut off');
   if ($('page').scrollHeight > $('page').clientHeight) flaws.push(`does not fit: ${$('page').textContent}`);
   return flaws;
 })()"""
