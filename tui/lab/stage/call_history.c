@@ -3,6 +3,7 @@
 #include "tui/lab/stage/call_history.h"
 
 #include "base/array.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/rng.h"
 
@@ -81,7 +82,8 @@ bool call_history_has(const struct call_history *history, size_t number)
 
 /* A value of the key, and how many calls outside the order write or read it. */
 struct value {
-    char *text; /* NULL: no such key */
+    char *text;        /* NULL: no such key */
+    uint32_t checksum; /* of the text, to find it quickly */
     size_t puts, gets;
 };
 
@@ -100,6 +102,7 @@ struct search {
     size_t value_count;
     size_t *order; /* positions in `steps` */
     size_t placed;
+    size_t first;            /* the first of `steps` that is outside the order */
     size_t gets, increments; /* outside the order */
     uint64_t hash;           /* of the set of calls in the order */
     uint64_t *dead_ends;     /* for each, the hash plus the value of the key */
@@ -109,12 +112,14 @@ struct search {
 /* Returns the position of the value, and adds it if it is new. */
 static size_t find_value(struct search *search, const char *text)
 {
-    for (size_t i = 0; i < search->value_count; i++) {
+    uint32_t checksum = text != NULL ? crc32c(0, text, strlen(text)) : 0;
+    for (size_t i = search->value_count; i-- > 0;) {
+        if (search->values[i].checksum != checksum) continue;
         const char *known = search->values[i].text;
         if (known == NULL || text == NULL ? known == text : strcmp(known, text) == 0) return i;
     }
     ARRAY_ADD(search->values, search->value_count,
-              (struct value){.text = text != NULL ? mem_strdup(text) : NULL});
+              (struct value){.text = text != NULL ? mem_strdup(text) : NULL, .checksum = checksum});
     return search->value_count - 1;
 }
 
@@ -148,12 +153,15 @@ static void place(struct search *search, size_t position)
     search->steps[position].is_placed = true;
     search->order[search->placed++] = position;
     count_outside(search, &search->steps[position], -1);
+    while (search->first < search->count && search->steps[search->first].is_placed) search->first++;
 }
 
 static void take_back(struct search *search, size_t placed)
 {
     while (search->placed > placed) {
-        struct step *step = &search->steps[search->order[--search->placed]];
+        size_t position = search->order[--search->placed];
+        struct step *step = &search->steps[position];
+        search->first = MIN(search->first, position);
         step->is_placed = false;
         count_outside(search, step, +1);
     }
@@ -165,7 +173,7 @@ static void take_back(struct search *search, size_t placed)
 static size_t count_eligible(const struct search *search)
 {
     uint64_t first_end = NEVER;
-    size_t count = 0;
+    size_t count = search->first;
     for (; count < search->count && search->steps[count].began < first_end; count++)
         if (!search->steps[count].is_placed) first_end = MIN(first_end, search->steps[count].ended);
     return count;
@@ -177,7 +185,7 @@ static void place_gets(struct search *search, size_t value)
     size_t before;
     do {
         before = search->placed;
-        for (size_t i = 0, eligible = count_eligible(search); i < eligible; i++) {
+        for (size_t i = search->first, eligible = count_eligible(search); i < eligible; i++) {
             const struct step *step = &search->steps[i];
             if (!step->is_placed && is_read(step->operation) && step->value == value) place(search, i);
         }
@@ -188,7 +196,7 @@ static void place_gets(struct search *search, size_t value)
 static bool has_more_urgent_twin(const struct search *search, size_t position, size_t eligible)
 {
     const struct step *step = &search->steps[position];
-    for (size_t i = 0; i < eligible; i++) {
+    for (size_t i = search->first; i < eligible; i++) {
         const struct step *twin = &search->steps[i];
         if (twin->is_placed || twin->operation != step->operation || twin->value != step->value) continue;
         if (twin->ended < step->ended || (twin->ended == step->ended && i < position)) return true;
@@ -214,7 +222,7 @@ static bool complete_order(struct search *search, size_t value)
     if (has_only_puts && search->values[value].gets > 0 && search->values[value].puts == 0) return false;
 
     size_t placed = search->placed, eligible = count_eligible(search);
-    for (size_t i = 0; i < eligible; i++) {
+    for (size_t i = search->first; i < eligible; i++) {
         const struct step *step = &search->steps[i];
         if (step->is_placed || is_read(step->operation) || has_more_urgent_twin(search, i, eligible))
             continue;
