@@ -1,7 +1,9 @@
 /* bench_load ADDRESS COUNT [SIZE [SECONDS]]: puts COUNT different keys of 16 bytes with values of SIZE
- * (default 256) bytes, with many requests in flight. With SECONDS, each key gets its own lease, and all of
- * them end in the same second, that long after the start. For the benchmarks and the process tests. */
+ * (default 256) bytes, with many requests in flight. SIZE may also be a span such as 1000-3000. With SECONDS,
+ * each key gets its own lease, and all of them end in the same second, that long after the start. For the
+ * benchmarks and the process tests. */
 #include "base/duration.h"
+#include "base/rng.h"
 #include "base/wire.h"
 #include "grpc/grpc_client.h"
 
@@ -18,7 +20,8 @@ static struct {
     uint64_t next, done, count;
     uint64_t lease_seconds; /* 0: no leases */
     int64_t began_at;
-    size_t value_size;
+    size_t smallest, largest; /* value sizes */
+    struct rng rng;
     uint8_t value[VALUE_SIZE_MAX];
 } load;
 
@@ -70,9 +73,10 @@ static void put(uint64_t number)
     struct buf message = {0};
     snprintf(key, sizeof(key), "%s%012llu", load.lease_seconds > 0 ? "held" : "load",
              (unsigned long long)number);
-    memset(load.value, 'a' + (int)(number % 26), load.value_size);
+    size_t size = load.smallest + rng_below(&load.rng, load.largest - load.smallest + 1);
+    memset(load.value, 'a' + (int)(number % 26), size);
     wire_bytes_field(&message, 1, bytes_of(key, KEY_SIZE));
-    wire_bytes_field(&message, 2, bytes_of(load.value, load.value_size));
+    wire_bytes_field(&message, 2, bytes_of(load.value, size));
     if (load.lease_seconds > 0) wire_uint_field_nonzero(&message, 3, number + 1);
     request("/etcdserverpb.KV/Put", &handler, 0, &message);
 }
@@ -102,14 +106,17 @@ static void put_next(void)
 
 int main(int argc, char **argv)
 {
-    load.value_size = argc >= 4 ? strtoul(argv[3], NULL, 10) : VALUE_SIZE;
+    char *rest = NULL;
+    load.smallest = argc >= 4 ? strtoul(argv[3], &rest, 10) : VALUE_SIZE;
+    load.largest = rest != NULL && *rest == '-' ? strtoul(rest + 1, NULL, 10) : load.smallest;
     load.lease_seconds = argc == 5 ? strtoul(argv[4], NULL, 10) : 0;
-    if (argc < 3 || argc > 5 || load.value_size > VALUE_SIZE_MAX ||
+    if (argc < 3 || argc > 5 || load.smallest > load.largest || load.largest > VALUE_SIZE_MAX ||
         (load.count = strtoull(argv[2], NULL, 10)) == 0) {
         fprintf(stderr, "usage: bench_load HOST:PORT COUNT [SIZE [SECONDS]]\n");
         return 2;
     }
     load.began_at = clock_monotonic();
+    rng_init(&load.rng, 1);
     load.loop = loop_new();
     load.channel = grpc_channel_new(load.loop, &(const struct grpc_channel_config){.address = argv[1]});
     for (int i = 0; i < UNDER_WAY; i++) put_next();

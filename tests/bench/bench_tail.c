@@ -8,13 +8,19 @@
  *
  * With RATE 0 the same requests are sent as fast as they are answered, to find out what the member can do.
  *
+ * bench_tail --objects HOST:PORT,... RATE FIRST KEYS: sends Kubernetes' updates instead, to these members in turn.
+ * Each compares the revision of a key and puts a value of 1 to 3 kB. The keys are those of bench_load, from number
+ * FIRST on. Each member has a watch with previous values, so an update is followed by an event from each. Like an
+ * API server, it limits the updates that are under way, and resumes a watch that a member has ended.
+ *
  * tail.py writes a line to standard input at the end of each phase, and then reads:
  *
- *     puts COUNT MEDIAN 99% 99.9% LONGEST DUE      milliseconds
+ *     puts COUNT MEDIAN 99% 99.9% LONGEST DUE FAILED      milliseconds
  *     ranges ...
- *     events ...                                   from the time at which the put was due
+ *     events ...                                          from the time at which the put was due
  *
  * DUE tells when the longest one was due, in seconds of CLOCK_MONOTONIC, to find it in a trace of the kernel.
+ * FAILED counts the calls that had to be repeated.
  */
 #include "base/container.h"
 #include "base/duration.h"
@@ -32,15 +38,20 @@
 #include <time.h>
 
 enum {
-    KEY_SIZE = 12,
     VALUE_SIZE = 256,
+    OBJECT_SIZE_MIN = 1000,
+    OBJECT_SIZE_MAX = 3000,
+    MEMBERS_MAX = 4,
     CHANNELS = 4,
     UNDER_WAY = 1000, /* with RATE 0 */
     /* With more, a stalled etcd runs out of memory. Later requests count from when they were due. */
     UNDER_WAY_MAX = 30000,
+    UPDATES_UNDER_WAY_MAX = 200, /* the default of an API server */
     WATCH_CREATED = 3,
+    WATCH_CANCELED = 4,
     WATCH_EVENTS = 11,
     EVENT_KV = 2,
+    KV_MOD_REVISION = 3,
     KV_VALUE = 5
 };
 
@@ -55,7 +66,7 @@ enum { EXACT_BITS = 8, STEPS = 1 << (EXACT_BITS - 1), BUCKETS = 64 * STEPS };
 
 struct samples {
     uint32_t buckets[BUCKETS];
-    size_t count;
+    size_t count, failed;
     int64_t longest, longest_due;
 };
 
@@ -65,17 +76,28 @@ struct stamp {
     uint64_t number; /* of the request */
 };
 
+/* The watch at one member. */
+struct watcher {
+    struct grpc_channel *channel;
+    uint64_t next_revision; /* 0: it has had no event yet */
+    bool is_open;
+};
+
 static struct {
     struct loop *loop;
-    struct grpc_channel *channels[CHANNELS], *watcher;
+    struct grpc_channel *channels[CHANNELS];
+    struct watcher watchers[MEMBERS_MAX];
+    size_t members, watches_created;
+    bool is_kubernetes;
     struct grpc_metadata token;
     struct rng rng;
-    uint64_t keys;
+    uint64_t first_key, keys;
     int64_t interval, next; /* the time between two requests, and when the next one is due */
     int64_t began_at;
     uint64_t begun, sent;
-    uint64_t under_way;   /* requests without a response, and puts without an event */
-    struct buf has_event; /* a byte for each request, because a repeated put may be applied twice */
+    uint64_t under_way; /* requests without a response, and puts without an event */
+    struct buf
+        has_event; /* a byte for each request, with a bit for each member; a repeated put may be applied twice */
     struct samples samples[KINDS];
     /* When a phase ends, its open requests and missing events are still counted in it. Otherwise a stall at
      * the end would be lost, or counted in the next phase. */
@@ -101,10 +123,15 @@ static uint64_t least_in(size_t bucket)
     return (bucket - shift * STEPS) << shift;
 }
 
-static void take_sample(enum kind kind, int64_t due)
+static struct samples *samples_of(enum kind kind, int64_t due)
 {
     bool is_ending = load.ending_under_way > 0 && due < load.ends_at;
-    struct samples *samples = is_ending ? &load.ending[kind] : &load.samples[kind];
+    return is_ending ? &load.ending[kind] : &load.samples[kind];
+}
+
+static void take_sample(enum kind kind, int64_t due)
+{
+    struct samples *samples = samples_of(kind, due);
     int64_t took = clock_monotonic() - due;
     samples->buckets[bucket_of((uint64_t)(took / MICROSECOND))]++;
     samples->count++;
@@ -138,17 +165,35 @@ struct request {
     struct request *next;
 };
 
+static enum kind kind_of(uint64_t number)
+{
+    return load.is_kubernetes || number % 2 == 0 ? PUTS : RANGES;
+}
+
+/* Counts the response and the events. */
+static uint64_t arrivals_for(enum kind kind)
+{
+    return kind == PUTS ? 1 + load.members : 1;
+}
+
 static void ignore_message(struct grpc_client_call *call, struct bytes message)
 {
     (void)call;
     (void)message;
 }
 
+static bool is_repeated(const struct grpc_client_status *status)
+{
+    return bytes_equal(status->text, BYTES_LITERAL("etcdserver: too many requests")) ||
+           bytes_starts_with(status->text, BYTES_LITERAL("etcdserver: request timed out")) ||
+           (load.is_kubernetes && status->code == GRPC_UNAVAILABLE);
+}
+
 static void on_close(struct grpc_client_call *call, const struct grpc_client_status *status)
 {
     struct request *request = grpc_client_call_context(call);
-    if (bytes_equal(status->text, BYTES_LITERAL("etcdserver: too many requests")) ||
-        bytes_starts_with(status->text, BYTES_LITERAL("etcdserver: request timed out"))) {
+    if (is_repeated(status)) {
+        samples_of(request->kind, request->stamp.due)->failed++;
         request->next = load.refused;
         load.refused = request;
         return;
@@ -170,17 +215,51 @@ static struct grpc_client_call_options options_of(const char *path, const struct
                                              .wait_for_ready = true};
 }
 
+/* Kubernetes compares with the revision that it knows. "Greater than 0" is the same work for the server, and
+ * also holds if two updates of a key are under way. */
+static void write_update(struct buf *message, struct bytes key, struct bytes value)
+{
+    enum { GREATER = 1, MOD_REVISION = 2 };
+    size_t compare = wire_message_begin(message, 1);
+    wire_uint_field_nonzero(message, 1, GREATER);
+    wire_uint_field_nonzero(message, 2, MOD_REVISION);
+    wire_bytes_field(message, 3, key);
+    wire_uint_field(message, 6, 0);
+    wire_message_end(message, compare);
+
+    size_t success = wire_message_begin(message, 2);
+    size_t put = wire_message_begin(message, 2);
+    wire_bytes_field(message, 1, key);
+    wire_bytes_field(message, 2, value);
+    wire_message_end(message, put);
+    wire_message_end(message, success);
+}
+
+/* Returns the path of the method. */
+static const char *write_request(struct buf *message, const struct request *request)
+{
+    static uint8_t value[OBJECT_SIZE_MAX];
+    char key[32];
+    unsigned long long number = load.first_key + rng_below(&load.rng, load.keys);
+    memcpy(value, &request->stamp, sizeof(request->stamp));
+    if (load.is_kubernetes) {
+        size_t size = OBJECT_SIZE_MIN + rng_below(&load.rng, OBJECT_SIZE_MAX - OBJECT_SIZE_MIN);
+        snprintf(key, sizeof(key), "load%012llu", number);
+        write_update(message, bytes_from_string(key), bytes_of(value, size));
+        return "/etcdserverpb.KV/Txn";
+    }
+
+    snprintf(key, sizeof(key), "tail%08llu", number);
+    wire_bytes_field(message, 1, bytes_from_string(key));
+    if (request->kind == RANGES) return "/etcdserverpb.KV/Range";
+    wire_bytes_field(message, 2, bytes_of(value, VALUE_SIZE));
+    return "/etcdserverpb.KV/Put";
+}
+
 static void send_request(struct request *request)
 {
-    static const char *const paths[] = {"/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"};
-    char key[KEY_SIZE + 1];
-    uint8_t value[VALUE_SIZE] = {0};
     struct buf message = {0};
-    memcpy(value, &request->stamp, sizeof(request->stamp));
-    snprintf(key, sizeof(key), "tail%08llu", (unsigned long long)rng_below(&load.rng, load.keys));
-    wire_bytes_field(&message, 1, bytes_of(key, KEY_SIZE));
-    if (request->kind == PUTS) wire_bytes_field(&message, 2, bytes_of(value, sizeof(value)));
-    struct grpc_client_call_options options = options_of(paths[request->kind], &request_handler);
+    struct grpc_client_call_options options = options_of(write_request(&message, request), &request_handler);
     options.context = request;
     options.unary = true;
     struct grpc_part part = grpc_part_of_blob(blob_from(buf_bytes(&message)));
@@ -191,17 +270,20 @@ static void send_request(struct request *request)
 static void begin_request(int64_t due)
 {
     struct request *request = mem_zalloc(1, sizeof(*request));
-    *request = (struct request){.kind = load.begun % 2, .stamp = {due, load.begun}};
+    *request = (struct request){.kind = kind_of(load.begun), .stamp = {due, load.begun}};
     load.begun++;
-    buf_append_byte(&load.has_event, false);
-    load.under_way += request->kind == PUTS ? 2 : 1;
+    buf_append_byte(&load.has_event, 0);
+    load.under_way += arrivals_for(request->kind);
     send_request(request);
 }
+
+static void open_watches(void);
 
 static void repeat_refused(int64_t now)
 {
     if (now < load.repeat_at) return;
     load.repeat_at = now + REPEAT_PAUSE;
+    open_watches();
     struct request *refused = load.refused;
     load.refused = NULL;
     while (refused != NULL) {
@@ -222,8 +304,8 @@ static void begin_due_requests(struct loop *loop, struct loop_task *task)
         while (load.under_way < UNDER_WAY) begin_request(now);
         load.next = now + 1;
     }
-    for (; load.next <= now && load.under_way < UNDER_WAY_MAX; load.next += load.interval)
-        begin_request(load.next);
+    uint64_t limit = load.is_kubernetes ? UPDATES_UNDER_WAY_MAX * arrivals_for(PUTS) : UNDER_WAY_MAX;
+    for (; load.next <= now && load.under_way < limit; load.next += load.interval) begin_request(load.next);
 }
 
 /* The timers of the event loop are not precise enough. At high rates a tick sends several requests, so that
@@ -239,16 +321,16 @@ static void *tick(void *argument)
 
 /* ---- events ---- */
 
-static struct bytes inner(struct bytes message, uint32_t number)
+static struct wire_field inner(struct bytes message, uint32_t number)
 {
     struct wire_reader reader = wire_reader_of(message);
     struct wire_field field;
     while (wire_next(&reader, &field))
-        if (field.number == number) return field.bytes;
-    return BYTES_EMPTY;
+        if (field.number == number) return field;
+    return (struct wire_field){0};
 }
 
-/* The server has created the watch. */
+/* The members have created their watches. */
 static void begin_load(void)
 {
     pthread_t ticking;
@@ -260,42 +342,59 @@ static void on_watch_message(struct grpc_client_call *call, struct bytes message
 {
     struct wire_reader reader = wire_reader_of(message);
     struct wire_field field;
-    (void)call;
+    struct watcher *watcher = grpc_client_call_context(call);
+    uint8_t member_bit = (uint8_t)(1u << (watcher - load.watchers));
     while (wire_next(&reader, &field)) {
-        if (field.number == WATCH_CREATED) begin_load();
+        if (field.number == WATCH_CREATED && ++load.watches_created == load.members) begin_load();
+        if (field.number == WATCH_CANCELED)
+            fail(&(struct grpc_client_status){.text = BYTES_LITERAL("the watch was canceled")});
         if (field.number != WATCH_EVENTS) continue;
-        struct bytes value = inner(inner(field.bytes, EVENT_KV), KV_VALUE);
+        struct bytes key_value = inner(field.bytes, EVENT_KV).bytes;
+        watcher->next_revision = inner(key_value, KV_MOD_REVISION).value + 1;
+        struct bytes value = inner(key_value, KV_VALUE).bytes;
         struct stamp stamp;
-        if (value.size != VALUE_SIZE) continue;
+        if (value.size < VALUE_SIZE) continue;
         memcpy(&stamp, value.data, sizeof(stamp));
         bool is_ours = stamp.due >= load.began_at; /* and not left over from an earlier run */
-        if (!is_ours || load.has_event.data[stamp.number]) continue;
-        load.has_event.data[stamp.number] = true;
+        if (!is_ours || (load.has_event.data[stamp.number] & member_bit) != 0) continue;
+        load.has_event.data[stamp.number] |= member_bit;
         arrived(EVENTS, stamp.due);
     }
 }
 
 static void watch_closed(struct grpc_client_call *call, const struct grpc_client_status *status)
 {
-    (void)call;
-    fail(status);
+    struct watcher *watcher = grpc_client_call_context(call);
+    if (!load.is_kubernetes || watcher->next_revision == 0) fail(status);
+    watcher->is_open = false;
+    load.samples[EVENTS].failed++;
 }
 
 static const struct grpc_client_handler watch_handler = {.on_message = on_watch_message,
                                                          .on_close = watch_closed};
 
-static void watch(void)
+static void watch(struct watcher *watcher)
 {
     struct grpc_client_call_options options = options_of("/etcdserverpb.Watch/Watch", &watch_handler);
-    struct grpc_client_call *call = grpc_channel_call(load.watcher, &options);
+    options.context = watcher;
+    watcher->is_open = true;
+    struct grpc_client_call *call = grpc_channel_call(watcher->channel, &options);
     struct buf message = {0};
     size_t mark = wire_message_begin(&message, 1); /* create_request */
-    wire_bytes_field(&message, 1, BYTES_LITERAL("tail"));
-    wire_bytes_field(&message, 2, BYTES_LITERAL("taim"));
+    wire_bytes_field(&message, 1, bytes_from_string(load.is_kubernetes ? "load" : "tail"));
+    wire_bytes_field(&message, 2, bytes_from_string(load.is_kubernetes ? "loae" : "taim"));
+    wire_uint_field_nonzero(&message, 3, watcher->next_revision);
+    wire_uint_field_nonzero(&message, 6, load.is_kubernetes); /* prev_kv */
     wire_message_end(&message, mark);
     struct grpc_part part = grpc_part_of_blob(blob_from(buf_bytes(&message)));
     grpc_client_call_send(call, &part, 1);
     buf_deinit(&message);
+}
+
+static void open_watches(void)
+{
+    for (size_t i = 0; i < load.members; i++)
+        if (!load.watchers[i].is_open) watch(&load.watchers[i]);
 }
 
 /* ---- phases ---- */
@@ -310,9 +409,9 @@ static double exceeded_by(const struct samples *samples, size_t one_in)
 
 static void print(const char *name, const struct samples *samples)
 {
-    printf("%s %zu %.3f %.3f %.3f %.3f %.6f\n", name, samples->count, exceeded_by(samples, 2),
+    printf("%s %zu %.3f %.3f %.3f %.3f %.6f %zu\n", name, samples->count, exceeded_by(samples, 2),
            exceeded_by(samples, 100), exceeded_by(samples, 1000), (double)samples->longest / MILLISECOND,
-           (double)samples->longest_due / SECOND);
+           (double)samples->longest_due / SECOND, samples->failed);
 }
 
 static void print_phase(void)
@@ -334,7 +433,7 @@ static void end_phase(struct loop *loop, struct loop_task *task)
     /* Requests that are due but held back belong to this phase, too. */
     int64_t now = clock_monotonic();
     for (uint64_t i = load.begun; load.interval > 0 && load.next > 0 && load.ends_at <= now; i++) {
-        load.ending_under_way += i % 2 == PUTS ? 2 : 1;
+        load.ending_under_way += arrivals_for(kind_of(i));
         load.ends_at += load.interval;
     }
     if (load.ending_under_way == 0) print_phase();
@@ -360,26 +459,49 @@ static void prepare_memory(void)
     for (size_t i = 0; i < BLOCKS; i++) free(blocks[i]);
 }
 
+/* Returns false if the arguments are wrong. */
+static bool read_arguments(int count, char **words, char *addresses[MEMBERS_MAX])
+{
+    load.is_kubernetes = count == 6 && strcmp(words[1], "--objects") == 0;
+    if (load.is_kubernetes) {
+        words++;
+        load.first_key = strtoull(words[3], NULL, 10);
+    } else if (count == 5) {
+        load.token = (struct grpc_metadata){BYTES_LITERAL("token"), bytes_from_string(words[4])};
+    } else if (count != 4) {
+        return false;
+    }
+    load.keys = strtoull(words[load.is_kubernetes ? 4 : 3], NULL, 10);
+
+    long rate = strtol(words[2], NULL, 10);
+    load.interval = rate == 0 ? 0 : SECOND / rate;
+    char *rest = words[1];
+    while (rest != NULL && load.members < MEMBERS_MAX) addresses[load.members++] = strsep(&rest, ",");
+    return rest == NULL && load.keys > 0 && rate >= 0 && rate != 1 && rate <= 1000000;
+}
+
+static struct grpc_channel *connect_to(const char *address)
+{
+    return grpc_channel_new(load.loop, &(const struct grpc_channel_config){.address = address});
+}
+
 int main(int argc, char **argv)
 {
-    long rate = argc >= 4 ? strtol(argv[2], NULL, 10) : -1;
+    char *addresses[MEMBERS_MAX];
     pthread_t reading;
-    if (argc > 5 || rate < 0 || rate == 1 || rate > 1000000 ||
-        (load.keys = strtoull(argv[3], NULL, 10)) == 0) {
-        fprintf(stderr, "usage: bench_tail HOST:PORT RATE KEYS [TOKEN]\n");
+    if (!read_arguments(argc, argv, addresses)) {
+        fprintf(stderr, "usage: bench_tail HOST:PORT RATE KEYS [TOKEN]\n"
+                        "       bench_tail --objects HOST:PORT,... RATE FIRST KEYS\n");
         return 2;
     }
-    if (argc == 5) load.token = (struct grpc_metadata){BYTES_LITERAL("token"), bytes_from_string(argv[4])};
-    load.interval = rate == 0 ? 0 : SECOND / rate;
     load.tick.run = begin_due_requests;
     load.phase.run = end_phase;
     prepare_memory();
     rng_init(&load.rng, 1);
     load.loop = loop_new();
-    const struct grpc_channel_config config = {.address = argv[1]};
-    for (size_t i = 0; i < CHANNELS; i++) load.channels[i] = grpc_channel_new(load.loop, &config);
-    load.watcher = grpc_channel_new(load.loop, &config);
-    watch();
+    for (size_t i = 0; i < CHANNELS; i++) load.channels[i] = connect_to(addresses[i % load.members]);
+    for (size_t i = 0; i < load.members; i++) load.watchers[i].channel = connect_to(addresses[i]);
+    open_watches();
     if (pthread_create(&reading, NULL, read_lines, NULL) != 0) abort();
     loop_run(load.loop);
     return 0;

@@ -19,7 +19,7 @@ from collections.abc import Callable
 
 from machine import fdatasync_time, processor_ticks
 from servers import Failure, Sandbox, Steps, end_on_signal, frame, run_program, unit_seconds
-from tail import Load, program
+from tail import KEYS, Load, program
 
 # isort: split
 from harness.client import Client, grpc
@@ -72,7 +72,7 @@ def round_trip(cluster: Cluster) -> float:
 
 def steady(member: Member, seconds: int) -> list[float]:
     """The medians of gets, puts and events while requests are sent by the clock."""
-    with Load(member, STEADY_RATE) as load:
+    with Load(member.address, STEADY_RATE, KEYS) as load:
         time.sleep(0.5)
         load.figures()
         time.sleep(seconds)

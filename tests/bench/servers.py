@@ -21,8 +21,6 @@ from harness.member import Member
 from harness.sandbox import Sandbox as Sandbox  # for the scripts
 from harness.waiting import wait_for
 
-START_SECONDS = 120
-
 
 class Failure(Exception):
     """A step could not be measured. The text names the program and contains its error message."""
@@ -89,6 +87,8 @@ def unit_seconds(text):
 class Server(Member):
     """Any program that has etcd's flags. What goes wrong is a Failure. With a certificate, `secure` is a second port with TLS."""
 
+    patience = 120  # seconds that wait_until waits
+
     def __init__(self, name, program, sandbox, certificate=None, directory=None):
         super().__init__(sandbox, name, "--log-level=error", "--quota-backend-bytes=8589934592",
                          release=types.SimpleNamespace(etcd=program, ours=False))
@@ -126,19 +126,19 @@ class Server(Member):
         """Returns the last line of the server's log."""
         return (self.log().strip() or "its log is empty").splitlines()[-1]
 
-    def wait_until(self, what, is_so):
+    def wait_until(self, what, is_so, pause=0.002):
         def look():
             if not self.running:
                 raise Failure(f"{self.name} ended before it was {what}: {self.complaint()}")
             with contextlib.suppress(OSError, Failure):
                 return is_so()
         try:
-            wait_for(what, look, START_SECONDS, pause=0.002)
+            wait_for(what, look, self.patience, pause)
         except pytest.fail.Exception:
-            raise Failure(f"{self.name} was not {what} after {START_SECONDS} s: {self.complaint()}") from None
+            raise Failure(f"{self.name} was not {what} after {self.patience} s: {self.complaint()}") from None
 
-    def wait_healthy(self):
-        self.wait_until("healthy", lambda: '"true"' in self.http("/health", timeout=1).text)
+    def wait_healthy(self, pause=0.002):
+        self.wait_until("healthy", lambda: '"true"' in self.http("/health", timeout=1).text, pause)
 
     def stop(self):
         if self.process is None:

@@ -38,7 +38,7 @@ READ_BYTES, READ_RATE = 20 * 10**6, 300 * 10**6
 LOG_VALUE, LOG_RATE = 100 * 1000, 20 * 10**6  # fills the log, whose segments have 64 MB
 SHARE = 0.3  # of the highest rate
 KINDS = ("puts", "ranges", "events")
-MEDIAN, TAIL, LONGEST = 1, 3, 4  # columns of bench_tail; the tail is 99.9 %
+COUNT, MEDIAN, PERCENTILE_99, TAIL, LONGEST, DUE, FAILED = range(7)  # columns of bench_tail; the tail is 99.9 %
 
 
 def program(name, *words, **options):
@@ -46,12 +46,11 @@ def program(name, *words, **options):
 
 
 class Load:
-    """A running bench_tail. figures() returns the count and the times since its last call."""
+    """A running bench_tail with these arguments. figures() returns the count and the times since its last call."""
 
-    def __init__(self, server, rate, token=None):
-        words = [os.path.join(PROGRAMS, "bench_tail"), server.address, str(rate), str(KEYS)]
-        self.process = subprocess.Popen(words + ([token] if token else []), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        stderr=subprocess.PIPE, text=True)
+    def __init__(self, *words):
+        self.process = subprocess.Popen([os.path.join(PROGRAMS, "bench_tail"), *map(str, words)], stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
     def figures(self):
         try:
@@ -96,7 +95,7 @@ class Side:
             program("bench_load", self.server.address, self.keys, VALUE)
 
     def highest_rate(self, seconds=3):
-        with Load(self.server, 0) as load:
+        with Load(self.server.address, 0, KEYS) as load:
             figures = load.during(lambda: time.sleep(seconds))
         return (figures["puts"][0] + figures["ranges"][0]) / seconds
 
@@ -265,7 +264,7 @@ def measure(side, disturb, prepare):
     def work():
         with probe:
             disturb(side)
-    with Load(side.server, side.rate, side.token) as load:
+    with Load(side.server.address, side.rate, KEYS, *([side.token] if side.token else [])) as load:
         figures = load.during(work)
     figures["machine"] = f"beside {side.server.name}: {probe}"
     if prepare is grant_leases:
