@@ -19,12 +19,12 @@ struct lookup {
 };
 
 /* A number that orders keys by their first eight bytes. */
-static uint64_t rank_of(struct bytes key)
+static inline uint64_t rank_of(struct bytes key)
 {
-    uint8_t padded[8] = {0};
-    if (key.size >= sizeof(padded)) return be64_get(key.data);
-    bytes_copy(padded, key);
-    return be64_get(padded);
+    if (key.size >= sizeof(uint64_t)) return be64_get(key.data);
+    uint64_t rank = 0;
+    for (size_t i = 0; i < key.size; i++) rank |= (uint64_t)key.data[i] << (56 - 8 * i);
+    return rank;
 }
 
 static bool open_page(const struct bolt_tx *tx, struct lookup *lookup)
@@ -65,7 +65,7 @@ static bool open_children(const struct bolt_tx *tx, struct lookup *lookups, size
 }
 
 /* A bad guess costs only time. */
-static uint32_t guess(const struct lookup *lookup)
+static inline uint32_t guess(const struct lookup *lookup)
 {
     uint32_t last = lookup->page.count - 1;
     if (lookup->rank <= lookup->low) return 0;
@@ -75,39 +75,74 @@ static uint32_t guess(const struct lookup *lookup)
     return index < last ? index : last;
 }
 
-/* Finds the last element whose key is not above the lookup's, or else the first element. */
-static bool search(struct lookup *lookup)
+/* The functions below are compiled once for branches and once for leaves, each with only its half of page_locate. */
+#define FOR_EACH_KIND static inline __attribute__((always_inline))
+
+/* A copy that stays in registers, and whose kind the compiler knows. */
+FOR_EACH_KIND struct page page_of(const struct lookup *lookup, bool is_leaf)
 {
-    uint32_t first = 0, end = lookup->page.count;
-    int64_t probe = lookup->index > 0 ? lookup->index : 1;
-    for (int64_t step = 1; end - first > 1; step *= 2) {
-        struct element element;
-        if (probe <= first || probe >= end) probe = first + (end - first) / 2;
-        if (!page_locate(&lookup->page, (uint32_t)probe, &element)) return false;
-        uint64_t rank = rank_of(element.key);
-        if (rank == lookup->rank ? bytes_compare(element.key, lookup->key) <= 0 : rank < lookup->rank) {
-            first = (uint32_t)probe;
-            lookup->low = rank;
-            probe += step;
-        } else {
-            end = (uint32_t)probe;
-            lookup->high = rank;
-            probe -= step;
-        }
-    }
-    lookup->index = first;
-    return true;
+    return (struct page){.data = lookup->page.data,
+                         .size = lookup->page.size,
+                         .count = lookup->page.count,
+                         .leaf = is_leaf};
 }
 
-static void guess_all(struct lookup *lookups, size_t count)
+/* Finds the last element whose key is not above the lookup's, or else the first element. */
+FOR_EACH_KIND bool search(struct lookup *lookup, bool is_leaf, struct element *found)
+{
+    const struct page page = page_of(lookup, is_leaf);
+    uint32_t first = 0, end = page.count;
+    uint32_t probe = lookup->index > 0 ? lookup->index : 1;
+    for (uint32_t step = 1; end - first > 1; step *= 2) {
+        struct element element;
+        if (probe <= first || probe >= end) probe = first + (end - first) / 2;
+        if (!page_locate(&page, probe, &element)) return false;
+        uint64_t rank = rank_of(element.key);
+        if (rank == lookup->rank ? bytes_compare(element.key, lookup->key) > 0 : rank > lookup->rank) {
+            end = probe;
+            lookup->high = rank;
+            probe -= step; /* if it wraps around, it is out of bounds, too */
+        } else {
+            first = probe;
+            lookup->low = rank;
+            probe += step;
+        }
+    }
+    return page_locate(&page, first, found);
+}
+
+FOR_EACH_KIND void guess_all(struct lookup *lookups, size_t count, bool is_leaf)
 {
     for (size_t i = 0; i < count; i++) {
         lookups[i].index = guess(&lookups[i]);
         __builtin_prefetch(page_element_at(&lookups[i].page, lookups[i].index));
     }
     for (size_t i = 0; i < count; i++) {
+        const struct page page = page_of(&lookups[i], is_leaf);
         struct element element;
-        if (page_locate(&lookups[i].page, lookups[i].index, &element)) __builtin_prefetch(element.key.data);
+        if (page_locate(&page, lookups[i].index, &element)) __builtin_prefetch(element.key.data);
+    }
+}
+
+static bool descend(const struct bolt_tx *tx, struct lookup *lookups, size_t count)
+{
+    guess_all(lookups, count, false);
+    for (size_t i = 0; i < count; i++) {
+        struct element found;
+        if (!search(&lookups[i], false, &found) || found.child >= tx->meta.high_water) return false;
+        lookups[i].page_id = found.child;
+        __builtin_prefetch(tx->map->data + found.child * tx->meta.page_size);
+    }
+    return open_children(tx, lookups, count);
+}
+
+static void find_rows(struct lookup *lookups, size_t count, struct bytes *values)
+{
+    guess_all(lookups, count, true);
+    for (size_t i = 0; i < count; i++) {
+        struct element found;
+        if (!search(&lookups[i], true, &found)) return;
+        if (!found.is_bucket && bytes_equal(found.key, lookups[i].key)) values[i] = found.value;
     }
 }
 
@@ -125,20 +160,7 @@ void bolt_multi_get(const struct bolt_bucket *bucket, const struct bytes *keys, 
         lookups[i].rank = rank_of(keys[i]);
     }
 
-    for (int depth = 0; depth < BOLT_DEPTH_MAX; depth++) {
-        guess_all(lookups, count);
-        for (size_t i = 0; i < count; i++) {
-            struct element found = {0};
-            if (!search(&lookups[i]) || !page_locate(&lookups[i].page, lookups[i].index, &found) ||
-                found.child >= tx->meta.high_water)
-                return;
-            if (!lookups[i].page.leaf) {
-                lookups[i].page_id = found.child;
-                __builtin_prefetch(tx->map->data + found.child * tx->meta.page_size);
-            } else if (!found.is_bucket && bytes_equal(found.key, keys[i])) {
-                values[i] = found.value;
-            }
-        }
-        if (lookups[0].page.leaf || !open_children(tx, lookups, count)) return;
-    }
+    for (int depth = 1; !lookups[0].page.leaf; depth++)
+        if (depth == BOLT_DEPTH_MAX || !descend(tx, lookups, count)) return;
+    find_rows(lookups, count, values);
 }
