@@ -6,50 +6,39 @@
 
 #include <stdlib.h>
 
-struct part {
-    uint8_t *to;
-    struct bytes from;
-    bool is_row;
-    uint32_t checksum;
-};
-
 struct backend_copy {
     struct backend_copy *next;
     struct backend_reader reader;
     struct blob *piece;
+    struct bytes frame; /* a copy, behind the splices */
     size_t count;
-    struct part parts[]; /* followed by a copy of the frame */
+    struct backend_splice splices[]; /* a row without data is in the piece already */
 };
-
-static uint8_t *add_part(struct backend_copy *copy, uint8_t *to, struct bytes from)
-{
-    copy->parts[copy->count++] = (struct part){.to = to, .from = from};
-    return to + from.size;
-}
 
 struct blob *backend_splice(struct backend *backend, struct bytes frame, const struct backend_splice *splices,
                             size_t count, struct backend_copy **list)
 {
-    size_t size = frame.size, parts_max = 2 * count + 1;
+    size_t size = frame.size;
     for (size_t i = 0; i < count; i++) size += splices[i].row.size;
     struct blob *piece = blob_new(size);
 
-    struct backend_copy *copy = mem_alloc(sizeof(*copy) + parts_max * sizeof(struct part) + frame.size);
-    *copy = (struct backend_copy){.piece = blob_ref(piece)};
-    uint8_t *own_frame = (uint8_t *)&copy->parts[parts_max], *to = piece->data;
+    struct backend_copy *copy = mem_alloc(sizeof(*copy) + count * sizeof(*splices) + frame.size);
+    uint8_t *own_frame = (uint8_t *)&copy->splices[count];
+    *copy = (struct backend_copy){.piece = blob_ref(piece),
+                                  .frame = bytes_of(own_frame, frame.size),
+                                  .count = count};
+    memcpy(copy->splices, splices, count * sizeof(*splices));
     bytes_copy(own_frame, frame);
 
-    size_t offset = 0;
-    for (const struct backend_splice *splice = splices; splice < splices + count; splice++) {
-        to = add_part(copy, to, bytes_of(own_frame + offset, splice->offset - offset));
-        offset = splice->offset;
-        if (bolt_is_mapped(backend->view.tx, splice->row))
-            copy->parts[copy->count++] = (struct part){to, splice->row, true, splice->checksum};
-        else
-            bytes_copy(to, splice->row); /* copy now: the row's batch may be freed soon */
-        to += splice->row.size;
+    size_t rows_before = 0; /* bytes */
+    for (struct backend_splice *splice = copy->splices; splice < copy->splices + count; splice++) {
+        if (!bolt_is_mapped(backend->view.tx, splice->row)) {
+            /* Copy it now, because the row's batch may be freed soon. */
+            bytes_copy(piece->data + rows_before + splice->offset, splice->row);
+            splice->row.data = NULL;
+        }
+        rows_before += splice->row.size;
     }
-    add_part(copy, to, bytes_of(own_frame + offset, frame.size - offset));
 
     atomic_fetch_add(&backend->view.file->users, 1);
     copy->reader = (struct backend_reader){bolt_duplicate_read(backend->view.tx), backend->view.file};
@@ -58,28 +47,40 @@ struct blob *backend_splice(struct backend *backend, struct bytes frame, const s
     return piece;
 }
 
-static bool copy_and_check(const struct part *part)
+static bool copy_and_check(uint8_t *to, const struct backend_splice *splice)
 {
-    bytes_copy(part->to, part->from);
-    return !part->is_row || backend_checksum(bytes_of(part->to, part->from.size)) == part->checksum;
+    bytes_copy(to, splice->row);
+    return backend_checksum(bytes_of(to, splice->row.size)) == splice->checksum;
+}
+
+static struct error *fill_row(const struct backend_copy *copy, uint8_t *to,
+                              const struct backend_splice *splice)
+{
+    if (splice->row.data == NULL || copy_and_check(to, splice)) return NULL;
+    bolt_read_again(copy->reader.tx, splice->row);
+    if (copy_and_check(to, splice)) return NULL;
+    return bolt_note_damage(copy->reader.file->bolt,
+                            error_new(ERROR_CORRUPT, "a row of %zu bytes is not what was written",
+                                      splice->row.size));
 }
 
 static struct error *fill(const struct backend_copy *copy)
 {
-    enum { PARTS_AHEAD = 4, BYTES_AHEAD = 2048 };
+    enum { ROWS_AHEAD = 2, BYTES_AHEAD = 2048 };
+    uint8_t *to = copy->piece->data;
+    size_t offset = 0; /* in the frame */
     for (size_t i = 0; i < copy->count; i++) {
-        if (i + PARTS_AHEAD < copy->count) {
-            struct bytes next = copy->parts[i + PARTS_AHEAD].from;
+        if (i + ROWS_AHEAD < copy->count) {
+            struct bytes next = copy->splices[i + ROWS_AHEAD].row;
             prefetch(next.data, next.size < BYTES_AHEAD ? next.size : BYTES_AHEAD);
         }
-        const struct part *part = &copy->parts[i];
-        if (copy_and_check(part)) continue;
-        bolt_read_again(copy->reader.tx, part->from);
-        if (!copy_and_check(part))
-            return bolt_note_damage(copy->reader.file->bolt,
-                                    error_new(ERROR_CORRUPT, "a row of %zu bytes is not what was written",
-                                              part->from.size));
+        const struct backend_splice *splice = &copy->splices[i];
+        to = mempcpy(to, copy->frame.data + offset, splice->offset - offset);
+        offset = splice->offset;
+        TRY(fill_row(copy, to, splice));
+        to += splice->row.size;
     }
+    memcpy(to, copy->frame.data + offset, copy->frame.size - offset);
     return NULL;
 }
 

@@ -42,6 +42,12 @@ static inline void wire_tag(struct buf *out, uint32_t field, enum wire_type type
 {
     wire_varint(out, (uint64_t)field << 3 | (uint64_t)type);
 }
+/* Appends the beginning of a length-delimited field, whose `size` bytes must follow. */
+static inline void wire_length_prefix(struct buf *out, uint32_t field, size_t size)
+{
+    uint8_t *at = wire_varint_put(buf_reserve(out, 2 * WIRE_VARINT_MAX), (uint64_t)field << 3 | WIRE_LENGTH);
+    out->size = (size_t)(wire_varint_put(at, size) - out->data);
+}
 /* Appends a varint field. Proto3 omits zeros; use the _nonzero form for that. Negative int64 values are
  * encoded as 64-bit two's complement. */
 void wire_uint_field(struct buf *out, uint32_t field, uint64_t value);

@@ -61,10 +61,13 @@ struct kv_range_job {
     struct backend_copy **later; /* NULL: the job fills its pieces itself */
 };
 
-enum { SLICE_SIZE = 128 * 1024 }; /* a slice ends early when it has copied this much */
+enum {
+    SLICE_SIZE = 128 * 1024,          /* a slice ends early when it has copied this much */
+    LATER_SLICE_SIZE = 2 * SLICE_SIZE /* or this much, if another thread fills its pieces */
+};
 enum {
     SPLICED_ROW_MIN = 512,
-    SPLICES_MAX = SLICE_SIZE / SPLICED_ROW_MIN,
+    SPLICES_MAX = LATER_SLICE_SIZE / SPLICED_ROW_MIN,
     SPLICED_FROM = 8 * 1024,   /* smaller responses stay in one piece */
     LATER_BYTES_MAX = 4 << 20, /* of a response; whoever fills the pieces does it in one go */
 };
@@ -222,8 +225,7 @@ static struct error *write_row(struct kv_range_job *job, const struct mvcc_entry
         wire_bytes_field(&job->out, RANGE_KVS, row);
         return NULL;
     }
-    wire_tag(&job->out, RANGE_KVS, WIRE_LENGTH);
-    wire_varint(&job->out, row.size);
+    wire_length_prefix(&job->out, RANGE_KVS, row.size);
 
     if (job->splices == NULL) job->splices = mem_alloc(SPLICES_MAX * sizeof(*job->splices));
     assert(job->splice_count < SPLICES_MAX);
@@ -235,8 +237,7 @@ static struct error *write_row(struct kv_range_job *job, const struct mvcc_entry
 static void write_parsed(struct buf *out, const struct mvcc_key_value *key_value)
 {
     size_t size = mvcc_key_value_size(key_value);
-    wire_tag(out, RANGE_KVS, WIRE_LENGTH);
-    wire_varint(out, size);
+    wire_length_prefix(out, RANGE_KVS, size);
     mvcc_key_value_put(buf_reserve(out, size), key_value);
     out->size += size;
 }
@@ -295,8 +296,10 @@ static bool within(int64_t number, int64_t least, int64_t most)
     return (least == 0 || number >= least) && (most == 0 || number <= most);
 }
 
-static bool passes(const Etcdserverpb__RangeRequest *request, const struct mvcc_entry *entry)
+static inline bool passes(const struct kv_range_job *job, const struct mvcc_entry *entry)
 {
+    const Etcdserverpb__RangeRequest *request = job->request;
+    if (!job->filtered) return true;
     return within(entry->modified.main, request->min_mod_revision, request->max_mod_revision) &&
            within(entry->created, request->min_create_revision, request->max_create_revision);
 }
@@ -328,7 +331,7 @@ static struct error *gather(struct kv_range_job *job, const struct mvcc_entry *e
 /* Handles a live key, whose row may have been read ahead. After an error, the key has not been counted. */
 static struct error *take_entry(struct kv_range_job *job, const struct mvcc_entry *entry, struct bytes row)
 {
-    if (!job->request->count_only && passes(job->request, entry)) {
+    if (!job->request->count_only && passes(job, entry)) {
         if (job->sorted) {
             if (!job->gather_limited || job->matched <= job->limit) TRY(gather(job, entry));
         } else if (job->matched < job->limit) {
@@ -348,7 +351,8 @@ static size_t bytes_taken(const struct kv_range_job *job)
 
 static bool slice_is_large(const struct kv_range_job *job, size_t before)
 {
-    return job->in_slices && bytes_taken(job) >= before + SLICE_SIZE;
+    bool copies_later = job->later != NULL && job->splice_count > 0 && job->pieces.size < LATER_BYTES_MAX;
+    return job->in_slices && bytes_taken(job) >= before + (copies_later ? LATER_SLICE_SIZE : SLICE_SIZE);
 }
 
 /* Whether the remaining keys can change nothing but the count. */
@@ -439,7 +443,7 @@ static bool read_ahead(const struct kv_range_job *job, struct read_ahead *ahead)
         if (alive < 0 || mvcc_index_has_left(&ahead->cursor, &job->span, entry->key)) break;
         ahead->keys[ahead->count].is_alive = alive > 0;
         ahead->keys[ahead->count].row = (struct bytes){NULL, 0};
-        if (alive > 0 && writes_rows && job->matched + wanted < job->limit && passes(job->request, entry)) {
+        if (alive > 0 && writes_rows && job->matched + wanted < job->limit && passes(job, entry)) {
             places[wanted] = ahead->count;
             revisions[wanted++] = entry->modified;
         }
