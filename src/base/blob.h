@@ -22,6 +22,13 @@ struct blob *blob_new(size_t size) __attribute__((returns_nonnull, warn_unused_r
 struct blob *blob_from(struct bytes bytes) __attribute__((returns_nonnull, warn_unused_result));
 /* Adds a reference and returns `blob`, which may be NULL. */
 struct blob *blob_ref(struct blob *blob);
+/* Like blob_ref, but without a locked instruction, for a blob that has not left the calling thread yet. */
+static inline struct blob *blob_ref_local(struct blob *blob)
+{
+    unsigned references = atomic_load_explicit(&blob->references, memory_order_relaxed);
+    atomic_store_explicit(&blob->references, references + 1, memory_order_relaxed);
+    return blob;
+}
 /* Drops a reference. Accepts NULL. */
 void blob_unref(struct blob *blob);
 

@@ -5,11 +5,13 @@
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "watch/watch_internal.h"
 #include "watch/watch_message.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 static const struct watch_options defaults = {
     .window_bytes = 1 << 20,
@@ -20,7 +22,10 @@ static const struct watch_options defaults = {
 };
 
 enum { FREED_AT_ONCE = 100 }; /* watchers of a closed stream */
-enum { MERGED_PARTS = 16 };   /* the room for events in a response that gets more than one */
+enum {
+    MERGED_PARTS = 16,     /* the spare room for events in a response that gets more than one */
+    MERGED_PARTS_MAX = 128 /* the room that it begins with, at most */
+};
 enum {
     MERGED_BYTES = 32 * 1024
 }; /* a response of a synced watcher that has so many gets no further revision */
@@ -125,12 +130,27 @@ static void set_ready(struct watch_stream *stream, bool is_ready)
     stream->is_ready = is_ready;
 }
 
-static void wait_in(struct watcher *watcher, struct watcher_list *list)
+static struct watcher_list *waiting_list(const struct watcher *watcher)
 {
-    if (watcher->waits_in != NULL) TAILQ_REMOVE(watcher->waits_in, watcher, waiting_link);
-    if (list != NULL) TAILQ_INSERT_TAIL(list, watcher, waiting_link);
-    if (list == &watcher->stream->due) set_ready(watcher->stream, true);
-    watcher->waits_in = list;
+    struct watch_stream *stream = watcher->stream;
+    return stream->deliveries < watcher->held_until ? &stream->held : &stream->due;
+}
+
+static void begin_waiting(struct watcher *watcher, bool is_held)
+{
+    watcher->waits = true;
+    watcher->held_until = is_held ? watcher->stream->deliveries + 1 : 0;
+    struct watcher_list *list = waiting_list(watcher);
+    TAILQ_INSERT_TAIL(list, watcher, waiting_link);
+    if (!is_held) set_ready(watcher->stream, true);
+}
+
+/* Makes all held batches due, without a visit to their watchers. */
+static void release_held(struct watch_stream *stream)
+{
+    stream->deliveries++;
+    if (!TAILQ_EMPTY(&stream->held)) set_ready(stream, true);
+    TAILQ_CONCAT(&stream->due, &stream->held, waiting_link);
 }
 
 static bool is_backed_up(const struct watch_stream *stream)
@@ -142,14 +162,28 @@ static bool is_backed_up(const struct watch_stream *stream)
 
 static void send_waiting_batch(struct watcher *watcher)
 {
-    wait_in(watcher, NULL);
+    if (watcher->waits) TAILQ_REMOVE(waiting_list(watcher), watcher, waiting_link);
+    watcher->waits = false;
     watch_batch_send(watcher, watcher->complete_to);
     watcher->sent_position = watcher->stream->queued_position;
 }
 
+/* Most of the time for an event is spent waiting for the memory of the watcher and its batch. So a walk through a list
+ * asks for the batch of the next watcher, and for the watcher after that. */
+static inline void prefetch_watchers(const struct watcher *next, const struct watcher *after_next)
+{
+    prefetch(after_next, offsetof(struct watcher, held_until));
+    if (next->batch != NULL) prefetch(&next->batch->size, sizeof(next->batch->size));
+}
+
 static void send_batches_in(struct watcher_list *list)
 {
-    while (!TAILQ_EMPTY(list)) send_waiting_batch(TAILQ_FIRST(list));
+    struct watcher *watcher;
+    while ((watcher = TAILQ_FIRST(list)) != NULL) {
+        const struct watcher *next = TAILQ_NEXT(watcher, waiting_link);
+        if (next != NULL) prefetch_watchers(next, TAILQ_NEXT(next, waiting_link));
+        send_waiting_batch(watcher);
+    }
 }
 
 static void send_waiting_batches(struct watch_stream *stream)
@@ -440,15 +474,19 @@ static struct error *encoded(struct watch_hub *hub, struct watch_event *event, b
     return NULL;
 }
 
+/* The new batch will probably get about as many revisions as the previous one. */
+static void batch_new(struct watcher *watcher)
+{
+    size_t previous = watcher->batch_revisions;
+    watcher->batch_capacity = previous > 1 ? MIN(previous + MERGED_PARTS, MERGED_PARTS_MAX) : 1;
+    watcher->batch = watch_message_new(watcher->batch_capacity);
+    watcher->batch_revisions = 0;
+    watcher->batch_last = 0;
+}
+
 static void batch_open(struct watcher *watcher, struct watcher_list *batches)
 {
-    if (watcher->batch == NULL) {
-        /* If the previous batch had several revisions, this one probably will, too. */
-        watcher->batch_capacity = watcher->batch_revisions > 1 ? MERGED_PARTS : 1;
-        watcher->batch = watch_message_new(watcher->batch_capacity);
-        watcher->batch_revisions = 0;
-        watcher->batch_last = 0;
-    }
+    if (watcher->batch == NULL) batch_new(watcher);
     watcher->batch_is_open = true;
     watcher->stream->batch_count++;
     TAILQ_INSERT_TAIL(batches, watcher, batch_link);
@@ -483,7 +521,7 @@ static bool batch_has_room(const struct watcher *watcher, int64_t revision)
     return stream->batch_count == 1 || stream->unsent_bytes < 2 * stream->hub->options.window_bytes;
 }
 
-static void batch_append(struct watcher *watcher, int64_t revision, struct blob *part)
+static inline void batch_append(struct watcher *watcher, int64_t revision, struct blob *part)
 {
     struct watch_message *batch = watcher->batch;
     if (watcher->batch_last != revision) {
@@ -502,9 +540,14 @@ static void batch_append(struct watcher *watcher, int64_t revision, struct blob 
     size_t memory = part->size <= WATCH_SMALL_EVENT ? part->size : part->size / part->references;
     watcher->stream->memory += memory;
     watcher->stream->hub->memory += memory;
-    batch->parts[batch->part_count++] = blob_ref(part);
+    batch->parts[batch->part_count++] = blob_ref_local(part);
     batch->size += part->size;
     count_unsent(watcher->stream, part->size);
+}
+
+static bool is_filtered(const struct watcher *watcher, const struct watch_event *event)
+{
+    return event->deleted ? watcher->no_delete : watcher->no_put;
 }
 
 struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event,
@@ -512,7 +555,7 @@ struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event
 {
     assert(watcher->left_out == 0 && event->revision >= watcher->min_revision);
     *added = WATCH_FILTERED;
-    if (event->deleted ? watcher->no_delete : watcher->no_put) return NULL;
+    if (is_filtered(watcher, event)) return NULL;
 
     *added = WATCH_FULL;
     if (!batch_has_room(watcher, event->revision)) {
@@ -586,23 +629,47 @@ void watch_batch_send(struct watcher *watcher, int64_t complete_to)
 
 struct notification {
     struct watch_event event;
+    bool is_only_change; /* of its revision */
     struct watcher_list batches;
     struct error *error;
 };
 
 /* Sends the waiting batches that the watcher's next revision must neither join nor overtake. */
-static void begin_revision(struct watcher *watcher)
+static void begin_revision(struct watcher *watcher, int64_t revision)
 {
     struct watch_stream *stream = watcher->stream;
-    bool is_first = stream->batch_count == 0; /* of the stream's watchers that get this revision */
-    bool waits_alone = TAILQ_FIRST(&stream->due) == watcher && TAILQ_NEXT(watcher, waiting_link) == NULL;
-    if (is_first && !waits_alone && !is_backed_up(stream)) send_waiting_batches(stream);
-    if (is_first && stream->unsent_bytes > stream->hub->options.window_bytes / 2)
-        send_batches_in(&stream->held);
+    if (stream->notified != revision) { /* it is the first of the stream's watchers that gets this one */
+        bool waits_alone = TAILQ_FIRST(&stream->due) == watcher && TAILQ_NEXT(watcher, waiting_link) == NULL;
+        if (!waits_alone && !is_backed_up(stream)) send_waiting_batches(stream);
+        if (stream->unsent_bytes > stream->hub->options.window_bytes / 2) send_batches_in(&stream->held);
+    }
 
     if (watcher->batch != NULL &&
         (watcher->batch->size >= MERGED_BYTES || watcher->batch_revisions == WATCH_CATCH_UP_REVISIONS))
         send_waiting_batch(watcher);
+}
+
+/* Lets the batch wait for later revisions, until it could be sent. */
+static inline void end_revision(struct watcher *watcher, int64_t revision)
+{
+    struct watch_stream *stream = watcher->stream;
+    watcher->had_events = true;
+    watcher->complete_to = revision;
+    watcher->batch->is_merged = watcher->batch_revisions > 1;
+    if (!watcher->waits)
+        begin_waiting(watcher, is_backed_up(stream) && watcher->sent_position > stream->delivered_position);
+    stream->backlog++;
+}
+
+/* Most revisions have a single event. If that fits, one visit to the watcher does all the work. */
+static inline struct error *add_whole_revision(struct watcher *watcher, struct watch_event *event)
+{
+    struct blob *part = watcher->prev_kv ? event->previous : event->plain;
+    if (part == NULL) TRY(encoded(watcher->stream->hub, event, watcher->prev_kv, &part));
+    if (watcher->batch == NULL) batch_new(watcher);
+    batch_append(watcher, event->revision, part);
+    end_revision(watcher, event->revision);
+    return NULL;
 }
 
 static void notify_group(void *context, struct watch_group *group)
@@ -613,30 +680,25 @@ static void notify_group(void *context, struct watch_group *group)
     for (struct watcher *watcher = TAILQ_FIRST(&group->synced);
          watcher != NULL && notification->error == NULL; watcher = next) {
         next = TAILQ_NEXT(watcher, group_link);
+        if (next != NULL) prefetch_watchers(next, TAILQ_NEXT(next, group_link));
         if (event->revision < watcher->min_revision) continue;
-        if (!watcher->batch_is_open) begin_revision(watcher);
-        enum watch_added added = WATCH_FILTERED;
-        notification->error = watch_batch_add(watcher, event, &notification->batches, &added);
+        if (!watcher->batch_is_open) begin_revision(watcher, event->revision);
+
+        enum watch_added added = WATCH_ADDED;
+        if (notification->is_only_change && !is_filtered(watcher, event) &&
+            !watch_stream_is_full(watcher->stream))
+            notification->error = add_whole_revision(watcher, event);
+        else
+            notification->error = watch_batch_add(watcher, event, &notification->batches, &added);
+        if (added == WATCH_ADDED) watcher->stream->notified = event->revision;
         if (added != WATCH_FULL) continue;
+
         /* The watcher has received everything before this revision and still needs this one. */
         send_waiting_batch(watcher);
         watcher->min_revision = event->revision;
         watcher->left_out = 0;
         watcher_set_state(watcher, WATCHER_BLOCKED);
     }
-}
-
-/* Lets the batch wait for later revisions, until it could be sent. */
-static void end_revision(struct watcher *watcher, int64_t revision)
-{
-    struct watch_stream *stream = watcher->stream;
-    batch_close(watcher);
-    watcher->had_events = true;
-    watcher->complete_to = revision;
-    watcher->batch->is_merged = watcher->batch_revisions > 1;
-    bool is_held = is_backed_up(stream) && watcher->sent_position > stream->delivered_position;
-    if (watcher->waits_in == NULL) wait_in(watcher, is_held ? &stream->held : &stream->due);
-    stream->backlog++;
 }
 
 struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *changes, size_t count)
@@ -646,7 +708,7 @@ struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *
     assert(revision > hub->revision && revision == mvcc_revision(hub->store));
     hub->revision = revision;
 
-    struct notification notification = {.error = NULL};
+    struct notification notification = {.is_only_change = count == 1};
     TAILQ_INIT(&notification.batches);
     for (size_t i = 0; i < count && notification.error == NULL; i++) {
         const struct mvcc_change *change = &changes[i];
@@ -665,6 +727,7 @@ struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *
     struct watcher *watcher;
     while ((watcher = TAILQ_FIRST(&notification.batches)) != NULL) {
         TAILQ_REMOVE(&notification.batches, watcher, batch_link);
+        batch_close(watcher);
         if (watcher->batch != NULL) end_revision(watcher, revision);
     }
     return notification.error;
@@ -800,7 +863,7 @@ void watch_delivered(struct watch_stream *stream, size_t bytes)
     if (bytes > 0) stream->backlog = stream->backlog * (stream->unsent_bytes - bytes) / stream->unsent_bytes;
     uncount_unsent(stream, bytes);
     stream->delivered_position += bytes;
-    while (!TAILQ_EMPTY(&stream->held)) wait_in(TAILQ_FIRST(&stream->held), &stream->due);
+    release_held(stream);
     if (stream->delivered_position >= stream->mark_position) {
         stream->control_before =
             stream->delivered_position == stream->queued_position ? 0 : stream->control_since;

@@ -65,7 +65,6 @@ enum watch_message_kind { WATCH_EVENTS, WATCH_ANSWER, WATCH_PROGRESS };
 struct watch_message {
     struct mail mail; /* links the list returned by watch_hub_take; afterwards free for the caller */
     void *owner;      /* as given to watch_stream_open */
-    size_t size;      /* total size of head and parts, to report to watch_delivered */
     enum watch_message_kind kind;
     /* Not a response (size 0) but the last message: the client sends requests without reading.
      * Close the stream. */
@@ -76,6 +75,7 @@ struct watch_message {
     bool is_compacted; /* it ends a watcher whose revision is compacted */
     uint8_t head_size;
     uint8_t head[WATCH_HEAD_MAX];
+    size_t size; /* total size of head and parts, to report to watch_delivered */
     size_t part_count;
     struct blob *parts[]; /* one reference to each */
 };

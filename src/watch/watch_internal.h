@@ -25,15 +25,15 @@ enum watcher_state {
     WATCHER_COMPACTED, /* in stream->compacted */
 };
 
+/* What every event needs comes first, in two cache lines. */
 struct watcher {
+    TAILQ_ENTRY(watcher) group_link; /* group->synced or group->catching */
     struct watch_stream *stream;
-    struct watch_group *group; /* NULL once compacted */
-    int64_t id;
-    int64_t start; /* requested start; no progress is reported before it */
     /* The next revision that the watcher needs. For a synced watcher it is not updated: it needs the hub's
      * next revision, or a start in the future. */
     int64_t min_revision;
     enum watcher_state state;
+    bool waits; /* its batch is in stream->due or stream->held */
     bool progress_notify;
     bool prev_kv;
     bool fragment;
@@ -49,19 +49,21 @@ struct watcher {
     int64_t batch_last;      /* revision of the last part */
     size_t batch_last_parts; /* parts and bytes before that revision */
     size_t batch_last_bytes;
-    int64_t left_out; /* first revision that did not fit; 0: none */
 
     /* The batch of a synced watcher may wait for later revisions. */
-    struct watcher_list *waits_in; /* stream->due or stream->held; NULL: it does not wait */
-    int64_t complete_to;           /* the last revision of the waiting batch */
-    uint64_t sent_position;        /* where the watcher's previous response ends in the stream */
+    int64_t complete_to;    /* the last revision of the waiting batch */
+    uint64_t sent_position; /* where the watcher's previous response ends in the stream */
+    uint64_t held_until;    /* it is in stream->held while stream->deliveries is below this */
+    TAILQ_ENTRY(watcher) waiting_link;
 
-    TAILQ_ENTRY(watcher) group_link; /* group->synced or group->catching */
+    int64_t id;
+    struct watch_group *group; /* NULL once compacted */
+    int64_t start;             /* requested start; no progress is reported before it */
+    int64_t left_out;          /* first revision that did not fit into the batch; 0: none */
     TAILQ_ENTRY(watcher)
     queue_link; /* hub->unsynced, stream->blocked, stream->compacted or the list of a slice */
     TAILQ_ENTRY(watcher) batch_link; /* list of watchers with a batch, while events are distributed */
-    TAILQ_ENTRY(watcher) waiting_link;
-    UT_hash_handle hh; /* stream->watchers */
+    UT_hash_handle hh;               /* stream->watchers */
 };
 
 struct watch_stream {
@@ -76,6 +78,8 @@ struct watch_stream {
     struct watcher_list blocked;
     struct watcher_list due;  /* their batches wait for watch_hub_take */
     struct watcher_list held; /* their batches wait for watch_delivered */
+    uint64_t deliveries;      /* calls of watch_delivered */
+    int64_t notified;         /* the last revision that one of its synced watchers got */
     bool is_throttled;        /* the full window has held a watcher back, and not all are synced again */
     bool owes_progress;       /* the client asked for progress during that time */
 
@@ -129,7 +133,8 @@ struct watch_hub {
 
 /* ---- watch.c ---- */
 
-/* A change or a row that is sent to watchers. It is encoded when first needed. */
+/* A change or a row that is sent to watchers. It is encoded when first needed. Other threads get the
+ * encodings only through watch_hub_take, after the event is gone. */
 struct watch_event {
     int64_t revision;
     bool deleted;
