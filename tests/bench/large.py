@@ -9,7 +9,7 @@ The other follower is the one that is restarted and replaced.
 
 Each member has its database on a disk of its own, where a read takes 1 ms (slow_disk.py). The logs are on the ordinary disk.
 With a cold cache, pages are evicted from outside, so that a tenth of each database stays cached. With a warm cache, the control,
-nothing is evicted unless the machine runs out of memory.
+the databases are read once, and nothing is evicted unless the machine does so by itself.
 
   s          until the job is done. A compaction must be done at all members, and always removes S times R values
   read       megabytes from the disk, at the member that has read most
@@ -91,6 +91,15 @@ class LargeCluster:
         for member in self.members:
             self.wait_until_current(member)
         self.compacted = self.leader.client.revision()
+
+    def make_warm(self) -> None:
+        """A follower that was sent a snapshot may not have it cached. The files are read side by side, so that all keep their
+        newest pages if they do not fit in the memory together."""
+        with contextlib.ExitStack() as opened:
+            files = [opened.enter_context(open(member.db, "rb")) for member in self.members]
+            for _ in range(0, self.database_size(), MEGABYTE):
+                for file in files:
+                    file.read(MEGABYTE)
 
     def make_cold(self) -> None:
         self.cache_size = int(self.database_size() * CACHED_SHARE)
@@ -267,6 +276,8 @@ def run_jobs(cluster: LargeCluster, cache: str) -> None:
         disk.trim()
     if cache == "cold":
         cluster.make_cold()
+    else:
+        cluster.make_warm()
 
     with cluster.load() as load:
         time.sleep(WINDOW_MIN)
