@@ -1,14 +1,11 @@
 #!/usr/bin/python3
 """Compares servers under etcd's own `benchmark` tool and Go client, with values of Kubernetes' sizes.
 
-  usage: go_client.py --ours DIR/etcd [--peer etcd] [--rounds N] [--setups one,tls,three] [--only WORD,...] [--node]
+  usage: go_client.py --ours DIR/etcd [--peer etcd] [--rounds N] [--setups one,tls,three] [--only WORD,...]
 
 Each round starts new clusters, which get the loads in turns, at their leaders. The figures are medians. CPU times are those of a
 whole load, with the work that a server does after its last answer. The floor is bench_floor: it gets the same bytes, in batches of
 all the requests that the load has in flight. No result makes the program fail.
-
---node needs perf. It samples how much of our CPU time is spent in the node, which only one thread at a time can run, and estimates
-the rates with more cores. The estimate assumes that all other work spreads evenly, and that disk and network keep up.
 """
 import argparse
 import collections
@@ -32,7 +29,6 @@ from harness.certificates import Certificates
 from harness.cluster import Cluster
 
 SMALL, EVENT = 64, 52  # bytes of a small request or answer, and of one of the tool's events
-CORES = 8, 32
 
 
 class Load(NamedTuple):
@@ -128,36 +124,15 @@ def measure_floor(setup: Setup, load: Load) -> float:
         return sum(thread_seconds([floor.pid]).values()) - before
 
 
-def node_share(cluster: Cluster, load: Load) -> float:
-    samples = cluster.sandbox.path("perf.data")
-    run_program(["perf", "record", "-N", "-F", 2000, "--call-graph", "dwarf,16384", "-o", samples, "-p", cluster[0].pid, "--",
-                 *command(cluster, load)])
-    stacks = run_program(["perf", "script", "--no-inline", "-F", "ip,sym", "-i", samples]).strip().split("\n\n")
-    in_node = sum(" run_once" in stack for stack in stacks)  # server/engine/engine.c
-    if in_node == 0:
-        raise Failure("perf has not seen the node; the server needs its symbols")
-    return in_node / len(stacks)
-
-
-def start_cluster(work: Sandbox, path: str, setup: Setup, certificates: Certificates) -> Cluster:
+def start_cluster(work: Sandbox, path: str, setup: Setup, certificates: Certificates | None = None) -> Cluster:
     release = types.SimpleNamespace(etcd=shutil.which(path) or path, ours=False)
-    security = certificates.security(mutual=True, peers=True) if setup.tls else None
+    security = certificates.security(mutual=True, peers=True) if setup.tls and certificates else None
     cluster = work.cluster([release] * setup.members, "--log-level=error", security=security)
     for member in cluster.members:
         if setup.tls:  # etcd is much slower if a TLS port also serves HTTP
             member.flags.append(f"--listen-client-http-urls=https://127.0.0.1:{work.port()}")
         work.defer(member.kill)
     return cluster.start()
-
-
-def print_estimates(path: str, setup: Setup, medians: dict[Load, list[Result]], certificates: Certificates) -> None:
-    print(f"\n{'estimated rates':30}{'in the node':>12}", *(f"{f'{cores} cores':>22}" for cores in CORES))
-    with Sandbox() as work:
-        cluster = start_cluster(work, path, setup, certificates)
-        for load, (ours, *peers) in medians.items():
-            share, count = node_share(cluster, load), load.requests * load.results
-            limits = ([ours.server * max(share, 1 / cores), *(peer.server / cores for peer in peers)] for cores in CORES)
-            print(f"{load.name:30}{share:12.0%}", *(f"{' / '.join(f'{count / seconds:.0f}' for seconds in row):>22}" for row in limits))
 
 
 def print_row(load: Load, medians: list[Result], floor: float) -> None:
@@ -185,8 +160,14 @@ def compare(setup: Setup, loads: list[Load], options: argparse.Namespace, certif
           f"{'floor, ms':>10}{'rate ÷':>8}{'CPU ÷':>8}")
     for load in loads:
         print_row(load, medians[load], statistics.median(floors[load]))
-    if options.node and setup.members == 1:
-        print_estimates(options.ours, setup, medians, certificates)
+
+
+def choose_loads(words: list[str]) -> list[Load]:
+    """Those with one of the words in their names. Lists need the keys that FILL writes."""
+    loads = [load for load in LOADS if any(word in load.name for word in words)]
+    if FILL not in loads and any(load.written == 0 for load in loads):
+        loads.insert(0, FILL)
+    return loads
 
 
 def main() -> int:
@@ -196,11 +177,8 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--setups", default=",".join(SETUPS))
     parser.add_argument("--only", default="", help="the loads with one of these words in their names")
-    parser.add_argument("--node", action="store_true")
     options = parser.parse_args()
-    loads = [load for load in LOADS if any(word in load.name for word in options.only.split(","))]
-    if FILL not in loads and any(load.written == 0 for load in loads):
-        loads.insert(0, FILL)
+    loads = choose_loads(options.only.split(","))
 
     end_on_signal()
     steps = Steps("go_client")
