@@ -69,7 +69,7 @@ struct rebuild {
 struct fetch {
     struct work work;
     struct engine_task done;
-    const struct node_fetch *pages;
+    struct node_fetch *pages;
 };
 
 /* The next segment of the log while it is being made. */
@@ -286,8 +286,9 @@ static void part_is_rebuilt(struct engine *engine, struct node *node, struct eng
 static void fetch_pages(struct engine *engine, struct work *work)
 {
     (void)work;
-    const struct node_fetch *pages = engine->fetch.pages;
-    struct error *error = backend_fetch(engine->backend, pages->extents, pages->count);
+    struct node_fetch *pages = engine->fetch.pages;
+    struct error *error =
+        backend_fetch(engine->backend, &(struct backend_fetch){.extents = {pages->extents, pages->count}});
     if (error != NULL)
         engine_fail(engine, error);
     else

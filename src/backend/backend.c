@@ -812,11 +812,13 @@ void backend_set_residency(struct backend *backend, struct bolt_residency *resid
     bolt_set_residency(backend->view.tx, residency);
 }
 
-struct error *backend_fetch(struct backend *backend, const struct bolt_extent *extents, size_t count)
+struct error *backend_fetch(struct backend *backend, struct backend_fetch *fetch)
 {
+    enum { BORROWED_KEPT = 8 << 20 }; /* bytes that the reader may not have reached yet */
     struct backend_reader reader;
     TRY(begin_reader(backend, &reader));
-    bolt_fetch(reader.tx, extents, count);
+    bolt_give_back(reader.tx, &fetch->borrowed, fetch->extents.count > 0 ? BORROWED_KEPT : 0);
+    bolt_fetch(reader.tx, &fetch->extents, fetch->is_passing ? &fetch->borrowed : NULL);
     backend_read_end(&reader);
     return NULL;
 }

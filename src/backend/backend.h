@@ -223,8 +223,16 @@ struct error *backend_commit(struct backend *backend, struct backend_batch *batc
 struct error *backend_scrub(struct backend *backend, uint64_t *offset, uint64_t *bytes)
     __attribute__((warn_unused_result));
 
-/* Reads parts of the file into the page cache, after the node side has missed them. */
-struct error *backend_fetch(struct backend *backend, const struct bolt_extent *extents, size_t count)
+/* Parts of the file that the node side has missed. */
+struct backend_fetch {
+    struct bolt_extents extents;
+    /* Set this for a reader that passes over the whole file. What the disk had to read for it is then removed from the
+     * page cache again: by a later fetch with this struct, and at the latest by one without extents. */
+    bool is_passing;
+    struct bolt_extents borrowed; /* those blocks, until then */
+};
+/* Reads them into the page cache, and waits for the disk. */
+struct error *backend_fetch(struct backend *backend, struct backend_fetch *fetch)
     __attribute__((warn_unused_result));
 
 /* A read transaction on the last committed state, for long tasks such as snapshots and checks. It stays valid

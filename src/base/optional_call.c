@@ -28,6 +28,7 @@ static const char *const descriptions[OPTIONAL_CALLS_WHILE_SERVING] = {
     [OPTIONAL_FCHOWN] = "fchown (keeping the owner of a replaced file)",
     [OPTIONAL_GETRUSAGE] = "getrusage (reporting processor time)",
     [OPTIONAL_MEMFD_CREATE] = "memfd_create (very long lines in the journal)",
+    [OPTIONAL_MINCORE] = "mincore (telling which pages of the database are in memory)",
     [OPTIONAL_PREADV2] = "preadv2 (reading uncached pages in the background)",
     [OPTIONAL_RENAMEAT2] = "renameat2 (creating a file without replacing another)",
     [OPTIONAL_SETPRIORITY] = "getpriority, setpriority (a lower priority for background work)",
@@ -70,6 +71,8 @@ static bool make(enum optional_call call)
         return reached_kernel(getrusage(RUSAGE_SELF, &(struct rusage){0}));
     case OPTIONAL_MEMFD_CREATE:
         return reached_kernel_by_number(SYS_memfd_create);
+    case OPTIONAL_MINCORE:
+        return reached_kernel_by_number(SYS_mincore);
     case OPTIONAL_PREADV2:
         return reached_kernel(preadv2(-1, &(struct iovec){0}, 1, 0, RWF_NOWAIT));
     case OPTIONAL_RENAMEAT2:

@@ -254,6 +254,7 @@ static struct error *close_with(struct bolt *db, struct error *(*close_file)(str
     struct error *error = db->file != NULL ? close_file(db->file) : NULL;
     freelist_deinit(&db->freelist);
     arena_free(db->arena);
+    bolt_residency_clear(&db->residency);
     buf_deinit(&db->staging);
     pthread_mutex_destroy(&db->mutex);
     pthread_mutex_destroy(&db->writer_lock);

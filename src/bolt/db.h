@@ -7,6 +7,7 @@
 #include "bolt/bolt.h"
 #include "bolt/freelist.h"
 #include "bolt/page.h"
+#include "bolt/residency.h"
 #include "bolt/tree.h"
 
 #include <pthread.h>
@@ -32,7 +33,7 @@ struct bolt_tx {
     struct meta meta; /* the state on which it began; a commit uses txid meta.txid + 1 */
     struct bolt_map *map;
     bool writable;
-    struct bolt_residency *residency; /* NULL: reads wait for the disk */
+    struct bolt_residency *residency; /* NULL: the kernel reads what is missing */
     TAILQ_ENTRY(bolt_tx) link;        /* list of readers, oldest first */
 
     /* The remaining fields are for write transactions. Everything they allocate is in `arena`. */
@@ -76,9 +77,10 @@ struct bolt {
     uint32_t rows; /* checksum of all rows, as of the last commit */
     struct bolt_tx *writer;
     struct arena *arena;
-    struct buf staging;             /* adjacent pages for the next write */
-    char *failure;                  /* why writing is no longer possible, or NULL */
-    uint64_t (*now)(void *context); /* NULL: commits are not measured */
+    struct bolt_residency residency; /* the writer's, so that it reads only the pages that it changes */
+    struct buf staging;              /* adjacent pages for the next write */
+    char *failure;                   /* why writing is no longer possible, or NULL */
+    uint64_t (*now)(void *context);  /* NULL: commits are not measured */
     void *now_context;
     struct bolt_commit_times times;
     uint64_t meta_sync_time; /* in the last commit. A sync of one page shows the latency of the disk */
@@ -121,11 +123,13 @@ struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, ui
 
 /* ---- residency.c ---- */
 
-/* Whether so many pages from `id` on may be read without asking the kernel first. */
-bool bolt_is_known_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages);
-/* Returns ERROR_WOULD_BLOCK unless so many pages from `id` on are cached. Requires tx->residency. */
+/* Whether so many pages from `id` on may be read now. If not, tx->residency has recorded the miss. */
+bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages);
+/* The same, with ERROR_WOULD_BLOCK for false. */
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
     __attribute__((warn_unused_result));
+/* Like bolt_fetch, but does not wait. */
+void bolt_begin_fetch(const struct bolt_tx *tx, struct bolt_extent extent, struct bolt_extents *borrowed);
 
 /* ---- cursor.c ---- */
 

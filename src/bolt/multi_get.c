@@ -29,14 +29,14 @@ static inline uint64_t rank_of(struct bytes key)
 
 static bool open_page(const struct bolt_tx *tx, struct lookup *lookup)
 {
-    if (!bolt_is_known_cached(tx, lookup->page_id, 1)) return false;
+    if (!bolt_may_touch(tx, lookup->page_id, 1)) return false;
     struct error *error =
         page_open(&lookup->page, tx->map->data, tx->meta.page_size, tx->meta.high_water, lookup->page_id);
     if (error != NULL) {
         error_free(error);
         return false;
     }
-    return lookup->page.count > 0 && bolt_is_known_cached(tx, lookup->page_id + 1, lookup->page.overflow);
+    return lookup->page.count > 0 && bolt_may_touch(tx, lookup->page_id + 1, lookup->page.overflow);
 }
 
 /* No parent says which keys the root has, so its first and last are read. */
@@ -53,15 +53,17 @@ static bool open_root(const struct bolt_bucket *bucket, struct lookup *root)
     return true;
 }
 
+/* It goes on after a failure, so that all missing pages are fetched together. */
 static bool open_children(const struct bolt_tx *tx, struct lookup *lookups, size_t count)
 {
+    bool are_open = true;
     for (size_t i = 0; i < count; i++) {
         if (i > 0 && lookups[i].page_id == lookups[i - 1].page_id)
             lookups[i].page = lookups[i - 1].page;
         else if (!open_page(tx, &lookups[i]) || lookups[i].page.leaf != lookups[0].page.leaf)
-            return false;
+            are_open = false;
     }
-    return true;
+    return are_open;
 }
 
 /* A bad guess costs only time. */

@@ -1,5 +1,6 @@
 #include "bolt/residency.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "bolt/db.h"
 #include "fs/fs.h"
@@ -7,8 +8,41 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-enum { BLOCK = 4096, SECTION_BLOCKS = 32, SECTION = BLOCK * SECTION_BLOCKS, SECTIONS_AHEAD_MAX = 8 };
+/* In blocks. */
+enum {
+    SECTION_BLOCKS = FS_SECTION / FS_BLOCK,
+    FETCHED_MIN = 4, /* a leaf with values of a few kilobytes */
+    AHEAD_MAX = 256,
+    GAP_MAX = 8, /* between two misses of a run that is still short */
+};
+
+/* The blocks of one section of the file that were seen in the page cache. */
+struct bolt_section {
+    uint32_t cached; /* one bit for each */
+    uint32_t epoch;  /* if it is not the residency's, the bits are out of date */
+};
+
+static uint64_t end_of(struct bolt_extent extent)
+{
+    return extent.first + extent.count;
+}
+
+static struct bolt_extent blocks_of(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
+{
+    uint64_t first = id * tx->meta.page_size / FS_BLOCK;
+    return (struct bolt_extent){first, howmany((id + pages) * tx->meta.page_size, FS_BLOCK) - first};
+}
+
+/* Returns the extent's bytes in the memory map, cut off at the transaction's last page. */
+static struct bytes mapped(const struct bolt_tx *tx, struct bolt_extent extent)
+{
+    uint64_t from = extent.first * FS_BLOCK, to = MIN(end_of(extent) * FS_BLOCK, bolt_size(tx));
+    return from < to ? bytes_of(tx->map->data + from, (size_t)(to - from)) : BYTES_EMPTY;
+}
+
+/* ---- what is cached ---- */
 
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency)
 {
@@ -16,88 +50,224 @@ void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency)
     tx->residency = residency;
 }
 
-static uint32_t *cached_blocks(struct bolt_residency *residency, uint64_t section)
+static uint32_t bit_of(uint64_t block)
 {
-    if (section >= residency->count) {
-        size_t count = (size_t)(section + section / 4 + 1);
-        residency->cached = mem_realloc(residency->cached, count * sizeof(uint32_t));
-        memset(residency->cached + residency->count, 0, (count - residency->count) * sizeof(uint32_t));
-        residency->count = count;
-    }
-    return &residency->cached[section];
+    return UINT32_C(1) << block % SECTION_BLOCKS;
+}
+
+static void grow_sections(struct bolt_residency *residency, size_t count)
+{
+    size_t size = sizeof(struct bolt_section);
+    residency->sections = mem_realloc(residency->sections, count * size);
+    memset(residency->sections + residency->section_count, 0, (count - residency->section_count) * size);
+    residency->section_count = count;
+}
+
+/* Returns the bits of the block's section. */
+static uint32_t *known_blocks(struct bolt_residency *residency, uint64_t block)
+{
+    size_t index = (size_t)(block / SECTION_BLOCKS);
+    if (index >= residency->section_count) grow_sections(residency, index + index / 4 + 1);
+
+    struct bolt_section *section = &residency->sections[index];
+    if (section->epoch != residency->epoch) *section = (struct bolt_section){.epoch = residency->epoch};
+    return &section->cached;
 }
 
 void bolt_residency_add(struct bolt_residency *residency, struct bolt_extent extent)
 {
-    for (uint64_t i = 0; i < extent.count; i++) *cached_blocks(residency, extent.first + i) = UINT32_MAX;
+    for (uint64_t block = extent.first; block < end_of(extent); block++)
+        *known_blocks(residency, block) |= bit_of(block);
+}
+
+void bolt_residency_expire(struct bolt_residency *residency)
+{
+    residency->epoch++;
+    residency->questions = 0;
 }
 
 void bolt_residency_clear(struct bolt_residency *residency)
 {
-    free(residency->cached);
+    free(residency->sections);
+    free(residency->missed.items);
     *residency = (struct bolt_residency){0};
+}
+
+/* Asks the kernel about the block's whole section. Returns false if it does not tell. */
+static bool survey(const struct bolt_tx *tx, uint64_t block, uint32_t *cached)
+{
+    struct bytes section = mapped(tx, (struct bolt_extent){block - block % SECTION_BLOCKS, SECTION_BLOCKS});
+    return section.size > 0 && fs_file_survey(tx->db->file, section.data, section.size, cached);
 }
 
 static bool is_cached(const struct bolt_tx *tx, uint64_t block)
 {
-    uint32_t *blocks = cached_blocks(tx->residency, block / SECTION_BLOCKS),
-             bit = 1u << block % SECTION_BLOCKS;
-    if ((*blocks & bit) == 0 && fs_file_is_cached(tx->db->file, block * BLOCK)) *blocks |= bit;
-    return (*blocks & bit) != 0;
+    uint32_t *known = known_blocks(tx->residency, block), cached;
+    if ((*known & bit_of(block)) != 0) return true;
+
+    tx->residency->questions++;
+    if (survey(tx, block, &cached))
+        *known |= cached;
+    else if (fs_file_is_cached(tx->db->file, block * FS_BLOCK))
+        *known |= bit_of(block);
+    return (*known & bit_of(block)) != 0;
 }
 
-bool bolt_is_known_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
-{
-    const struct bolt_residency *residency = tx->residency;
-    if (residency == NULL || pages == 0) return true;
+/* ---- misses ---- */
 
-    uint64_t end = (id + pages) * tx->meta.page_size;
-    for (uint64_t block = id * tx->meta.page_size / BLOCK; block * BLOCK < end; block++) {
-        uint64_t section = block / SECTION_BLOCKS;
-        if (section >= residency->count || (residency->cached[section] >> block % SECTION_BLOCKS & 1) == 0)
-            return false;
-    }
-    return true;
+/* A scan skips the blocks that are free or cached. */
+static bool continues(struct bolt_extent run, uint64_t block)
+{
+    uint64_t gap = MIN(MAX(run.count, GAP_MAX), AHEAD_MAX);
+    return run.count > 0 && block >= end_of(run) && block < end_of(run) + gap;
 }
 
-/* Records which sections to fetch. The read-ahead doubles while the misses are sequential. */
-static void note_miss(struct bolt_residency *residency, uint64_t first, uint64_t last)
+/* Adds the miss to its run, and returns what to fetch: as much as the run has had so far, so that the amount doubles. */
+static struct bolt_extent with_read_ahead(struct bolt_residency *residency, struct bolt_extent needed)
 {
-    struct bolt_extent before = residency->missed;
-    uint64_t count = first == before.first + before.count ? 2 * before.count : 0;
-    if (count > SECTIONS_AHEAD_MAX) count = SECTIONS_AHEAD_MAX;
-    residency->missed = (struct bolt_extent){first, first + count > last ? count : last - first + 1};
+    struct bolt_extent *runs = residency->runs;
+    size_t i = 0;
+    while (i < BOLT_RUNS - 1 && !continues(runs[i], needed.first)) i++;
+    uint64_t so_far = continues(runs[i], needed.first) ? runs[i].count : 0;
+    uint64_t count = MAX(MAX(needed.count, FETCHED_MIN), MIN(so_far, AHEAD_MAX));
+
+    /* The run leaves out its gaps. Otherwise scattered misses would soon count as a long scan. */
+    memmove(runs + 1, runs, i * sizeof(*runs));
+    runs[0] = (struct bolt_extent){needed.first - so_far, so_far + count};
+    return (struct bolt_extent){needed.first, count};
+}
+
+static bool was_just_missed(const struct bolt_extents *missed, struct bolt_extent needed)
+{
+    if (missed->count == 0) return false;
+    struct bolt_extent last = missed->items[missed->count - 1];
+    return needed.first >= last.first && end_of(needed) <= end_of(last);
+}
+
+static void note_miss(struct bolt_residency *residency, struct bolt_extent needed)
+{
+    struct bolt_extents *missed = &residency->missed;
+    if (missed->count < BOLT_MISSED_MAX && !was_just_missed(missed, needed))
+        ARRAY_ADD(missed->items, missed->count, with_read_ahead(residency, needed));
+}
+
+static void begin_reading(const struct bolt_tx *tx, struct bolt_extent extent)
+{
+    size_t size = mapped(tx, extent).size;
+    if (size > 0) fs_file_advise(tx->db->file, extent.first * FS_BLOCK, size, FS_WILL_NEED);
+}
+
+/* A page fault on a block that is already being read only waits for it, and reads no neighbors. */
+static void prepare_to_wait(const struct bolt_tx *tx, struct bolt_extent needed)
+{
+    struct bolt_extent extent = with_read_ahead(tx->residency, needed);
+    begin_reading(tx, extent);
+    bolt_residency_add(tx->residency, extent);
+    tx->residency->waited++;
+}
+
+bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
+{
+    /* page_open will report a bad page number. */
+    if (tx->residency == NULL || pages == 0 || id >= tx->meta.high_water) return true;
+
+    struct bolt_extent needed = blocks_of(tx, id, pages);
+    for (; needed.count > 0 && is_cached(tx, needed.first); needed.count--) needed.first++;
+    if (needed.count == 0) return true;
+
+    if (tx->residency->waits)
+        prepare_to_wait(tx, needed);
+    else
+        note_miss(tx->residency, needed);
+    return tx->residency->waits;
 }
 
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
-    if (id >= tx->meta.high_water) return NULL; /* page_open will report the bad page number */
-    uint64_t last = ((id + pages) * tx->meta.page_size - 1) / BLOCK;
-    for (uint64_t block = id * tx->meta.page_size / BLOCK; block <= last; block++) {
-        if (is_cached(tx, block)) continue;
-        note_miss(tx->residency, block / SECTION_BLOCKS, last / SECTION_BLOCKS);
-        return error_new(ERROR_WOULD_BLOCK, "page %" PRIu64 " is not in the page cache", id);
-    }
-    return NULL;
+    if (bolt_may_touch(tx, id, pages)) return NULL;
+    return error_new(ERROR_WOULD_BLOCK, "page %" PRIu64 " is not in the page cache", id);
 }
 
-/* Returns the extent's bytes in the memory map, cut off at the transaction's last page. */
-static struct bytes mapped(const struct bolt_tx *tx, struct bolt_extent extent)
+/* ---- fetching ---- */
+
+static void append_block(struct bolt_extents *extents, size_t own_from, uint64_t block)
 {
-    uint64_t from = extent.first * SECTION, to = from + extent.count * SECTION;
-    if (to > bolt_size(tx)) to = bolt_size(tx);
-    return from < to ? bytes_of(tx->map->data + from, (size_t)(to - from)) : BYTES_EMPTY;
+    if (extents->count > own_from && end_of(extents->items[extents->count - 1]) == block)
+        extents->items[extents->count - 1].count++;
+    else
+        ARRAY_ADD(extents->items, extents->count, (struct bolt_extent){block, 1});
+}
+
+static void note_borrowed(const struct bolt_tx *tx, struct bolt_extent extent, struct bolt_extents *borrowed)
+{
+    uint64_t end = MIN(end_of(extent), howmany(bolt_size(tx), FS_BLOCK));
+    size_t own_from = borrowed->count;
+    uint32_t cached = 0;
+    for (uint64_t block = extent.first; block < end; block++) {
+        bool begins_section = block == extent.first || block % SECTION_BLOCKS == 0;
+        if (begins_section && !survey(tx, block, &cached)) return;
+        if ((cached & bit_of(block)) == 0) append_block(borrowed, own_from, block);
+    }
+}
+
+void bolt_begin_fetch(const struct bolt_tx *tx, struct bolt_extent extent, struct bolt_extents *borrowed)
+{
+    if (borrowed != NULL) note_borrowed(tx, extent, borrowed);
+    begin_reading(tx, extent);
+}
+
+/* Waits for the extent's first block. If a page begins there, has the rest of that page read as well. */
+static void complete_page(const struct bolt_tx *tx, struct bolt_extent *extent, struct bolt_extents *borrowed)
+{
+    uint64_t id = extent->first * FS_BLOCK / tx->meta.page_size;
+    struct page page;
+    if (blocks_of(tx, id, 1).first != extent->first ||
+        !call_succeeds(page_open(&page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id)))
+        return;
+
+    uint64_t count = blocks_of(tx, id, (uint64_t)page.overflow + 1).count;
+    if (count <= extent->count) return;
+    bolt_begin_fetch(tx, (struct bolt_extent){end_of(*extent), count - extent->count}, borrowed);
+    extent->count = count;
 }
 
 /* Touches the pages through the memory map, so that the reader has no page faults later. */
-void bolt_fetch(const struct bolt_tx *tx, const struct bolt_extent *extents, size_t count)
+static void touch(const struct bolt_tx *tx, struct bolt_extent extent)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct bytes part = mapped(tx, extents[i]);
-        if (part.size > 0) fs_file_advise(tx->db->file, extents[i].first * SECTION, part.size, FS_WILL_NEED);
+    struct bytes part = mapped(tx, extent);
+    for (size_t at = 0; at < part.size; at += FS_BLOCK) (void)((const volatile uint8_t *)part.data)[at];
+}
+
+void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct bolt_extents *borrowed)
+{
+    enum { AT_A_TIME = 64 }; /* so that a large fetch does not fill the disk's queue for the others */
+    for (size_t from = 0; from < extents->count; from += AT_A_TIME) {
+        size_t to = MIN(from + AT_A_TIME, extents->count);
+        for (size_t i = from; i < to; i++) bolt_begin_fetch(tx, extents->items[i], borrowed);
+        for (size_t i = from; i < to; i++) complete_page(tx, &extents->items[i], borrowed);
+        for (size_t i = from; i < to; i++) touch(tx, extents->items[i]);
     }
-    for (size_t i = 0; i < count; i++) {
-        struct bytes part = mapped(tx, extents[i]);
-        for (size_t at = 0; at < part.size; at += BLOCK) (void)((const volatile uint8_t *)part.data)[at];
+}
+
+/* The kernel keeps a page for as long as it is mapped. */
+static void evict(const struct bolt_tx *tx, struct bolt_extent extent)
+{
+    struct bytes part = mapped(tx, extent);
+    if (part.size == 0) return;
+    fs_file_forget(tx->db->file, part.data, part.size);
+    fs_file_advise(tx->db->file, extent.first * FS_BLOCK, part.size, FS_DONT_NEED);
+}
+
+void bolt_give_back(const struct bolt_tx *tx, struct bolt_extents *borrowed, uint64_t kept)
+{
+    size_t old = borrowed->count;
+    for (uint64_t bytes = 0; old > 0; old--) {
+        bytes += borrowed->items[old - 1].count * FS_BLOCK;
+        if (bytes > kept) break;
     }
+    if (old == 0) return;
+
+    for (size_t i = 0; i < old; i++) evict(tx, borrowed->items[i]);
+    borrowed->count -= old;
+    memmove(borrowed->items, borrowed->items + old, borrowed->count * sizeof(*borrowed->items));
 }

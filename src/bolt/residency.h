@@ -1,9 +1,12 @@
-/* residency: lets a thread that must not wait for the disk read a mapped file.
+/* residency: lets a thread that must not wait for the disk read a mapped file, and reads no more of it than is needed.
  *
- * An access to a page that is not in the page cache stops the thread until the disk has read it. A transaction with a
- * `struct bolt_residency` first asks the kernel whether the page is cached, and returns ERROR_WOULD_BLOCK instead:
+ * An access to a page that is not in the page cache stops the thread until the disk has read it, and with it up to
+ * megabytes of its neighbors. A transaction with a `struct bolt_residency` first asks the kernel whether the page is
+ * cached, and returns ERROR_WOULD_BLOCK instead:
  *
  *     read ─▶ ERROR_WOULD_BLOCK ─▶ bolt_fetch(missed), on another thread ─▶ bolt_residency_add ─▶ read again
+ *
+ * A miss asks for a few blocks. Only while misses follow each other in the file does the amount grow.
  *
  * The kernel's answers are remembered, so most reads need no system call. They become wrong when pages are evicted or
  * the file is replaced. Then a read waits after all, but its result is still right.
@@ -11,33 +14,59 @@
 #ifndef BOLT_RESIDENCY_H
 #define BOLT_RESIDENCY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 struct bolt_tx;
 
-/* Adjacent sections of the file. Each has 128 KiB, as much as Linux usually reads for a page fault. */
+/* Adjacent blocks of the file, of FS_BLOCK bytes each. */
 struct bolt_extent {
     uint64_t first, count;
 };
 
-/* What is known about which pages are cached. Initialize it with zeros; one thread at a time may use it. */
-struct bolt_residency {
-    struct bolt_extent missed; /* the sections whose absence caused the last ERROR_WOULD_BLOCK */
-    uint32_t *cached;          /* private: for each section, the blocks that were seen in the page cache */
+/* Initialize it with zeros, and free `items`. */
+struct bolt_extents {
+    struct bolt_extent *items;
     size_t count;
 };
 
-/* Makes a read transaction fail instead of waiting for the disk; NULL restores waiting, which is the default. A
- * cursor that has returned ERROR_WOULD_BLOCK must seek again. */
+enum {
+    BOLT_MISSED_MAX = 16384, /* extents; further misses are not recorded */
+    BOLT_RUNS = 16,          /* scans that can be told apart from each other and from random misses */
+};
+
+/* What is known about which pages are cached. Initialize it with zeros; one thread at a time may use it. */
+struct bolt_residency {
+    struct bolt_extents missed; /* what to fetch. Each miss adds to it, and the owner empties it */
+    bool waits;                 /* a miss is no error: the reader waits while the missed blocks are read */
+    uint32_t pages_ahead; /* a cursor that misses a page on its way forward also asks for so many more */
+    uint64_t questions;   /* to the kernel, since bolt_residency_expire */
+    uint64_t waited;      /* how often a reader has waited */
+
+    /* Private */
+    struct bolt_section *sections;
+    size_t section_count;
+    uint32_t epoch;
+    struct bolt_extent runs[BOLT_RUNS]; /* of sequential misses, most recent first */
+};
+
+/* Makes a read transaction use `residency`. With NULL, the default, it leaves the reading to the kernel, which suits a
+ * pass over the whole file. A cursor that has returned ERROR_WOULD_BLOCK must seek again. */
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency);
-/* Marks the extent as cached without asking the kernel, so that a retried read always makes progress. */
+/* Marks the extent as cached without asking the kernel, so that a retried read makes progress. */
 void bolt_residency_add(struct bolt_residency *residency, struct bolt_extent extent);
-/* Forgets which pages are cached, and frees the bitmap that recorded them. */
+/* Forgets which pages are cached, in constant time. */
+void bolt_residency_expire(struct bolt_residency *residency);
+/* Frees its memory, and leaves it zeroed. */
 void bolt_residency_clear(struct bolt_residency *residency);
 
-/* Reads the extents into the page cache, all in parallel, and waits for them. Parts beyond the transaction's last
- * page are ignored. */
-void bolt_fetch(const struct bolt_tx *tx, const struct bolt_extent *extents, size_t count);
+/* Reads the extents into the page cache, many at a time, and waits for them. An extent that begins with a longer page
+ * grows to hold it. Parts beyond the transaction's last page are ignored. If `borrowed` is not NULL, the blocks that
+ * were not cached before are appended to it, as far as the kernel tells. */
+void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct bolt_extents *borrowed);
+/* Removes the oldest of these extents from the list and from the page cache, until at most `kept` bytes remain. So a
+ * reader of the whole file leaves the cache as it found it. */
+void bolt_give_back(const struct bolt_tx *tx, struct bolt_extents *borrowed, uint64_t kept);
 
 #endif

@@ -84,6 +84,9 @@ struct error *bolt_begin_write(struct bolt *db, struct bolt_tx **result)
     struct bolt_tx *tx = mem_zalloc(1, sizeof(*tx));
     tx->db = db;
     tx->writable = true;
+    tx->residency = &db->residency;
+    db->residency.waits = true;
+    bolt_residency_expire(&db->residency);
     pthread_mutex_lock(&db->mutex);
     tx->meta = db->meta;
     tx->map = db->map;

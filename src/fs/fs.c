@@ -187,6 +187,12 @@ void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length)
     file->vtable->forget(file, data, length);
 }
 
+bool fs_file_survey(struct fs_file *file, const uint8_t *data, size_t size, uint32_t *cached)
+{
+    assert(size > 0 && size <= FS_SECTION);
+    return file->vtable->survey(file, data, size, cached);
+}
+
 bool fs_file_is_cached(struct fs_file *file, uint64_t offset)
 {
     return file->vtable->is_cached(file, offset);

@@ -12,7 +12,7 @@
  * - rename replaces a file atomically, or the symbolic link that has its name.
  *
  * Paths are absolute or relative to the working directory. Threads: an `fs` may be used on any thread; an
- * `fs_file` on only one at a time, but pread, map, is_cached and advise may run during a pwrite.
+ * `fs_file` on only one at a time, but pread, map, survey, is_cached and advise may run during a pwrite.
  * Errors contain the operation and the path. The caller owns returned errors; nothing is printed.
  */
 #ifndef FS_FS_H
@@ -25,7 +25,8 @@ struct buf;
 struct fs;
 struct fs_file;
 
-enum { FS_BLOCK = 4096 }; /* bytes; the block of usual file systems */
+enum { FS_BLOCK = 4096 };            /* bytes; the block of usual file systems */
+enum { FS_SECTION = 32 * FS_BLOCK }; /* bytes; what fs_file_survey describes at once */
 
 enum fs_open_flags {
     FS_READ = 0,           /* read only */
@@ -80,7 +81,11 @@ struct fs_file_vtable {
     /* Releases the memory of pages that were accessed through a map. They are loaded again on the
      * next access. */
     void (*forget)(struct fs_file *file, const uint8_t *data, uint64_t length);
-    /* Whether the byte at `offset` is in the page cache; true if the file system does not tell. */
+    /* Sets one bit for each block of a part of a map that is in the page cache. The part begins at a multiple of
+     * FS_SECTION, and is no longer than that. Reads nothing. Returns false if the system does not allow the question. */
+    bool (*survey)(struct fs_file *file, const uint8_t *data, size_t size, uint32_t *cached);
+    /* Whether the byte at `offset` is in the page cache; true if the file system does not tell. It may begin to read
+     * the block. */
     bool (*is_cached)(struct fs_file *file, uint64_t offset);
     /* May have no effect. The range may exceed the file. */
     void (*advise)(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
@@ -189,6 +194,7 @@ struct error *fs_file_map(struct fs_file *file, uint64_t length, const uint8_t *
     __attribute__((warn_unused_result));
 void fs_file_unmap(struct fs_file *file, const uint8_t *data, uint64_t length);
 void fs_file_forget(struct fs_file *file, const uint8_t *data, uint64_t length);
+bool fs_file_survey(struct fs_file *file, const uint8_t *data, size_t size, uint32_t *cached);
 bool fs_file_is_cached(struct fs_file *file, uint64_t offset);
 void fs_file_advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
 void fs_file_bypass_cache(struct fs_file *file);

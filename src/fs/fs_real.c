@@ -373,7 +373,20 @@ static void real_forget(struct fs_file *file, const uint8_t *data, uint64_t leng
     }
 }
 
-/* mincore would tell this too, but systemd's usual filter (@system-service) ends a process that calls it. */
+static bool real_survey(struct fs_file *file, const uint8_t *data, size_t size, uint32_t *cached)
+{
+    unsigned char pages[FS_SECTION / FS_BLOCK];
+    int shift = __builtin_ctz((unsigned)getpagesize() / FS_BLOCK); /* a page may have several blocks */
+    (void)file;
+    if (OPTIONAL_CALL(OPTIONAL_MINCORE, mincore((void *)(uintptr_t)data, size, pages)) != 0) return false;
+
+    *cached = 0;
+    for (size_t block = 0; block * FS_BLOCK < size; block++)
+        *cached |= (uint32_t)(pages[block >> shift] & 1) << block;
+    return true;
+}
+
+/* Some file systems, such as FUSE and NFS, refuse RWF_NOWAIT. */
 static bool real_is_cached(struct fs_file *file, uint64_t offset)
 {
     uint8_t byte;
@@ -407,6 +420,7 @@ static const struct fs_file_vtable real_file_vtable = {
     .map = real_map,
     .unmap = real_unmap,
     .forget = real_forget,
+    .survey = real_survey,
     .is_cached = real_is_cached,
     .advise = real_advise,
     .bypass_cache = real_bypass_cache,

@@ -401,6 +401,16 @@ static void sim_forget(struct fs_file *base, const uint8_t *data, uint64_t lengt
     (void)length;
 }
 
+/* It is asked block by block instead, so that each can be missing by itself. */
+static bool sim_survey(struct fs_file *base, const uint8_t *data, size_t size, uint32_t *cached)
+{
+    (void)base;
+    (void)data;
+    (void)size;
+    *cached = 0;
+    return false;
+}
+
 static bool sim_is_cached(struct fs_file *base, uint64_t offset)
 {
     struct fs_sim *sim = file_of(base)->sim;
@@ -450,6 +460,7 @@ static const struct fs_file_vtable sim_file_vtable = {
     .map = sim_map,
     .unmap = sim_unmap,
     .forget = sim_forget,
+    .survey = sim_survey,
     .is_cached = sim_is_cached,
     .advise = sim_advise,
     .bypass_cache = sim_bypass_cache,

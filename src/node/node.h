@@ -580,7 +580,7 @@ struct node_ready {
     const struct raft_snapshot *snapshot_file;
     /* If not NULL, pass it to backend_fetch and then call node_fetched. Until then it stays valid, and no
      * other one is handed out. */
-    const struct node_fetch *fetch;
+    struct node_fetch *fetch;
     /* If not 0, replace the backend by the database received for this index: call backend_install,
      * node_state_open and node_installed. Until then the caller owns the backend's node side, and no batch is
      * outstanding. Any failure but that for node_install_failed is fatal. */

@@ -34,7 +34,7 @@ static void expire_residency(struct node *node)
 {
     if (node->now < node->cache->residency_until) return;
     node->cache->residency_until = node->now + node->config.limits.residency_time;
-    bolt_residency_clear(&node->cache->residency);
+    bolt_residency_expire(&node->cache->residency);
 }
 
 void node_cached_begin(struct node *node)
@@ -46,10 +46,12 @@ void node_cached_begin(struct node *node)
 struct error *node_cached_end(struct node *node, struct error *error, struct bolt_extent *missed)
 {
     backend_set_residency(node->backend, NULL);
-    missed->count = 0;
-    if (!error_is(error, ERROR_WOULD_BLOCK)) return error;
+    struct bolt_extents *extents = &node->cache->residency.missed;
+    bool would_block = error_is(error, ERROR_WOULD_BLOCK);
+    *missed = would_block ? extents->items[0] : (struct bolt_extent){0};
+    extents->count = 0;
+    if (!would_block) return error;
     error_free(error);
-    *missed = node->cache->residency.missed;
     metric_add(&node->metrics.cache_misses, 1);
     return NULL;
 }
@@ -67,7 +69,7 @@ bool node_scan_waits(const struct node *node, enum node_scan scan)
     return node->cache->scans[scan].missed.count > 0;
 }
 
-const struct node_fetch *node_next_fetch(struct node *node)
+struct node_fetch *node_next_fetch(struct node *node)
 {
     struct node_fetch *fetch = &node->cache->fetch;
     struct node_request *request;

@@ -17,7 +17,7 @@ struct error *node_cached_end(struct node *node, struct error *error, struct bol
 bool node_waits_for_fetch(struct node *node, struct node_request *request);
 bool node_scan_waits(const struct node *node, enum node_scan scan);
 /* Returns NULL if there is nothing to fetch, or the previous fetch is not done. */
-const struct node_fetch *node_next_fetch(struct node *node);
+struct node_fetch *node_next_fetch(struct node *node);
 /* For node_cached_end. */
 struct bolt_extent *node_scan_missed(struct node *node, enum node_scan scan);
 void node_forget_residency(struct node *node);

@@ -50,7 +50,7 @@ struct sim_member {
     struct backend_batch *batch;        /* current commit */
     struct raft_snapshot snapshot_file; /* saved after it; index 0: none */
     int64_t batch_done;
-    const struct node_fetch *fetch; /* current fetch */
+    struct node_fetch *fetch; /* current fetch */
     int64_t fetch_done;
     int64_t stalled_until;
 
@@ -382,7 +382,8 @@ static struct error *end_commit(struct sim_member *member)
 static struct error *end_fetch(struct sim_member *member)
 {
     member->fetch_done = INT64_MAX;
-    TRY(backend_fetch(member->member.backend, member->fetch->extents, member->fetch->count));
+    TRY(backend_fetch(member->member.backend,
+                      &(struct backend_fetch){.extents = {member->fetch->extents, member->fetch->count}}));
     node_fetched(member->node);
     return NULL;
 }

@@ -19,7 +19,7 @@ NEEDED = """
     epoll_create1 epoll_ctl epoll_wait epoll_pwait access faccessat fstat newfstatat getdents64 readlink readlinkat mkdir mkdirat
     rename renameat rmdir unlink unlinkat fallocate ftruncate fsync fdatasync socket socketpair bind listen accept4 connect shutdown
     getsockname getpeername getsockopt setsockopt sendto sendmsg recvfrom recvmsg io_uring_setup io_uring_enter""".split()
-OPTIONAL = """alarm fadvise64 fchmod fchown getrusage memfd_create preadv2 renameat2 getpriority setpriority statfs fstatfs syncfs
+OPTIONAL = """alarm fadvise64 fchmod fchown getrusage memfd_create mincore preadv2 renameat2 getpriority setpriority statfs fstatfs syncfs
     timerfd_create timerfd_settime seccomp landlock_create_ruleset landlock_add_rule landlock_restrict_self""".split()
 ALLOW, KILL, PRETEND, EPERM, ENOSYS, EOPNOTSUPP = "7fff0000", "80000000", "50000", "50001", "50026", "5005f"
 NO_SANDBOX, NO_CALLS = "does not fully support the sandbox", "refuses optional system calls"

@@ -1118,10 +1118,14 @@ static void several_rows_are_found_at_once(void **state)
     bucket = must_open_bucket(tx, "key");
     for (uint64_t seed = 0; seed < 2000; seed++) assert_int_equal(compare_multi_get(&bucket, seed, ROWS), 0);
 
-    /* It touches no page before bolt_get has asked whether that is cached. */
+    /* It touches no page that is not cached. */
     struct bolt_residency residency = {0};
     bolt_set_residency(tx, &residency);
-    assert_true(compare_multi_get(&bucket, 2, ROWS) > 0);
+    struct bytes key = BYTES_LITERAL("any"), value;
+    fs_sim_evict(sim, 1);
+    bolt_multi_get(&bucket, &key, 1, &value);
+    assert_int_equal(residency.missed.count, 1);
+    fs_sim_evict(sim, 0);
     assert_int_equal(compare_multi_get(&bucket, 2, ROWS), 0);
 
     bolt_residency_clear(&residency);

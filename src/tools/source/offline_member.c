@@ -323,7 +323,8 @@ struct error *offline_member_run(struct offline_member *stored, struct node_read
     TRY(node_run(stored->node));
     node_collect(stored->node, ready);
     if (ready->fetch == NULL) return NULL;
-    TRY(backend_fetch(stored->backend, ready->fetch->extents, ready->fetch->count));
+    TRY(backend_fetch(stored->backend,
+                      &(struct backend_fetch){.extents = {ready->fetch->extents, ready->fetch->count}}));
     node_fetched(stored->node);
     ready->more = true;
     return NULL;

@@ -1,0 +1,153 @@
+/* What the storage engine has the disk read, and what it leaves in the page cache. The cache is a model, which follows
+ * the advice that the file gets. */
+#include "base/error_combine.h"
+#include "bolt/db.h"
+#include "tests/bolt/support.h"
+
+enum { ROWS = 20000, VALUE = 1000, FILE_BLOCKS = 16384, MEGABYTE = (1 << 20) / FS_BLOCK };
+
+static struct {
+    struct fs_sim *sim;
+    struct bolt *db;
+    struct fs_file_vtable vtable;
+    bool is_cached[FILE_BLOCKS];
+    size_t blocks_read, fetches;
+} disk;
+
+static bool survey(struct fs_file *file, const uint8_t *data, size_t size, uint32_t *cached)
+{
+    size_t first = (size_t)(data - disk.db->map->data) / FS_BLOCK;
+    (void)file;
+    *cached = 0;
+    for (size_t i = 0; i * FS_BLOCK < size; i++) *cached |= (uint32_t)disk.is_cached[first + i] << i;
+    return true;
+}
+
+static void advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice)
+{
+    (void)file;
+    for (uint64_t block = offset / FS_BLOCK; block * FS_BLOCK < offset + size; block++) {
+        disk.blocks_read += advice == FS_WILL_NEED && !disk.is_cached[block];
+        disk.is_cached[block] = advice == FS_WILL_NEED;
+    }
+}
+
+/* The database begins with nothing in the cache. */
+static int set_up(void **state)
+{
+    static const uint8_t value[VALUE];
+    uint8_t key[REVISION_KEY_SIZE];
+    struct bolt_tx *tx;
+    struct bolt_bucket bucket;
+    (void)state;
+    memset(&disk, 0, sizeof(disk));
+    disk.sim = fs_sim_new(&(struct fs_sim_options){.seed = 1, .file_size = FILE_BLOCKS * FS_BLOCK});
+    must(bolt_open(fs_sim_fs(disk.sim), "/db", NULL, &disk.db));
+    must(bolt_begin_write(disk.db, &tx));
+    must(bolt_bucket_create(tx, BYTES_LITERAL("key"), &bucket));
+    for (unsigned i = 0; i < ROWS; i++) must(bolt_put(&bucket, revision_key(i, key), bytes_of(value, VALUE)));
+    must(bolt_commit(tx));
+
+    disk.vtable = *disk.db->file->vtable;
+    disk.vtable.survey = survey;
+    disk.vtable.advise = advise;
+    disk.db->file->vtable = &disk.vtable;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    must(bolt_close(disk.db));
+    fs_sim_free(disk.sim);
+    return 0;
+}
+
+static struct error *read_some(const struct bolt_bucket *bucket, unsigned *next, unsigned end)
+{
+    uint8_t key[REVISION_KEY_SIZE];
+    struct bolt_cursor cursor;
+    bolt_cursor_init(&cursor, bucket);
+    TRY(bolt_cursor_seek(&cursor, revision_key(*next, key)));
+    while (++*next < end) TRY(bolt_cursor_next(&cursor));
+    return NULL;
+}
+
+/* Reads rows from *next on until one is missed, and fetches that. */
+static void read_until_miss(struct bolt_residency *residency, unsigned *next, unsigned end,
+                            struct bolt_extents *borrowed)
+{
+    struct bolt_tx *tx;
+    must(bolt_begin_read(disk.db, &tx));
+    const struct bolt_bucket bucket = must_open_bucket(tx, "key");
+    bolt_set_residency(tx, residency);
+    must(error_ignore(ERROR_WOULD_BLOCK, read_some(&bucket, next, end)));
+
+    disk.fetches += residency->missed.count > 0;
+    bolt_fetch(tx, &residency->missed, borrowed);
+    residency->missed.count = 0;
+    bolt_end_read(tx);
+}
+
+static void read_rows(struct bolt_residency *residency, unsigned from, unsigned end)
+{
+    while (from < end) read_until_miss(residency, &from, end, NULL);
+}
+
+static void scattered_runs_read_little_more_than_themselves(void **state)
+{
+    struct bolt_residency residency = {0};
+    (void)state;
+    for (unsigned from = 0; from < ROWS; from += ROWS / 100) read_rows(&residency, from, from + 16);
+    assert_in_range(disk.blocks_read, MEGABYTE, 5 * MEGABYTE);
+    bolt_residency_clear(&residency);
+}
+
+static void a_scan_reads_ahead_even_between_random_misses(void **state)
+{
+    struct bolt_residency residency = {0};
+    size_t steps = 0;
+    (void)state;
+    for (unsigned next = 0, other = ROWS - 1; next < ROWS / 2; other -= 100, steps++) {
+        read_until_miss(&residency, &next, ROWS / 2, NULL);
+        read_rows(&residency, other, other + 1);
+    }
+    assert_in_range(steps, 1, 60); /* without reading ahead, it takes over 600 */
+    bolt_residency_clear(&residency);
+}
+
+static void a_cursor_can_ask_for_its_next_pages(void **state)
+{
+    struct bolt_residency residency = {.pages_ahead = 32};
+    (void)state;
+    read_rows(&residency, 0, 1);
+    disk.fetches = 0;
+    read_rows(&residency, 0, 100);
+    assert_int_equal(disk.fetches, 1);
+    bolt_residency_clear(&residency);
+}
+
+/* Otherwise its page faults would read their neighbors, too. */
+static void a_writer_asks_for_just_the_pages_that_it_changes(void **state)
+{
+    uint8_t key[REVISION_KEY_SIZE];
+    struct bolt_tx *tx;
+    (void)state;
+    must(bolt_begin_write(disk.db, &tx));
+    const struct bolt_bucket bucket = must_open_bucket(tx, "key");
+    for (unsigned i = 0; i < ROWS; i += ROWS / 100) must(bolt_delete(&bucket, revision_key(i, key), NULL));
+    must(bolt_commit(tx));
+    assert_in_range(disk.blocks_read, 100, 4 * MEGABYTE);
+}
+
+int main(void)
+{
+#define test(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        test(scattered_runs_read_little_more_than_themselves),
+        test(a_scan_reads_ahead_even_between_random_misses),
+        test(a_cursor_can_ask_for_its_next_pages),
+        test(a_writer_asks_for_just_the_pages_that_it_changes),
+    };
+    return cmocka_run_group_tests_name("bolt_residency", tests, NULL, NULL);
+}
