@@ -258,6 +258,20 @@ struct error *backend_get_revision(struct backend *backend, struct bytes key, co
                                  found ? "not what was written" : "in the index but not in the backend"));
 }
 
+bool backend_want_revision(struct backend *backend, struct bytes key)
+{
+    struct bytes value;
+    bool found;
+    if (uncommitted_row(backend, BUCKET_KEY, key) != NULL) return true;
+    bolt_multi_get(&backend->buckets[BUCKET_KEY], &key, 1, &value);
+    if (value.data != NULL) return true;
+
+    struct error *error = get(backend, BUCKET_KEY, key, true, &found, &value);
+    bool is_missing = error_is(error, ERROR_WOULD_BLOCK);
+    error_free(error);
+    return !is_missing;
+}
+
 /* The sources of rows, newest first. A row in one source hides the same row in later ones. */
 enum { SOURCES_MAX = 4 };
 

@@ -122,6 +122,9 @@ static inline uint32_t backend_checksum(struct bytes value)
 /* Reads a row of BUCKET_KEY that must exist. `checksum` is NULL if it is unknown. */
 struct error *backend_get_revision(struct backend *backend, struct bytes key, const uint32_t *checksum,
                                    struct bytes *value) __attribute__((warn_unused_result));
+/* Looks for that row without reading it. Returns false if a page on the way is missing from the page cache, which the
+ * residency has then recorded (backend_set_residency). */
+bool backend_want_revision(struct backend *backend, struct bytes key);
 /* Like bolt_multi_get. The values are not checked: compare each with its backend_checksum. One that differs, or whose
  * data is NULL, must be read with backend_get_revision. */
 void backend_multi_get(struct backend *backend, enum backend_bucket bucket, const struct bytes *keys,

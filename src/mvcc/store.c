@@ -108,6 +108,12 @@ struct error *mvcc_read(struct mvcc_store *store, const struct mvcc_entry *entry
                                 entry->is_superseded ? NULL : &entry->checksum, key_value);
 }
 
+bool mvcc_want(struct mvcc_store *store, const struct mvcc_entry *entry)
+{
+    struct mvcc_row_key row = mvcc_row_key_of(entry->modified, false);
+    return backend_want_revision(store->backend, mvcc_row_key_bytes(&row));
+}
+
 void mvcc_read_many(struct mvcc_store *store, const struct mvcc_revision *revisions, size_t count,
                     struct bytes *key_values)
 {

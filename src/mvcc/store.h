@@ -87,6 +87,8 @@ bool mvcc_find(const struct mvcc_store *store, struct bytes key, int64_t at, str
  * (put, delete, seal, committed). Returns ERROR_CORRUPT if the row is missing or damaged. */
 struct error *mvcc_read(struct mvcc_store *store, const struct mvcc_entry *entry, struct bytes *key_value)
     __attribute__((warn_unused_result));
+/* Announces that mvcc_read will be called. Returns false if it would miss a page (backend_want_revision). */
+bool mvcc_want(struct mvcc_store *store, const struct mvcc_entry *entry);
 /* Reads up to MVCC_READ_MANY_MAX revisions at once, which is faster. The results are not checked. One whose data is
  * NULL, or that does not have the checksum of its entry, must be read with mvcc_read. */
 enum { MVCC_READ_MANY_MAX = 16 };
