@@ -258,16 +258,18 @@ struct error *bolt_cursor_prev(struct bolt_cursor *cursor) __attribute__((warn_u
  * the transaction began, even if that file was renamed or replaced. The image begins with two new meta pages;
  * all other pages are copied unchanged, and checked. Reading it may wait for a commit, and fails from the moment
  * at which bolt_refuse_damaged does.
+ *
+ * What the disk has to read for an image is removed from the page cache again, so that it displaces nothing. The
+ * transaction keeps track of that, so only one thread at a time may read its image.
  */
 
 /* Reads up to `size` bytes at `offset` of the image. *read is smaller only at the end of the image. */
-struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *data, size_t size,
-                              size_t *read) __attribute__((warn_unused_result));
+struct error *bolt_image_read(struct bolt_tx *tx, uint64_t offset, void *data, size_t size, size_t *read)
+    __attribute__((warn_unused_result));
 /* Calls `write` for one chunk after the other. `write` may block. If it returns an error, the transfer ends
  * and returns that error. */
-struct error *bolt_write_to(const struct bolt_tx *tx,
-                            struct error *(*write)(void *context, struct bytes chunk), void *context)
-    __attribute__((warn_unused_result));
+struct error *bolt_write_to(struct bolt_tx *tx, struct error *(*write)(void *context, struct bytes chunk),
+                            void *context) __attribute__((warn_unused_result));
 
 /* Copies the live rows of a read transaction to a new, compact file, for defragmentation. This takes a single
  * pass: pages are filled to 90 %, written strictly forward, and synced at the end. An existing file at `path`

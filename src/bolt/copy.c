@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     CHUNK = 1 << 20,   /* bytes per write */
@@ -36,8 +37,17 @@ static struct error *read_image_pages(const struct bolt_tx *tx, uint64_t offset,
     return NULL;
 }
 
-struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *data, size_t size,
-                              size_t *read)
+/* Has the disk read the chunks of this part of the image, and a few more. */
+static void borrow_chunks(struct bolt_tx *tx, uint64_t offset, size_t size)
+{
+    enum { BLOCKS = CHUNK / FS_BLOCK };
+    uint64_t end = howmany(offset + size, CHUNK) + CHUNKS_AHEAD;
+    if (tx->next_chunk < offset / CHUNK || tx->next_chunk > end) tx->next_chunk = offset / CHUNK;
+    for (; tx->next_chunk < end; tx->next_chunk++)
+        bolt_begin_fetch(tx, (struct bolt_extent){tx->next_chunk * BLOCKS, BLOCKS}, &tx->borrowed);
+}
+
+struct error *bolt_image_read(struct bolt_tx *tx, uint64_t offset, void *data, size_t size, size_t *read)
 {
     assert(!tx->writable);
     uint64_t end = bolt_size(tx);
@@ -45,8 +55,7 @@ struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *d
     TRY(bolt_refuse_damaged(tx->db));
     if (offset >= end) return NULL;
     if (size > end - offset) size = (size_t)(end - offset);
-    for (uint64_t chunk = offset / CHUNK; chunk < (offset + size) / CHUNK; chunk++)
-        fs_file_advise(tx->db->file, (chunk + CHUNKS_AHEAD) * CHUNK, CHUNK, FS_WILL_NEED);
+    borrow_chunks(tx, offset, size);
 
     /* Only whole pages can be checked. */
     size_t page_size = tx->meta.page_size, before = (size_t)(offset % page_size);
@@ -57,12 +66,13 @@ struct error *bolt_image_read(const struct bolt_tx *tx, uint64_t offset, void *d
         memcpy(data, pages + before, size);
         free(pages);
     }
+    bolt_give_back(tx, &tx->borrowed, offset + size < end ? (CHUNKS_AHEAD + 1) * CHUNK : 0);
     if (error == NULL) *read = size;
     return error == NULL ? NULL : error_wrap(error, "read the database");
 }
 
-struct error *bolt_write_to(const struct bolt_tx *tx,
-                            struct error *(*write)(void *context, struct bytes chunk), void *context)
+struct error *bolt_write_to(struct bolt_tx *tx, struct error *(*write)(void *context, struct bytes chunk),
+                            void *context)
 {
     uint8_t *chunk = mem_alloc(CHUNK);
     struct error *error = NULL;

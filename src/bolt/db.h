@@ -36,6 +36,10 @@ struct bolt_tx {
     struct bolt_residency *residency; /* NULL: the kernel reads what is missing */
     TAILQ_ENTRY(bolt_tx) link;        /* list of readers, oldest first */
 
+    /* For reading its image */
+    struct bolt_extents borrowed; /* in the page cache only for that */
+    uint64_t next_chunk;          /* the disk was asked for those before it */
+
     /* The remaining fields are for write transactions. Everything they allocate is in `arena`. */
     struct arena *arena;
     bool changed;
@@ -123,9 +127,11 @@ struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, ui
 
 /* ---- residency.c ---- */
 
-/* Whether so many pages from `id` on may be read now. If not, tx->residency has recorded the miss. */
+/* Whether so many pages from `id` on are cached, for a reader that can do without them. Unless tx->residency
+ * waits, it records a miss. */
 bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages);
-/* The same, with ERROR_WOULD_BLOCK for false. */
+/* For a reader that needs them. If they are not cached, it returns ERROR_WOULD_BLOCK, or begins to read them if
+ * tx->residency waits. */
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
     __attribute__((warn_unused_result));
 /* Like bolt_fetch, but does not wait. */

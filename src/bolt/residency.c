@@ -166,25 +166,33 @@ static void prepare_to_wait(const struct bolt_tx *tx, struct bolt_extent needed)
     tx->residency->waited++;
 }
 
-bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
+/* Returns the blocks of these pages from the first uncached one on. */
+static struct bolt_extent lacking(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
     /* page_open will report a bad page number. */
-    if (tx->residency == NULL || pages == 0 || id >= tx->meta.high_water) return true;
+    if (tx->residency == NULL || pages == 0 || id >= tx->meta.high_water) return (struct bolt_extent){0};
 
     struct bolt_extent needed = blocks_of(tx, id, pages);
     for (; needed.count > 0 && is_cached(tx, needed.first); needed.count--) needed.first++;
-    if (needed.count == 0) return true;
+    return needed;
+}
 
-    if (tx->residency->waits)
-        prepare_to_wait(tx, needed);
-    else
-        note_miss(tx->residency, needed);
-    return tx->residency->waits;
+bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
+{
+    struct bolt_extent needed = lacking(tx, id, pages);
+    if (needed.count > 0 && !tx->residency->waits) note_miss(tx->residency, needed);
+    return needed.count == 0;
 }
 
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
-    if (bolt_may_touch(tx, id, pages)) return NULL;
+    struct bolt_extent needed = lacking(tx, id, pages);
+    if (needed.count == 0) return NULL;
+    if (tx->residency->waits) {
+        prepare_to_wait(tx, needed);
+        return NULL;
+    }
+    note_miss(tx->residency, needed);
     return error_new(ERROR_WOULD_BLOCK, "page %" PRIu64 " is not in the page cache", id);
 }
 

@@ -52,6 +52,7 @@ void bolt_end_read(struct bolt_tx *tx)
     db->open_readers--;
     bolt_map_release(db, tx->map);
     pthread_mutex_unlock(&db->mutex);
+    free(tx->borrowed.items);
     free(tx);
 }
 

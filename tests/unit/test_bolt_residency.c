@@ -4,6 +4,8 @@
 #include "bolt/db.h"
 #include "tests/bolt/support.h"
 
+#include <stdlib.h>
+
 enum { ROWS = 20000, VALUE = 1000, FILE_BLOCKS = 16384, MEGABYTE = (1 << 20) / FS_BLOCK };
 
 static struct {
@@ -140,6 +142,68 @@ static void a_writer_asks_for_just_the_pages_that_it_changes(void **state)
     assert_in_range(disk.blocks_read, 100, 4 * MEGABYTE);
 }
 
+static bool is_hot(size_t block)
+{
+    return block % 100 < 10;
+}
+
+static size_t file_blocks(void)
+{
+    return disk.db->meta.high_water;
+}
+
+static void cache_hot_blocks(void)
+{
+    for (size_t block = 0; block < file_blocks(); block++) disk.is_cached[block] = is_hot(block);
+}
+
+/* All hot blocks must still be there. */
+static size_t cold_blocks_in_cache(void)
+{
+    size_t count = 0;
+    for (size_t block = 0; block < file_blocks(); block++) {
+        assert_true(disk.is_cached[block] || !is_hot(block));
+        count += disk.is_cached[block] && !is_hot(block);
+    }
+    return count;
+}
+
+static void an_image_leaves_the_cache_as_it_was(void **state)
+{
+    static uint8_t part[100000];
+    struct bolt_tx *tx;
+    (void)state;
+    cache_hot_blocks();
+    must(bolt_begin_read(disk.db, &tx));
+    for (size_t offset = 0, read; offset < bolt_size(tx); offset += read) {
+        must(bolt_image_read(tx, offset, part, sizeof(part), &read));
+        assert_in_range(cold_blocks_in_cache(), 0, 3 * MEGABYTE);
+    }
+    bolt_end_read(tx);
+    assert_int_equal(cold_blocks_in_cache(), 0);
+    assert_in_range(disk.blocks_read, file_blocks() * 8 / 10, file_blocks());
+}
+
+static void a_pass_gives_back_what_it_has_borrowed(void **state)
+{
+    struct bolt_residency residency = {.pages_ahead = 32};
+    struct bolt_extents borrowed = {0};
+    struct bolt_tx *tx;
+    (void)state;
+    cache_hot_blocks();
+    must(bolt_begin_read(disk.db, &tx));
+    for (unsigned next = 0; next < ROWS;) {
+        read_until_miss(&residency, &next, ROWS, &borrowed);
+        bolt_give_back(tx, &borrowed, 4 << 20);
+        assert_in_range(cold_blocks_in_cache(), 1, 4 * MEGABYTE);
+    }
+    bolt_give_back(tx, &borrowed, 0);
+    assert_int_equal(cold_blocks_in_cache(), 0);
+    bolt_end_read(tx);
+    free(borrowed.items);
+    bolt_residency_clear(&residency);
+}
+
 int main(void)
 {
 #define test(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -148,6 +212,8 @@ int main(void)
         test(a_scan_reads_ahead_even_between_random_misses),
         test(a_cursor_can_ask_for_its_next_pages),
         test(a_writer_asks_for_just_the_pages_that_it_changes),
+        test(an_image_leaves_the_cache_as_it_was),
+        test(a_pass_gives_back_what_it_has_borrowed),
     };
     return cmocka_run_group_tests_name("bolt_residency", tests, NULL, NULL);
 }
