@@ -2,6 +2,7 @@
 
 #include "base/background.h"
 #include "base/claim.h"
+#include "base/container.h"
 #include "base/duration.h"
 #include "base/error_combine.h"
 #include "base/parallel.h"
@@ -65,11 +66,13 @@ struct rebuild {
     bool success;
 };
 
-/* Pages that the node has missed, on their way to the fetch thread and back. */
+/* Pages that the node has missed, on their way to a fetch thread and back. */
 struct fetch {
     struct work work;
     struct engine_task done;
     struct node_fetch *pages;
+    struct worker worker;
+    bool has_thread;
 };
 
 /* The next segment of the log while it is being made. */
@@ -115,11 +118,11 @@ struct engine {
     size_t tasks_here_max;
     struct backend *backend;
     struct member_log log; /* its WAL is used by log_job */
-    struct worker node_worker, backend_worker, fetch_worker, segment_worker;
+    struct worker node_worker, backend_worker, segment_worker;
     struct commit commit; /* at most one at a time, and none while a database is being installed */
     struct install install;
     struct rebuild rebuild;
-    struct fetch fetch;
+    struct fetch fetches[NODE_FETCHES]; /* by their number */
     struct stand_in stand_in;
     struct next_segment next_segment;
     struct engine_task log_done; /* makes the node look into `log_written` */
@@ -281,25 +284,37 @@ static void part_is_rebuilt(struct engine *engine, struct node *node, struct eng
     node_rebuilt(node, engine->rebuild.success);
 }
 
-/* ---- fetch thread ---- */
+/* ---- fetch threads ---- */
 
 static void fetch_pages(struct engine *engine, struct work *work)
 {
-    (void)work;
-    struct node_fetch *pages = engine->fetch.pages;
-    struct error *error =
-        backend_fetch(engine->backend, &(struct backend_fetch){.extents = {pages->extents, pages->count}});
+    struct fetch *fetch = CONTAINER(work, struct fetch, work);
+    struct error *error = backend_fetch(engine->backend, &fetch->pages->pages);
     if (error != NULL)
         engine_fail(engine, error);
     else
-        engine_post(engine, &engine->fetch.done);
+        engine_post(engine, &fetch->done);
 }
 
 static void pages_are_fetched(struct engine *engine, struct node *node, struct engine_task *task)
 {
     (void)engine;
-    (void)task;
-    node_fetched(node);
+    node_fetched(node, CONTAINER(task, struct fetch, done)->pages);
+}
+
+/* Only the first fetch has a thread from the start. It also serves those that cannot get one. */
+static void hand_out_fetches(struct engine *engine, struct mail *mail)
+{
+    while (mail != NULL) {
+        struct node_fetch *pages = CONTAINER(mail, struct node_fetch, mail);
+        struct fetch *fetch = &engine->fetches[pages->number];
+        mail = mail->next;
+        fetch->pages = pages;
+        if (!fetch->has_thread)
+            fetch->has_thread =
+                thread_start(&fetch->worker.thread, "etcd-fetch", run_works, &fetch->worker) == 0;
+        worker_put(fetch->has_thread ? &fetch->worker : &engine->fetches[0].worker, &fetch->work.mail);
+    }
 }
 
 /* ---- node thread ---- */
@@ -334,16 +349,6 @@ static void hand_out_peer_messages(struct engine *engine, struct mail *mail)
 }
 
 /* The image must contain exactly the last commit, so this runs before the next batch is committed. */
-static struct error *begin_image(struct engine *engine, uint64_t index, struct backend_reader *reader)
-{
-    uint64_t found = 0;
-    TRY(backend_read_begin(engine->backend, reader));
-    struct error *error = backend_reader_index(reader, &found);
-    assert(error != NULL || found == index);
-    if (error != NULL) backend_read_end(reader);
-    return error;
-}
-
 static void hand_out_snapshots(struct engine *engine, struct mail *mail)
 {
     const struct engine_config *config = &engine->config;
@@ -351,7 +356,7 @@ static void hand_out_snapshots(struct engine *engine, struct mail *mail)
         struct node_peer_message *message = (struct node_peer_message *)mail;
         struct backend_reader reader;
         mail = mail->next;
-        struct error *error = begin_image(engine, message->message.snapshot->index, &reader);
+        struct error *error = backend_read_begin(engine->backend, &reader);
         if (error != NULL) {
             fail_unless_damage(engine, error);
         } else if (config->on_snapshot != NULL) {
@@ -375,10 +380,7 @@ static void hand_out_to_backend(struct engine *engine, struct node_ready *ready)
         if (ready->snapshot_file != NULL) raft_snapshot_copy(&engine->commit.snapshot, ready->snapshot_file);
         worker_put(&engine->backend_worker, &engine->commit.work.mail);
     }
-    if (ready->fetch != NULL) {
-        engine->fetch.pages = ready->fetch;
-        worker_put(&engine->fetch_worker, &engine->fetch.work.mail);
-    }
+    hand_out_fetches(engine, ready->fetches);
     if (ready->rebuild != NULL) {
         engine->rebuild.part = ready->rebuild;
         worker_put(&engine->backend_worker, &engine->rebuild.work.mail);
@@ -842,8 +844,10 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     engine->install.clean_up.run = free_former_state;
     engine->rebuild.work.run = rebuild_part;
     engine->rebuild.done.run = part_is_rebuilt;
-    engine->fetch.work.run = fetch_pages;
-    engine->fetch.done.run = pages_are_fetched;
+    for (struct fetch *fetch = engine->fetches; fetch < engine->fetches + NODE_FETCHES; fetch++) {
+        *fetch = (struct fetch){.work.run = fetch_pages, .done.run = pages_are_fetched};
+        worker_init(&fetch->worker, engine);
+    }
     engine->log_done = (struct engine_task){.run = log_is_durable, .stand_in = engine_task_stands_in};
     claim_init(&engine->node_claim, true); /* the node thread begins */
     mailbox_init(&engine->log_writes);
@@ -851,7 +855,6 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     engine->next_segment.work.run = make_segment;
     worker_init(&engine->node_worker, engine);
     worker_init(&engine->backend_worker, engine);
-    worker_init(&engine->fetch_worker, engine);
     worker_init(&engine->segment_worker, engine);
     init_stand_in(engine);
     struct error *error =
@@ -876,7 +879,8 @@ void engine_start(struct engine *engine)
 {
     start_thread(&engine->segment_worker, run_works, "etcd-segment");
     start_thread(&engine->backend_worker, run_works, "etcd-backend");
-    start_thread(&engine->fetch_worker, run_works, "etcd-fetch");
+    start_thread(&engine->fetches[0].worker, run_works, "etcd-fetch");
+    engine->fetches[0].has_thread = true;
     start_thread(&engine->stand_in.worker, run_stand_in, "etcd-stand-in");
     start_thread(&engine->node_worker, run_node, "etcd-node");
 }
@@ -891,7 +895,8 @@ struct error *engine_stop(struct engine *engine)
     atomic_store(&engine->end_workers, true);
     worker_join(&engine->backend_worker);
     member_rebuild_abandon(&engine->rebuild.database, engine->config.member);
-    worker_join(&engine->fetch_worker);
+    for (size_t i = 0; i < NODE_FETCHES; i++)
+        if (engine->fetches[i].has_thread) worker_join(&engine->fetches[i].worker);
     alarm_clock_set(&engine->stand_in.alarm, 0);
     worker_join(&engine->stand_in.worker);
     worker_join(&engine->segment_worker);
@@ -913,7 +918,7 @@ void engine_free(struct engine *engine)
     node_free(engine->node);
     sem_destroy(&engine->node_worker.wake);
     sem_destroy(&engine->backend_worker.wake);
-    sem_destroy(&engine->fetch_worker.wake);
+    for (size_t i = 0; i < NODE_FETCHES; i++) sem_destroy(&engine->fetches[i].worker.wake);
     sem_destroy(&engine->segment_worker.wake);
     sem_destroy(&engine->stand_in.worker.wake);
     pthread_mutex_destroy(&engine->stand_in.lock);

@@ -18,7 +18,7 @@
  * this. The others wait, in their order.
  *
  * All waiting log entries are written together, with a single fdatasync. The segment thread prepares the next
- * file for this. The fetch thread reads pages that the node has missed in the page cache (node_ready.fetch).
+ * file for this. Fetch threads read pages that the node has missed in the page cache (node_ready.fetches).
  *
  * The backend thread also saves .snap files (node_ready.snapshot_file). It installs a database that was
  * received from another member (node_ready.install), too, and builds the node's new state from it. No commits

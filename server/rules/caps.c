@@ -153,6 +153,18 @@ static void add_change(struct node *node, struct active_rule *active, const stru
         (int64_t)(put.key.size + put.value.size) - node_key_size(node, change->key, revision - 1);
 }
 
+bool caps_reads_previous(void *context, struct bytes key)
+{
+    const struct rules *rules = context;
+    for (size_t i = rules->built_in_count; i < rules->count; i++) {
+        const struct active_rule *active = rules->active[i];
+        if (active->cap.revision != 0 && rule_limits(active->rule, RULE_BYTES) &&
+            (key.size == 0 || rule_matches_range(active->rule, key, BYTES_EMPTY)))
+            return true;
+    }
+    return false;
+}
+
 void caps_on_changes(void *context, struct node *node, const struct mvcc_change *changes, size_t count)
 {
     const struct rules *rules = context;
@@ -292,16 +304,21 @@ struct reservation {
 
 enum fit { FITS, FITS_NOT_YET, FITS_NOT };
 
-static int64_t size_of(void *node, struct bytes key)
-{
-    return node_key_size(node, key, INT64_MAX);
-}
+struct sizing {
+    struct node *node;
+    bool needs_bytes;
+    bool lacks_page;
+};
 
 /* For a cap without bytes, any size will do, and no row has to be read. */
-static int64_t existence_of(void *node, struct bytes key)
+static int64_t size_of(void *context, struct bytes key)
 {
+    struct sizing *sizing = context;
     struct mvcc_entry entry;
-    return mvcc_find(node_store(node), key, INT64_MAX, &entry);
+    if (!sizing->needs_bytes) return mvcc_find(node_store(sizing->node), key, INT64_MAX, &entry);
+    if (node_key_is_cached(sizing->node, key)) return node_key_size(sizing->node, key, INT64_MAX);
+    sizing->lacks_page = true;
+    return 0;
 }
 
 static int64_t room_for(const struct active_rule *active, const struct footprint *growth,
@@ -382,10 +399,9 @@ struct node_verdict caps_check(struct rules *rules, const struct attempt *attemp
         if (active->rule->action != RULE_CAP || !verdict_applies(active->rule, attempt) ||
             verdict_is_small(active->rule, attempt))
             continue;
-        footprint_size_fn *measure = rule_limits(active->rule, RULE_BYTES) ? size_of : existence_of;
-        const struct footprint growth =
-            footprint_growth(active->rule, attempt->message, measure, attempt->node);
-        enum fit fit = fit_of(rules, active, attempt, &growth);
+        struct sizing sizing = {attempt->node, .needs_bytes = rule_limits(active->rule, RULE_BYTES)};
+        const struct footprint growth = footprint_growth(active->rule, attempt->message, size_of, &sizing);
+        enum fit fit = sizing.lacks_page ? FITS_NOT_YET : fit_of(rules, active, attempt, &growth);
         if (fit == FITS_NOT) verdict_refuses(active);
         if (fit == FITS || active->rule->observe) {
             if (request != NULL && growth.of[RULE_BYTES] + growth.of[RULE_LEASES] > 0)

@@ -182,6 +182,7 @@ void caps_measure(struct rules *rules, struct node *node, struct active_rule *ac
 /* Applies all caps. If the request goes on, what it may add is set aside until caps_on_leave. */
 struct node_verdict caps_check(struct rules *rules, const struct attempt *attempt);
 void caps_on_leave(void *context, struct node *node, const struct node_request *request);
+bool caps_reads_previous(void *context, struct bytes key);
 void caps_on_changes(void *context, struct node *node, const struct mvcc_change *changes, size_t count);
 void caps_deinit(struct cap *cap);
 

@@ -152,6 +152,7 @@ struct node_guard verdict_guard(struct rules *rules)
                                .check_answer = check_answer,
                                .on_leave = caps_on_leave,
                                .on_changes = caps_on_changes,
+                               .reads_previous = caps_reads_previous,
                                .context = rules};
 }
 

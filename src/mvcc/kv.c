@@ -332,11 +332,30 @@ static struct error *evaluate_compare(struct txn *txn, const Etcdserverpb__Compa
     return error;
 }
 
+static struct error *evaluate_compares(struct txn *txn, const Etcdserverpb__TxnRequest *request,
+                                       bool *succeeded)
+{
+    struct error *error = NULL;
+    *succeeded = true;
+    for (size_t i = 0; error == NULL && *succeeded && i < request->n_compare; i++)
+        error = evaluate_compare(txn, request->compare[i], succeeded);
+    if (!error_is(error, ERROR_WOULD_BLOCK)) return error;
+
+    /* One fetch then brings all rows that the next attempt may compare. */
+    for (size_t i = 0; i < request->n_compare; i++)
+        if (needs_row(request->compare[i])) kv_want_compared(txn->kv, request->compare[i]);
+    return error;
+}
+
+struct error *kv_txn_compare(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded)
+{
+    return evaluate_compares(&(struct txn){.kv = kv, .begin = mvcc_revision(kv->store)}, request, succeeded);
+}
+
 static struct error *evaluate(struct txn *txn, const Etcdserverpb__TxnRequest *request)
 {
-    bool succeeded = true;
-    for (size_t i = 0; succeeded && i < request->n_compare; i++)
-        TRY(evaluate_compare(txn, request->compare[i], &succeeded));
+    bool succeeded;
+    TRY(evaluate_compares(txn, request, &succeeded));
     ARRAY_RESERVE(txn->path, txn->path_capacity, txn->path_count + 1);
     txn->path[txn->path_count++] = succeeded;
     struct branch branch = branch_of(request, succeeded);

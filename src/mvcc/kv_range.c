@@ -39,6 +39,7 @@ struct kv_range_job {
     bool filtered;
     bool sorted;         /* by something other than the key */
     bool gather_limited; /* the limit applies before sorting */
+    bool only_wants;     /* see kv_range_want */
     bool count_known;
     uint64_t count;
     uint64_t matched; /* live keys that pass the filters; exact only up to limit + 1 */
@@ -255,6 +256,7 @@ static struct error *find_lease(const struct kv_range_job *job, const struct mvc
                                 int64_t *lease)
 {
     const struct mvcc_leases *leases = mvcc_leases(job->kv->store);
+    if (job->only_wants) return NULL;
     if (leases->lease_of != NULL && !entry->is_superseded) {
         *lease = leases->lease_of(leases->context, entry->key);
         return NULL;
@@ -269,7 +271,9 @@ static struct error *find_lease(const struct kv_range_job *job, const struct mvc
 
 static struct error *write_item(struct kv_range_job *job, const struct item *item)
 {
-    if (job->request->keys_only) {
+    if (job->only_wants) {
+        mvcc_want(job->kv->store, &item->entry);
+    } else if (job->request->keys_only) {
         write_parsed(&job->out, &(struct mvcc_key_value){.key = item->entry.key,
                                                          .created = item->entry.created,
                                                          .modified = item->entry.modified.main,
@@ -695,6 +699,17 @@ struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *r
     kv->search_work += job.looked_at + job.compared_bytes / MVCC_WORK_BYTES;
     job_deinit(&job);
     return error;
+}
+
+void kv_range_want(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at)
+{
+    Etcdserverpb__RangeRequest without_values = *request;
+    struct kv_range_job job;
+    without_values.keys_only = true;
+    job_init(&job, kv, &without_values, at, mvcc_revision(kv->store));
+    job.only_wants = job.count_known = true;
+    while (job.phase != PHASE_DONE && call_succeeds(job_step(&job, SIZE_MAX))) continue;
+    job_deinit(&job);
 }
 
 struct error *kv_range(struct kv *kv, const Etcdserverpb__RangeRequest *request,

@@ -37,6 +37,14 @@ struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *r
 struct kv_range_job *kv_range_begin_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at,
                                        int64_t current, const struct kv_header *header);
 
+/* Calls mvcc_want for the rows that the range would return. It must not be sorted by value. */
+void kv_range_want(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at);
+/* The same for all rows in the compare's range. */
+void kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare);
+
+/* Evaluates the compares of a transaction, but not those of nested ones. */
+struct error *kv_txn_compare(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded)
+    __attribute__((warn_unused_result));
 /* Evaluates the compares of a transaction and checks the branch that they select. */
 struct error *kv_txn_decide(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded,
                             enum api_error *status) __attribute__((warn_unused_result));

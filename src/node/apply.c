@@ -10,13 +10,16 @@
 
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "base/wire.h"
 #include "node/authorize.h"
 #include "node/comparison.h"
 #include "node/cost.h"
+#include "node/page_fetch.h"
 #include "node/persist.h"
 #include "node/propose.h"
 #include "node/queuing.h"
+#include "node/rehearsal.h"
 #include "node/replay.h"
 #include "node/snapshot.h"
 #include "node/stand_in.h"
@@ -427,10 +430,7 @@ static void tell_observer(struct node *node, const struct entry_kind *kind,
 static struct error *carry_out(struct node *node, const struct entry_kind *kind,
                                struct node_application *application)
 {
-    application->waiter = node_take_waiter(node, application->view.id);
-    application->response = application->waiter == NULL ? NULL : &node->scratch;
-    arena_reset(node->arena);
-    TRY(decode(node, kind, application));
+    if (application->waiter != NULL) node_take_waiter(node, application->view.id);
     uint64_t began = node_clock(node);
     int64_t revision = mvcc_revision(node->store);
     TRY(node_strand(node, application->waiter, run_entry(node, kind, application)));
@@ -457,6 +457,24 @@ static struct error *carry_out(struct node *node, const struct entry_kind *kind,
         node_alarm_no_space(node);
     answer(node, application);
     return NULL;
+}
+
+/* Returns ERROR_WOULD_BLOCK, and has changed nothing, if the entry needs a page that is not in the page cache. */
+static struct error *rehearse_and_carry_out(struct node *node, const struct entry_kind *kind,
+                                            struct node_application *application)
+{
+    application->waiter = node_find_waiter(node, application->view.id);
+    application->response = application->waiter == NULL ? NULL : &node->scratch;
+    arena_reset(node->arena);
+    TRY(decode(node, kind, application));
+    if (node->replays || !node_entry_reads_rows(kind->field)) return carry_out(node, kind, application);
+
+    enum node_entry_pages pages = node_rehearse_entry(node, application);
+    if (pages == NODE_PAGES_LATER) return error_new(ERROR_WOULD_BLOCK, "the entry waits for pages");
+    node_waiting_begin(node);
+    struct error *error = carry_out(node, kind, application);
+    node_waiting_end(node, pages == NODE_PAGES_CACHED);
+    return error;
 }
 
 struct error *node_apply_unlogged(struct node *node, struct node_request *request)
@@ -498,9 +516,9 @@ static struct error *apply_request(struct node *node, const struct raft_entry *e
                          "continue without it",
                          (unsigned long long)entry->index, application.view.field);
     node_note_entry(node, &application.view, entry->index);
-    if (changes_cluster(kind->field)) return carry_out(node, kind, &application);
+    if (changes_cluster(kind->field)) return rehearse_and_carry_out(node, kind, &application);
     node_lend_raft(node);
-    struct error *error = carry_out(node, kind, &application);
+    struct error *error = rehearse_and_carry_out(node, kind, &application);
     node_reclaim_raft(node);
     return error;
 }
@@ -571,6 +589,7 @@ static struct error *apply_entry(struct node *node, const struct raft_entry *ent
 struct error *node_replay_entry(struct node *node, const struct raft_entry *entry)
 {
     node->applied = entry->index - 1;
+    node->replays = true;
     return apply_entry(node, entry);
 }
 
@@ -579,7 +598,8 @@ struct error *node_replay_entry(struct node *node, const struct raft_entry *entr
 /* A member that needs a repair still passes over the entries that have no effect, as raft expects after a restart. */
 static bool can_apply(const struct node *node)
 {
-    return node_needs_repair(node) ? node->applied < node_data_index(node) : !node_backend_is_behind(node);
+    if (node_needs_repair(node)) return node->applied < node_data_index(node);
+    return !node_backend_is_behind(node) && !node_scan_waits(node, NODE_SCAN_ENTRY);
 }
 
 static struct error *apply_batch(struct node *node, struct node_apply_batch *batch, size_t *budget)
@@ -606,11 +626,11 @@ struct error *node_apply_some(struct node *node)
     if (node_is_installing(node)) return NULL;
     while ((batch = STAILQ_FIRST(&node->apply_queue)) != NULL) {
         uint64_t began = node_clock(node);
-        TRY(apply_batch(node, batch, &budget));
+        TRY(error_ignore(ERROR_WOULD_BLOCK, apply_batch(node, batch, &budget)));
         node_queuing_worked(node, (int64_t)(node_clock(node) - began));
         if (batch->next < batch->message.entries.count) {
-            /* If the budget is used up, continue after taking inputs. If the backend is behind, its next
-             * commit wakes the node. */
+            /* If the budget is used up, continue after taking inputs. Otherwise the end of a commit or of
+             * a fetch wakes the node. */
             node->more = node->more || budget == 0;
             return NULL;
         }

@@ -181,6 +181,12 @@ uint64_t node_demand_rows(struct node_demand demand)
     return 1 + (demand.work - PER_REQUEST) / PER_ROW;
 }
 
+uint64_t node_rows_of(const struct node_request *request)
+{
+    return (request->node.demand.work - MIN(request->node.demand.work, request->raw.size * PER_LOGGED_BYTE)) /
+           PER_ROW;
+}
+
 uint64_t node_compare_rows(const struct node *node, const Etcdserverpb__TxnRequest *txn)
 {
     struct tally tally = {.index = mvcc_index(node->store)};

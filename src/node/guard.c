@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/number.h"
 #include "node/node_internal.h"
+#include "node/page_fetch.h"
 #include "node/snapshot.h"
 
 /* The waiting requests are in no order, so they are searched at most this often. */
@@ -63,6 +64,15 @@ int64_t node_key_size(struct node *node, struct bytes key, int64_t revision)
     /* The backend remembers damage, and the next run attends to it. */
     if (!call_succeeds(mvcc_read(node->store, &entry, &row)) || !mvcc_key_value_parse(row, &parsed)) return 0;
     return (int64_t)(key.size + parsed.value.size);
+}
+
+bool node_key_is_cached(struct node *node, struct bytes key)
+{
+    struct mvcc_entry entry;
+    if (node_backend_is_away(node) || !mvcc_find(node->store, key, INT64_MAX, &entry)) return true;
+    node_cached_begin(node);
+    mvcc_want(node->store, &entry);
+    return !node_rehearsal_end(node, NULL);
 }
 
 bool node_has_user(const struct node *node, struct bytes name)

@@ -32,12 +32,16 @@ struct node_guard {
     void (*on_leave)(void *context, struct node *node, const struct node_request *request);
     /* The changes of a new revision. The revisions in a received database are not reported. */
     void (*on_changes)(void *context, struct node *node, const struct mvcc_change *changes, size_t count);
+    /* Whether on_changes would ask for this key's previous size. An empty key stands for any. */
+    bool (*reads_previous)(void *context, struct bytes key);
     void *context;
 };
 
 /* The bytes of the key and its value at a revision; 0 if it does not exist or cannot be read now. It may wait for the
- * disk. */
+ * disk, unless reads_previous has announced it or node_key_is_cached has just returned true. */
 int64_t node_key_size(struct node *node, struct bytes key, int64_t revision);
+/* For `check`: whether the key's current value is in the page cache. If not, it will be fetched, so ask again later. */
+bool node_key_is_cached(struct node *node, struct bytes key);
 /* Whether the user has the root role. Without authentication, everybody has. */
 bool node_is_administrator(const struct node *node, struct bytes user);
 bool node_has_user(const struct node *node, struct bytes name);

@@ -13,8 +13,7 @@
 #include <sys/param.h>
 
 struct node_jobs {
-    struct node_request *quantum_holder; /* a job that keeps its turn while it waits for a fetch, or NULL */
-    bool were_postponed;                 /* the last run left the jobs to the next one */
+    bool were_postponed; /* the last run left the jobs to the next one */
 };
 
 void node_jobs_init(struct node *node)
@@ -24,7 +23,7 @@ void node_jobs_init(struct node *node)
 
 /* What differs between the kinds of jobs. The job itself is request->node.job. */
 struct job_kind {
-    /* Creates the job, or sets *status to an error for the client. */
+    /* Creates the job, or sets *status to an error for the client, or sets request->node.missed. */
     struct error *(*begin)(struct node *node, struct node_request *request, enum api_error *status);
     struct error *(*step)(void *job, size_t max_rows, bool *done);
     /* Returns the work done so far. If this is NULL, each step counts as a full slice and ends the job's turn, and
@@ -35,6 +34,7 @@ struct job_kind {
     void (*cancel)(void *job, struct blob_list *pieces);
     void (*observe)(struct node *node, struct node_request *request, size_t response_size,
                     enum api_error status);
+    bool is_passing; /* it reads much of the database once, which should not stay in the page cache */
 };
 
 /* ---- ranges ---- */
@@ -92,7 +92,13 @@ static struct error *begin_txn(struct node *node, struct node_request *request, 
 {
     struct kv_header header = node_kv_header(node);
     struct kv_txn_job *job = NULL;
-    TRY(kv_txn_begin(&node->kv, request->message, &header, &job, status));
+    if (request->node.missed.fetches < NODE_FETCHES_IN_A_ROW)
+        node_cached_begin(node);
+    else
+        node_waiting_begin(node);
+    TRY(node_cached_end(node, kv_txn_begin(&node->kv, request->message, &header, &job, status),
+                        &request->node.missed));
+
     request->node.job = job;
     node->read_work += node_compare_rows(node, request->message);
     request->read_work++;
@@ -246,11 +252,12 @@ static void cancel_usage(void *job, struct blob_list *pieces)
 /* ---- one job ---- */
 
 static const struct job_kind kinds[] = {
-    [NODE_RANGE] = {begin_range, step_range, range_progress, finish_range, cancel_range, observe_range},
-    [NODE_TXN] = {begin_txn, step_txn, txn_progress, finish_txn, cancel_txn, observe_txn},
-    [NODE_HASH_KV] = {begin_hash_kv, step_hash_kv, NULL, finish_hash_kv, cancel_hash_kv, NULL},
-    [NODE_HASH] = {begin_hash, step_hash, hash_progress, finish_hash, cancel_hash, NULL},
-    [NODE_USAGE] = {begin_usage, step_usage, usage_progress, finish_usage, cancel_usage, NULL},
+    [NODE_RANGE] = {begin_range, step_range, range_progress, finish_range, cancel_range, observe_range,
+                    false},
+    [NODE_TXN] = {begin_txn, step_txn, txn_progress, finish_txn, cancel_txn, observe_txn, false},
+    [NODE_HASH_KV] = {begin_hash_kv, step_hash_kv, NULL, finish_hash_kv, cancel_hash_kv, .is_passing = true},
+    [NODE_HASH] = {begin_hash, step_hash, hash_progress, finish_hash, cancel_hash, .is_passing = true},
+    [NODE_USAGE] = {begin_usage, step_usage, usage_progress, finish_usage, cancel_usage, .is_passing = true},
 };
 
 static void count_work(struct node *node, struct node_request *request, uint64_t work)
@@ -264,7 +271,6 @@ void node_job_abandon(struct node *node, struct node_request *request)
     kinds[request->operation].cancel(request->node.job, &node->garbage);
     backend_copies_drop(&request->copies);
     request->node.job = NULL;
-    if (node->jobs->quantum_holder == request) node->jobs->quantum_holder = NULL;
 }
 
 /* Ends the job with its response, or with an error. */
@@ -295,10 +301,10 @@ static void put_job(struct node *node, struct node_request *request, bool first)
     TAILQ_INSERT_HEAD(&node->queues[QUEUE_JOBS], request, node.link);
 }
 
+/* It goes first, before its pages are evicted again. Others have had their turns meanwhile. */
 void node_job_resume(struct node *node, struct node_request *request)
 {
-    put_job(node, request, node->jobs->quantum_holder == request);
-    if (node->jobs->quantum_holder == request) node->jobs->quantum_holder = NULL;
+    put_job(node, request, true);
 }
 
 /* A part of a streamed range ends once it has reached this size. Even if it overshoots by a value of the default
@@ -348,8 +354,15 @@ static struct error *work_on(struct node *node, struct node_request *request)
     uint64_t before = progress_of(request).work;
     bool done = false;
 
-    node_cached_begin(node);
+    request->node.missed.is_passing = kind->is_passing;
+    if (kind->is_passing)
+        node_cached_scan_begin(node);
+    else
+        node_cached_begin(node);
     TRY(node_cached_end(node, kind->step(request->node.job, slice, &done), &request->node.missed));
+    /* An I/O thread would fill the pieces only after the wait, when their rows may have been evicted. */
+    if (request->node.missed.extent.count > 0) TRY(backend_copies_run(&request->copies));
+
     struct kv_progress progress = progress_of(request);
     count_work(node, request, progress.work - before);
     if (kind->progress == NULL) node->read_work += slice;
@@ -367,8 +380,6 @@ static struct error *work_on(struct node *node, struct node_request *request)
         answer(node, request, node_authorize_answer(node, request));
     else if (!node_waits_for_fetch(node, request))
         put_job(node, request, stays_first);
-    else if (stays_first)
-        node->jobs->quantum_holder = request;
     return NULL;
 }
 
@@ -410,7 +421,9 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
     request->node.revision = mvcc_revision(node->store);
     if (is_single_key(request)) return serve_single_key(node, request);
 
+    request->node.missed.extent.count = 0; /* it may start over */
     TRY(kinds[request->operation].begin(node, request, &status));
+    if (node_waits_for_fetch(node, request)) return NULL;
     if (status != API_OK)
         node_reply(node, request, status);
     else if (node_may_read_more(node))
@@ -424,7 +437,7 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
 
 static struct node_request *next_job(const struct node *node)
 {
-    return node->jobs->quantum_holder == NULL ? TAILQ_FIRST(&node->queues[QUEUE_JOBS]) : NULL;
+    return TAILQ_FIRST(&node->queues[QUEUE_JOBS]);
 }
 
 /* Whether to postpone the jobs to the next run, because this run has output that they would delay, or has used up its
@@ -470,11 +483,12 @@ struct error *node_jobs_run(struct node *node)
 
 void node_jobs_restart(struct node *node)
 {
-    struct node_request_queue *queues[] = {&node->queues[QUEUE_JOBS], &node->queues[QUEUE_READS_FETCHING],
-                                           &node->queues[QUEUE_READS_MISSED]};
+    static const enum node_queue queues[] = {QUEUE_JOBS, QUEUE_PAGES_FETCHING, QUEUE_PAGES_MISSED};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
-        struct node_request *request;
-        while ((request = TAILQ_FIRST(queues[i])) != NULL) {
+        struct node_request *request, *next;
+        for (request = TAILQ_FIRST(&node->queues[queues[i]]); request != NULL; request = next) {
+            next = TAILQ_NEXT(request, node.link);
+            if (request->node.is_write) continue;
             node_queue_remove(request);
             if (request->node.job != NULL) node_job_abandon(node, request);
             node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);

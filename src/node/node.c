@@ -15,6 +15,7 @@
 #include "node/propose.h"
 #include "node/queuing.h"
 #include "node/read_rounds.h"
+#include "node/rehearsal.h"
 #include "node/rejoin.h"
 #include "node/relist.h"
 #include "node/repair.h"
@@ -45,7 +46,7 @@ struct node_limits node_limits_default(void)
         .compaction_rows = 1000,
         .compaction_pause = 10 * MILLISECOND,
         .range_slice = 250,
-        .residency_time = SECOND,
+        .residency_time = MILLISECOND,
         .watch_window_bytes = 1 << 20,
     };
 }
@@ -141,18 +142,21 @@ static bool leads(const struct node *node)
            status.lead_transferee == RAFT_NONE;
 }
 
+/* While the watchers' fetch runs, those with cached rows go on. Others that miss a page try again when it has ended. */
 static struct error *feed_watchers(struct node *node)
 {
     size_t rows = node->config.limits.range_slice;
-    bool more = false;
-    if (!node_scan_waits(node, NODE_SCAN_WATCHERS)) {
-        node_cached_begin(node);
-        TRY(node_cached_end(node, watch_hub_look_ahead(node->watches, rows),
-                            node_scan_missed(node, NODE_SCAN_WATCHERS)));
-    }
-    TRY(watch_hub_run(node->watches, node->now, node_scan_waits(node, NODE_SCAN_WATCHERS) ? 0 : rows, &more));
-    node->more = node->more || more;
-    return NULL;
+    bool is_fetching = node_scan_waits(node, NODE_SCAN_WATCHERS), more = false;
+    node_cached_scan_begin(node);
+    enum watch_rehearsal slice =
+        watch_hub_rehearse(node->watches, rows, is_fetching ? 0 : NODE_FETCHES_IN_A_ROW);
+    node_rehearsal_end(node, is_fetching ? NULL : node_scan_missed(node, NODE_SCAN_WATCHERS));
+
+    node_waiting_begin(node);
+    struct error *error = watch_hub_run(node->watches, node->now, slice == WATCH_NO_SLICE ? 0 : rows, &more);
+    node_waiting_end(node, slice == WATCH_SLICE_CACHED);
+    node->more = node->more || watch_hub_is_behind(node->watches);
+    return error;
 }
 
 /* A slice ends only between two revisions, and one revision may have any size. */
@@ -216,6 +220,7 @@ static struct error *run(struct node *node)
         node_read_advance(node);
     } while (!node->run_is_long && raft_has_ready(node->raft));
     if (!node->run_is_long) {
+        node_rehearse_ahead(node);
         node_answer_transfers(node);
         node_rejoin_run(node);
     }
@@ -277,7 +282,7 @@ void node_collect(struct node *node, struct node_ready *ready)
         .peer_messages = node_outbox_take(&node->peer_messages),
         .snapshots = node_outbox_take(&node->snapshot_messages),
         .batch = node_next_batch(node),
-        .fetch = node_next_fetch(node),
+        .fetches = node_take_fetches(node),
         .rebuild = node_next_rebuild(node),
         .install = node_next_install(node),
         .more = node->more,
@@ -335,7 +340,7 @@ void node_free(struct node *node)
     node_snapshots_deinit(node);
     arena_free(node->arena);
     blob_list_deinit(&node->garbage);
-    node_forget_residency(node);
+    node_cache_deinit(node);
     buf_deinit(&node->scratch);
     arena_free(node->parts);
     free(node);

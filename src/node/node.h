@@ -59,6 +59,7 @@
 #include "api/errors.h"
 #include "api/wait.h"
 #include "auth/tokens.h"
+#include "backend/backend.h"
 #include "base/blob.h"
 #include "base/budget.h"
 #include "base/error.h"
@@ -66,7 +67,6 @@
 #include "base/log.h"
 #include "base/mailbox.h"
 #include "base/metrics.h"
-#include "bolt/residency.h"
 #include "cluster/cluster.h"
 #include "node/admission.h"
 #include "node/fitness.h"
@@ -206,9 +206,14 @@ struct node_request {
         uint64_t read_index; /* reads: the entry that must be applied first; 0: none */
         uint64_t auth_revision; /* reads: revision of the users and roles that allowed it; 0: not checked */
         void *job;              /* a range, transaction or hash that is read in slices */
-        struct bolt_extent missed; /* reads: the part of the database that has to be fetched first */
+        struct node_miss {
+            struct bolt_extent extent; /* the first part of the database that it lacks; count 0: none */
+            struct node_fetch *fetch;  /* that it waits for; NULL: none was idle */
+            unsigned fetches;          /* how many it has waited for */
+            bool is_passing;           /* see backend_fetch */
+        } missed;
         uint64_t quantum_end;      /* a large range stays first until it has done this much work */
-        int64_t page_time;         /* reads: for how long it has waited for fetches */
+        int64_t page_time;         /* for how long it has waited for fetches */
         enum wait wait;            /* reads: WAIT_QUORUM, _APPLY or _PAGES; otherwise it waits for its turn */
         int64_t held_until;        /* when the guard is asked again; 0: it has not let the request wait */
         void *guarded;             /* belongs to the guard */
@@ -256,7 +261,7 @@ struct node_limits {
     uint64_t compaction_rows; /* rows examined per batch */
     int64_t compaction_pause; /* nanoseconds between batches */
     uint64_t range_slice;     /* keys read per run; a large one counts as several (mvcc_row_work) */
-    int64_t residency_time;   /* nanoseconds for which a page is believed to stay in the page cache */
+    int64_t residency_time; /* nanoseconds for which a page is believed to stay in the page cache, at least */
     uint64_t watch_window_bytes; /* a watch stream with more undelivered bytes than this is not sent more */
     uint64_t watch_memory_bytes; /* for the undelivered events of all streams; 0: no limit */
 };
@@ -481,8 +486,8 @@ void node_log_persisted(struct node *node, struct node_log_write *write);
 /* backend_commit has returned, without an error or with ERROR_CORRUPT. Gives it back to the backend. */
 struct error *node_backend_committed(struct node *node, struct backend_batch *batch)
     __attribute__((warn_unused_result));
-/* backend_fetch has returned for node_ready.fetch. */
-void node_fetched(struct node *node);
+/* backend_fetch has returned for one of node_ready.fetches. */
+void node_fetched(struct node *node, struct node_fetch *fetch);
 /* backend_defragment has replaced the backend's file. Moves reads to the new file. */
 struct error *node_backend_replaced(struct node *node) __attribute__((warn_unused_result));
 /* The work of node_ready.install is done and `state` was built from the new backend. The node takes that
@@ -551,11 +556,12 @@ struct node_peer_message {
     struct raft_message message; /* owned: release with raft_message_deinit and free */
 };
 
-/* Parts of the database that reads wait for, because they are not in the page cache. */
-enum { NODE_FETCH_MAX = 32 };
+/* Parts of the database that are needed, and are not in the page cache. */
+enum { NODE_FETCHES = 16 }; /* at a time */
 struct node_fetch {
-    struct bolt_extent extents[NODE_FETCH_MAX];
-    size_t count;
+    struct mail mail;
+    size_t number; /* below NODE_FETCHES; no other running fetch has the same */
+    struct backend_fetch pages;
 };
 
 /* Entries from which a database is built, because the leader sends its whole log instead of its database. Entry 1
@@ -578,9 +584,8 @@ struct node_ready {
     /* Only together with `batch`. If not NULL, save its .snap file between these two steps, so that the log
      * does not have to wait for the file. Copy it before the next call to the node. */
     const struct raft_snapshot *snapshot_file;
-    /* If not NULL, pass it to backend_fetch and then call node_fetched. Until then it stays valid, and no
-     * other one is handed out. */
-    struct node_fetch *fetch;
+    /* struct node_fetch. Pass each to backend_fetch and then to node_fetched, without letting it wait for the others. */
+    struct mail *fetches;
     /* If not 0, replace the backend by the database received for this index: call backend_install,
      * node_state_open and node_installed. Until then the caller owns the backend's node side, and no batch is
      * outstanding. Any failure but that for node_install_failed is fatal. */
@@ -705,6 +710,9 @@ struct node_metrics {
 struct node_metrics *node_metrics(struct node *node);
 /* Any thread may read it. */
 const struct fitness *node_fitness(const struct node *node);
+/* For how many pages an entry or a slice of watchers has waited although it was rehearsed. The simulator checks that
+ * there are none. */
+uint64_t node_unforeseen_pages(const struct node *node);
 
 /* The mvcc store, users and roles, and the raft member. Only for inspection by tests, checkers, the
  * laboratory and /debug/vars. */

@@ -76,8 +76,8 @@ enum node_queue {
     QUEUE_READS_LOCAL,     /* serializable reads and local calls: served in the next run */
     QUEUE_SETTLING,        /* hashes and snapshots, until the backend is committed */
     QUEUE_JOBS,            /* the first one runs next */
-    QUEUE_READS_MISSED,    /* for the next fetch of pages */
-    QUEUE_READS_FETCHING,  /* for the current fetch */
+    QUEUE_PAGES_MISSED,    /* reads and writes, until a fetch is idle */
+    QUEUE_PAGES_FETCHING,  /* until their fetch has ended */
     QUEUE_TRANSFERS,       /* until another member leads */
     QUEUE_UNIDENTIFIED,    /* their user is unknown until more entries are applied */
     QUEUE_FAIR_WRITES,     /* until they are admitted, oldest first */
@@ -399,6 +399,7 @@ struct node {
 
     /* Long work */
     bool run_is_brief; /* node_run_briefly */
+    bool replays;      /* node_replay_entry, whose caller can wait for the disk */
     bool run_is_long;  /* reclaim_raft has said so since the last node_tick */
 
     /* Applied state */

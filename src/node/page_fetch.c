@@ -1,126 +1,344 @@
-/* Handles reads of pages that are not in the page cache. If the node waited for the disk, all requests and
- * heartbeats would wait with it. So it sets the read aside and lets the caller fetch the pages:
+/* Handles pages that are not in the page cache. If the node waited for the disk, all requests and heartbeats would
+ * wait with it. So it sets the work aside and lets the caller fetch the pages:
  *
- *     a miss ─▶ reads_missed ─▶ reads_fetching, node_ready.fetch ─▶ node_fetched ─▶ jobs or reads_local
+ *     a miss ─▶ pages_fetching, node_ready.fetches ─▶ node_fetched ─▶ the work is tried again
+ *        └─▶ pages_missed, while all fetches are in use ─┘
  *
- * Log entries cannot be set aside, because they are applied in order. They read rows only to compare them, to keep a
- * part of them, or to return them as previous values. The node also waits for the disk in the compares of read-only
- * transactions, and for the previous values of watchers that catch up.
+ * A read can stop at any row. An entry and a slice of watchers cannot, so they are rehearsed first (rehearsal.c).
+ *
+ * Several fetches run at a time, so that a slow one holds up only those who need its pages. Each scan of the node has
+ * its own. Requests share the others, and get one each as long as there are enough.
  */
 #include "node/page_fetch.h"
 
+#include "base/array.h"
+#include "base/container.h"
 #include "node/jobs.h"
-#include "node/stall.h"
+#include "node/queuing.h"
 
 #include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* The fetches, by their number. */
+enum {
+    SHARED_FETCHES = NODE_FETCHES - NODE_SCANS - 1,
+    PASSING_FETCH = SHARED_FETCHES, /* for all requests that pass over the whole database */
+    FIRST_SCAN_FETCH,
+};
+
+enum {
+    REQUESTS_PER_FETCH = 32, /* of those that have found no idle one */
+    SCAN_PAGES_AHEAD = 32,
+};
+
+#define COLD_TIME (60 * SECOND)
+
+struct slot {
+    struct node_fetch fetch; /* belongs to the caller while it runs */
+    bool is_running;
+    uint64_t first_block, extent_count; /* what it was begun with */
+    uint64_t ticks;                     /* since it began or ended */
+    uint64_t awaited_ticks;             /* since a client began to wait for it; 0: none has */
+};
 
 /* Which pages are in the page cache, and who waits for the others. */
 struct node_cache {
     struct bolt_residency residency;
-    int64_t residency_until;
-    struct node_fetch fetch; /* the fetch in progress; count 0: none */
-    struct node_scan_wait {
-        struct bolt_extent missed; /* count 0: the scan does not wait */
-        bool is_fetching;
-    } scans[NODE_SCANS];
+    int64_t residency_since;
+    int64_t cold_until;
+    uint64_t unforeseen_pages;
+    struct slot slots[NODE_FETCHES];
+    struct node_miss scans[NODE_SCANS];
+    struct node_outbox begun;
 };
 
 void node_cache_init(struct node *node)
 {
     node->cache = arena_zalloc(node->parts, sizeof(*node->cache));
+    for (size_t i = 0; i < NODE_FETCHES; i++) node->cache->slots[i].fetch.number = i;
+    node->cache->slots[PASSING_FETCH].fetch.pages.is_passing = true;
 }
 
+void node_cache_deinit(struct node *node)
+{
+    bolt_residency_clear(&node->cache->residency);
+    for (size_t i = 0; i < NODE_FETCHES; i++) {
+        free(node->cache->slots[i].fetch.pages.extents.items);
+        free(node->cache->slots[i].fetch.pages.borrowed.items);
+    }
+}
+
+/* ---- choosing a fetch ---- */
+
+/* Hands out the fetch with the extents that it has. */
+static void begin(struct node *node, struct slot *slot)
+{
+    const struct bolt_extents *extents = &slot->fetch.pages.extents;
+    *slot = (struct slot){.fetch = slot->fetch,
+                          .is_running = true,
+                          .first_block = extents->count > 0 ? extents->items[0].first : 0,
+                          .extent_count = extents->count};
+    node_outbox_put(&node->cache->begun, &slot->fetch.mail);
+}
+
+/* Returns NULL unless more than `spared` of the shared fetches are idle. It prefers low numbers, so that a caller who has
+ * a thread for each needs few. */
+static struct slot *idle_slot(struct node_cache *cache, size_t spared)
+{
+    struct slot *first = NULL;
+    size_t count = 0;
+    for (struct slot *slot = cache->slots; slot < cache->slots + SHARED_FETCHES; slot++)
+        if (!slot->is_running && count++ == 0) first = slot;
+    return count > spared ? first : NULL;
+}
+
+/* If many requests need the same slow page, they must not use up all fetches. */
+static struct slot *slot_with_same_pages(struct node_cache *cache)
+{
+    const struct bolt_extents *missed = &cache->residency.missed;
+    for (struct slot *slot = cache->slots; slot < cache->slots + SHARED_FETCHES; slot++)
+        if (slot->is_running && slot->first_block == missed->items[0].first &&
+            slot->extent_count == missed->count)
+            return slot;
+    return NULL;
+}
+
+static struct slot *choose_slot(struct node_cache *cache, const struct node_miss *missed)
+{
+    for (enum node_scan i = 0; i < NODE_SCANS; i++)
+        if (missed == &cache->scans[i]) return &cache->slots[FIRST_SCAN_FETCH + i];
+    if (missed != NULL && missed->is_passing) return &cache->slots[PASSING_FETCH];
+
+    struct slot *slot = slot_with_same_pages(cache);
+    return slot != NULL ? slot : idle_slot(cache, missed == NULL ? SHARED_FETCHES / 2 : 0);
+}
+
+/* If the chosen fetch is running already, it may bring other pages. Then the work misses again, and gets the next. */
+static void fetch_misses(struct node *node, struct node_miss *missed)
+{
+    struct bolt_extents *extents = &node->cache->residency.missed;
+    struct slot *slot = choose_slot(node->cache, missed);
+    node->cache->cold_until = node->now + COLD_TIME;
+    if (missed != NULL) {
+        missed->extent = extents->items[0];
+        missed->fetch = slot == NULL ? NULL : &slot->fetch;
+        metric_add(&node->metrics.cache_misses, 1);
+    }
+    if (slot == NULL || slot->is_running) return;
+
+    free(slot->fetch.pages.extents.items);
+    slot->fetch.pages.extents = *extents;
+    *extents = (struct bolt_extents){0};
+    begin(node, slot);
+}
+
+/* ---- reading ---- */
+
+void node_forget_residency(struct node *node)
+{
+    node->cache->residency_since = node->now;
+    bolt_residency_expire(&node->cache->residency);
+}
+
+/* The kernel may evict a page at any time, and whoever relies on an older answer then waits for the disk. So answers
+ * are kept only long enough for the questions to take about a hundredth of the node's time. */
 static void expire_residency(struct node *node)
 {
-    if (node->now < node->cache->residency_until) return;
-    node->cache->residency_until = node->now + node->config.limits.residency_time;
-    bolt_residency_expire(&node->cache->residency);
+    enum { QUESTIONS_PER_PERIOD = 10, PERIODS_MAX = 1000 };
+    int64_t periods = (int64_t)MIN(1 + node->cache->residency.questions / QUESTIONS_PER_PERIOD, PERIODS_MAX);
+    if (node->now - node->cache->residency_since >= periods * node->config.limits.residency_time)
+        node_forget_residency(node);
+}
+
+static void begin_reading(struct node *node, bool waits, uint32_t pages_ahead)
+{
+    struct bolt_residency *residency = &node->cache->residency;
+    expire_residency(node);
+    residency->waits = waits;
+    residency->waited = 0;
+    residency->pages_ahead = pages_ahead;
+    backend_set_residency(node->backend, residency);
+}
+
+static bool end_reading(struct node *node, bool has_missed, struct node_miss *missed)
+{
+    backend_set_residency(node->backend, NULL);
+    if (has_missed)
+        fetch_misses(node, missed);
+    else if (missed != NULL)
+        missed->extent.count = 0;
+    node->cache->residency.missed.count = 0;
+    return has_missed;
 }
 
 void node_cached_begin(struct node *node)
 {
-    expire_residency(node);
-    backend_set_residency(node->backend, &node->cache->residency);
+    begin_reading(node, false, 0);
 }
 
-struct error *node_cached_end(struct node *node, struct error *error, struct bolt_extent *missed)
+void node_cached_scan_begin(struct node *node)
 {
-    backend_set_residency(node->backend, NULL);
-    struct bolt_extents *extents = &node->cache->residency.missed;
-    bool would_block = error_is(error, ERROR_WOULD_BLOCK);
-    *missed = would_block ? extents->items[0] : (struct bolt_extent){0};
-    extents->count = 0;
-    if (!would_block) return error;
+    begin_reading(node, false, SCAN_PAGES_AHEAD);
+}
+
+struct error *node_cached_end(struct node *node, struct error *error, struct node_miss *missed)
+{
+    if (!end_reading(node, error_is(error, ERROR_WOULD_BLOCK), missed)) return error;
     error_free(error);
-    metric_add(&node->metrics.cache_misses, 1);
     return NULL;
 }
 
+bool node_rehearsal_end(struct node *node, struct node_miss *missed)
+{
+    return end_reading(node, node->cache->residency.missed.count > 0, missed);
+}
+
+void node_waiting_begin(struct node *node)
+{
+    begin_reading(node, true, 0);
+}
+
+void node_waiting_end(struct node *node, bool is_rehearsed)
+{
+    backend_set_residency(node->backend, NULL);
+    if (is_rehearsed) node->cache->unforeseen_pages += node->cache->residency.waited;
+}
+
+uint64_t node_unforeseen_pages(const struct node *node)
+{
+    return node->cache->unforeseen_pages;
+}
+
+bool node_cache_is_cold(const struct node *node)
+{
+    return node->now < node->cache->cold_until;
+}
+
+/* ---- waiting ---- */
+
 bool node_waits_for_fetch(struct node *node, struct node_request *request)
 {
-    if (request->node.missed.count == 0) return false;
+    struct node_miss *missed = &request->node.missed;
+    if (missed->extent.count == 0) return false;
+    missed->fetches++;
     node_wait_for(node, request, WAIT_PAGES);
-    node_queue_put(&node->queues[QUEUE_READS_MISSED], request);
+    node_queue_put(&node->queues[missed->fetch == NULL ? QUEUE_PAGES_MISSED : QUEUE_PAGES_FETCHING], request);
     return true;
+}
+
+struct node_miss *node_scan_missed(struct node *node, enum node_scan scan)
+{
+    return &node->cache->scans[scan];
 }
 
 bool node_scan_waits(const struct node *node, enum node_scan scan)
 {
-    return node->cache->scans[scan].missed.count > 0;
+    return node->cache->scans[scan].extent.count > 0;
 }
 
-struct node_fetch *node_next_fetch(struct node *node)
+static void resume(struct node *node, struct node_request *request)
 {
-    struct node_fetch *fetch = &node->cache->fetch;
-    struct node_request *request;
-    if (fetch->count > 0 || node->stopped) return NULL;
+    node_wait_for(node, request, WAIT_PROCESSOR);
+    request->node.missed.extent.count = 0;
+    if (request->node.job != NULL)
+        node_job_resume(node, request);
+    else if (request->node.is_write)
+        node_admit_write(node, request);
+    else
+        node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
+}
 
-    for (enum node_scan i = 0; i < NODE_SCANS; i++) {
-        node->cache->scans[i].is_fetching = node_scan_waits(node, i);
-        if (node->cache->scans[i].is_fetching) fetch->extents[fetch->count++] = node->cache->scans[i].missed;
-    }
-    while (fetch->count < NODE_FETCH_MAX &&
-           (request = TAILQ_FIRST(&node->queues[QUEUE_READS_MISSED])) != NULL) {
-        fetch->extents[fetch->count++] = request->node.missed;
+/* They are taken out first, because one that misses again may get the same fetch. */
+static void resume_requests(struct node *node, const struct node_fetch *fetch)
+{
+    struct node_request_queue due = TAILQ_HEAD_INITIALIZER(due);
+    struct node_request *request, *next;
+    for (request = TAILQ_FIRST(&node->queues[QUEUE_PAGES_FETCHING]); request != NULL; request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (request->node.missed.fetch != fetch) continue;
         node_queue_remove(request);
-        node_queue_put(&node->queues[QUEUE_READS_FETCHING], request);
+        node_queue_put(&due, request);
     }
-    return fetch->count > 0 ? fetch : NULL;
+    while ((request = TAILQ_FIRST(&due)) != NULL) {
+        node_queue_remove(request);
+        resume(node, request);
+    }
 }
 
-void node_fetched(struct node *node)
+/* ---- the fetches ---- */
+
+static void fetch_for_queued_requests(struct node *node, struct slot *slot)
 {
+    struct bolt_extents *extents = &slot->fetch.pages.extents;
     struct node_request *request;
-    assert(node->cache->fetch.count > 0);
+    while (extents->count < REQUESTS_PER_FETCH &&
+           (request = TAILQ_FIRST(&node->queues[QUEUE_PAGES_MISSED])) != NULL) {
+        ARRAY_ADD(extents->items, extents->count, request->node.missed.extent);
+        request->node.missed.fetch = &slot->fetch;
+        node_queue_remove(request);
+        node_queue_put(&node->queues[QUEUE_PAGES_FETCHING], request);
+    }
+    begin(node, slot);
+}
+
+struct mail *node_take_fetches(struct node *node)
+{
+    struct slot *slot;
+    while (!TAILQ_EMPTY(&node->queues[QUEUE_PAGES_MISSED]) && (slot = idle_slot(node->cache, 0)) != NULL)
+        fetch_for_queued_requests(node, slot);
+
+    /* A caller that is stopping takes no more work, and nobody is left who would wait for it. */
+    struct mail *fetches = node_outbox_take(&node->cache->begun);
+    return node->stopped ? NULL : fetches;
+}
+
+void node_fetched(struct node *node, struct node_fetch *fetch)
+{
+    struct slot *slot = CONTAINER(fetch, struct slot, fetch);
+    struct bolt_extents *extents = &fetch->pages.extents;
+    assert(slot->is_running);
+    bool may_have_evicted = fetch->pages.borrowed.count > 0 || extents->count == 0;
+    if (may_have_evicted) node_forget_residency(node);
     expire_residency(node);
-    for (size_t i = 0; i < node->cache->fetch.count; i++)
-        bolt_residency_add(&node->cache->residency, node->cache->fetch.extents[i]);
-    node->cache->fetch.count = 0;
-    node_stall_fetched(node);
+    for (size_t i = 0; i < extents->count; i++)
+        bolt_residency_add(&node->cache->residency, extents->items[i]);
+    extents->count = 0;
+    *slot = (struct slot){.fetch = *fetch};
 
-    for (enum node_scan i = 0; i < NODE_SCANS; i++)
-        if (node->cache->scans[i].is_fetching) node->cache->scans[i] = (struct node_scan_wait){0};
-    while ((request = TAILQ_FIRST(&node->queues[QUEUE_READS_FETCHING])) != NULL) {
-        node_queue_remove(request);
-        node_wait_for(node, request, WAIT_PROCESSOR);
-        if (request->node.job != NULL)
-            node_job_resume(node, request);
-        else
-            node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
+    if (fetch->number >= FIRST_SCAN_FETCH)
+        node->cache->scans[fetch->number - FIRST_SCAN_FETCH].extent.count = 0;
+    if (fetch->number == FIRST_SCAN_FETCH + NODE_SCAN_WATCHERS) watch_hub_fetched(node->watches);
+    resume_requests(node, fetch);
+}
+
+/* A wait goes on counting after its client has given up, because the next call would fare no better. */
+static void await(struct node_fetch *fetch)
+{
+    struct slot *slot = CONTAINER(fetch, struct slot, fetch);
+    if (slot->is_running && slot->awaited_ticks == 0) slot->awaited_ticks = 1;
+}
+
+struct node_fetch_times node_time_fetches(struct node *node)
+{
+    struct node_cache *cache = node->cache;
+    struct node_fetch_times times = {0};
+    for (struct slot *slot = cache->slots; slot < cache->slots + NODE_FETCHES; slot++) {
+        slot->ticks++;
+        slot->awaited_ticks += slot->awaited_ticks > 0;
+        if (slot->is_running) times.longest = MAX(times.longest, slot->ticks);
+        times.awaited = MAX(times.awaited, slot->awaited_ticks);
     }
-}
 
-struct bolt_extent *node_scan_missed(struct node *node, enum node_scan scan)
-{
-    return &node->cache->scans[scan].missed;
-}
+    const struct node_request *request;
+    TAILQ_FOREACH (request, &node->queues[QUEUE_PAGES_FETCHING], node.link)
+        if (!request->internal) await(request->node.missed.fetch);
+    await(&cache->slots[FIRST_SCAN_FETCH + NODE_SCAN_WATCHERS].fetch);
 
-void node_forget_residency(struct node *node)
-{
-    bolt_residency_clear(&node->cache->residency);
-}
-
-bool node_is_fetching(const struct node *node)
-{
-    return node->cache->fetch.count > 0;
+    /* The passes seem to have ended. A fetch without extents removes their last pages from the cache. */
+    struct slot *passing = &cache->slots[PASSING_FETCH];
+    if (!passing->is_running && passing->fetch.pages.borrowed.count > 0 &&
+        passing->ticks >= node->config.election_ticks)
+        begin(node, passing);
+    return times;
 }

@@ -1,26 +1,58 @@
-/* page_fetch: reads that wait for pages from the disk, while the node goes on. Private to src/node. */
+/* page_fetch: lets work wait for pages from the disk, while the node goes on. Private to src/node. */
 #ifndef NODE_PAGE_FETCH_H
 #define NODE_PAGE_FETCH_H
 
 #include "node/node_internal.h"
 
-/* Work of the node itself that reads many rows. */
-enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCANS };
+/* Work of the node itself that reads rows. */
+enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCAN_ENTRY, NODE_SCANS };
+
+/* Work that needs all its pages at once gets so many fetches. If the page cache still cannot hold them, the node's own
+ * thread waits for the disk after all. */
+enum { NODE_FETCHES_IN_A_ROW = 32 };
+
+void node_cache_deinit(struct node *node);
+
+/* ---- reading ---- */
 
 /* Between these two calls, reads of the backend fail instead of waiting for the disk. node_cached_end takes
- * their result. If it is that failure, it sets *missed and returns NULL; otherwise missed->count becomes 0. */
+ * their result. If it is that failure, it sets *missed and returns NULL; otherwise missed->extent.count becomes 0. With
+ * `missed` NULL nobody waits, and the pages are fetched only if there is room for another fetch. */
 void node_cached_begin(struct node *node);
-struct error *node_cached_end(struct node *node, struct error *error, struct bolt_extent *missed)
+struct error *node_cached_end(struct node *node, struct error *error, struct node_miss *missed)
     __attribute__((warn_unused_result));
-/* If the request has missed a page, this lets it wait and returns true. Afterwards its job continues, or it is
- * served again. */
-bool node_waits_for_fetch(struct node *node, struct node_request *request);
-bool node_scan_waits(const struct node *node, enum node_scan scan);
-/* Returns NULL if there is nothing to fetch, or the previous fetch is not done. */
-struct node_fetch *node_next_fetch(struct node *node);
-/* For node_cached_end. */
-struct bolt_extent *node_scan_missed(struct node *node, enum node_scan scan);
+/* Replaces node_cached_begin for work that reads row after row, so that a miss fetches the next pages too. */
+void node_cached_scan_begin(struct node *node);
+/* Replaces node_cached_end after a rehearsal, which goes on after a miss. Returns whether it has missed anything. */
+bool node_rehearsal_end(struct node *node, struct node_miss *missed);
+/* Between these two calls, reads of the backend wait for the disk: the work cannot be taken back. `is_rehearsed`: all
+ * its pages were just found in the cache. */
+void node_waiting_begin(struct node *node);
+void node_waiting_end(struct node *node, bool is_rehearsed);
+/* Whether anything was missed in the last minute. */
+bool node_cache_is_cold(const struct node *node);
 void node_forget_residency(struct node *node);
-bool node_is_fetching(const struct node *node);
+
+/* ---- waiting ---- */
+
+/* If the request has missed a page, this lets it wait and returns true. Afterwards its job continues, or it is
+ * served or admitted again. */
+bool node_waits_for_fetch(struct node *node, struct node_request *request);
+/* For node_cached_end. */
+struct node_miss *node_scan_missed(struct node *node, enum node_scan scan);
+bool node_scan_waits(const struct node *node, enum node_scan scan);
+
+/* ---- the fetches ---- */
+
+/* For node_ready.fetches. */
+struct mail *node_take_fetches(struct node *node);
+
+/* In ticks; 0: there is no such fetch. */
+struct node_fetch_times {
+    uint64_t longest; /* for which a fetch has been running */
+    uint64_t awaited; /* for which a client has been waiting for one */
+};
+/* Call it for each tick of raft. */
+struct node_fetch_times node_time_fetches(struct node *node);
 
 #endif

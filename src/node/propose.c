@@ -175,12 +175,18 @@ static void prefetch_waiters(const struct node_request *next)
     prefetch(next->identity.origin.agent.data, 1);
 }
 
-struct node_request *node_take_waiter(struct node *node, uint64_t id)
+struct node_request *node_find_waiter(const struct node *node, uint64_t id)
 {
     struct node_request *request =
         TAILQ_FIRST(&node->queues[QUEUE_PROPOSED]); /* nearly always the right one */
     if (request == NULL || request->node.id != id)
         HASH_FIND_BYHASHVALUE(node.waiter, node->proposals->waiters, &id, sizeof(id), hash_of(id), request);
+    return request;
+}
+
+struct node_request *node_take_waiter(struct node *node, uint64_t id)
+{
+    struct node_request *request = node_find_waiter(node, id);
     if (request == NULL) return NULL;
     HASH_DELETE(node.waiter, node->proposals->waiters, request);
     request->node.registered = false;

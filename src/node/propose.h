@@ -18,6 +18,8 @@ uint64_t node_next_id(struct node *node);
 /* Adds the request to the table of waiters, and to `queue`, until the entry with this id is applied. */
 void node_register_waiter(struct node *node, struct node_request *request, uint64_t id,
                           struct node_request_queue *queue);
+/* Both return NULL if no request waits for that entry. */
+struct node_request *node_find_waiter(const struct node *node, uint64_t id);
 struct node_request *node_take_waiter(struct node *node, uint64_t id);
 /* Removes a registered waiter. Returns true if its entry never reached raft and will not be proposed. */
 bool node_withdraw(struct node *node, struct node_request *request);

@@ -17,6 +17,7 @@
 #include "node/cost.h"
 #include "node/jobs.h"
 #include "node/propose.h"
+#include "node/rehearsal.h"
 #include "node/snapshot.h"
 #include "node/stall.h"
 
@@ -145,6 +146,21 @@ static void expire_oldest(struct node *node, struct node_request_queue *queue)
     while (!TAILQ_EMPTY(queue) && expire(node, TAILQ_FIRST(queue))) continue;
 }
 
+static void expire_writes_in(struct node *node, enum node_queue queue)
+{
+    struct node_request *request, *next;
+    for (request = TAILQ_FIRST(&node->queues[queue]); request != NULL; request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (request->node.is_write) expire(node, request);
+    }
+}
+
+void node_expire_writes_without_pages(struct node *node)
+{
+    expire_writes_in(node, QUEUE_PAGES_MISSED);
+    expire_writes_in(node, QUEUE_PAGES_FETCHING);
+}
+
 static void propose(struct node *node, struct node_request *request)
 {
     struct node_queuing *queuing = node->queuing;
@@ -181,6 +197,7 @@ void node_admit_write(struct node *node, struct node_request *request)
 
     report_idle_time(node);
     request->node.demand = node_demand_of(node, request);
+    if (node_write_waits_for_pages(node, request)) return;
     request->node.ticket.work = node_write_cost(node, request->node.demand);
     request->node.ticket.bytes = (uint32_t)request->raw.size;
     if (admission_admit_at_once(node->queuing->admission, &request->node.ticket) ||

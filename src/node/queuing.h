@@ -6,6 +6,8 @@
 
 /* Passes the request to node_propose, now or when it is its turn. */
 void node_admit_write(struct node *node, struct node_request *request);
+/* For each tick: fails the writes that have waited for pages until their timeout. */
+void node_expire_writes_without_pages(struct node *node);
 /* Returns true if any has had its turn. */
 bool node_admit_waiting_writes(struct node *node);
 /* Whether so much waits for the database that large writes are held back. */

@@ -4,6 +4,7 @@
 #include "node/node_internal.h"
 
 #include "base/wire.h"
+#include "node/page_fetch.h"
 
 enum {
     KEYS_MAX = 16,           /* keys that a transaction compares, reads or writes */
@@ -97,7 +98,7 @@ bool node_may_serve(const struct node *node, const struct node_request *request)
     if (node->run_is_long) return false;
     switch (request->operation) {
     case NODE_TXN:
-        return txn_has_few_keys(request->raw);
+        return request->node.missed.fetches < NODE_FETCHES_IN_A_ROW && txn_has_few_keys(request->raw);
     case NODE_LEASE_TIME_TO_LIVE:
         return !((const Etcdserverpb__LeaseTimeToLiveRequest *)request->message)->keys;
     default:

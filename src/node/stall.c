@@ -31,7 +31,7 @@ struct node_stall {
     struct standstill
         apply;            /* the next entry waits for a disk, and with it all writes and linearizable reads */
     uint64_t write_ticks; /* of the current commit, since a write was first held back for it */
-    uint64_t read_ticks;  /* of the current fetch, since a read began to wait for pages */
+    uint64_t read_ticks;  /* of a running fetch, since a client began to wait for it */
     uint64_t timed_out_ticks; /* for which a call that has timed out still counts */
     uint64_t held_back_ticks; /* for which node_holds_writes_back remains true */
 
@@ -125,12 +125,6 @@ static bool another_serves(struct node *node)
 
 /* ---- measuring ---- */
 
-void node_stall_fetched(struct node *node)
-{
-    count(&node->stall->fetch, false);
-    node->stall->read_ticks = 0;
-}
-
 static bool disk_is_slow(const struct node *node)
 {
     const struct node_stall *stall = node->stall;
@@ -166,8 +160,18 @@ static void time_disks(struct node *node)
     bool is_committing = node->batches_committed < node->batches_sealed;
     count(&stall->log, node_log_waits(node) >= node->config.tick);
     count(&stall->commit, is_committing && stall->batches == node->batches_committed);
-    count(&stall->fetch, node_is_fetching(node));
     stall->batches = node->batches_committed;
+}
+
+/* Of several fetches, the slowest counts. */
+static void time_fetches(struct node *node)
+{
+    struct node_stall *stall = node->stall;
+    struct node_fetch_times times = node_time_fetches(node);
+    if (times.longest <= stall->fetch.ticks) stall->fetch.previous = stall->fetch.ticks;
+    stall->fetch.ticks = times.longest;
+    stall->read_ticks = times.awaited;
+    node_expire_writes_without_pages(node);
 }
 
 static bool lacks_entries(const struct node *node)
@@ -187,16 +191,9 @@ static void time_applying(struct node *node)
     } else if (!node_is_installing(node)) {
         bool waits_for_log =
             node->applied >= raft_memory_storage_last_index(node->log) && node_log_waits(node) > 0;
-        stall->apply.ticks += waits_for_log || is_left_behind || node_backend_is_behind(node);
+        stall->apply.ticks += waits_for_log || is_left_behind || node_backend_is_behind(node) ||
+                              node_scan_waits(node, NODE_SCAN_ENTRY);
     }
-}
-
-static bool has_client_in(const struct node *node, enum node_queue queue)
-{
-    const struct node_request *request;
-    TAILQ_FOREACH (request, &node->queues[queue], node.link)
-        if (!request->internal) return true;
-    return false;
 }
 
 /* A wait goes on counting after its client has given up, because the next call would fare no better. And if
@@ -207,10 +204,6 @@ static void time_calls(struct node *node)
     uint64_t commit = stall->commit.ticks;
     if (stall->write_ticks > 0 || node_held_back_writes(node) > 0)
         stall->write_ticks = commit >= long_commit_ticks(node) ? commit : MIN(stall->write_ticks + 1, commit);
-
-    bool reads_wait = has_client_in(node, QUEUE_READS_MISSED) || has_client_in(node, QUEUE_READS_FETCHING);
-    if (stall->read_ticks > 0 || reads_wait)
-        stall->read_ticks = MIN(stall->read_ticks + 1, stall->fetch.ticks);
 
     if (stall->timed_out_ticks > 0)
         stall->timed_out_ticks = disk_is_slow(node) ? stall->timed_out_ticks - 1 : 0;
@@ -322,9 +315,18 @@ void node_stall_turn_away(struct node *node)
         turn_away_from(node, QUEUE_UNIDENTIFIED);
     }
     if (is_hopeless(node, stall->read_ticks)) {
-        turn_away_from(node, QUEUE_READS_MISSED);
-        turn_away_from(node, QUEUE_READS_FETCHING);
+        turn_away_from(node, QUEUE_PAGES_MISSED);
+        turn_away_from(node, QUEUE_PAGES_FETCHING);
     }
+}
+
+/* A watcher has no timeout, and cannot tell a member that waits for a page from one that has no events. */
+static void turn_away_watchers(struct node *node)
+{
+    if (node_stall_blocks_writes(node) && node_scan_waits(node, NODE_SCAN_ENTRY))
+        watch_hub_abort_streams(node->watches);
+    else if (is_hopeless(node, node->stall->read_ticks))
+        watch_hub_abort_fetching(node->watches);
 }
 
 /* ---- ticks ---- */
@@ -334,6 +336,7 @@ void node_stall_tick(struct node *node)
     struct node_stall *stall = node->stall;
     stall->stand_in_ticks = 0;
     time_disks(node);
+    time_fetches(node);
     time_applying(node);
     time_calls(node);
     time_holding_back(node);
@@ -343,9 +346,10 @@ void node_stall_tick(struct node *node)
     uint64_t ticks = MAX(longer(stall->apply), MAX(stall->write_ticks, stall->read_ticks));
     judge(node, ticks,
           "requests time out, because the disk of the WAL or the database does not finish its work");
+    turn_away_watchers(node);
 }
 
-/* An entry that reads a page may hang within the run. Then the node answers nobody, and cannot hand over by itself. */
+/* A page that was evicted at the last moment may hang the run itself. Then the node answers nobody, and cannot hand over by itself. */
 void node_stall_stand_in_tick(struct node *node)
 {
     uint64_t ticks = ++node->stall->stand_in_ticks;

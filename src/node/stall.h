@@ -27,8 +27,6 @@ bool node_can_be_succeeded(struct node *node);
 
 /* ---- what happens to calls ---- */
 
-/* A fetch of pages has ended. */
-void node_stall_fetched(struct node *node);
 /* The request is about to be answered. */
 void node_stall_answered(struct node *node, const struct node_request *request);
 

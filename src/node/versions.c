@@ -29,7 +29,9 @@ struct node_versions {
     int64_t check_at; /* when the leader checks the cluster version again */
     /* The version from which a cancelled downgrade began, if all members still run it; otherwise zero. */
     struct version returns_to;
-    struct version schema; /* last known schema version of the database; zero: unknown */
+    struct version schema;          /* last known schema version of the database; zero: unknown */
+    char stored[NODE_VERSION_SIZE]; /* the database's row, so that no call has to wait for its page */
+    bool is_stored_known;
     uint64_t schema_batch; /* if not 0, a lower version is stored, and counts once this batch is committed */
     /* A snapshot must cover this index, because an etcd of the cluster's version may fail to replay up to it. */
     uint64_t newer_index;
@@ -72,19 +74,24 @@ void node_format_version(char text[NODE_VERSION_SIZE], struct version version)
     snprintf(text, NODE_VERSION_SIZE, "%u.%u.%u", version.major, version.minor, version.patch);
 }
 
-char *node_stored_version(struct node *node, char text[NODE_VERSION_SIZE])
+static void read_stored_version(struct node *node)
 {
+    char *stored = node->versions->stored;
     bool found = false;
     struct bytes value = BYTES_EMPTY;
-    struct error *error =
-        backend_get(node->backend, BUCKET_META, BYTES_LITERAL("storageVersion"), &found, &value);
-    text[0] = '\0';
-    if (error == NULL && found && value.size < NODE_VERSION_SIZE) {
-        bytes_copy(text, value);
-        text[value.size] = '\0';
+    node->versions->is_stored_known = call_succeeds(
+        backend_get(node->backend, BUCKET_META, BYTES_LITERAL("storageVersion"), &found, &value));
+    stored[0] = '\0';
+    if (node->versions->is_stored_known && found && value.size < NODE_VERSION_SIZE) {
+        bytes_copy(stored, value);
+        stored[value.size] = '\0';
     }
-    error_free(error);
-    return text;
+}
+
+char *node_stored_version(struct node *node, char text[NODE_VERSION_SIZE])
+{
+    if (!node->versions->is_stored_known) read_stored_version(node);
+    return memcpy(text, node->versions->stored, NODE_VERSION_SIZE);
 }
 
 char *node_storage_version(struct node *node, char text[NODE_VERSION_SIZE])
@@ -112,6 +119,7 @@ static bool store_version(struct node *node, struct version version)
         backend_put(node->backend, BUCKET_META, BYTES_LITERAL("storageVersion"), bytes_from_string(text));
     else
         backend_delete(node->backend, BUCKET_META, BYTES_LITERAL("storageVersion"));
+    read_stored_version(node);
     log_info(node->logger, "updated storage version", LOG_STRING("new-storage-version", text));
     return true;
 }
@@ -501,6 +509,7 @@ bool node_must_snapshot(const struct node *node)
 void node_forget_schema(struct node *node)
 {
     node->versions->schema = node->versions->returns_to = (struct version){0};
+    node->versions->is_stored_known = false;
 }
 
 struct version node_schema(const struct node *node)

@@ -108,8 +108,8 @@ void node_account_waiting(struct node *node)
                                              QUEUE_WRITES_WITHOUT_MEMORY,
                                              QUEUE_READS_WITHOUT_MEMORY,
                                              QUEUE_JOBS,
-                                             QUEUE_READS_MISSED,
-                                             QUEUE_READS_FETCHING};
+                                             QUEUE_PAGES_MISSED,
+                                             QUEUE_PAGES_FETCHING};
     const struct node_observer *observer = node->config.observer;
     if (observer == NULL || observer->on_tick == NULL) return;
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {

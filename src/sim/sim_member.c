@@ -1,5 +1,6 @@
 #include "sim/sim_member.h"
 
+#include "base/container.h"
 #include "base/duration.h"
 #include "base/error_combine.h"
 #include "bolt/bolt.h"
@@ -50,8 +51,10 @@ struct sim_member {
     struct backend_batch *batch;        /* current commit */
     struct raft_snapshot snapshot_file; /* saved after it; index 0: none */
     int64_t batch_done;
-    struct node_fetch *fetch; /* current fetch */
-    int64_t fetch_done;
+    struct {
+        struct node_fetch *fetch; /* NULL: none with this number is running */
+        int64_t done;
+    } fetches[NODE_FETCHES];
     int64_t stalled_until;
 
     const struct node_rebuild *part; /* entries that are being applied to `rebuild` */
@@ -310,7 +313,8 @@ struct error *sim_member_start(struct sim_member *member, int64_t now)
     member->writes.oldest = NULL;
     member->writing = NULL;
     member->batch = NULL;
-    member->writes_done = member->batch_done = member->fetch_done = member->install_step = INT64_MAX;
+    member->writes_done = member->batch_done = member->install_step = INT64_MAX;
+    memset(member->fetches, 0, sizeof(member->fetches));
     member->part_done = INT64_MAX;
     member->stalled_until = 0;
     member->installing = 0;
@@ -379,12 +383,26 @@ static struct error *end_commit(struct sim_member *member)
     return error_first(unless_damage(member, error), node_backend_committed(member->node, batch));
 }
 
-static struct error *end_fetch(struct sim_member *member)
+static void begin_fetches(struct sim_member *member)
 {
-    member->fetch_done = INT64_MAX;
-    TRY(backend_fetch(member->member.backend,
-                      &(struct backend_fetch){.extents = {member->fetch->extents, member->fetch->count}}));
-    node_fetched(member->node);
+    for (struct mail *mail = member->ready.fetches; mail != NULL; mail = mail->next) {
+        struct node_fetch *fetch = CONTAINER(mail, struct node_fetch, mail);
+        assert(member->fetches[fetch->number].fetch == NULL);
+        member->fetches[fetch->number].fetch = fetch;
+        member->fetches[fetch->number].done =
+            MAX(member->now, member->stalled_until) + long_time(member, member->options.fetch_time);
+    }
+}
+
+static struct error *end_fetches(struct sim_member *member)
+{
+    for (size_t i = 0; i < NODE_FETCHES; i++) {
+        struct node_fetch *fetch = member->fetches[i].fetch;
+        if (fetch == NULL || member->fetches[i].done > member->now) continue;
+        member->fetches[i].fetch = NULL;
+        TRY(backend_fetch(member->member.backend, &fetch->pages));
+        node_fetched(member->node, fetch);
+    }
     return NULL;
 }
 
@@ -608,11 +626,7 @@ static struct error *collect(struct sim_member *member)
     }
     if (member->ready.snapshot_file != NULL)
         raft_snapshot_copy(&member->snapshot_file, member->ready.snapshot_file);
-    if (member->ready.fetch != NULL) {
-        member->fetch = member->ready.fetch;
-        member->fetch_done =
-            MAX(member->now, member->stalled_until) + long_time(member, member->options.fetch_time);
-    }
+    begin_fetches(member);
     if (member->ready.rebuild != NULL) {
         member->part = member->ready.rebuild;
         member->part_done = member->now + write_time(member);
@@ -745,7 +759,8 @@ int64_t sim_member_next(const struct sim_member *member)
         if (reading->done < next) next = reading->done;
     if (member->busy_until != 0) return member->busy_until < next ? member->busy_until : next;
     if (member->batch_done < next) next = member->batch_done;
-    if (member->fetch_done < next) next = member->fetch_done;
+    for (size_t i = 0; i < NODE_FETCHES; i++)
+        if (member->fetches[i].fetch != NULL) next = MIN(next, member->fetches[i].done);
     if (member->part_done < next) next = member->part_done;
     if (member->install_step < next) next = member->install_step;
     return next;
@@ -762,7 +777,7 @@ static struct error *run(struct sim_member *member)
         node_tick(member->node, member->now, wall_ms(member->now));
     if (member->writes_done <= member->now) TRY(end_writing(member));
     if (member->batch_done <= member->now) TRY(end_commit(member));
-    if (member->fetch_done <= member->now) TRY(end_fetch(member));
+    TRY(end_fetches(member));
     if (member->part_done <= member->now) TRY(end_part(member));
     if (member->install_step <= member->now) TRY(continue_install(member));
     TRY(end_readings(member));
@@ -770,6 +785,8 @@ static struct error *run(struct sim_member *member)
     TRY(is_brief ? node_run_briefly(member->node) : node_run(member->node));
     if (!member->options.repairs && member->installing == 0 && backend_damage(member->member.backend) != NULL)
         return error_new(ERROR_CORRUPT, "%s", backend_damage(member->member.backend));
+    if (node_unforeseen_pages(member->node) > 0)
+        return error_new(ERROR_INVALID, "it has waited for a page that no rehearsal had asked for");
     if (member->busy_until != 0) return stand_in(member);
     TRY(collect(member));
     begin_writing(member);

@@ -60,6 +60,8 @@ struct watch_hub *watch_hub_new(struct mvcc_store *store, const struct watch_opt
     TAILQ_INIT(&hub->ready);
     TAILQ_INIT(&hub->unsynced);
     TAILQ_INIT(&hub->deferred);
+    TAILQ_INIT(&hub->fetching);
+    TAILQ_INIT(&hub->next_slice.watchers);
     return hub;
 }
 
@@ -316,6 +318,9 @@ static void leave_state(struct watcher *watcher)
     case WATCHER_CATCHING:
         TAILQ_REMOVE(&watcher->group->catching, watcher, group_link);
         break;
+    case WATCHER_FETCHING:
+        TAILQ_REMOVE(&stream->hub->fetching, watcher, queue_link);
+        break;
     case WATCHER_BLOCKED:
         TAILQ_REMOVE(&stream->blocked, watcher, queue_link);
         break;
@@ -344,6 +349,9 @@ static void enter_state(struct watcher *watcher, enum watcher_state state)
         break;
     case WATCHER_CATCHING:
         TAILQ_INSERT_TAIL(&watcher->group->catching, watcher, group_link);
+        break;
+    case WATCHER_FETCHING:
+        TAILQ_INSERT_TAIL(&stream->hub->fetching, watcher, queue_link);
         break;
     case WATCHER_BLOCKED:
         TAILQ_INSERT_TAIL(&stream->blocked, watcher, queue_link);
@@ -377,6 +385,8 @@ void watcher_set_state(struct watcher *watcher, enum watcher_state state)
 
 static void drop_group(struct watcher *watcher)
 {
+    watcher->group->prev_kv_count -= watcher->prev_kv;
+    watcher->stream->hub->prev_kv_count -= watcher->prev_kv;
     watch_index_release(&watcher->stream->hub->index, watcher->group);
     watcher->group = NULL;
 }
@@ -764,7 +774,7 @@ struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows,
         progress_tick(stream);
     }
     cancel_deferred(hub, now);
-    if (max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced)) TRY(watch_catch_up(hub, max_rows));
+    if (max_rows > 0) TRY(watch_catch_up(hub, max_rows));
     if (!TAILQ_EMPTY(&hub->closed)) free_some(TAILQ_FIRST(&hub->closed));
     *more = (max_rows > 0 && !TAILQ_EMPTY(&hub->unsynced)) || !TAILQ_EMPTY(&hub->closed);
     return NULL;
@@ -939,6 +949,8 @@ bool watch_create(struct watch_stream *stream, const struct watch_create *create
     watcher->start = create->start_revision;
     watcher->progress_notify = create->progress_notify;
     watcher->prev_kv = create->prev_kv;
+    watcher->group->prev_kv_count += watcher->prev_kv;
+    hub->prev_kv_count += watcher->prev_kv;
     watcher->fragment = create->fragment;
     watcher->no_put = create->no_put;
     watcher->no_delete = create->no_delete;

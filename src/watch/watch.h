@@ -116,10 +116,19 @@ struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *
 struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows, bool *more)
     __attribute__((warn_unused_result));
 
-/* Reads the rows that watch_hub_run will probably visit next, and changes nothing. A run cannot stop within a
- * revision, so this is the way to find out whether it would wait for the disk. */
-struct error *watch_hub_look_ahead(const struct watch_hub *hub, size_t max_rows)
-    __attribute__((warn_unused_result));
+/* A slice cannot stop within a revision. So a caller that must not wait for the disk calls this first, under
+ * backend_set_residency. It chooses the watchers of the next slice, and ends the slice before the first revision that
+ * lacks a page. If that leaves nothing, the watchers are set aside until watch_hub_fetched, and others go on.
+ *
+ * `fetches_max` limits how often the same watcher is set aside in a row; with 0, this time does not count. After
+ * WATCH_NO_SLICE, call watch_hub_run with no rows. Otherwise call it next, with the same `max_rows`. */
+enum watch_rehearsal { WATCH_NO_SLICE, WATCH_SLICE_CACHED, WATCH_SLICE_UNCACHED };
+enum watch_rehearsal watch_hub_rehearse(struct watch_hub *hub, size_t max_rows, unsigned fetches_max);
+void watch_hub_fetched(struct watch_hub *hub);
+/* Calls watch_stream_abort for the streams of the watchers that are set aside. */
+void watch_hub_abort_fetching(struct watch_hub *hub);
+/* Whether watch_hub_notify may read the previous value of this key. An empty key stands for any. */
+bool watch_hub_wants_previous(const struct watch_hub *hub, struct bytes key);
 
 /* When watch_hub_run must be called even without any event; INT64_MAX: never. */
 int64_t watch_hub_wake_at(const struct watch_hub *hub);

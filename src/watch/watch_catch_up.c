@@ -109,46 +109,137 @@ static void finish_watcher(struct slice *slice, struct watcher *watcher)
         watcher_set_state(watcher, WATCHER_QUEUED);
 }
 
-struct error *watch_catch_up(struct watch_hub *hub, size_t max_rows)
+static void plan_slice(struct watch_hub *hub, size_t max_rows)
 {
     assert(max_rows > 0 && max_rows < INT64_MAX);
+    struct watch_plan *plan = &hub->next_slice;
     struct slice slice = {.hub = hub, .max_rows = max_rows};
     TAILQ_INIT(&slice.watchers);
-    TAILQ_INIT(&slice.batches);
-    int64_t from = choose_watchers(&slice);
-    if (from == 0) return NULL;
+    plan->from = choose_watchers(&slice);
+    plan->to = hub->revision;
+    plan->count = slice.hungry;
+    TAILQ_CONCAT(&plan->watchers, &slice.watchers, queue_link);
+}
 
-    slice.scanned_to = from - 1;
+struct error *watch_catch_up(struct watch_hub *hub, size_t max_rows)
+{
+    struct watch_plan *plan = &hub->next_slice;
+    if (plan->from == 0) plan_slice(hub, max_rows);
+    if (plan->from == 0) return NULL;
+
+    struct slice slice = {.hub = hub,
+                          .max_rows = max_rows,
+                          .scanned_to = plan->from - 1,
+                          .hungry = plan->count};
+    TAILQ_INIT(&slice.batches);
     struct error *error =
-        mvcc_scan(hub->store, (struct mvcc_revision){from, 0}, hub->revision, feed_row, &slice);
+        mvcc_scan(hub->store, (struct mvcc_revision){plan->from, 0}, plan->to, feed_row, &slice);
+    plan->from = 0;
     if (slice.error != NULL) {
         assert(error == NULL);
         error = slice.error;
     }
-    if (error == NULL && !slice.stopped) slice.scanned_to = hub->revision;
+    if (error == NULL && !slice.stopped) slice.scanned_to = plan->to;
 
     struct watcher *watcher;
-    while ((watcher = TAILQ_FIRST(&slice.watchers)) != NULL) {
-        TAILQ_REMOVE(&slice.watchers, watcher, queue_link);
+    while ((watcher = TAILQ_FIRST(&plan->watchers)) != NULL) {
+        TAILQ_REMOVE(&plan->watchers, watcher, queue_link);
+        watcher->fetches = 0;
         finish_watcher(&slice, watcher);
     }
     return error;
 }
 
-static bool pass_row(void *context, const struct mvcc_row *row)
+/* ---- rows that are not in the page cache ---- */
+
+static void note_prev_kv(void *context, struct watch_group *group)
 {
-    struct slice *slice = context;
-    if (slice->rows >= slice->max_rows) return false;
-    slice->rows += mvcc_row_work(row);
+    *(bool *)context |= group->prev_kv_count > 0;
+}
+
+bool watch_hub_wants_previous(const struct watch_hub *hub, struct bytes key)
+{
+    bool is_wanted = false;
+    if (hub->prev_kv_count == 0 || key.size == 0) return hub->prev_kv_count > 0;
+    watch_index_match(&hub->index, key, note_prev_kv, &is_wanted);
+    return is_wanted;
+}
+
+struct rehearsal {
+    struct watch_hub *hub;
+    size_t rows, max_rows;
+    int64_t scanned_to;
+    int64_t missed; /* the first revision that lacks a page; 0: none */
+};
+
+static void note_catching_prev_kv(void *context, struct watch_group *group)
+{
+    const struct watcher *watcher = group->prev_kv_count > 0 ? TAILQ_FIRST(&group->catching) : NULL;
+    while (watcher != NULL && !watcher->prev_kv) watcher = TAILQ_NEXT(watcher, group_link);
+    *(bool *)context |= watcher != NULL;
+}
+
+/* Stops where feed_row does at the latest. */
+static bool rehearse_row(void *context, const struct mvcc_row *row)
+{
+    struct rehearsal *rehearsal = context;
+    struct watch_hub *hub = rehearsal->hub;
+    bool next_revision = row->revision.main != rehearsal->scanned_to;
+    if (next_revision && rehearsal->rows >= rehearsal->max_rows) return false;
+    rehearsal->rows += mvcc_row_work(row);
+    rehearsal->scanned_to = row->revision.main;
+
+    bool is_wanted = false;
+    int64_t before = row->revision.main - 1;
+    struct mvcc_entry entry;
+    if (hub->prev_kv_count > 0 && before >= mvcc_compact_revision(hub->store))
+        watch_index_match(&hub->index, row->key, note_catching_prev_kv, &is_wanted);
+    if (is_wanted && mvcc_find(hub->store, row->key, before, &entry) && !mvcc_want(hub->store, &entry) &&
+        rehearsal->missed == 0)
+        rehearsal->missed = row->revision.main;
     return true;
 }
 
-struct error *watch_hub_look_ahead(const struct watch_hub *hub, size_t max_rows)
+/* Returns the last revision of the plan that can be fed from the page cache. */
+static int64_t last_cached(struct watch_hub *hub, size_t max_rows)
 {
-    const struct watcher *first = TAILQ_FIRST(&hub->unsynced);
-    if (first == NULL || first->min_revision > hub->revision) return NULL;
-    if (first->min_revision < 0 || first->min_revision < mvcc_compact_revision(hub->store)) return NULL;
-    struct slice slice = {.max_rows = max_rows};
-    return mvcc_scan(hub->store, (struct mvcc_revision){first->min_revision, 0}, hub->revision, pass_row,
-                     &slice);
+    const struct watch_plan *plan = &hub->next_slice;
+    struct rehearsal rehearsal = {.hub = hub, .max_rows = max_rows, .scanned_to = plan->from};
+    struct error *error =
+        mvcc_scan(hub->store, (struct mvcc_revision){plan->from, 0}, plan->to, rehearse_row, &rehearsal);
+    if (error_is(error, ERROR_WOULD_BLOCK) && rehearsal.missed == 0) rehearsal.missed = rehearsal.scanned_to;
+    error_free(error); /* the slice meets any other error again */
+    return rehearsal.missed == 0 ? plan->to : rehearsal.missed - 1;
+}
+
+enum watch_rehearsal watch_hub_rehearse(struct watch_hub *hub, size_t max_rows, unsigned fetches_max)
+{
+    struct watch_plan *plan = &hub->next_slice;
+    plan_slice(hub, max_rows);
+    if (plan->from == 0) return WATCH_NO_SLICE;
+    plan->to = last_cached(hub, max_rows);
+    if (plan->to >= plan->from) return WATCH_SLICE_CACHED;
+
+    struct watcher *watcher = TAILQ_FIRST(&plan->watchers);
+    if (fetches_max > 0 && watcher->fetches++ >= fetches_max) {
+        plan->to = plan->from;
+        return WATCH_SLICE_UNCACHED;
+    }
+
+    for (plan->from = 0; (watcher = TAILQ_FIRST(&plan->watchers)) != NULL;) {
+        TAILQ_REMOVE(&plan->watchers, watcher, queue_link);
+        watcher_set_state(watcher, WATCHER_FETCHING);
+    }
+    return WATCH_NO_SLICE;
+}
+
+void watch_hub_fetched(struct watch_hub *hub)
+{
+    while (!TAILQ_EMPTY(&hub->fetching)) watcher_set_state(TAILQ_FIRST(&hub->fetching), WATCHER_QUEUED);
+}
+
+void watch_hub_abort_fetching(struct watch_hub *hub)
+{
+    struct watcher *watcher;
+    TAILQ_FOREACH (watcher, &hub->fetching, queue_link) watch_stream_abort(watcher->stream);
 }

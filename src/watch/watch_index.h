@@ -24,6 +24,7 @@ struct watch_group {
     struct mvcc_span span; /* for a single key: from == to, not open */
     bool single;
     size_t references;
+    size_t prev_kv_count; /* its watchers that want previous values */
     struct watcher_list synced;
     struct watcher_list catching; /* watchers in the current slice of catching up */
 

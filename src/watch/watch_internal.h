@@ -20,6 +20,7 @@ enum watcher_state {
     WATCHER_SYNCED,    /* in group->synced */
     WATCHER_QUEUED,    /* unsynced, in hub->unsynced */
     WATCHER_CATCHING,  /* unsynced, in group->catching during a slice */
+    WATCHER_FETCHING,  /* unsynced, in hub->fetching because its next rows are not in the page cache */
     WATCHER_BLOCKED,   /* unsynced, in stream->blocked because the window is full */
     WATCHER_DEFERRED,  /* unsynced, in hub->deferred because it was created at a compacted revision */
     WATCHER_COMPACTED, /* in stream->compacted */
@@ -41,6 +42,7 @@ struct watcher {
     bool no_delete;
     bool batch_is_open; /* it is counted in stream->batch_count */
     bool had_events;    /* since the stream's last progress */
+    uint8_t fetches;    /* that were begun for its next revision */
 
     /* The response that is being built. Its bytes are included in stream->unsent_bytes. */
     struct watch_message *batch;
@@ -113,6 +115,13 @@ struct watch_stream {
 
 TAILQ_HEAD(watch_stream_list, watch_stream);
 
+/* The watchers of a slice of catching up, and the revisions that it may scan. */
+struct watch_plan {
+    struct watcher_list watchers;
+    size_t count;
+    int64_t from, to; /* from is 0: no watchers are chosen */
+};
+
 struct watch_hub {
     struct mvcc_store *store;
     struct watch_options options;
@@ -123,7 +132,9 @@ struct watch_hub {
     struct watch_stream_list streams;
     struct watch_stream_list closed; /* their watchers are still being freed */
     struct watch_stream_list ready;
-    struct watcher_list unsynced, deferred;
+    struct watcher_list unsynced, deferred, fetching;
+    struct watch_plan next_slice; /* from watch_hub_rehearse */
+    size_t prev_kv_count;         /* watchers with a group that want previous values */
     int64_t deferred_until;
     struct heap progress;
     size_t stream_count, watcher_count, slow_count;

@@ -129,7 +129,8 @@ static void on_watch(void *context, size_t member, struct watch_message *message
     const void *response =
         message_unpack(&etcdserverpb__watch_response__descriptor, buf_bytes(&bytes), arena, NULL);
     assert_non_null(response);
-    note_response(watch, response);
+    watch->is_aborted = message->is_aborted;
+    if (!watch->is_aborted) note_response(watch, response);
     watch_delivered(watch->stream, message->size);
     watch_message_free(message);
     buf_deinit(&bytes);

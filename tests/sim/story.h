@@ -20,6 +20,7 @@ struct story_watch {
     size_t member;
     int64_t created_at; /* revision of the store when it was created; 0: not created yet */
     int64_t compacted;  /* the compact revision with which it was canceled; 0: it was not */
+    bool is_aborted;    /* its member has ended the stream */
     int64_t revisions[STORY_EVENTS_MAX];
     size_t count;
     int64_t bookmark; /* revision of the last response without events */

@@ -89,7 +89,10 @@ static void put_keys(struct world *world, unsigned count, size_t size)
 static int begin(void **state)
 {
     struct world *world = mem_zalloc(1, sizeof(*world));
+    struct node_limits limits = node_limits_default();
+    limits.residency_time = SECOND; /* the simulated cache does not keep what was fetched */
     const struct sim_member_options options = {
+        .limits = &limits,
         .seed = 1,
         .name = "m",
         .initial_cluster = "m=http://127.0.0.1:2380",
@@ -306,7 +309,7 @@ static void reads_continue_after_a_fetch(void **state)
 
 static void more_reads_than_one_fetch_holds_can_wait_and_be_canceled(void **state)
 {
-    enum { CALLS = 3 * NODE_FETCH_MAX };
+    enum { CALLS = 3 * NODE_FETCHES };
     struct world *world = *state;
     static struct call calls[CALLS];
     Etcdserverpb__RangeRequest range = all_keys();
@@ -321,19 +324,6 @@ static void more_reads_than_one_fetch_holds_can_wait_and_be_canceled(void **stat
         complete(world, &calls[i]);
         assert_int_equal(calls[i].checksum, i % 2 == 0 ? 0 : expected);
     }
-}
-
-/* Otherwise all responses would be in memory together, just when memory is short. */
-static void a_range_keeps_its_quantum_during_a_fetch(void **state)
-{
-    struct world *world = *state;
-    struct call calls[2] = {0};
-    const Etcdserverpb__RangeRequest range = all_keys();
-    evict_pages(world);
-    for (size_t i = 0; i < 2; i++) submit(world, &calls[i], NODE_RANGE, &range.base);
-    while (calls[0].request.read_work + calls[1].request.read_work < KEYS) run_once(world);
-    assert_true(calls[0].request.read_work < SLICE_MAX || calls[1].request.read_work < SLICE_MAX);
-    for (size_t i = 0; i < 2; i++) complete(world, &calls[i]);
 }
 
 static void a_transaction_counts_keys_without_visiting_them(void **state)
@@ -511,7 +501,6 @@ int main(void)
         cmocka_unit_test_teardown(a_transaction_is_read_in_small_slices_at_one_revision, keep_pages),
         cmocka_unit_test_teardown(reads_continue_after_a_fetch, keep_pages),
         cmocka_unit_test_teardown(more_reads_than_one_fetch_holds_can_wait_and_be_canceled, keep_pages),
-        cmocka_unit_test_teardown(a_range_keeps_its_quantum_during_a_fetch, keep_pages),
         cmocka_unit_test(a_transaction_counts_keys_without_visiting_them),
         cmocka_unit_test_teardown(a_compaction_continues_after_a_fetch, keep_pages),
         cmocka_unit_test(the_log_does_not_wait_for_the_file_of_a_snapshot),

@@ -1,5 +1,6 @@
 /* What the clients of a member get while its disk is slow or hangs (src/node/stall.c). */
 #include "api/message.h"
+#include "node/page_fetch.h"
 #include "story.h"
 #include "tests/unit/expect.h"
 
@@ -264,6 +265,74 @@ static void renewals_that_time_out_keep_the_lease(void **state)
     story_free(story);
 }
 
+/* From now on the member's disk returns no page, and its cache has only the branches above the key "old". */
+static struct story *begin_with_hung_reads(bool is_leader, size_t *victim)
+{
+    static char value[VALUE_SIZE];
+    struct story *story = begin(1, (struct trial){.heals = true});
+    memset(value, 'v', sizeof(value) - 1);
+    for (char key[] = "cold0"; key[4] <= '9'; key[4]++) story_put(story, 0, key, value, 0);
+    story_run(story, 3 * SECOND);
+
+    *victim = (story_leader(story) + !is_leader) % MEMBERS;
+    struct sim_member *member = sim_cluster_member(story->cluster, *victim);
+    story_node(story, *victim)->config.limits.residency_time = HOUR;
+    node_forget_residency(story_node(story, *victim));
+    fs_sim_evict(sim_member_disk(member), 1);
+    story_get(story, *victim, "old", true);
+    sim_member_stall_database(member, sim_cluster_clock(story->cluster, *victim) + HANG);
+    return story;
+}
+
+static void a_member_whose_next_entry_waits_for_a_page_gives_up_its_clients(void **state)
+{
+    (void)state;
+    for (int is_leader = 0; is_leader < 2; is_leader++) {
+        static struct story_watch watch;
+        size_t victim;
+        struct story *story = begin_with_hung_reads(is_leader, &victim);
+        size_t sound = (victim + 1) % MEMBERS;
+        story_watch(story, &watch, victim, 0);
+
+        Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+        put.key = message_binary(BYTES_LITERAL("cold9"));
+        put.ignore_value = true;
+        assert_non_null(story_ask(story, sound, NODE_PUT, &put.base));
+        story_run(story, SECOND);
+        assert_string_equal(story_get(story, victim, "old", true), "value");
+        assert_false(watch.is_aborted);
+
+        story_run(story, 10 * SECOND);
+        check_hung_member(story, victim, sound);
+        assert_true(watch.is_aborted);
+        node_watch_close(story_node(story, victim), watch.stream);
+
+        story_run(story, HANG);
+        assert_true(serves(story, victim));
+        assert_int_equal(story_hash(story, victim), story_hash(story, sound));
+        story_free(story);
+    }
+}
+
+static void a_watcher_whose_page_does_not_come_is_sent_away(void **state)
+{
+    static struct story_watch behind, synced;
+    size_t victim;
+    struct story *story = begin_with_hung_reads(false, &victim);
+    (void)state;
+    story_watch(story, &synced, victim, 0);
+    story_watch(story, &behind, victim, 10);
+    story_run(story, 10 * SECOND);
+    assert_true(behind.is_aborted);
+
+    story_put(story, (victim + 1) % MEMBERS, "new", "value", 0);
+    story_run(story, SECOND);
+    assert_int_equal(synced.count, 1);
+    node_watch_close(story_node(story, victim), behind.stream);
+    node_watch_close(story_node(story, victim), synced.stream);
+    story_free(story);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -273,6 +342,8 @@ int main(void)
         cmocka_unit_test(a_write_does_not_wait_for_a_commit_that_has_long_been_stuck),
         cmocka_unit_test(a_large_write_gets_its_turn_while_the_database_always_lags),
         cmocka_unit_test(renewals_that_time_out_keep_the_lease),
+        cmocka_unit_test(a_member_whose_next_entry_waits_for_a_page_gives_up_its_clients),
+        cmocka_unit_test(a_watcher_whose_page_does_not_come_is_sent_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

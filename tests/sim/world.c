@@ -235,6 +235,14 @@ static void choose_limits(struct world *world, struct rng *rng)
         world->limits.replicated_log_bytes = 100 * world->limits.range_slice;
 }
 
+/* Later seeds also try caches that are nearly empty or nearly complete, and combine them with brief and long runs. */
+static uint64_t choose_evictions(uint64_t seed)
+{
+    static const uint64_t one_in[] = {3, 2, 20};
+    if (seed < PLAN_SEED_SHORTCUTS) return seed % 4 == 0 ? 3 : 0;
+    return seed % 4 == 0 || seed % 8 == 6 ? one_in[seed / 8 % 3] : 0;
+}
+
 static void tell_options(const struct world *world, const struct sim_cluster_options *options)
 {
     const struct node_limits *limits = &world->limits;
@@ -278,7 +286,7 @@ static void set_up(struct world *world, struct plan *plan)
         .write_time = MILLISECOND,
         .read_time = rng_chance(&rng, 1, 2) ? (int64_t)rng_below(&rng, SECOND) : 0,
         .install_time = rng_chance(&rng, 1, 2) ? (int64_t)rng_below(&rng, 2 * SECOND) : 0,
-        .evicts_one_in = plan->seed % 4 == 0 ? 3 : 0,
+        .evicts_one_in = choose_evictions(plan->seed),
         .long_one_in = plan->seed % 4 == 2 ? 200 : 0,
         .shortcuts = plan->seed >= PLAN_SEED_SHORTCUTS,
         .plain_one_in = plan->seed >= PLAN_SEED_ETCD ? 3 : 8,

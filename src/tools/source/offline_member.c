@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "backend/backend.h"
+#include "base/container.h"
 #include "base/memory.h"
 #include "fs/files.h"
 #include "member/member.h"
@@ -322,11 +323,13 @@ struct error *offline_member_run(struct offline_member *stored, struct node_read
 {
     TRY(node_run(stored->node));
     node_collect(stored->node, ready);
-    if (ready->fetch == NULL) return NULL;
-    TRY(backend_fetch(stored->backend,
-                      &(struct backend_fetch){.extents = {ready->fetch->extents, ready->fetch->count}}));
-    node_fetched(stored->node);
-    ready->more = true;
+    for (struct mail *mail = ready->fetches, *next; mail != NULL; mail = next) {
+        struct node_fetch *fetch = CONTAINER(mail, struct node_fetch, mail);
+        next = mail->next;
+        TRY(backend_fetch(stored->backend, &fetch->pages));
+        node_fetched(stored->node, fetch);
+        ready->more = true;
+    }
     return NULL;
 }
 

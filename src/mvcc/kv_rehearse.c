@@ -1,0 +1,143 @@
+#include "mvcc/kv_rehearse.h"
+
+#include "mvcc/kv_state.h"
+
+static void want_key(struct kv *kv, struct bytes key, int64_t at)
+{
+    struct mvcc_entry entry;
+    if (mvcc_find(kv->store, key, at, &entry)) mvcc_want(kv->store, &entry);
+}
+
+/* Wants the rows of the keys in a range: all of them if `choosy` is NULL, or else those whose previous value it wants. */
+static void want_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
+                       const struct kv_rehearsal *choosy)
+{
+    struct buf single_end = {0};
+    struct mvcc_span span = mvcc_span_of(key, range_end, &single_end);
+    struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(kv->store), span.from, false);
+    struct mvcc_entry entry;
+    int alive;
+    while ((alive = mvcc_index_next(&cursor, at, &entry)) >= 0 &&
+           !mvcc_index_has_left(&cursor, &span, entry.key))
+        if (alive > 0 && (choosy == NULL || choosy->wants_previous(choosy->context, entry.key)))
+            mvcc_want(kv->store, &entry);
+    buf_deinit(&single_end);
+}
+
+void kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare)
+{
+    want_range(kv, message_bytes(compare->key), message_bytes(compare->range_end), INT64_MAX, NULL);
+}
+
+/* ---- changes ---- */
+
+static void rehearse_change(struct kv_rehearsal *rehearsal, struct bytes key, bool reads_previous)
+{
+    rehearsal->changes++;
+    if (reads_previous ||
+        (rehearsal->wants_previous != NULL && rehearsal->wants_previous(rehearsal->context, key)))
+        want_key(rehearsal->kv, key, INT64_MAX);
+}
+
+void kv_rehearse_put(struct kv_rehearsal *rehearsal, const Etcdserverpb__PutRequest *request)
+{
+    rehearse_change(rehearsal, message_bytes(request->key),
+                    request->ignore_value || request->ignore_lease ||
+                        (request->prev_kv && rehearsal->answers));
+}
+
+void kv_rehearse_delete(struct kv_rehearsal *rehearsal, const Etcdserverpb__DeleteRangeRequest *request)
+{
+    struct bytes key = message_bytes(request->key), range_end = message_bytes(request->range_end);
+    bool returns_rows = request->prev_kv && rehearsal->answers;
+    if (range_end.size == 0) {
+        rehearse_change(rehearsal, key, returns_rows);
+        return;
+    }
+
+    const struct mvcc_span span = mvcc_span_of(key, range_end, NULL);
+    rehearsal->changes += mvcc_index_count(mvcc_index(rehearsal->kv->store), &span, INT64_MAX);
+    if (returns_rows || rehearsal->wants_previous != NULL)
+        want_range(rehearsal->kv, key, range_end, INT64_MAX, returns_rows ? NULL : rehearsal);
+}
+
+void kv_rehearse_revoke(struct kv_rehearsal *rehearsal, const struct bytes *keys, size_t count)
+{
+    for (size_t i = 0; i < count; i++) rehearse_change(rehearsal, keys[i], false);
+}
+
+/* ---- ranges in a transaction ---- */
+
+#define SORT_TARGET(name) ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__##name
+
+/* Each key that the transaction has changed before the range may let one more key into its limit. */
+static Etcdserverpb__RangeRequest with_room_for_changes(Etcdserverpb__RangeRequest range, uint64_t changes)
+{
+    if (range.limit <= 0 || changes == 0) return range;
+    range.limit = range.limit > INT32_MAX ? 0 : range.limit + (int64_t)changes + 1;
+    return range;
+}
+
+/* Whether the range may read rows that it does not return, or it is hard to tell which it returns. */
+static bool may_read_any(const Etcdserverpb__RangeRequest *range, uint64_t changes)
+{
+    if (range->sort_target == SORT_TARGET(KEY)) return false;
+    /* Without an order, the limit applies before the sort, so a change can affect it in any way. */
+    bool has_order = range->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE;
+    return range->sort_target == SORT_TARGET(VALUE) || range->keys_only || (!has_order && changes > 0);
+}
+
+/* Without values, only the lease of an older revision comes from the row. */
+static bool reads_rows(const Etcdserverpb__RangeRequest *range)
+{
+    if (range->count_only) return false;
+    return !range->keys_only || range->revision > 0 || range->sort_target == SORT_TARGET(VALUE);
+}
+
+static void rehearse_range(struct kv_rehearsal *rehearsal, const Etcdserverpb__RangeRequest *request)
+{
+    struct kv *kv = rehearsal->kv;
+    struct bytes key = message_bytes(request->key), range_end = message_bytes(request->range_end);
+    int64_t at;
+    if (!rehearsal->answers || !reads_rows(request) ||
+        mvcc_check_revision(kv->store, request->revision, &at) != MVCC_OK)
+        return;
+
+    if (range_end.size == 0) {
+        want_key(kv, key, at);
+    } else if (may_read_any(request, rehearsal->changes)) {
+        want_range(kv, key, range_end, at, NULL);
+    } else {
+        const Etcdserverpb__RangeRequest wider = with_room_for_changes(*request, rehearsal->changes);
+        kv_range_want(kv, &wider, at);
+    }
+}
+
+/* ---- transactions ---- */
+
+void kv_rehearse_txn(struct kv_rehearsal *rehearsal, const Etcdserverpb__TxnRequest *request)
+{
+    bool succeeded;
+    if (!call_succeeds(kv_txn_compare(rehearsal->kv, request, &succeeded))) return;
+
+    Etcdserverpb__RequestOp *const *operations = succeeded ? request->success : request->failure;
+    size_t count = succeeded ? request->n_success : request->n_failure;
+    for (size_t i = 0; i < count; i++) {
+        switch (operations[i]->request_case) {
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+            rehearse_range(rehearsal, operations[i]->request_range);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
+            kv_rehearse_put(rehearsal, operations[i]->request_put);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+            kv_rehearse_delete(rehearsal, operations[i]->request_delete_range);
+            break;
+        case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+            kv_rehearse_txn(rehearsal, operations[i]->request_txn);
+            break;
+        default:
+            break;
+        }
+    }
+}

@@ -1,0 +1,28 @@
+/* kv_rehearse: looks up the rows that a write would read, and changes nothing.
+ *
+ * A write cannot stop halfway to wait for the disk. A rehearsal under backend_set_residency tells in advance which pages
+ * it would miss, all at once. If it misses none, the write on the same state reads only cached pages. If it misses a
+ * row that is compared, the branch is still unknown, so it must be repeated after the fetch.
+ *
+ * It may look up more rows than the write reads. It reports no errors, because the write will meet them too.
+ */
+#ifndef MVCC_KV_REHEARSE_H
+#define MVCC_KV_REHEARSE_H
+
+#include "mvcc/kv.h"
+
+struct kv_rehearsal {
+    struct kv *kv;
+    bool answers; /* the write will have a response */
+    /* Whether the caller reads this key's previous value once it has changed. NULL: never. */
+    bool (*wants_previous)(void *context, struct bytes key);
+    void *context;
+    uint64_t changes; /* private: how many keys the operations so far would have changed */
+};
+
+void kv_rehearse_put(struct kv_rehearsal *rehearsal, const Etcdserverpb__PutRequest *request);
+void kv_rehearse_delete(struct kv_rehearsal *rehearsal, const Etcdserverpb__DeleteRangeRequest *request);
+void kv_rehearse_txn(struct kv_rehearsal *rehearsal, const Etcdserverpb__TxnRequest *request);
+void kv_rehearse_revoke(struct kv_rehearsal *rehearsal, const struct bytes *keys, size_t count);
+
+#endif

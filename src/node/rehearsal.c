@@ -1,0 +1,187 @@
+/* An entry cannot stop halfway, and all later ones wait for it. So it should find its rows in the page cache: those that
+ * it compares, keeps a part of or returns, and the previous values that watchers want. A rehearsal looks for these rows
+ * and changes nothing (mvcc/kv_rehearse.h). A write is rehearsed up to three times:
+ *
+ *     before it is proposed   on its client's member. It waits by itself, and other writes overtake it.
+ *     while it is saved       on every member whose cache is cold. Nobody waits, and the disk works meanwhile.
+ *     before it is applied    on every member. Later entries wait too, but the node does all its other work.
+ *
+ * Only the last one is needed; the others make it unlikely to miss. None of them decides anything but when an entry is
+ * applied, so members with different caches get the same results.
+ */
+#include "node/rehearsal.h"
+
+#include "api/message.h"
+#include "base/container.h"
+#include "mvcc/kv_rehearse.h"
+#include "node/cost.h"
+#include "node/page_fetch.h"
+#include "node/snapshot.h"
+
+enum {
+    EARLY_ROWS_MAX =
+        4096, /* the early rehearsals may run on an I/O thread, so they leave out larger writes */
+    AHEAD_ENTRIES_MAX = 256, /* for one run */
+};
+
+struct node_rehearsal {
+    uint64_t entry;    /* the one for which `fetches` counts */
+    unsigned fetches;  /* so far */
+    uint64_t ahead_to; /* node_rehearse_ahead has seen the entries up to this one */
+};
+
+void node_rehearsal_init(struct node *node)
+{
+    node->rehearsal = arena_zalloc(node->parts, sizeof(*node->rehearsal));
+}
+
+/* The writes that may read rows. */
+static const struct kind {
+    enum node_field field;
+    enum node_operation operation;
+    const ProtobufCMessageDescriptor *descriptor;
+} kinds[] = {
+    {NODE_FIELD_PUT, NODE_PUT, &etcdserverpb__put_request__descriptor},
+    {NODE_FIELD_TXN, NODE_TXN, &etcdserverpb__txn_request__descriptor},
+    {NODE_FIELD_DELETE_RANGE, NODE_DELETE_RANGE, &etcdserverpb__delete_range_request__descriptor},
+    {NODE_FIELD_LEASE_REVOKE, NODE_LEASE_REVOKE, &etcdserverpb__lease_revoke_request__descriptor},
+};
+
+static const struct kind *kind_of(uint32_t field)
+{
+    for (const struct kind *kind = kinds; kind < kinds + sizeof(kinds) / sizeof(kinds[0]); kind++)
+        if (kind->field == field) return kind;
+    return NULL;
+}
+
+bool node_entry_reads_rows(uint32_t field)
+{
+    return kind_of(field) != NULL;
+}
+
+/* ---- one write ---- */
+
+static bool guard_reads_previous(const struct node *node, struct bytes key)
+{
+    const struct node_guard *guard = node->config.guard;
+    return guard != NULL && guard->reads_previous(guard->context, key);
+}
+
+static bool wants_previous(void *context, struct bytes key)
+{
+    const struct node *node = context;
+    return watch_hub_wants_previous(node->watches, key) || guard_reads_previous(node, key);
+}
+
+static void rehearse_revoke(struct node *node, struct kv_rehearsal *rehearsal,
+                            const Etcdserverpb__LeaseRevokeRequest *request)
+{
+    struct lessor_keys keys = {0};
+    if (rehearsal->wants_previous == NULL) return;
+    lessor_list_keys(node->lessor, request->id, &keys);
+    kv_rehearse_revoke(rehearsal, keys.items, keys.count);
+    lessor_keys_deinit(&keys);
+}
+
+static void rehearse(struct node *node, uint32_t field, const void *message, bool answers)
+{
+    struct kv_rehearsal rehearsal = {.kv = &node->kv, .answers = answers, .context = node};
+    if (wants_previous(node, BYTES_EMPTY)) rehearsal.wants_previous = wants_previous;
+
+    if (field == NODE_FIELD_PUT)
+        kv_rehearse_put(&rehearsal, message);
+    else if (field == NODE_FIELD_TXN)
+        kv_rehearse_txn(&rehearsal, message);
+    else if (field == NODE_FIELD_DELETE_RANGE)
+        kv_rehearse_delete(&rehearsal, message);
+    else
+        rehearse_revoke(node, &rehearsal, message);
+}
+
+static bool can_read(const struct node *node)
+{
+    return !node_is_installing(node) && !node_needs_repair(node);
+}
+
+/* ---- before it is proposed ---- */
+
+bool node_write_waits_for_pages(struct node *node, struct node_request *request)
+{
+    enum node_field field = node_operation_row(request->operation)->field;
+    if (!node_entry_reads_rows(field) || !can_read(node) || node_rows_of(request) > EARLY_ROWS_MAX ||
+        request->node.missed.fetches >= NODE_FETCHES_IN_A_ROW)
+        return false;
+
+    node_cached_begin(node);
+    rehearse(node, field, request->message, true);
+    return node_rehearsal_end(node, &request->node.missed) && node_waits_for_fetch(node, request);
+}
+
+/* ---- before it is applied ---- */
+
+enum node_entry_pages node_rehearse_entry(struct node *node, const struct node_application *application)
+{
+    struct node_rehearsal *rehearsal = node->rehearsal;
+    if (rehearsal->entry != application->entry->index) rehearsal->fetches = 0;
+    rehearsal->entry = application->entry->index;
+    if (rehearsal->fetches >= NODE_FETCHES_IN_A_ROW) {
+        node->more = node->more || node->run_is_brief;
+        return node->run_is_brief ? NODE_PAGES_LATER : NODE_PAGES_TOO_MANY;
+    }
+
+    node_cached_begin(node);
+    rehearse(node, application->view.field, application->message, application->response != NULL);
+    if (!node_rehearsal_end(node, node_scan_missed(node, NODE_SCAN_ENTRY))) return NODE_PAGES_CACHED;
+    rehearsal->fetches++;
+    return NODE_PAGES_LATER;
+}
+
+/* ---- ahead ---- */
+
+/* Entries before it may still change what it reads. But the rows that they write are in memory. */
+static void rehearse_early(struct node *node, const struct raft_entry *entry)
+{
+    struct node_entry_view view;
+    if (entry->type != RAFT_ENTRY_NORMAL || !node_view_entry(blob_bytes(entry->data), &view)) return;
+    const struct kind *kind = kind_of(view.field);
+    if (kind == NULL) return;
+
+    arena_reset(node->arena);
+    struct node_request request = {.operation = kind->operation};
+    request.message = message_borrow(kind->descriptor, view.message, node->arena, NULL);
+    if (request.message == NULL) return;
+    request.node.demand = node_demand_of(node, &request);
+    if (node_rows_of(&request) <= EARLY_ROWS_MAX) rehearse(node, view.field, request.message, false);
+}
+
+static void rehearse_entries(struct node *node, const struct raft_entry *entries, size_t count,
+                             size_t *budget)
+{
+    uint64_t *ahead_to = &node->rehearsal->ahead_to;
+    if (count == 0 || entries[count - 1].index <= *ahead_to) return;
+    for (const struct raft_entry *entry = entries; entry<entries + count && * budget> 0; entry++) {
+        if (entry->index <= *ahead_to) continue;
+        rehearse_early(node, entry);
+        *ahead_to = entry->index;
+        --*budget;
+    }
+}
+
+void node_rehearse_ahead(struct node *node)
+{
+    struct node_rehearsal *rehearsal = node->rehearsal;
+    size_t budget = AHEAD_ENTRIES_MAX;
+    if (!node_cache_is_cold(node) || !can_read(node)) return;
+    uint64_t rehearsed = node->applied + node_scan_waits(node, NODE_SCAN_ENTRY);
+    if (rehearsal->ahead_to < rehearsed) rehearsal->ahead_to = rehearsed;
+
+    node_cached_begin(node);
+    const struct node_apply_batch *batch;
+    STAILQ_FOREACH(batch, &node->apply_queue, link)
+    rehearse_entries(node, batch->message.entries.items, batch->message.entries.count, &budget);
+    for (struct mail *mail = node->log_writes.oldest; mail != NULL; mail = mail->next) {
+        const struct node_log_write *write = CONTAINER(mail, struct node_log_write, mail);
+        rehearse_entries(node, write->entries, write->entry_count, &budget);
+    }
+    node_rehearsal_end(node, NULL);
+}

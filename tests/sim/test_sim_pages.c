@@ -1,0 +1,512 @@
+/* No request waits for another's page (src/node/page_fetch.c, src/node/rehearsal.c). The simulated member fails if it
+ * applies an entry or feeds a watcher with a page that it had not fetched. */
+#include "api/message.h"
+#include "base/crc32c.h"
+#include "node/page_fetch.h"
+#include "sim/sim_member.h"
+#include "tests/unit/expect.h"
+
+#include <stdio.h>
+
+#include "rpc.pb-c.h"
+
+enum {
+    KEYS = 24,
+    VALUE_SIZE = 20000, /* so that a fetch brings few other rows along */
+    LEASE = 7,
+};
+
+struct call {
+    struct node_request request;
+    struct buf raw;
+    bool answered;
+    uint32_t checksum; /* of the response */
+};
+
+struct watcher {
+    struct watch_stream *stream;
+    size_t events;
+    uint32_t checksum;
+};
+
+struct host {
+    struct fs_sim *disk;
+    struct sim_member *member;
+    struct node *node;
+    int64_t now;
+};
+
+/* ---- one member ---- */
+
+static void on_reply(void *context, struct node_request *request)
+{
+    struct call *call = (struct call *)request;
+    (void)context;
+    call->answered = true;
+    call->checksum = request->error;
+    if (request->response != NULL)
+        call->checksum = crc32c(0, request->response->data, request->response->size);
+    for (size_t i = 0; i < request->response_rest.count; i++) {
+        const struct blob *piece = request->response_rest.items[i];
+        call->checksum = crc32c(call->checksum, piece->data, piece->size);
+    }
+    blob_unref(request->response);
+    blob_list_deinit(&request->response_rest);
+    buf_deinit(&call->raw);
+}
+
+static void on_watch(void *context, struct watch_message *message)
+{
+    struct watcher *watcher = message->owner;
+    (void)context;
+    watcher->events += message->part_count;
+    for (size_t i = 0; i < message->part_count; i++)
+        watcher->checksum = crc32c(watcher->checksum, message->parts[i]->data, message->parts[i]->size);
+    watch_delivered(watcher->stream, message->size);
+    watch_message_free(message);
+}
+
+static void run_once(struct host *host)
+{
+    int64_t next = sim_member_next(host->member);
+    if (next > host->now) host->now = next;
+    must(sim_member_run(host->member, host->now));
+}
+
+static void submit(struct host *host, struct call *call, enum node_operation operation,
+                   const ProtobufCMessage *message, bool is_of_client)
+{
+    *call = (struct call){0};
+    message_pack(&call->raw, message);
+    call->request =
+        (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&call->raw)};
+    call->request.identity.origin.client = is_of_client; /* only then is it rehearsed before it is proposed */
+    sim_member_submit(host->member, &call->request);
+}
+
+static uint32_t complete(struct host *host, struct call *call)
+{
+    while (!call->answered) run_once(host);
+    return call->checksum;
+}
+
+static uint32_t ask(struct host *host, enum node_operation operation, const ProtobufCMessage *message)
+{
+    struct call call;
+    submit(host, &call, operation, message, true);
+    return complete(host, &call);
+}
+
+static ProtobufCBinaryData key_of(uint64_t number)
+{
+    static char keys[KEYS + 1][8];
+    snprintf(keys[number], sizeof(keys[0]), "k%02u", (unsigned)number);
+    return message_binary(bytes_from_string(keys[number]));
+}
+
+static ProtobufCBinaryData value_of(uint64_t number)
+{
+    static uint8_t values[4][VALUE_SIZE];
+    values[number % 4][0] = (uint8_t)(number % 4);
+    return message_binary(bytes_of(values[number % 4], VALUE_SIZE));
+}
+
+static Etcdserverpb__PutRequest put_of(uint64_t key, uint64_t value)
+{
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = key_of(key);
+    put.value = value_of(value);
+    return put;
+}
+
+static void put_key(struct host *host, uint64_t key, int64_t lease)
+{
+    Etcdserverpb__PutRequest put = put_of(key, key);
+    put.lease = lease;
+    ask(host, NODE_PUT, &put.base);
+}
+
+static void grant_lease(struct host *host)
+{
+    Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    grant.id = LEASE;
+    grant.ttl = 1000000;
+    ask(host, NODE_LEASE_GRANT, &grant.base);
+}
+
+static void start(struct host *host)
+{
+    struct node_limits limits = node_limits_default();
+    limits.residency_time = HOUR; /* the simulated cache does not keep what was fetched */
+    limits.range_slice = 4;
+    const struct sim_member_options options = {
+        .seed = 1,
+        .name = "m",
+        .initial_cluster = "m=http://127.0.0.1:2380",
+        .peer_urls = "http://127.0.0.1:2380",
+        .limits = &limits,
+        .logger = &log_discard,
+        .on_reply = on_reply,
+        .on_watch = on_watch,
+    };
+    *host = (struct host){.now = 1000000};
+    host->disk = fs_sim_new(&(const struct fs_sim_options){.seed = 1, .file_size = UINT64_C(1) << 34});
+    host->member = sim_member_new(&options, host->disk);
+    must(sim_member_start(host->member, host->now));
+    host->node = sim_member_node(host->member);
+    grant_lease(host);
+    for (unsigned i = 0; i < KEYS; i++) put_key(host, i, i % 4 == 1 ? LEASE : 0);
+}
+
+static void stop(struct host *host)
+{
+    must(sim_member_stop(host->member, host->now));
+    sim_member_free(host->member);
+    fs_sim_free(host->disk);
+}
+
+/* Afterwards all rows are in the file, and no page is cached. */
+static void evict(struct host *host)
+{
+    while (backend_pending_operations(host->node->backend) > 0 || backend_in_flight(host->node->backend))
+        run_once(host);
+    fs_sim_evict(host->disk, 1);
+    node_forget_residency(host->node);
+}
+
+/* Runs the member once. The fetches that this begins take so long, but later ones do not. */
+static void run_with_slow_fetches(struct host *host, int64_t time)
+{
+    sim_member_stall_database(host->member, host->now + time);
+    run_once(host);
+    sim_member_stall_database(host->member, 0);
+}
+
+static void watch(struct host *host, struct watcher *watcher, uint64_t from, uint64_t to, int64_t revision)
+{
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    create.key = key_of(from);
+    create.range_end = key_of(to);
+    create.start_revision = revision;
+    create.prev_kv = true;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    *watcher = (struct watcher){.stream = node_watch_open(host->node, watcher)};
+    node_watch_request(host->node, watcher->stream, &(const struct node_identity){0}, &request);
+    sim_member_wake(host->member);
+}
+
+static Etcdserverpb__RangeRequest range_of(uint64_t from, uint64_t to)
+{
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    range.key = key_of(from);
+    if (to > from + 1) range.range_end = key_of(to);
+    range.serializable = true;
+    return range;
+}
+
+/* ---- who waits ---- */
+
+/* The request gets a slow page. Meanwhile a write is applied, and a get and a list get other pages. */
+static void expect_to_wait_alone(enum node_operation operation, const ProtobufCMessage *message,
+                                 bool is_watched)
+{
+    struct host host;
+    struct call slow;
+    struct watcher watcher;
+    const Etcdserverpb__RangeRequest get = range_of(10, 11), list = range_of(12, KEYS);
+    start(&host);
+    if (is_watched) watch(&host, &watcher, 0, 2, 0);
+    evict(&host);
+    ask(&host, NODE_RANGE, &get.base); /* so that the branch pages are cached */
+
+    submit(&host, &slow, operation, message, true);
+    run_with_slow_fetches(&host, 2 * SECOND);
+    put_key(&host, 11, 0);
+    ask(&host, NODE_RANGE, &get.base);
+    ask(&host, NODE_RANGE, &list.base);
+    assert_false(slow.answered);
+
+    complete(&host, &slow);
+    assert_int_equal(slow.request.error, API_OK);
+    if (is_watched) node_watch_close(host.node, watcher.stream);
+    stop(&host);
+}
+
+static void a_request_waits_for_its_page_alone(void **state)
+{
+    (void)state;
+    Etcdserverpb__RangeRequest range = range_of(0, 8);
+    expect_to_wait_alone(NODE_RANGE, &range.base, false);
+
+    Etcdserverpb__PutRequest put = put_of(0, 1);
+    expect_to_wait_alone(NODE_PUT, &put.base, true);
+    put.prev_kv = true;
+    expect_to_wait_alone(NODE_PUT, &put.base, false);
+
+    Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    deletion.key = key_of(0);
+    deletion.range_end = key_of(4);
+    expect_to_wait_alone(NODE_DELETE_RANGE, &deletion.base, true);
+
+    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    revoke.id = LEASE;
+    expect_to_wait_alone(NODE_LEASE_REVOKE, &revoke.base, true);
+
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares[] = {&compare};
+    Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT, *operations[] = {&operation};
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    compare.key = key_of(0);
+    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    operation.request_range = &range;
+    range = range_of(10, 11);
+    txn.compare = compares;
+    txn.failure = operations;
+    txn.n_compare = txn.n_failure = 1;
+    expect_to_wait_alone(NODE_TXN, &txn.base, false);
+    operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    operation.request_put = &put;
+    put = put_of(9, 1);
+    expect_to_wait_alone(NODE_TXN, &txn.base, false);
+}
+
+static void many_requests_for_one_slow_page_leave_fetches_for_others(void **state)
+{
+    struct host host;
+    static struct call slow[4 * NODE_FETCHES];
+    const Etcdserverpb__RangeRequest first = range_of(0, 1), middle = range_of(10, 11),
+                                     last = range_of(20, 21);
+    (void)state;
+    start(&host);
+    evict(&host);
+    ask(&host, NODE_RANGE, &middle.base);
+    host.node->config.limits.range_slice = 10000; /* so that one run serves them all */
+    for (size_t i = 0; i < 4 * NODE_FETCHES; i++) submit(&host, &slow[i], NODE_RANGE, &first.base, true);
+    run_with_slow_fetches(&host, 2 * SECOND);
+
+    ask(&host, NODE_RANGE, &last.base);
+    for (size_t i = 0; i < 4 * NODE_FETCHES; i++) assert_false(slow[i].answered);
+    for (size_t i = 0; i < 4 * NODE_FETCHES; i++) complete(&host, &slow[i]);
+    stop(&host);
+}
+
+static void a_write_whose_page_never_comes_times_out_without_effect(void **state)
+{
+    struct host host;
+    struct call call;
+    Etcdserverpb__PutRequest put = put_of(0, 1);
+    (void)state;
+    put.prev_kv = true;
+    start(&host);
+    evict(&host);
+    int64_t revision = mvcc_revision(host.node->store), page_comes = host.now + MINUTE;
+    submit(&host, &call, NODE_PUT, &put.base, true);
+    run_with_slow_fetches(&host, MINUTE);
+
+    assert_int_equal(complete(&host, &call), API_ERROR_TIMEOUT);
+    assert_true(host.now < page_comes);
+    while (host.now < page_comes + SECOND) run_once(&host);
+    assert_int_equal(mvcc_revision(host.node->store), revision);
+    stop(&host);
+}
+
+static void a_watcher_catches_up_while_another_waits_for_its_page(void **state)
+{
+    struct host host;
+    struct watcher slow, quick;
+    const Etcdserverpb__RangeRequest last = range_of(KEYS - 4, KEYS);
+    (void)state;
+    start(&host);
+    evict(&host);
+    ask(&host, NODE_RANGE, &last.base);
+    watch(&host, &slow, 0, KEYS, 2);
+    run_with_slow_fetches(&host, 2 * SECOND);
+
+    watch(&host, &quick, 0, KEYS, mvcc_revision(host.node->store));
+    while (quick.events == 0) run_once(&host);
+    assert_int_equal(slow.events, 0);
+    while (slow.events < KEYS) run_once(&host);
+    node_watch_close(host.node, slow.stream);
+    node_watch_close(host.node, quick.stream);
+    stop(&host);
+}
+
+/* Each would otherwise take its own fetch, one after the other. */
+static void queued_entries_get_their_pages_together(void **state)
+{
+    struct host host;
+    struct call calls[KEYS];
+    Etcdserverpb__PutRequest puts[KEYS];
+    (void)state;
+    start(&host);
+    evict(&host);
+    for (unsigned i = 0; i < KEYS; i++) {
+        puts[i] = put_of(KEYS - 1 - i, 0);
+        puts[i].value.len = 0;
+        puts[i].ignore_value = true;
+    }
+    ask(&host, NODE_PUT, &puts[0].base);
+
+    uint64_t before = metric_read(&host.node->metrics.cache_misses);
+    for (unsigned i = 1; i < KEYS; i++) submit(&host, &calls[i], NODE_PUT, &puts[i].base, false);
+    for (unsigned i = 1; i < KEYS; i++) complete(&host, &calls[i]);
+    assert_in_range(metric_read(&host.node->metrics.cache_misses) - before, 0, KEYS / 4);
+    stop(&host);
+}
+
+/* ---- random transactions, with and without a cache ---- */
+
+struct maker {
+    struct rng rng;
+    struct arena *arena;
+    int64_t revision;
+    uint64_t next_key; /* a transaction may change each key only once */
+};
+
+#define NEW(maker, type, init)                                                                               \
+    ((type *)memcpy(arena_alloc((maker)->arena, sizeof(type)), &(type)init, sizeof(type)))
+
+static bool sometimes(struct maker *maker)
+{
+    return rng_chance(&maker->rng, 1, 3);
+}
+
+static Etcdserverpb__RangeRequest *some_range(struct maker *maker)
+{
+    Etcdserverpb__RangeRequest *range = arena_alloc(maker->arena, sizeof(*range));
+    uint64_t from = rng_below(&maker->rng, KEYS);
+    *range = range_of(from, from + rng_below(&maker->rng, KEYS - from + 1));
+    range->limit = (int64_t)rng_below(&maker->rng, 4);
+    range->keys_only = sometimes(maker);
+    range->sort_order = (unsigned)rng_below(&maker->rng, 3);
+    if (sometimes(maker)) range->sort_target = (unsigned)rng_below(&maker->rng, 5);
+    if (sometimes(maker)) range->revision = maker->revision - (int64_t)rng_below(&maker->rng, 10);
+    if (sometimes(maker)) range->max_mod_revision = maker->revision - (int64_t)rng_below(&maker->rng, 20);
+    return range;
+}
+
+static Etcdserverpb__PutRequest *some_put(struct maker *maker)
+{
+    Etcdserverpb__PutRequest *put = arena_alloc(maker->arena, sizeof(*put));
+    *put = put_of(maker->next_key++, rng_next(&maker->rng));
+    put->prev_kv = sometimes(maker);
+    put->ignore_lease = rng_chance(&maker->rng, 1, 8);
+    return put;
+}
+
+static Etcdserverpb__DeleteRangeRequest *some_delete(struct maker *maker)
+{
+    Etcdserverpb__DeleteRangeRequest *deletion =
+        NEW(maker, Etcdserverpb__DeleteRangeRequest, ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT);
+    deletion->key = key_of(maker->next_key++);
+    if (sometimes(maker) && maker->next_key + 2 <= KEYS) deletion->range_end = key_of(maker->next_key += 2);
+    deletion->prev_kv = sometimes(maker);
+    return deletion;
+}
+
+static Etcdserverpb__Compare *some_compare(struct maker *maker)
+{
+    Etcdserverpb__Compare *compare = NEW(maker, Etcdserverpb__Compare, ETCDSERVERPB__COMPARE__INIT);
+    compare->key = key_of(rng_below(&maker->rng, KEYS));
+    if (sometimes(maker)) compare->range_end = key_of(KEYS);
+    compare->target = (unsigned)rng_below(&maker->rng, 5);
+    compare->result = (unsigned)rng_below(&maker->rng, 4);
+    compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
+    compare->value = value_of(rng_next(&maker->rng));
+    return compare;
+}
+
+static Etcdserverpb__TxnRequest *some_txn(struct maker *maker, bool may_nest);
+
+static Etcdserverpb__RequestOp *some_operation(struct maker *maker, bool may_nest)
+{
+    Etcdserverpb__RequestOp *operation = NEW(maker, Etcdserverpb__RequestOp, ETCDSERVERPB__REQUEST_OP__INIT);
+    uint64_t kind = maker->next_key < KEYS ? rng_below(&maker->rng, may_nest ? 8 : 7) : 0;
+    if (kind < 3) {
+        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+        operation->request_range = some_range(maker);
+    } else if (kind < 6) {
+        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+        operation->request_put = some_put(maker);
+    } else if (kind < 7) {
+        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+        operation->request_delete_range = some_delete(maker);
+    } else {
+        operation->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
+        operation->request_txn = some_txn(maker, false);
+    }
+    return operation;
+}
+
+static Etcdserverpb__TxnRequest *some_txn(struct maker *maker, bool may_nest)
+{
+    enum { MOST = 3 };
+    Etcdserverpb__TxnRequest *txn = NEW(maker, Etcdserverpb__TxnRequest, ETCDSERVERPB__TXN_REQUEST__INIT);
+    txn->compare = arena_alloc(maker->arena, MOST * sizeof(void *));
+    txn->success = arena_alloc(maker->arena, MOST * sizeof(void *));
+    txn->failure = arena_alloc(maker->arena, MOST * sizeof(void *));
+    for (uint64_t n = rng_below(&maker->rng, MOST); n > 0; n--)
+        txn->compare[txn->n_compare++] = some_compare(maker);
+    while (txn->n_success < MOST) txn->success[txn->n_success++] = some_operation(maker, may_nest);
+    while (txn->n_failure < MOST) txn->failure[txn->n_failure++] = some_operation(maker, may_nest);
+    return txn;
+}
+
+static void expect_same_events(struct host *cold, struct watcher *watcher, const struct watcher *expected)
+{
+    while (watcher->events < expected->events) run_once(cold);
+    assert_int_equal(watcher->checksum, expected->checksum);
+    node_watch_close(cold->node, watcher->stream);
+}
+
+static void a_cold_member_answers_like_a_warm_one(void **state)
+{
+    enum { ROUNDS = 1500 };
+    struct host warm, cold;
+    struct watcher expected, synced, late;
+    struct maker maker = {.arena = arena_new()};
+    (void)state;
+    rng_init(&maker.rng, 1);
+    start(&warm);
+    start(&cold);
+    int64_t first = mvcc_revision(warm.node->store) + 1;
+    watch(&warm, &expected, 4, 10, 0);
+    watch(&cold, &synced, 4, 10, 0);
+
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct call call;
+        arena_reset(maker.arena);
+        maker.revision = mvcc_revision(warm.node->store);
+        maker.next_key = rng_below(&maker.rng, KEYS);
+        const Etcdserverpb__TxnRequest *txn = some_txn(&maker, true);
+        evict(&cold);
+        submit(&cold, &call, NODE_TXN, &txn->base, round % 4 == 0);
+        assert_int_equal(complete(&cold, &call), ask(&warm, NODE_TXN, &txn->base));
+    }
+    assert_true(metric_read(&cold.node->metrics.cache_misses) > ROUNDS);
+    assert_true(expected.events > ROUNDS / 10);
+    expect_same_events(&cold, &synced, &expected);
+
+    evict(&cold);
+    watch(&cold, &late, 4, 10, first);
+    expect_same_events(&cold, &late, &expected);
+    node_watch_close(warm.node, expected.stream);
+    stop(&warm);
+    stop(&cold);
+    arena_free(maker.arena);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_request_waits_for_its_page_alone),
+        cmocka_unit_test(many_requests_for_one_slow_page_leave_fetches_for_others),
+        cmocka_unit_test(a_write_whose_page_never_comes_times_out_without_effect),
+        cmocka_unit_test(a_watcher_catches_up_while_another_waits_for_its_page),
+        cmocka_unit_test(queued_entries_get_their_pages_together),
+        cmocka_unit_test(a_cold_member_answers_like_a_warm_one),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
