@@ -148,6 +148,12 @@ struct error *backend_get_revision(struct backend *backend, struct bytes key, co
     return error_new(ERROR_CORRUPT, "a row is missing or damaged");
 }
 
+bool backend_want_revision(struct backend *backend, struct bytes key)
+{
+    (void)backend, (void)key;
+    return true;
+}
+
 /* Leaves all rows to backend_get, which can fail. */
 void backend_multi_get(struct backend *backend, enum backend_bucket id, const struct bytes *keys,
                        size_t count, struct bytes *values)
