@@ -65,6 +65,7 @@ struct bolt_options {
     /* Open the file even if its rows do not match their checksum, to recover what is left. */
     bool any_rows;
     bool verify_later; /* leave bolt_verify to the caller */
+    bool is_passing;   /* bolt_check removes the leaves that it had to read from the page cache again */
     /* Lock the file: exclusively, or shared if read_only. If another process holds the lock, this returns
      * ERROR_LOCKED at once. */
     bool lock;

@@ -134,8 +134,13 @@ static void check_tree(struct check *check, uint64_t id, struct range range, uns
                   BOLT_DEPTH_MAX);
         return;
     }
-    if (is_violation(check, bolt_tx_page(check->tx, id, &page))) return;
-    if (first_reference(check, &page)) check_elements(check, &page, range, depth, nesting);
+    if (is_violation(check, bolt_tx_page(check->tx, id, &page)) || !first_reference(check, &page)) return;
+
+    struct bolt_extents borrowed = {0};
+    if (check->tx->db->is_passing && !page.leaf) bolt_fetch_leaves(check->tx, &page, &borrowed);
+    check_elements(check, &page, range, depth, nesting);
+    bolt_give_back(check->tx, &borrowed, 0);
+    free(borrowed.items);
 }
 
 static void check_bucket(struct check *check, const struct element *element, unsigned nesting)

@@ -217,6 +217,7 @@ struct error *bolt_open(struct fs *fs, const char *path, const struct bolt_optio
     db->read_only = options->read_only;
     db->no_sync = options->no_sync;
     db->any_rows = options->any_rows;
+    db->is_passing = options->is_passing;
     db->initial_map_size = options->initial_map_size;
     db->limits_resident = limits_resident;
     db->arena = arena_new();

@@ -65,6 +65,7 @@ struct bolt {
     bool read_only;
     bool no_sync;
     bool any_rows;
+    bool is_passing;
     bool limits_resident;
     _Atomic uint32_t windows[BOLT_WINDOWS]; /* the resident ones, each at its number modulo BOLT_WINDOWS */
     uint64_t initial_map_size;
@@ -134,6 +135,8 @@ bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages);
  * tx->residency waits. */
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
     __attribute__((warn_unused_result));
+/* Fetches the children of a branch if they are leaves, and otherwise does nothing. */
+void bolt_fetch_leaves(const struct bolt_tx *tx, const struct page *branch, struct bolt_extents *borrowed);
 /* Like bolt_fetch, but does not wait. */
 void bolt_begin_fetch(const struct bolt_tx *tx, struct bolt_extent extent, struct bolt_extents *borrowed);
 

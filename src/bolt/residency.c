@@ -257,6 +257,42 @@ void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct b
     }
 }
 
+/* A branch does not say how long its children are. A small gap between two is probably the rest of the first. */
+static void append_child(struct bolt_extents *extents, struct bolt_extent child)
+{
+    struct bolt_extent *last = extents->count > 0 ? &extents->items[extents->count - 1] : NULL;
+    if (last != NULL && child.first >= end_of(*last) && child.first < end_of(*last) + GAP_MAX)
+        last->count = end_of(child) - last->first;
+    else
+        ARRAY_ADD(extents->items, extents->count, child);
+}
+
+static bool is_leaf(const struct bolt_tx *tx, uint64_t id)
+{
+    struct page page;
+    if (id >= tx->meta.high_water) return false;
+    begin_reading(tx, blocks_of(tx, id, 1));
+    return call_succeeds(page_open(&page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id)) &&
+           page.leaf;
+}
+
+void bolt_fetch_leaves(const struct bolt_tx *tx, const struct page *branch, struct bolt_extents *borrowed)
+{
+    struct bolt_extents spans = {0}, leaves = {0};
+    struct element child = {0};
+    if (!page_locate(branch, 0, &child) || !is_leaf(tx, child.child)) return;
+    for (uint32_t i = 0; i < branch->count && page_locate(branch, i, &child); i++) {
+        if (child.child >= tx->meta.high_water) break;
+        append_child(&spans, blocks_of(tx, child.child, 1));
+        ARRAY_ADD(leaves.items, leaves.count, blocks_of(tx, child.child, 1));
+    }
+
+    bolt_fetch(tx, &spans, borrowed);  /* in few large reads */
+    bolt_fetch(tx, &leaves, borrowed); /* what is left of long pages */
+    free(spans.items);
+    free(leaves.items);
+}
+
 /* The kernel keeps a page for as long as it is mapped. */
 static void evict(const struct bolt_tx *tx, struct bolt_extent extent)
 {

@@ -455,9 +455,7 @@ static struct error *fill_and_rename(struct making *making)
     uint8_t digest[SNAPSHOT_DIGEST_SIZE];
     TRY(snapshot_file_save(making->file, making->source, digest));
     TRY(reopen_for_reading(making));
-    if (goes_on(making)) TRY(snapshot_file_verify(fs, making->part, false));
-    /* The backup must not push the database out of the page cache. */
-    fs_file_advise(making->file, 0, INT64_MAX, FS_DONT_NEED);
+    if (goes_on(making)) TRY(snapshot_file_verify_uncached(fs, making->part));
     if (!goes_on(making)) return error_new(ERROR_CANCELED, "it was canceled");
     TRY(write_digest(making, digest));
     return fs_rename(fs, making->part, making->path);

@@ -52,9 +52,10 @@ static struct error *check(const struct bolt_tx *tx)
     return error;
 }
 
-static struct error *open_image(struct fs *fs, const char *path, struct bolt **bolt, struct bolt_tx **tx)
+static struct error *open_image(struct fs *fs, const char *path, bool is_passing, struct bolt **bolt,
+                                struct bolt_tx **tx)
 {
-    const struct bolt_options options = {.read_only = true};
+    const struct bolt_options options = {.read_only = true, .is_passing = is_passing};
     struct error *error = bolt_open(fs, path, &options, bolt);
     if (error_is(error, ERROR_CORRUPT)) error = error_wrap(error, "invalid database");
     if (error != NULL) return error;
@@ -145,7 +146,7 @@ struct error *snapshot_file_status(struct fs *fs, const char *path, struct snaps
     struct bolt *bolt;
     struct bolt_tx *tx;
     *status = (struct snapshot_status){0};
-    TRY(open_image(fs, path, &bolt, &tx));
+    TRY(open_image(fs, path, false, &bolt, &tx));
     struct survey survey = {.status = status, .arena = arena_new()};
     struct error *error = survey_all(&survey, tx);
     HASH_CLEAR(hh, survey.live);
@@ -161,6 +162,7 @@ struct copy {
     EVP_MD_CTX *digest;
     uint64_t size; /* of the pages, without the digest */
     bool has_digest;
+    bool is_passing; /* `from` is to leave the page cache */
 };
 
 static struct error *copy_pages(struct copy *copy)
@@ -177,6 +179,7 @@ static struct error *copy_pages(struct copy *copy)
         if (error == NULL && copy->to.file != NULL) error = fs_output_write(&copy->to, chunk, read);
         EVP_DigestUpdate(copy->digest, chunk, read);
         offset += read;
+        if (copy->is_passing) fs_file_advise(copy->from, 0, offset, FS_DONT_NEED);
     }
     free(chunk);
     return error == NULL && copy->to.file != NULL ? fs_file_sync(copy->to.file) : error;
@@ -245,18 +248,18 @@ static struct error *copy_file(struct fs *fs, const char *from, const char *to, 
     return error;
 }
 
-static struct error *check_pages(struct fs *fs, const char *path)
+static struct error *check_pages(struct fs *fs, const char *path, bool is_passing)
 {
     struct bolt *bolt;
     struct bolt_tx *tx;
-    TRY(open_image(fs, path, &bolt, &tx));
+    TRY(open_image(fs, path, is_passing, &bolt, &tx));
     return close_image(bolt, tx, check(tx));
 }
 
 struct error *snapshot_file_copy(struct fs *fs, const char *from, const char *to, bool skip_digest)
 {
     TRY(copy_file(fs, from, to, skip_digest));
-    return skip_digest ? check_pages(fs, to) : NULL;
+    return skip_digest ? check_pages(fs, to, false) : NULL;
 }
 
 struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool skip_digest)
@@ -264,7 +267,7 @@ struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool sk
     struct fs_file *file = NULL;
     uint64_t size = 0;
     TRY(copy_file(fs, path, NULL, skip_digest));
-    if (skip_digest) TRY(check_pages(fs, path));
+    if (skip_digest) TRY(check_pages(fs, path, false));
     TRY(fs_open(fs, path, FS_WRITE, &file));
     struct error *error = fs_file_size(file, &size);
     if (error == NULL && snapshot_file_has_digest(size))
@@ -277,7 +280,18 @@ struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool sk
 struct error *snapshot_file_verify(struct fs *fs, const char *path, bool skip_digest)
 {
     TRY(copy_file(fs, path, NULL, skip_digest));
-    return check_pages(fs, path);
+    return check_pages(fs, path, false);
+}
+
+struct error *snapshot_file_verify_uncached(struct fs *fs, const char *path)
+{
+    struct copy copy = {.is_passing = true};
+    TRY(fs_open(fs, path, FS_READ, &copy.from));
+    struct error *error = copy_opened(&copy, fs, NULL, false);
+    if (error == NULL) error = check_pages(fs, path, true);
+    fs_file_advise(copy.from, 0, INT64_MAX, FS_DONT_NEED); /* the branch pages */
+    error_free(fs_file_close(copy.from));
+    return error;
 }
 
 /* ---- saving ---- */
@@ -310,7 +324,7 @@ static struct error *save_all(struct save *save, const struct snapshot_source *s
 struct error *snapshot_file_save(struct fs_file *file, const struct snapshot_source *source,
                                  uint8_t digest[SNAPSHOT_DIGEST_SIZE])
 {
-    struct save save = {.file.file = file,
+    struct save save = {.file = {.file = file, .is_uncached = true},
                         .pages = EVP_MD_CTX_new(),
                         .whole = EVP_MD_CTX_new(),
                         .chunk = mem_alloc(COPY_CHUNK)};

@@ -40,6 +40,11 @@ struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool sk
 struct error *snapshot_file_verify(struct fs *fs, const char *path, bool skip_digest)
     __attribute__((warn_unused_result));
 
+/* The same beside a running member, whose database must keep its place in the page cache: the file passes through
+ * the cache a few megabytes at a time. It must have a digest. */
+struct error *snapshot_file_verify_uncached(struct fs *fs, const char *path)
+    __attribute__((warn_unused_result));
+
 /* The image of a database (bolt/bolt.h), which is read once from its beginning to its end. */
 struct snapshot_source {
     uint64_t size;
@@ -50,7 +55,7 @@ struct snapshot_source {
 };
 
 /* Writes the image and its digest to an empty file, and syncs it. `digest` receives the SHA-256 of the whole
- * file, as printed by sha256sum. After an error the file may be incomplete. */
+ * file, as printed by sha256sum. The file does not stay in the page cache. After an error it may be incomplete. */
 struct error *snapshot_file_save(struct fs_file *file, const struct snapshot_source *source,
                                  uint8_t digest[SNAPSHOT_DIGEST_SIZE]) __attribute__((warn_unused_result));
 

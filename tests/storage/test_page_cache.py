@@ -1,5 +1,5 @@
 """Reads of a database that is not in the page cache are set aside and give the same answers.
-Neither a backup nor the log is left in the cache."""
+Neither a backup nor the log is left in the cache, nor what a backup or a hash has read."""
 import ctypes
 import mmap
 import os
@@ -86,8 +86,8 @@ def filled(module_sandbox):
 
 @pytest.fixture
 def restarted(filled):
-    """It has mapped almost nothing yet, and it commits no more. A commit, such as those that follow each start, would touch
-    an evicted page, and the kernel would load all around it: with some disks, the whole database."""
+    """It has mapped almost nothing yet, and it commits no more. A commit, such as those that follow each start, would load
+    evicted pages."""
     member, _ = filled
     member.start("--backend-batch-interval=1h")
     wait_for("the first commit is over", lambda: are_at_rest([member.pid]))
@@ -110,6 +110,19 @@ def test_a_read_from_the_disk_is_set_aside_and_gives_the_same_answer(filled, res
 def test_a_backup_is_not_left_in_the_cache(restarted, sandbox):
     restarted.ctl("snapshot", "save", sandbox.path("backup"))
     assert cached_share(sandbox.path("backup")) < 0.5
+
+
+@pytest.mark.parametrize("job", ["snapshot", "hash_kv", "hash"])
+def test_a_pass_over_the_database_does_not_leave_it_in_the_cache(restarted, sandbox, job):
+    evict(restarted.db, leaving=0.5, end=KEYS * VALUE)
+    before = cached_share(restarted.db, end=KEYS * VALUE)
+    if job == "snapshot":
+        restarted.ctl("snapshot", "save", sandbox.path("backup"))
+    elif job == "hash_kv":
+        restarted.client.hash_kv()
+    else:
+        restarted.client.raw("/etcdserverpb.Maintenance/Hash", b"")
+    wait_for("its pages leave the cache", lambda: cached_share(restarted.db, end=KEYS * VALUE) < before + 0.25)
 
 
 def test_the_log_neither_caches_nor_reads_the_zeros_that_it_overwrites(member):

@@ -204,6 +204,28 @@ static void a_pass_gives_back_what_it_has_borrowed(void **state)
     bolt_residency_clear(&residency);
 }
 
+static void fail_at_violation(void *context, const char *violation)
+{
+    (void)context;
+    fail_msg("%s", violation);
+}
+
+static void a_passing_check_keeps_few_pages(void **state)
+{
+    struct bolt_tx *tx;
+    uint64_t violations;
+    (void)state;
+    disk.db->is_passing = true;
+    must(bolt_begin_read(disk.db, &tx));
+    must(bolt_check(tx, fail_at_violation, NULL, &violations));
+    bolt_end_read(tx);
+
+    size_t kept = 0;
+    for (size_t block = 0; block < file_blocks(); block++) kept += disk.is_cached[block];
+    assert_in_range(kept, 0, MEGABYTE);
+    assert_in_range(disk.blocks_read, file_blocks() * 9 / 10, file_blocks() * 11 / 10);
+}
+
 int main(void)
 {
 #define test(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -214,6 +236,7 @@ int main(void)
         test(a_writer_asks_for_just_the_pages_that_it_changes),
         test(an_image_leaves_the_cache_as_it_was),
         test(a_pass_gives_back_what_it_has_borrowed),
+        test(a_passing_check_keeps_few_pages),
     };
     return cmocka_run_group_tests_name("bolt_residency", tests, NULL, NULL);
 }

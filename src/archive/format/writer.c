@@ -582,16 +582,12 @@ static struct error *name_base(struct writer *writer, struct changes_mark *mark)
     struct fs *fs = writer->config.fs;
     const struct archive_series *series = &writer->series;
     struct changes_mark found;
-    struct fs_file *file;
-    TRY(snapshot_file_verify(fs, writer->part, false));
+    TRY(snapshot_file_verify_uncached(fs, writer->part));
     TRY(rows_read_file_mark(fs, writer->part, &found));
     mark->position.revision = found.position.revision;
     mark->digest = found.digest;
     if (series->change_count > 0 && found.position.revision < series->changes[0].position.revision)
         return error_new(ERROR_UNAVAILABLE, "the snapshot is from a member that lags behind");
-    TRY(fs_open(fs, writer->part, FS_READ, &file));
-    fs_file_advise(file, 0, INT64_MAX, FS_DONT_NEED); /* keep the page cache for the database */
-    error_free(fs_file_close(file));
     const struct series_file base = {.position = mark->position, .steady = mark->steady, .time = mark->time};
     expire_listing(writer);
     TRY(fs_rename(fs, writer->part, path_of(writer, &base)));

@@ -46,7 +46,7 @@ bool redundant_backups_remove_duplicate(const struct writer_config *place)
     for (size_t i = 1; i < count && exists; i++) {
         if (!have_same_data(place->fs, &backups[i - 1], &backups[i])) continue;
 
-        struct error *damage = snapshot_file_verify(place->fs, backups[i].path, false);
+        struct error *damage = snapshot_file_verify_uncached(place->fs, backups[i].path);
         if (damage == NULL || error_is(damage, ERROR_CORRUPT)) {
             const struct redundant_backup *spare = &backups[damage == NULL ? i - 1 : i];
             backup_remove(place->fs, spare->path);

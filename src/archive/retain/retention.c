@@ -330,7 +330,7 @@ static bool has_sound_base(const struct survey *survey)
 {
     assert(survey->own.base_count > 0);
     const char *path = survey->own.bases[survey->own.base_count - 1].path;
-    return call_succeeds(path == NULL ? NULL : snapshot_file_verify(survey->place->fs, path, false));
+    return call_succeeds(path == NULL ? NULL : snapshot_file_verify_uncached(survey->place->fs, path));
 }
 
 /* Removes full backups that the newest generation can restore, if that frees enough space to keep that

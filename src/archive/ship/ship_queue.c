@@ -205,7 +205,7 @@ static struct error *check_whole(struct fs *fs, const struct item *item)
     if (extension == NULL) return NULL;
     struct error *error = NULL;
     if (strcmp(extension, BACKUP_DIGEST) != 0)
-        error = snapshot_file_verify(fs, item->path, false);
+        error = snapshot_file_verify_uncached(fs, item->path);
     else if (fs_size_or_zero(fs, item->path) == 0)
         error = error_new(ERROR_CORRUPT, "it is empty");
     return error == NULL ? NULL : error_wrap(error, "%s", item->path);
