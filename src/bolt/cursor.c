@@ -215,16 +215,16 @@ static struct error *pass(struct bolt_cursor *cursor, struct bolt_cursor_frame *
     return NULL;
 }
 
-/* A cursor has missed a child of this frame. The next children may lie anywhere in the file, so only here can they be
+/* A cursor has missed a leaf below this frame. The next leaves may lie anywhere in the file, so only here can they be
  * fetched along with it. */
-static void miss_next_children(const struct bolt_cursor *cursor, const struct bolt_cursor_frame *frame)
+static void miss_next_leaves(const struct bolt_cursor *cursor, const struct bolt_cursor_frame *frame)
 {
     const struct bolt_tx *tx = cursor->bucket.tx;
     struct page page = frame_page(frame);
     struct element element = {0};
     uint32_t last = MIN(frame->index + tx->residency->pages_ahead, frame->count - 1);
     for (uint32_t i = frame->index + 1; i <= last && page_locate(&page, i, &element); i++)
-        (void)bolt_may_touch(tx, element.child, 1);
+        bolt_want_page(tx, element.child);
 }
 
 /* Descends from the lowest frame, whose index is set, to the first row below it (or the last one, when moving
@@ -252,8 +252,10 @@ static struct error *descend(struct bolt_cursor *cursor)
         /* A search for a row of the previous child would end up here instead. */
         if (cursor->direction > 0 && below->bound.size > 0 && bytes_compare(element.key, below->bound) <= 0)
             return out_of_order(frame);
+        bool follows_leaf = cursor->direction > 0 && below->bound.size > 0 && below->leaf;
         struct error *error = load_child(&cursor->bucket, &element, child, below);
-        if (error_is(error, ERROR_WOULD_BLOCK) && cursor->direction > 0) miss_next_children(cursor, frame);
+        if (error != NULL && error->kind == ERROR_WOULD_BLOCK && follows_leaf)
+            miss_next_leaves(cursor, frame);
         if (error != NULL) return error;
         low = element.key;
         below->index = cursor->direction > 0 || below->count == 0 ? 0 : below->count - 1;

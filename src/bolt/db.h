@@ -131,6 +131,8 @@ struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, ui
 /* Whether so many pages from `id` on are cached, for a reader that can do without them. Unless tx->residency
  * waits, it records a miss. */
 bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages);
+/* Records a page as missed unless it is cached, without reading ahead. Requires tx->residency. */
+void bolt_want_page(const struct bolt_tx *tx, uint64_t id);
 /* For a reader that needs them. If they are not cached, it returns ERROR_WOULD_BLOCK, or begins to read them if
  * tx->residency waits. */
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)

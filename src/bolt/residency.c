@@ -118,7 +118,7 @@ static bool is_cached(const struct bolt_tx *tx, uint64_t block)
 /* A scan skips the blocks that are free or cached. */
 static bool continues(struct bolt_extent run, uint64_t block)
 {
-    uint64_t gap = MIN(MAX(run.count, GAP_MAX), AHEAD_MAX);
+    uint64_t gap = MIN(MAX(run.count, GAP_MAX), SECTION_BLOCKS);
     return run.count > 0 && block >= end_of(run) && block < end_of(run) + gap;
 }
 
@@ -144,11 +144,26 @@ static bool was_just_missed(const struct bolt_extents *missed, struct bolt_exten
     return needed.first >= last.first && end_of(needed) <= end_of(last);
 }
 
+static bool is_worth_noting(const struct bolt_residency *residency, struct bolt_extent needed)
+{
+    return needed.count > 0 && residency->missed.count < BOLT_MISSED_MAX &&
+           !was_just_missed(&residency->missed, needed);
+}
+
 static void note_miss(struct bolt_residency *residency, struct bolt_extent needed)
 {
-    struct bolt_extents *missed = &residency->missed;
-    if (missed->count < BOLT_MISSED_MAX && !was_just_missed(missed, needed))
-        ARRAY_ADD(missed->items, missed->count, with_read_ahead(residency, needed));
+    if (is_worth_noting(residency, needed))
+        ARRAY_ADD(residency->missed.items, residency->missed.count, with_read_ahead(residency, needed));
+}
+
+/* A branch does not say how long its children are. A small gap between two is probably the rest of the first. */
+static void append_child(struct bolt_extents *extents, struct bolt_extent child)
+{
+    struct bolt_extent *last = extents->count > 0 ? &extents->items[extents->count - 1] : NULL;
+    if (last != NULL && child.first >= end_of(*last) && child.first < end_of(*last) + GAP_MAX)
+        last->count = end_of(child) - last->first;
+    else
+        ARRAY_ADD(extents->items, extents->count, child);
 }
 
 static void begin_reading(const struct bolt_tx *tx, struct bolt_extent extent)
@@ -182,6 +197,17 @@ bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
     struct bolt_extent needed = lacking(tx, id, pages);
     if (needed.count > 0 && !tx->residency->waits) note_miss(tx->residency, needed);
     return needed.count == 0;
+}
+
+void bolt_want_page(const struct bolt_tx *tx, uint64_t id)
+{
+    struct bolt_residency *residency = tx->residency;
+    struct bolt_extents *missed = &residency->missed;
+    struct bolt_extent needed = lacking(tx, id, 1), *run = &residency->runs[0];
+    if (!is_worth_noting(residency, needed)) return;
+
+    append_child(missed, needed);
+    if (continues(*run, needed.first)) run->count = end_of(needed) - run->first;
 }
 
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
@@ -255,16 +281,6 @@ void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct b
         for (size_t i = from; i < to; i++) complete_page(tx, &extents->items[i], borrowed);
         for (size_t i = from; i < to; i++) touch(tx, extents->items[i]);
     }
-}
-
-/* A branch does not say how long its children are. A small gap between two is probably the rest of the first. */
-static void append_child(struct bolt_extents *extents, struct bolt_extent child)
-{
-    struct bolt_extent *last = extents->count > 0 ? &extents->items[extents->count - 1] : NULL;
-    if (last != NULL && child.first >= end_of(*last) && child.first < end_of(*last) + GAP_MAX)
-        last->count = end_of(child) - last->first;
-    else
-        ARRAY_ADD(extents->items, extents->count, child);
 }
 
 static bool is_leaf(const struct bolt_tx *tx, uint64_t id)

@@ -40,7 +40,7 @@ enum {
 struct bolt_residency {
     struct bolt_extents missed; /* what to fetch. Each miss adds to it, and the owner empties it */
     bool waits;                 /* a miss is no error: the reader waits while the missed blocks are read */
-    uint32_t pages_ahead; /* a cursor that misses a page on its way forward also asks for so many more */
+    uint32_t pages_ahead; /* a cursor that misses a leaf on its way forward also asks for so many more */
     uint64_t questions;   /* to the kernel, since bolt_residency_expire */
     uint64_t waited;      /* how often a reader has waited */
 

@@ -47,7 +47,13 @@ static int set_up(void **state)
     must(bolt_open(fs_sim_fs(disk.sim), "/db", NULL, &disk.db));
     must(bolt_begin_write(disk.db, &tx));
     must(bolt_bucket_create(tx, BYTES_LITERAL("key"), &bucket));
-    for (unsigned i = 0; i < ROWS; i++) must(bolt_put(&bucket, revision_key(i, key), bytes_of(value, VALUE)));
+    for (unsigned i = 0; i < ROWS; i++) {
+        must(bolt_put(&bucket, revision_key(i, key), bytes_of(value, VALUE)));
+        if (i % 1000 != 999) continue;
+        must(bolt_commit(tx)); /* so that branches lie among the leaves, as in a member's file */
+        must(bolt_begin_write(disk.db, &tx));
+        bucket = must_open_bucket(tx, "key");
+    }
     must(bolt_commit(tx));
 
     disk.vtable = *disk.db->file->vtable;
@@ -199,6 +205,7 @@ static void a_pass_gives_back_what_it_has_borrowed(void **state)
     }
     bolt_give_back(tx, &borrowed, 0);
     assert_int_equal(cold_blocks_in_cache(), 0);
+    assert_in_range(disk.blocks_read, 1, file_blocks()); /* it has given back nothing that it still needed */
     bolt_end_read(tx);
     free(borrowed.items);
     bolt_residency_clear(&residency);
