@@ -145,7 +145,7 @@ void node_forget_residency(struct node *node)
  * are kept only long enough for the questions to take about a hundredth of the node's time. */
 static void expire_residency(struct node *node)
 {
-    enum { QUESTIONS_PER_PERIOD = 10, PERIODS_MAX = 1000 };
+    enum { QUESTIONS_PER_PERIOD = 2, PERIODS_MAX = 1000 };
     int64_t periods = (int64_t)MIN(1 + node->cache->residency.questions / QUESTIONS_PER_PERIOD, PERIODS_MAX);
     if (node->now - node->cache->residency_since >= periods * node->config.limits.residency_time)
         node_forget_residency(node);

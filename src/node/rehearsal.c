@@ -16,6 +16,7 @@
 #include "mvcc/kv_rehearse.h"
 #include "node/cost.h"
 #include "node/page_fetch.h"
+#include "node/propose.h"
 #include "node/snapshot.h"
 
 enum {
@@ -105,11 +106,18 @@ static bool can_read(const struct node *node)
 
 /* ---- before it is proposed ---- */
 
+/* Under full load with a warm cache, the rehearsal costs every write more than a rare miss would. */
+static bool is_worth_rehearsing(const struct node *node)
+{
+    enum { BUSY_PROPOSALS = 32 };
+    return node_cache_is_cold(node) || node_waiter_count(node) < BUSY_PROPOSALS;
+}
+
 bool node_write_waits_for_pages(struct node *node, struct node_request *request)
 {
     enum node_field field = node_operation_row(request->operation)->field;
-    if (!node_entry_reads_rows(field) || !can_read(node) || node_rows_of(request) > EARLY_ROWS_MAX ||
-        request->node.missed.fetches >= NODE_FETCHES_IN_A_ROW)
+    if (!is_worth_rehearsing(node) || !node_entry_reads_rows(field) || !can_read(node) ||
+        node_rows_of(request) > EARLY_ROWS_MAX || request->node.missed.fetches >= NODE_FETCHES_IN_A_ROW)
         return false;
 
     node_cached_begin(node);
