@@ -144,7 +144,8 @@ struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bu
                                  void *const contexts[BACKEND_PARTS_MAX]) __attribute__((warn_unused_result));
 
 /* Until it is called with NULL, backend_get, backend_scan and backend_hash_step return ERROR_WOULD_BLOCK
- * instead of waiting for the disk (bolt/residency.h). In between, reads must not move to another state. */
+ * instead of waiting for the disk, unless the residency says that they wait (bolt/residency.h). In between, reads must
+ * not move to another state. */
 void backend_set_residency(struct backend *backend, struct bolt_residency *residency);
 
 /* The checksum that the Hash RPC returns: of the names, keys and values in all buckets, as of the last commit

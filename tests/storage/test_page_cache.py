@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 import pytest
-from harness.client import range_op
+from harness.client import range_op, refusal
 from harness.sandbox import Sandbox
 from harness.waiting import are_at_rest, wait_for
 
@@ -105,6 +105,20 @@ def test_a_read_from_the_disk_is_set_aside_and_gives_the_same_answer(filled, res
     assert restarted.metric("etcd_disk_backend_commit_duration_seconds_count") == commits, "a commit may have filled the cache"
     assert restarted.metric("etcd_disk_backend_cache_misses_total") > misses
     assert restarted.metric("etcd_server_wait_seconds_total", **{"for": "pages"}) > 0 or read == "watch"  # which is no call that waits
+
+
+def test_a_cap_counts_old_values_that_are_not_in_the_cache(sandbox):
+    member = sandbox.member().start()
+    for number in range(KEYS):
+        member.client.put(b"/a/%d" % number, os.urandom(VALUE))
+    member.ctl("rule", "cap", "prefix:/a/", f"--bytes={KEYS * VALUE + VALUE // 2}", "--name=a")
+    member.stop()
+    member.start()
+    for number in range(0, KEYS, 8):
+        with member.db.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        member.client.put(b"/a/%d" % number, os.urandom(VALUE))  # it fits only in place of the old value
+    assert refusal(member.client.put, b"/a/new", os.urandom(VALUE))
 
 
 def test_a_backup_is_not_left_in_the_cache(restarted, sandbox):
