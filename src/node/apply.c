@@ -570,7 +570,8 @@ static struct error *apply_effects(struct node *node, const struct raft_entry *e
         skip_entry(node, entry);
     }
     if (entry->type != RAFT_ENTRY_NORMAL) node_note_member_change(node, entry->index);
-    if (entry->type == RAFT_ENTRY_NORMAL && is_empty) first_of_term(node);
+    /* A new leader may still be applying earlier terms, and does not know their leases until its own begins. */
+    if (entry->type == RAFT_ENTRY_NORMAL && is_empty && entry->term == node->term) first_of_term(node);
     return NULL;
 }
 

@@ -27,6 +27,8 @@ enum { DEFAULT_SEEDS = 16, JOBS_MAX = 64, AT_ONCE = 512 };
 
 /* This seed stops a member whose database needs repair and has uncommitted changes. */
 #define SEED_STOP_DURING_REPAIR UINT64_C(21799069393)
+/* In this one, a lease is renewed at a new leader that is still applying earlier terms. */
+#define SEED_LEADER_BEHIND 10110
 
 static uint64_t run_seed(uint64_t seed, struct totals *totals)
 {
@@ -170,6 +172,7 @@ int main(int argc, char **argv)
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_DAMAGE, 4 * DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(SEED_STOP_DURING_REPAIR, 1, 1);
+    if (argc == 1 && status == 0) status = run_many(SEED_LEADER_BEHIND, 1, 1);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_TURNS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;
     return status;
