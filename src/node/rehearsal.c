@@ -17,6 +17,7 @@
 #include "node/cost.h"
 #include "node/page_fetch.h"
 #include "node/propose.h"
+#include "node/queuing.h"
 #include "node/snapshot.h"
 
 enum {
@@ -110,7 +111,7 @@ static bool can_read(const struct node *node)
 static bool is_worth_rehearsing(const struct node *node)
 {
     enum { BUSY_PROPOSALS = 32 };
-    return node_cache_is_cold(node) || node_waiter_count(node) < BUSY_PROPOSALS;
+    return node_cache_is_cold(node) || node_waiter_count(node) + node_queued_writes(node) < BUSY_PROPOSALS;
 }
 
 bool node_write_waits_for_pages(struct node *node, struct node_request *request)
