@@ -332,15 +332,6 @@ static bool is_read(uint32_t field)
 
 /* ---- one entry ---- */
 
-static enum api_error authorize(struct node *node, const struct entry_kind *kind,
-                                const struct node_application *application)
-{
-    const struct auth_check check = {.store = node->auth,
-                                     .lessor = node->lessor,
-                                     .identity = &application->view.identity};
-    return kind->check(&check, application->message);
-}
-
 enum api_error node_alarm_refusal(const struct node *node, enum node_apply_kind kind, uint64_t cost)
 {
     if (kinds[kind].when_corrupt == REFUSED && node_alarm_active(node, ETCDSERVERPB__ALARM_TYPE__CORRUPT))
@@ -349,15 +340,27 @@ enum api_error node_alarm_refusal(const struct node *node, enum node_apply_kind 
                                                                                   : API_OK;
 }
 
+static enum api_error refusal(const struct node *node, const struct entry_kind *kind, const void *message,
+                              const struct auth_identity *identity)
+{
+    const struct auth_check check = {.store = node->auth, .lessor = node->lessor, .identity = identity};
+    enum api_error error =
+        node_alarm_refusal(node, (enum node_apply_kind)(kind - kinds), kind->cost(message));
+    return error != API_OK ? error : kind->check(&check, message);
+}
+
+enum api_error node_entry_refusal(const struct node *node, uint32_t field, const void *message,
+                                  const struct auth_identity *identity)
+{
+    return refusal(node, kind_of(field), message, identity);
+}
+
+/* Does nothing if application->status refuses the entry. */
 static struct error *run_entry(struct node *node, const struct entry_kind *kind,
                                struct node_application *application)
 {
-    uint64_t cost = kind->cost(application->message);
-    application->status = node_alarm_refusal(node, (enum node_apply_kind)(kind - kinds), cost);
     if (application->status != API_OK) return NULL;
-    application->status = authorize(node, kind, application);
-    if (application->status != API_OK) return NULL;
-    bool room = node_has_room(node, cost);
+    bool room = node_has_room(node, kind->cost(application->message));
     if (application->response != NULL) buf_clear(application->response);
     TRY(kind->apply(node, application));
     if (!room && application->status == API_OK) application->status = API_ERROR_NO_SPACE;
@@ -467,7 +470,9 @@ static struct error *rehearse_and_carry_out(struct node *node, const struct entr
     application->response = application->waiter == NULL ? NULL : &node->scratch;
     arena_reset(node->arena);
     TRY(decode(node, kind, application));
-    if (node->replays || !node_entry_reads_rows(kind->field)) return carry_out(node, kind, application);
+    application->status = refusal(node, kind, application->message, &application->view.identity);
+    if (application->status != API_OK || node->replays || !node_entry_reads_rows(kind->field))
+        return carry_out(node, kind, application);
 
     enum node_entry_pages pages = node_rehearse_entry(node, application);
     if (pages == NODE_PAGES_LATER) return error_new(ERROR_WOULD_BLOCK, "the entry waits for pages");
@@ -490,7 +495,9 @@ struct error *node_apply_unlogged(struct node *node, struct node_request *reques
     };
     arena_reset(node->arena);
     application.status = node_identify_request(node, request, &application.view.identity);
-    if (application.status == API_OK) TRY(run_entry(node, kind, &application));
+    if (application.status == API_OK)
+        application.status = refusal(node, kind, application.message, &application.view.identity);
+    TRY(run_entry(node, kind, &application));
     node_reply(node, request, application.status);
     return NULL;
 }

@@ -202,6 +202,9 @@ struct error *node_apply_unlogged(struct node *node, struct node_request *reques
 bool node_alarm_active(const struct node *node, int type);
 /* The error with which an active alarm refuses an entry that costs this much of the quota, or API_OK. */
 enum api_error node_alarm_refusal(const struct node *node, enum node_apply_kind kind, uint64_t cost);
+/* The error with which an alarm or a lack of permission would refuse this entry now, or API_OK. It reads no row. */
+enum api_error node_entry_refusal(const struct node *node, uint32_t field, const void *message,
+                                  const struct auth_identity *identity);
 
 /* ---- short_requests.c ---- */
 /* If these return false, the work is left to the next run. */

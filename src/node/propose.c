@@ -389,6 +389,18 @@ bool node_refuses_proposals(const struct node *node, const struct node_request *
     return node->proposals->count + node_queued_writes(node) >= UNPROPOSED_MAX && node_cannot_propose(node);
 }
 
+bool node_expects_to_accept(struct node *node, const struct node_request *request)
+{
+    if (request->raw.size > node->config.limits.max_request_bytes || check_shape(node, request) != API_OK ||
+        !node_has_room(node, quota_cost(request)))
+        return false;
+
+    const struct auth_identity identity = {.user = node_user(node, &request->identity),
+                                           .revision = auth_revision(node->auth)};
+    enum node_field field = node_operation_row(request->operation)->field;
+    return node_entry_refusal(node, field, request->message, &identity) == API_OK;
+}
+
 void node_propose(struct node *node, struct node_request *request)
 {
     if (!node_has_room(node, quota_cost(request))) {

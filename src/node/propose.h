@@ -7,6 +7,8 @@
 void node_propose(struct node *node, struct node_request *request);
 /* Whether so much waits to be applied, or for a leader, that node_propose refuses this request. */
 bool node_refuses_proposals(const struct node *node, const struct node_request *request);
+/* Whether a client's write is well formed, within the limits and permitted, as far as this member knows now. */
+bool node_expects_to_accept(struct node *node, const struct node_request *request);
 /* Proposes a request of the node itself, which nobody waits for: `message` becomes field `field` of an
  * InternalRaftRequest. It has root's permissions. Returns its id. */
 uint64_t node_propose_internal(struct node *node, uint32_t field, struct bytes message);

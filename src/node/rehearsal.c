@@ -8,6 +8,9 @@
  *
  * Only the last one is needed; the others make it unlikely to miss. None of them decides anything but when an entry is
  * applied, so members with different caches get the same results.
+ *
+ * A write that will be refused is never rehearsed. Otherwise anybody could have the whole database read, and could tell
+ * from the time of the refusal how a compare on a forbidden key came out.
  */
 #include "node/rehearsal.h"
 
@@ -120,6 +123,7 @@ bool node_write_waits_for_pages(struct node *node, struct node_request *request)
     if (!is_worth_rehearsing(node) || !node_entry_reads_rows(field) || !can_read(node) ||
         node_rows_of(request) > EARLY_ROWS_MAX || request->node.missed.fetches >= NODE_FETCHES_IN_A_ROW)
         return false;
+    if (!node_expects_to_accept(node, request)) return false;
 
     node_cached_begin(node);
     rehearse(node, field, request->message, true);
@@ -159,6 +163,8 @@ static void rehearse_early(struct node *node, const struct raft_entry *entry)
     struct node_request request = {.operation = kind->operation};
     request.message = message_borrow(kind->descriptor, view.message, node->arena, NULL);
     if (request.message == NULL) return;
+    if (node_entry_refusal(node, view.field, request.message, &view.identity) != API_OK) return;
+
     request.node.demand = node_demand_of(node, &request);
     if (node_rows_of(&request) <= EARLY_ROWS_MAX) rehearse(node, view.field, request.message, false);
 }

@@ -15,7 +15,7 @@ enum node_entry_pages {
     NODE_PAGES_LATER,    /* the entry must not be applied in this run, nor while NODE_SCAN_ENTRY waits */
     NODE_PAGES_TOO_MANY, /* the page cache cannot hold them; applying it will wait for the disk */
 };
-/* For the next entry to apply, if it may read rows. */
+/* For the next entry to apply, if it may read rows and is not refused. */
 enum node_entry_pages node_rehearse_entry(struct node *node, const struct node_application *application);
 
 /* For each run: begins to fetch for the entries that are being saved, or wait for their turn to be applied. */

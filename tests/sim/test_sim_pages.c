@@ -498,6 +498,99 @@ static void a_cold_member_answers_like_a_warm_one(void **state)
     arena_free(maker.arena);
 }
 
+/* ---- writes that are refused ---- */
+
+static void enable_authentication(struct host *host)
+{
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    Etcdserverpb__AuthUserAddRequest user = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Etcdserverpb__AuthEnableRequest enable = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    static char root[] = "root";
+    options.no_password = true;
+    user.options = &options;
+    user.name = grant.user = grant.role = root;
+    ask(host, NODE_USER_ADD, &user.base);
+    ask(host, NODE_USER_GRANT_ROLE, &grant.base);
+    ask(host, NODE_AUTH_ENABLE, &enable.base);
+}
+
+static void raise_corrupt_alarm(struct host *host)
+{
+    Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
+    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    alarm.memberid = node_member_id(host->node);
+    ask(host, NODE_ALARM, &alarm.base);
+}
+
+static void allow_fewer_operations(struct host *host)
+{
+    host->node->config.limits.max_txn_operations = 1;
+}
+
+static void allow_fewer_bytes(struct host *host)
+{
+    host->node->config.limits.max_request_bytes = 0;
+}
+
+static void expect_refusal(struct host *host, enum node_operation operation, const ProtobufCMessage *message)
+{
+    struct call call;
+    submit(host, &call, operation, message, true);
+    complete(host, &call);
+    assert_int_not_equal(call.request.error, API_OK);
+}
+
+static void run_until(struct host *host, int64_t time)
+{
+    while (host->now < time) run_once(host);
+}
+
+/* Only a member whose cache is cold looks at the entries that it saves, and each miss keeps it cold for a minute. So
+ * the writes come in the middle of that minute, and must not prolong it. */
+static void expect_no_reads_after(void (*forbid)(struct host *host), bool forbids_all_writes)
+{
+    enum { ROUNDS = 200 };
+    struct host host;
+    struct maker maker = {.arena = arena_new()};
+    const Etcdserverpb__RangeRequest get = range_of(0, 1);
+    rng_init(&maker.rng, 1);
+    start(&host);
+    evict(&host);
+    ask(&host, NODE_RANGE, &get.base);
+    int64_t missed_at = host.now;
+    forbid(&host);
+    run_until(&host, missed_at + 10 * SECOND);
+    evict(&host);
+
+    maker.revision = mvcc_revision(host.node->store);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        arena_reset(maker.arena);
+        maker.next_key = rng_below(&maker.rng, KEYS - 4);
+        if (forbids_all_writes) expect_refusal(&host, NODE_PUT, &some_put(&maker)->base);
+        if (forbids_all_writes) expect_refusal(&host, NODE_DELETE_RANGE, &some_delete(&maker)->base);
+        const Etcdserverpb__TxnRequest *txn = some_txn(&maker, true);
+        if (!kv_txn_is_read_only(txn)) expect_refusal(&host, NODE_TXN, &txn->base);
+    }
+
+    assert_true(node_cache_is_cold(host.node));
+    run_until(&host, missed_at + MINUTE + SECOND);
+    assert_false(node_cache_is_cold(host.node));
+    stop(&host);
+    arena_free(maker.arena);
+}
+
+/* Otherwise a client without any permission could have the whole database read, while all entries wait. */
+static void a_refused_write_reads_no_row(void **state)
+{
+    (void)state;
+    expect_no_reads_after(enable_authentication, true);
+    expect_no_reads_after(raise_corrupt_alarm, true);
+    expect_no_reads_after(allow_fewer_bytes, true);
+    expect_no_reads_after(allow_fewer_operations, false);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -507,6 +600,7 @@ int main(void)
         cmocka_unit_test(a_watcher_catches_up_while_another_waits_for_its_page),
         cmocka_unit_test(queued_entries_get_their_pages_together),
         cmocka_unit_test(a_cold_member_answers_like_a_warm_one),
+        cmocka_unit_test(a_refused_write_reads_no_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
