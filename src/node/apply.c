@@ -17,9 +17,9 @@
 #include "node/cost.h"
 #include "node/page_fetch.h"
 #include "node/persist.h"
+#include "node/prefetch.h"
 #include "node/propose.h"
 #include "node/queuing.h"
-#include "node/rehearsal.h"
 #include "node/replay.h"
 #include "node/snapshot.h"
 #include "node/stand_in.h"
@@ -463,7 +463,7 @@ static struct error *carry_out(struct node *node, const struct entry_kind *kind,
 }
 
 /* Returns ERROR_WOULD_BLOCK, and has changed nothing, if the entry needs a page that is not in the page cache. */
-static struct error *rehearse_and_carry_out(struct node *node, const struct entry_kind *kind,
+static struct error *prefetch_and_carry_out(struct node *node, const struct entry_kind *kind,
                                             struct node_application *application)
 {
     application->waiter = node_find_waiter(node, application->view.id);
@@ -474,7 +474,7 @@ static struct error *rehearse_and_carry_out(struct node *node, const struct entr
     if (application->status != API_OK || node->replays || !node_entry_reads_rows(kind->field))
         return carry_out(node, kind, application);
 
-    enum node_entry_pages pages = node_rehearse_entry(node, application);
+    enum node_entry_pages pages = node_prefetch_entry(node, application);
     if (pages == NODE_PAGES_LATER) return error_new(ERROR_WOULD_BLOCK, "the entry waits for pages");
     node_waiting_begin(node);
     struct error *error = carry_out(node, kind, application);
@@ -523,9 +523,9 @@ static struct error *apply_request(struct node *node, const struct raft_entry *e
                          "continue without it",
                          (unsigned long long)entry->index, application.view.field);
     node_note_entry(node, &application.view, entry->index);
-    if (changes_cluster(kind->field)) return rehearse_and_carry_out(node, kind, &application);
+    if (changes_cluster(kind->field)) return prefetch_and_carry_out(node, kind, &application);
     node_lend_raft(node);
-    struct error *error = rehearse_and_carry_out(node, kind, &application);
+    struct error *error = prefetch_and_carry_out(node, kind, &application);
     node_reclaim_raft(node);
     return error;
 }

@@ -72,7 +72,7 @@ bool node_key_is_cached(struct node *node, struct bytes key)
     if (node_backend_is_away(node) || !mvcc_find(node->store, key, INT64_MAX, &entry)) return true;
     node_cached_begin(node);
     mvcc_want(node->store, &entry);
-    return !node_rehearsal_end(node, NULL);
+    return !node_dry_run_end(node, NULL);
 }
 
 bool node_has_user(const struct node *node, struct bytes name)

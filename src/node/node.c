@@ -12,10 +12,10 @@
 #include "node/page_fetch.h"
 #include "node/peers.h"
 #include "node/persist.h"
+#include "node/prefetch.h"
 #include "node/propose.h"
 #include "node/queuing.h"
 #include "node/read_rounds.h"
-#include "node/rehearsal.h"
 #include "node/rejoin.h"
 #include "node/relist.h"
 #include "node/repair.h"
@@ -148,9 +148,9 @@ static struct error *feed_watchers(struct node *node)
     size_t rows = node->config.limits.range_slice;
     bool is_fetching = node_scan_waits(node, NODE_SCAN_WATCHERS), more = false;
     node_cached_scan_begin(node);
-    enum watch_rehearsal slice =
-        watch_hub_rehearse(node->watches, rows, is_fetching ? 0 : NODE_FETCHES_IN_A_ROW);
-    node_rehearsal_end(node, is_fetching ? NULL : node_scan_missed(node, NODE_SCAN_WATCHERS));
+    enum watch_dry_run slice =
+        watch_hub_dry_run(node->watches, rows, is_fetching ? 0 : NODE_FETCHES_IN_A_ROW);
+    node_dry_run_end(node, is_fetching ? NULL : node_scan_missed(node, NODE_SCAN_WATCHERS));
 
     node_waiting_begin(node);
     struct error *error = watch_hub_run(node->watches, node->now, slice == WATCH_NO_SLICE ? 0 : rows, &more);
@@ -220,7 +220,7 @@ static struct error *run(struct node *node)
         node_read_advance(node);
     } while (!node->run_is_long && raft_has_ready(node->raft));
     if (!node->run_is_long) {
-        node_rehearse_ahead(node);
+        node_prefetch_ahead(node);
         node_answer_transfers(node);
         node_rejoin_run(node);
     }

@@ -710,7 +710,7 @@ struct node_metrics {
 struct node_metrics *node_metrics(struct node *node);
 /* Any thread may read it. */
 const struct fitness *node_fitness(const struct node *node);
-/* For how many pages an entry or a slice of watchers has waited although it was rehearsed. The simulator checks that
+/* For how many pages an entry or a slice of watchers has waited in spite of its dry run. The simulator checks that
  * there are none. */
 uint64_t node_unforeseen_pages(const struct node *node);
 

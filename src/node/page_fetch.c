@@ -4,7 +4,7 @@
  *     a miss ─▶ pages_fetching, node_ready.fetches ─▶ node_fetched ─▶ the work is tried again
  *        └─▶ pages_missed, while all fetches are in use ─┘
  *
- * A read can stop at any row. An entry and a slice of watchers cannot, so they are rehearsed first (rehearsal.c).
+ * A read can stop at any row. An entry and a slice of watchers cannot, so they get a dry run first (prefetch.c).
  *
  * Several fetches run at a time, so that a slow one holds up only those who need its pages. Each scan of the node has
  * its own. Requests share the others, and get one each as long as there are enough.
@@ -189,7 +189,7 @@ struct error *node_cached_end(struct node *node, struct error *error, struct nod
     return NULL;
 }
 
-bool node_rehearsal_end(struct node *node, struct node_miss *missed)
+bool node_dry_run_end(struct node *node, struct node_miss *missed)
 {
     return end_reading(node, node->cache->residency.missed.count > 0, missed);
 }
@@ -199,10 +199,10 @@ void node_waiting_begin(struct node *node)
     begin_reading(node, true, 0);
 }
 
-void node_waiting_end(struct node *node, bool is_rehearsed)
+void node_waiting_end(struct node *node, bool had_dry_run)
 {
     backend_set_residency(node->backend, NULL);
-    if (is_rehearsed) node->cache->unforeseen_pages += node->cache->residency.waited;
+    if (had_dry_run) node->cache->unforeseen_pages += node->cache->residency.waited;
 }
 
 uint64_t node_unforeseen_pages(const struct node *node)

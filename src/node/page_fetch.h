@@ -23,12 +23,12 @@ struct error *node_cached_end(struct node *node, struct error *error, struct nod
     __attribute__((warn_unused_result));
 /* Replaces node_cached_begin for work that reads row after row, so that a miss fetches the next pages too. */
 void node_cached_scan_begin(struct node *node);
-/* Replaces node_cached_end after a rehearsal, which goes on after a miss. Returns whether it has missed anything. */
-bool node_rehearsal_end(struct node *node, struct node_miss *missed);
-/* Between these two calls, reads of the backend wait for the disk: the work cannot be taken back. `is_rehearsed`: all
+/* Replaces node_cached_end after a dry run, which goes on after a miss. Returns whether it has missed anything. */
+bool node_dry_run_end(struct node *node, struct node_miss *missed);
+/* Between these two calls, reads of the backend wait for the disk: the work cannot be taken back. `had_dry_run`: all
  * its pages were just found in the cache. */
 void node_waiting_begin(struct node *node);
-void node_waiting_end(struct node *node, bool is_rehearsed);
+void node_waiting_end(struct node *node, bool had_dry_run);
 /* Whether anything was missed in the last minute. */
 bool node_cache_is_cold(const struct node *node);
 void node_forget_residency(struct node *node);

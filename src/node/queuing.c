@@ -16,8 +16,8 @@
 #include "base/number.h"
 #include "node/cost.h"
 #include "node/jobs.h"
+#include "node/prefetch.h"
 #include "node/propose.h"
-#include "node/rehearsal.h"
 #include "node/snapshot.h"
 #include "node/stall.h"
 

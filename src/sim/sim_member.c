@@ -786,7 +786,7 @@ static struct error *run(struct sim_member *member)
     if (!member->options.repairs && member->installing == 0 && backend_damage(member->member.backend) != NULL)
         return error_new(ERROR_CORRUPT, "%s", backend_damage(member->member.backend));
     if (node_unforeseen_pages(member->node) > 0)
-        return error_new(ERROR_INVALID, "it has waited for a page that no rehearsal had asked for");
+        return error_new(ERROR_INVALID, "it has waited for a page that no dry run had asked for");
     if (member->busy_until != 0) return stand_in(member);
     TRY(collect(member));
     begin_writing(member);

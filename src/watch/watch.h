@@ -122,8 +122,8 @@ struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows,
  *
  * `fetches_max` limits how often the same watcher is set aside in a row; with 0, this time does not count. After
  * WATCH_NO_SLICE, call watch_hub_run with no rows. Otherwise call it next, with the same `max_rows`. */
-enum watch_rehearsal { WATCH_NO_SLICE, WATCH_SLICE_CACHED, WATCH_SLICE_UNCACHED };
-enum watch_rehearsal watch_hub_rehearse(struct watch_hub *hub, size_t max_rows, unsigned fetches_max);
+enum watch_dry_run { WATCH_NO_SLICE, WATCH_SLICE_CACHED, WATCH_SLICE_UNCACHED };
+enum watch_dry_run watch_hub_dry_run(struct watch_hub *hub, size_t max_rows, unsigned fetches_max);
 void watch_hub_fetched(struct watch_hub *hub);
 /* Calls watch_stream_abort for the streams of the watchers that are set aside. */
 void watch_hub_abort_fetching(struct watch_hub *hub);

@@ -165,7 +165,7 @@ bool watch_hub_wants_previous(const struct watch_hub *hub, struct bytes key)
     return is_wanted;
 }
 
-struct rehearsal {
+struct dry_run {
     struct watch_hub *hub;
     size_t rows, max_rows;
     int64_t scanned_to;
@@ -180,14 +180,14 @@ static void note_catching_prev_kv(void *context, struct watch_group *group)
 }
 
 /* Stops where feed_row does at the latest. */
-static bool rehearse_row(void *context, const struct mvcc_row *row)
+static bool dry_run_row(void *context, const struct mvcc_row *row)
 {
-    struct rehearsal *rehearsal = context;
-    struct watch_hub *hub = rehearsal->hub;
-    bool next_revision = row->revision.main != rehearsal->scanned_to;
-    if (next_revision && rehearsal->rows >= rehearsal->max_rows) return false;
-    rehearsal->rows += mvcc_row_work(row);
-    rehearsal->scanned_to = row->revision.main;
+    struct dry_run *dry_run = context;
+    struct watch_hub *hub = dry_run->hub;
+    bool next_revision = row->revision.main != dry_run->scanned_to;
+    if (next_revision && dry_run->rows >= dry_run->max_rows) return false;
+    dry_run->rows += mvcc_row_work(row);
+    dry_run->scanned_to = row->revision.main;
 
     bool is_wanted = false;
     int64_t before = row->revision.main - 1;
@@ -195,8 +195,8 @@ static bool rehearse_row(void *context, const struct mvcc_row *row)
     if (hub->prev_kv_count > 0 && before >= mvcc_compact_revision(hub->store))
         watch_index_match(&hub->index, row->key, note_catching_prev_kv, &is_wanted);
     if (is_wanted && mvcc_find(hub->store, row->key, before, &entry) && !mvcc_want(hub->store, &entry) &&
-        rehearsal->missed == 0)
-        rehearsal->missed = row->revision.main;
+        dry_run->missed == 0)
+        dry_run->missed = row->revision.main;
     return true;
 }
 
@@ -204,15 +204,15 @@ static bool rehearse_row(void *context, const struct mvcc_row *row)
 static int64_t last_cached(struct watch_hub *hub, size_t max_rows)
 {
     const struct watch_plan *plan = &hub->next_slice;
-    struct rehearsal rehearsal = {.hub = hub, .max_rows = max_rows, .scanned_to = plan->from};
+    struct dry_run dry_run = {.hub = hub, .max_rows = max_rows, .scanned_to = plan->from};
     struct error *error =
-        mvcc_scan(hub->store, (struct mvcc_revision){plan->from, 0}, plan->to, rehearse_row, &rehearsal);
-    if (error_is(error, ERROR_WOULD_BLOCK) && rehearsal.missed == 0) rehearsal.missed = rehearsal.scanned_to;
+        mvcc_scan(hub->store, (struct mvcc_revision){plan->from, 0}, plan->to, dry_run_row, &dry_run);
+    if (error_is(error, ERROR_WOULD_BLOCK) && dry_run.missed == 0) dry_run.missed = dry_run.scanned_to;
     error_free(error); /* the slice meets any other error again */
-    return rehearsal.missed == 0 ? plan->to : rehearsal.missed - 1;
+    return dry_run.missed == 0 ? plan->to : dry_run.missed - 1;
 }
 
-enum watch_rehearsal watch_hub_rehearse(struct watch_hub *hub, size_t max_rows, unsigned fetches_max)
+enum watch_dry_run watch_hub_dry_run(struct watch_hub *hub, size_t max_rows, unsigned fetches_max)
 {
     struct watch_plan *plan = &hub->next_slice;
     plan_slice(hub, max_rows);

@@ -133,7 +133,7 @@ struct watch_hub {
     struct watch_stream_list closed; /* their watchers are still being freed */
     struct watch_stream_list ready;
     struct watcher_list unsynced, deferred, fetching;
-    struct watch_plan next_slice; /* from watch_hub_rehearse */
+    struct watch_plan next_slice; /* from watch_hub_dry_run */
     size_t prev_kv_count;         /* watchers with a group that want previous values */
     int64_t deferred_until;
     struct heap progress;

@@ -1,4 +1,4 @@
-/* No request waits for another's page (src/node/page_fetch.c, src/node/rehearsal.c). The simulated member fails if it
+/* No request waits for another's page (src/node/page_fetch.c, src/node/prefetch.c). The simulated member fails if it
  * applies an entry or feeds a watcher with a page that it had not fetched. */
 #include "api/message.h"
 #include "base/crc32c.h"
@@ -80,7 +80,7 @@ static void submit(struct host *host, struct call *call, enum node_operation ope
     message_pack(&call->raw, message);
     call->request =
         (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&call->raw)};
-    call->request.identity.origin.client = is_of_client; /* only then is it rehearsed before it is proposed */
+    call->request.identity.origin.client = is_of_client; /* only then is a dry run made before proposing */
     sim_member_submit(host->member, &call->request);
 }
 

@@ -1,6 +1,6 @@
-/* rehearsal: gets the pages that a write will read into the page cache, before it is applied. Private to src/node. */
-#ifndef NODE_REHEARSAL_H
-#define NODE_REHEARSAL_H
+/* prefetch: gets the pages that a write will read into the page cache, before it is applied. Private to src/node. */
+#ifndef NODE_PREFETCH_H
+#define NODE_PREFETCH_H
 
 #include "node/node_internal.h"
 
@@ -16,9 +16,9 @@ enum node_entry_pages {
     NODE_PAGES_TOO_MANY, /* the page cache cannot hold them; applying it will wait for the disk */
 };
 /* For the next entry to apply, if it may read rows and is not refused. */
-enum node_entry_pages node_rehearse_entry(struct node *node, const struct node_application *application);
+enum node_entry_pages node_prefetch_entry(struct node *node, const struct node_application *application);
 
 /* For each run: begins to fetch for the entries that are being saved, or wait for their turn to be applied. */
-void node_rehearse_ahead(struct node *node);
+void node_prefetch_ahead(struct node *node);
 
 #endif

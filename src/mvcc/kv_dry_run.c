@@ -1,4 +1,4 @@
-#include "mvcc/kv_rehearse.h"
+#include "mvcc/kv_dry_run.h"
 
 #include "mvcc/kv_state.h"
 
@@ -10,7 +10,7 @@ static void want_key(struct kv *kv, struct bytes key, int64_t at)
 
 /* Wants the rows of the keys in a range: all of them if `choosy` is NULL, or else those whose previous value it wants. */
 static void want_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
-                       const struct kv_rehearsal *choosy)
+                       const struct kv_dry_run *choosy)
 {
     struct buf single_end = {0};
     struct mvcc_span span = mvcc_span_of(key, range_end, &single_end);
@@ -31,39 +31,37 @@ void kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare)
 
 /* ---- changes ---- */
 
-static void rehearse_change(struct kv_rehearsal *rehearsal, struct bytes key, bool reads_previous)
+static void dry_run_change(struct kv_dry_run *dry_run, struct bytes key, bool reads_previous)
 {
-    rehearsal->changes++;
-    if (reads_previous ||
-        (rehearsal->wants_previous != NULL && rehearsal->wants_previous(rehearsal->context, key)))
-        want_key(rehearsal->kv, key, INT64_MAX);
+    dry_run->changes++;
+    if (reads_previous || (dry_run->wants_previous != NULL && dry_run->wants_previous(dry_run->context, key)))
+        want_key(dry_run->kv, key, INT64_MAX);
 }
 
-void kv_rehearse_put(struct kv_rehearsal *rehearsal, const Etcdserverpb__PutRequest *request)
+void kv_dry_run_put(struct kv_dry_run *dry_run, const Etcdserverpb__PutRequest *request)
 {
-    rehearse_change(rehearsal, message_bytes(request->key),
-                    request->ignore_value || request->ignore_lease ||
-                        (request->prev_kv && rehearsal->answers));
+    dry_run_change(dry_run, message_bytes(request->key),
+                   request->ignore_value || request->ignore_lease || (request->prev_kv && dry_run->answers));
 }
 
-void kv_rehearse_delete(struct kv_rehearsal *rehearsal, const Etcdserverpb__DeleteRangeRequest *request)
+void kv_dry_run_delete(struct kv_dry_run *dry_run, const Etcdserverpb__DeleteRangeRequest *request)
 {
     struct bytes key = message_bytes(request->key), range_end = message_bytes(request->range_end);
-    bool returns_rows = request->prev_kv && rehearsal->answers;
+    bool returns_rows = request->prev_kv && dry_run->answers;
     if (range_end.size == 0) {
-        rehearse_change(rehearsal, key, returns_rows);
+        dry_run_change(dry_run, key, returns_rows);
         return;
     }
 
     const struct mvcc_span span = mvcc_span_of(key, range_end, NULL);
-    rehearsal->changes += mvcc_index_count(mvcc_index(rehearsal->kv->store), &span, INT64_MAX);
-    if (returns_rows || rehearsal->wants_previous != NULL)
-        want_range(rehearsal->kv, key, range_end, INT64_MAX, returns_rows ? NULL : rehearsal);
+    dry_run->changes += mvcc_index_count(mvcc_index(dry_run->kv->store), &span, INT64_MAX);
+    if (returns_rows || dry_run->wants_previous != NULL)
+        want_range(dry_run->kv, key, range_end, INT64_MAX, returns_rows ? NULL : dry_run);
 }
 
-void kv_rehearse_revoke(struct kv_rehearsal *rehearsal, const struct bytes *keys, size_t count)
+void kv_dry_run_revoke(struct kv_dry_run *dry_run, const struct bytes *keys, size_t count)
 {
-    for (size_t i = 0; i < count; i++) rehearse_change(rehearsal, keys[i], false);
+    for (size_t i = 0; i < count; i++) dry_run_change(dry_run, keys[i], false);
 }
 
 /* ---- ranges in a transaction ---- */
@@ -94,47 +92,47 @@ static bool reads_rows(const Etcdserverpb__RangeRequest *range)
     return !range->keys_only || range->revision > 0 || range->sort_target == SORT_TARGET(VALUE);
 }
 
-static void rehearse_range(struct kv_rehearsal *rehearsal, const Etcdserverpb__RangeRequest *request)
+static void dry_run_range(struct kv_dry_run *dry_run, const Etcdserverpb__RangeRequest *request)
 {
-    struct kv *kv = rehearsal->kv;
+    struct kv *kv = dry_run->kv;
     struct bytes key = message_bytes(request->key), range_end = message_bytes(request->range_end);
     int64_t at;
-    if (!rehearsal->answers || !reads_rows(request) ||
+    if (!dry_run->answers || !reads_rows(request) ||
         mvcc_check_revision(kv->store, request->revision, &at) != MVCC_OK)
         return;
 
     if (range_end.size == 0) {
         want_key(kv, key, at);
-    } else if (may_read_any(request, rehearsal->changes)) {
+    } else if (may_read_any(request, dry_run->changes)) {
         want_range(kv, key, range_end, at, NULL);
     } else {
-        const Etcdserverpb__RangeRequest wider = with_room_for_changes(*request, rehearsal->changes);
+        const Etcdserverpb__RangeRequest wider = with_room_for_changes(*request, dry_run->changes);
         kv_range_want(kv, &wider, at);
     }
 }
 
 /* ---- transactions ---- */
 
-void kv_rehearse_txn(struct kv_rehearsal *rehearsal, const Etcdserverpb__TxnRequest *request)
+void kv_dry_run_txn(struct kv_dry_run *dry_run, const Etcdserverpb__TxnRequest *request)
 {
     bool succeeded;
-    if (!call_succeeds(kv_txn_compare(rehearsal->kv, request, &succeeded))) return;
+    if (!call_succeeds(kv_txn_compare(dry_run->kv, request, &succeeded))) return;
 
     Etcdserverpb__RequestOp *const *operations = succeeded ? request->success : request->failure;
     size_t count = succeeded ? request->n_success : request->n_failure;
     for (size_t i = 0; i < count; i++) {
         switch (operations[i]->request_case) {
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-            rehearse_range(rehearsal, operations[i]->request_range);
+            dry_run_range(dry_run, operations[i]->request_range);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-            kv_rehearse_put(rehearsal, operations[i]->request_put);
+            kv_dry_run_put(dry_run, operations[i]->request_put);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-            kv_rehearse_delete(rehearsal, operations[i]->request_delete_range);
+            kv_dry_run_delete(dry_run, operations[i]->request_delete_range);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
-            kv_rehearse_txn(rehearsal, operations[i]->request_txn);
+            kv_dry_run_txn(dry_run, operations[i]->request_txn);
             break;
         default:
             break;

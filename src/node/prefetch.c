@@ -1,6 +1,6 @@
 /* An entry cannot stop halfway, and all later ones wait for it. So it should find its rows in the page cache: those that
- * it compares, keeps a part of or returns, and the previous values that watchers want. A rehearsal looks for these rows
- * and changes nothing (mvcc/kv_rehearse.h). A write is rehearsed up to three times:
+ * it compares, keeps a part of or returns, and the previous values that watchers want. A dry run looks for these rows
+ * and changes nothing (mvcc/kv_dry_run.h). A write gets up to three dry runs:
  *
  *     before it is proposed   on its client's member. It waits by itself, and other writes overtake it.
  *     while it is saved       on every member whose cache is cold. Nobody waits, and the disk works meanwhile.
@@ -9,14 +9,14 @@
  * Only the last one is needed; the others make it unlikely to miss. None of them decides anything but when an entry is
  * applied, so members with different caches get the same results.
  *
- * A write that will be refused is never rehearsed. Otherwise anybody could have the whole database read, and could tell
+ * A write that will be refused gets none. Otherwise anybody could have the whole database read, and could tell
  * from the time of the refusal how a compare on a forbidden key came out.
  */
-#include "node/rehearsal.h"
+#include "node/prefetch.h"
 
 #include "api/message.h"
 #include "base/container.h"
-#include "mvcc/kv_rehearse.h"
+#include "mvcc/kv_dry_run.h"
 #include "node/cost.h"
 #include "node/page_fetch.h"
 #include "node/propose.h"
@@ -24,20 +24,19 @@
 #include "node/snapshot.h"
 
 enum {
-    EARLY_ROWS_MAX =
-        4096, /* the early rehearsals may run on an I/O thread, so they leave out larger writes */
+    EARLY_ROWS_MAX = 4096, /* the early dry runs may run on an I/O thread, so they leave out larger writes */
     AHEAD_ENTRIES_MAX = 256, /* for one run */
 };
 
-struct node_rehearsal {
+struct node_prefetch {
     uint64_t entry;    /* the one for which `fetches` counts */
     unsigned fetches;  /* so far */
-    uint64_t ahead_to; /* node_rehearse_ahead has seen the entries up to this one */
+    uint64_t ahead_to; /* node_prefetch_ahead has seen the entries up to this one */
 };
 
-void node_rehearsal_init(struct node *node)
+void node_prefetch_init(struct node *node)
 {
-    node->rehearsal = arena_zalloc(node->parts, sizeof(*node->rehearsal));
+    node->prefetch = arena_zalloc(node->parts, sizeof(*node->prefetch));
 }
 
 /* The writes that may read rows. */
@@ -78,29 +77,29 @@ static bool wants_previous(void *context, struct bytes key)
     return watch_hub_wants_previous(node->watches, key) || guard_reads_previous(node, key);
 }
 
-static void rehearse_revoke(struct node *node, struct kv_rehearsal *rehearsal,
-                            const Etcdserverpb__LeaseRevokeRequest *request)
+static void dry_run_revoke(struct node *node, struct kv_dry_run *dry_run,
+                           const Etcdserverpb__LeaseRevokeRequest *request)
 {
     struct lessor_keys keys = {0};
-    if (rehearsal->wants_previous == NULL) return;
+    if (dry_run->wants_previous == NULL) return;
     lessor_list_keys(node->lessor, request->id, &keys);
-    kv_rehearse_revoke(rehearsal, keys.items, keys.count);
+    kv_dry_run_revoke(dry_run, keys.items, keys.count);
     lessor_keys_deinit(&keys);
 }
 
-static void rehearse(struct node *node, uint32_t field, const void *message, bool answers)
+static void dry_run_write(struct node *node, uint32_t field, const void *message, bool answers)
 {
-    struct kv_rehearsal rehearsal = {.kv = &node->kv, .answers = answers, .context = node};
-    if (wants_previous(node, BYTES_EMPTY)) rehearsal.wants_previous = wants_previous;
+    struct kv_dry_run dry_run = {.kv = &node->kv, .answers = answers, .context = node};
+    if (wants_previous(node, BYTES_EMPTY)) dry_run.wants_previous = wants_previous;
 
     if (field == NODE_FIELD_PUT)
-        kv_rehearse_put(&rehearsal, message);
+        kv_dry_run_put(&dry_run, message);
     else if (field == NODE_FIELD_TXN)
-        kv_rehearse_txn(&rehearsal, message);
+        kv_dry_run_txn(&dry_run, message);
     else if (field == NODE_FIELD_DELETE_RANGE)
-        kv_rehearse_delete(&rehearsal, message);
+        kv_dry_run_delete(&dry_run, message);
     else
-        rehearse_revoke(node, &rehearsal, message);
+        dry_run_revoke(node, &dry_run, message);
 }
 
 static bool can_read(const struct node *node)
@@ -110,8 +109,8 @@ static bool can_read(const struct node *node)
 
 /* ---- before it is proposed ---- */
 
-/* Under full load with a warm cache, the rehearsal costs every write more than a rare miss would. */
-static bool is_worth_rehearsing(const struct node *node)
+/* Under full load with a warm cache, the dry run costs every write more than a rare miss would. */
+static bool is_worth_a_dry_run(const struct node *node)
 {
     enum { BUSY_PROPOSALS = 32 };
     return node_cache_is_cold(node) || node_waiter_count(node) + node_queued_writes(node) < BUSY_PROPOSALS;
@@ -120,39 +119,39 @@ static bool is_worth_rehearsing(const struct node *node)
 bool node_write_waits_for_pages(struct node *node, struct node_request *request)
 {
     enum node_field field = node_operation_row(request->operation)->field;
-    if (!is_worth_rehearsing(node) || !node_entry_reads_rows(field) || !can_read(node) ||
+    if (!is_worth_a_dry_run(node) || !node_entry_reads_rows(field) || !can_read(node) ||
         node_rows_of(request) > EARLY_ROWS_MAX || request->node.missed.fetches >= NODE_FETCHES_IN_A_ROW)
         return false;
     if (!node_expects_to_accept(node, request)) return false;
 
     node_cached_begin(node);
-    rehearse(node, field, request->message, true);
-    return node_rehearsal_end(node, &request->node.missed) && node_waits_for_fetch(node, request);
+    dry_run_write(node, field, request->message, true);
+    return node_dry_run_end(node, &request->node.missed) && node_waits_for_fetch(node, request);
 }
 
 /* ---- before it is applied ---- */
 
-enum node_entry_pages node_rehearse_entry(struct node *node, const struct node_application *application)
+enum node_entry_pages node_prefetch_entry(struct node *node, const struct node_application *application)
 {
-    struct node_rehearsal *rehearsal = node->rehearsal;
-    if (rehearsal->entry != application->entry->index) rehearsal->fetches = 0;
-    rehearsal->entry = application->entry->index;
-    if (rehearsal->fetches >= NODE_FETCHES_IN_A_ROW) {
+    struct node_prefetch *prefetch = node->prefetch;
+    if (prefetch->entry != application->entry->index) prefetch->fetches = 0;
+    prefetch->entry = application->entry->index;
+    if (prefetch->fetches >= NODE_FETCHES_IN_A_ROW) {
         node->more = node->more || node->run_is_brief;
         return node->run_is_brief ? NODE_PAGES_LATER : NODE_PAGES_TOO_MANY;
     }
 
     node_cached_begin(node);
-    rehearse(node, application->view.field, application->message, application->response != NULL);
-    if (!node_rehearsal_end(node, node_scan_missed(node, NODE_SCAN_ENTRY))) return NODE_PAGES_CACHED;
-    rehearsal->fetches++;
+    dry_run_write(node, application->view.field, application->message, application->response != NULL);
+    if (!node_dry_run_end(node, node_scan_missed(node, NODE_SCAN_ENTRY))) return NODE_PAGES_CACHED;
+    prefetch->fetches++;
     return NODE_PAGES_LATER;
 }
 
 /* ---- ahead ---- */
 
 /* Entries before it may still change what it reads. But the rows that they write are in memory. */
-static void rehearse_early(struct node *node, const struct raft_entry *entry)
+static void prefetch_early(struct node *node, const struct raft_entry *entry)
 {
     struct node_entry_view view;
     if (entry->type != RAFT_ENTRY_NORMAL || !node_view_entry(blob_bytes(entry->data), &view)) return;
@@ -166,37 +165,37 @@ static void rehearse_early(struct node *node, const struct raft_entry *entry)
     if (node_entry_refusal(node, view.field, request.message, &view.identity) != API_OK) return;
 
     request.node.demand = node_demand_of(node, &request);
-    if (node_rows_of(&request) <= EARLY_ROWS_MAX) rehearse(node, view.field, request.message, false);
+    if (node_rows_of(&request) <= EARLY_ROWS_MAX) dry_run_write(node, view.field, request.message, false);
 }
 
-static void rehearse_entries(struct node *node, const struct raft_entry *entries, size_t count,
+static void prefetch_entries(struct node *node, const struct raft_entry *entries, size_t count,
                              size_t *budget)
 {
-    uint64_t *ahead_to = &node->rehearsal->ahead_to;
+    uint64_t *ahead_to = &node->prefetch->ahead_to;
     if (count == 0 || entries[count - 1].index <= *ahead_to) return;
     for (const struct raft_entry *entry = entries; entry<entries + count && * budget> 0; entry++) {
         if (entry->index <= *ahead_to) continue;
-        rehearse_early(node, entry);
+        prefetch_early(node, entry);
         *ahead_to = entry->index;
         --*budget;
     }
 }
 
-void node_rehearse_ahead(struct node *node)
+void node_prefetch_ahead(struct node *node)
 {
-    struct node_rehearsal *rehearsal = node->rehearsal;
+    struct node_prefetch *prefetch = node->prefetch;
     size_t budget = AHEAD_ENTRIES_MAX;
     if (!node_cache_is_cold(node) || !can_read(node)) return;
-    uint64_t rehearsed = node->applied + node_scan_waits(node, NODE_SCAN_ENTRY);
-    if (rehearsal->ahead_to < rehearsed) rehearsal->ahead_to = rehearsed;
+    uint64_t seen = node->applied + node_scan_waits(node, NODE_SCAN_ENTRY);
+    if (prefetch->ahead_to < seen) prefetch->ahead_to = seen;
 
     node_cached_begin(node);
     const struct node_apply_batch *batch;
     STAILQ_FOREACH(batch, &node->apply_queue, link)
-    rehearse_entries(node, batch->message.entries.items, batch->message.entries.count, &budget);
+    prefetch_entries(node, batch->message.entries.items, batch->message.entries.count, &budget);
     for (struct mail *mail = node->log_writes.oldest; mail != NULL; mail = mail->next) {
         const struct node_log_write *write = CONTAINER(mail, struct node_log_write, mail);
-        rehearse_entries(node, write->entries, write->entry_count, &budget);
+        prefetch_entries(node, write->entries, write->entry_count, &budget);
     }
-    node_rehearsal_end(node, NULL);
+    node_dry_run_end(node, NULL);
 }

@@ -1,17 +1,17 @@
-/* kv_rehearse: looks up the rows that a write would read, and changes nothing.
+/* kv_dry_run: looks up the rows that a write would read, and changes nothing.
  *
- * A write cannot stop halfway to wait for the disk. A rehearsal under backend_set_residency tells in advance which pages
+ * A write cannot stop halfway to wait for the disk. A dry run under backend_set_residency tells in advance which pages
  * it would miss, all at once. If it misses none, the write on the same state reads only cached pages. If it misses a
  * row that is compared, the branch is still unknown, so it must be repeated after the fetch.
  *
  * It may look up more rows than the write reads. It reports no errors, because the write will meet them too.
  */
-#ifndef MVCC_KV_REHEARSE_H
-#define MVCC_KV_REHEARSE_H
+#ifndef MVCC_KV_DRY_RUN_H
+#define MVCC_KV_DRY_RUN_H
 
 #include "mvcc/kv.h"
 
-struct kv_rehearsal {
+struct kv_dry_run {
     struct kv *kv;
     bool answers; /* the write will have a response */
     /* Whether the caller reads this key's previous value once it has changed. NULL: never. */
@@ -20,9 +20,9 @@ struct kv_rehearsal {
     uint64_t changes; /* private: how many keys the operations so far would have changed */
 };
 
-void kv_rehearse_put(struct kv_rehearsal *rehearsal, const Etcdserverpb__PutRequest *request);
-void kv_rehearse_delete(struct kv_rehearsal *rehearsal, const Etcdserverpb__DeleteRangeRequest *request);
-void kv_rehearse_txn(struct kv_rehearsal *rehearsal, const Etcdserverpb__TxnRequest *request);
-void kv_rehearse_revoke(struct kv_rehearsal *rehearsal, const struct bytes *keys, size_t count);
+void kv_dry_run_put(struct kv_dry_run *dry_run, const Etcdserverpb__PutRequest *request);
+void kv_dry_run_delete(struct kv_dry_run *dry_run, const Etcdserverpb__DeleteRangeRequest *request);
+void kv_dry_run_txn(struct kv_dry_run *dry_run, const Etcdserverpb__TxnRequest *request);
+void kv_dry_run_revoke(struct kv_dry_run *dry_run, const struct bytes *keys, size_t count);
 
 #endif
