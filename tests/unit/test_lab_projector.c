@@ -12,6 +12,7 @@
 #include <glob.h>
 #include <locale.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { WIDTH = 80, HEIGHT = 24, PRESSES_MAX = 100 };
 
@@ -207,6 +208,45 @@ static void every_lesson_is_presented_with_one_key_and_readable_frames(void **st
         press(&lecture, 'j');
         for (size_t i = 0; i < lessons.gl_pathc; i++) present(&lecture, lessons.gl_pathv[i]);
         assert_true(lecture.labels > 500);
+        lecture_end(&lecture);
+    }
+    globfree(&lessons);
+}
+
+/* Presses PgDn and PgUp at random, and then only PgUp. */
+static void wander(struct lecture *lecture, const char *path, struct rng *rng)
+{
+    struct controller *controller = lecture->controller;
+    must(controller_open_lesson(controller, path));
+    if (controller_lesson_open(controller)->is_homework) return;
+
+    for (int presses = 0; presses < 30 || controller_page(controller) > 1; presses++) {
+        size_t page = controller_page(controller);
+        bool is_over = controller_lesson(controller) == CONTROLLER_LESSON_OVER;
+        bool goes_back = presses >= 30 || is_over || rng_below(rng, 6) == 0;
+        press(lecture, goes_back ? INPUT_PAGE_UP : INPUT_PAGE_DOWN);
+
+        check_text(lecture);
+        expect_on_screen(&lecture->canvas, controller_lesson(controller) != CONTROLLER_OFF_TRACK,
+                         "the remote has led off the track");
+        expect_on_screen(&lecture->canvas, !goes_back || controller_page(controller) == MAX(page - 1, 1),
+                         "PgUp does not turn back");
+    }
+}
+
+static void the_remote_goes_back_from_anywhere(void **state)
+{
+    (void)state;
+    glob_t lessons;
+    assert_int_equal(glob(SOURCE_FOLDER "/tui/lab/lessons/*.lesson", 0, NULL, &lessons), 0);
+    struct rng rng;
+    rng_init(&rng, first_seed);
+
+    for (size_t i = 0; i < lessons.gl_pathc; i++) {
+        struct lecture lecture;
+        lecture_begin(&lecture);
+        press(&lecture, 'j');
+        wander(&lecture, lessons.gl_pathv[i], &rng);
         lecture_end(&lecture);
     }
     globfree(&lessons);
@@ -431,6 +471,7 @@ int main(int count, char **arguments)
 
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_lesson_is_presented_with_one_key_and_readable_frames),
+        cmocka_unit_test(the_remote_goes_back_from_anywhere),
         cmocka_unit_test(the_remote_warns_before_it_spoils_homework),
         cmocka_unit_test(without_a_lesson_the_remote_steps_on_a_projector),
         cmocka_unit_test(no_label_overlaps_another_in_random_runs),
