@@ -132,6 +132,18 @@ def test_details_appear_when_asked_for_or_when_a_property_breaks(browser):
 
 @live
 @in_chromium
+def test_a_property_that_cannot_be_judged_appears_also_beside_a_broken_one(browser):
+    open_anew(browser)
+    do(browser, "logs 1 2 2 4 3 / 1 2 / 1 2")
+    assert is_seen(browser, "#properties .doubted")
+
+    do(browser, "logs 1 1 3 3 term 5 leader / 1 2 3 / 1 1")
+    browser.click("#projector")
+    assert is_seen(browser, "#properties .doubted") and is_seen(browser, "#properties .bad")
+
+
+@live
+@in_chromium
 def test_a_members_menu_has_five_actions_and_more(browser):
     offered = "[...document.querySelectorAll('.items button:not([hidden])')].map(button => button.firstChild.textContent)"
     open_anew(browser)

@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "tests/unit/lab_fixture.h"
 #include "tui/lab/controller.h"
+#include "tui/lab/frame/narration.h"
 #include "tui/lab/picture/ring.h"
 
 #include <glob.h>
@@ -421,6 +422,53 @@ static void figure_2_and_the_properties_appear_when_asked_for_or_broken(void **s
     lecture_end(&lecture);
 }
 
+/* Checks that the screen marks each property that is broken or in doubt. */
+static void check_marks(struct lecture *lecture)
+{
+    for (enum lab_property i = 0; i < LAB_SAFETY_PROPERTIES; i++) {
+        const struct lab_violation *finding = &session_frame(lecture->session)->violations[i];
+        if (!finding->is_broken && finding->doubt == LAB_NO_DOUBT) continue;
+
+        const char *mark = finding->is_broken ? "✗" : "?";
+        bool is_marked =
+            shows(lecture, lab_printf("%s %s", mark, lab_text(lab_properties[i].title)).text) ||
+            shows(lecture, lab_printf("%s %s", mark, lab_text(lab_properties[i].short_title)).text);
+        expect_on_screen(&lecture->canvas, is_marked, lab_text(lab_properties[i].title));
+    }
+}
+
+static void every_picture_shows_each_property_that_has_no_tick(void **state)
+{
+    static const char *const scenes[] = {
+        "logs 1 2 2 4 3 / 1 2 / 1 2",
+        "logs 1 1 3 3 term 5 leader / 1 2 3 / 1 1",
+        "logs 1 1 / 1 1 / 1\nspoil S2 log 1\ntimeout S3\nrun 1s",
+        "behaviour etcd\nuntil leader\ncut S3\nuntil leader and not leader S3\nput x=1\nrun 5s\nget x S3 "
+        "serializable\nrun 1s",
+        "logs - / - / -\nrule majority off\ncut S1\ntimeout S1\ntimeout S2\nrun 1s\nput x=1 S1\nput x=2 S2\n"
+        "run 1s\nget x S1\nrun 1s\ntimeout S3\nrun 1s",
+        "logs 1 1 3 3 term 5 leader / 1 2 3 / 1 1\nrule confirm-read off\nrun 1s\ncut S1\ntimeout S3\nrun "
+        "1s\n"
+        "put x=9 S3\nrun 1s\nget x S1\nrun 1s",
+    };
+    static const char *const pictures[] = {"picture plain", "picture detailed", "variables", "projector on"};
+    (void)state;
+
+    for (size_t i = 0; i < ARRAY_COUNT(scenes); i++) {
+        struct lecture lecture;
+        lecture_begin(&lecture);
+        must(session_read(lecture.session, scenes[i]));
+        for (size_t k = 0; k < ARRAY_COUNT(pictures); k++) {
+            must(controller_do(lecture.controller, pictures[k]));
+            for (enum lab_language language = 0; language < LAB_LANGUAGES; language++) {
+                lab_set_language(language);
+                check_marks(&lecture);
+            }
+        }
+        lecture_end(&lecture);
+    }
+}
+
 static void a_hint_displaces_neither_the_page_nor_the_events(void **state)
 {
     (void)state;
@@ -478,6 +526,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_line_separates_the_groups_of_any_partition),
         cmocka_unit_test(members_change_seats_only_if_their_group_is_scattered),
         cmocka_unit_test(figure_2_and_the_properties_appear_when_asked_for_or_broken),
+        cmocka_unit_test(every_picture_shows_each_property_that_has_no_tick),
         cmocka_unit_test(a_hint_displaces_neither_the_page_nor_the_events),
         cmocka_unit_test(a_projector_of_any_size_keeps_seven_members_apart),
     };

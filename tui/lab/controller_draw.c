@@ -448,12 +448,21 @@ static void write_title(const struct controller *controller, struct buf *title)
         buf_printf(title, " %zu/%zu", controller->page + 1, controller->lesson->page_count);
 }
 
-/* The properties appear when the user asks for them, tries to break one by switching a rule off, or has broken one. */
+/* Whether a property cannot be judged. Without Raft that is no news, and the first lesson has not named them yet. */
+static bool has_doubt(const struct lab_frame *frame)
+{
+    for (size_t i = 0; i < LAB_PROPERTIES; i++)
+        if (frame->violations[i].doubt != LAB_NO_DOUBT && frame->violations[i].doubt != LAB_DOUBT_NO_RAFT)
+            return true;
+    return false;
+}
+
+/* The properties appear when the user asks for them or switches a rule off, and when one loses its tick. */
 static bool shows_properties(const struct controller *controller)
 {
     const struct lab_frame *frame = session_frame(controller->session);
     return frame->is_checked &&
-           (controller->shows_properties || frame->rules_off != 0 || !lab_is_safe(frame));
+           (controller->shows_properties || frame->rules_off != 0 || !lab_is_safe(frame) || has_doubt(frame));
 }
 
 void controller_picture(struct controller *controller, struct lab_picture *picture)

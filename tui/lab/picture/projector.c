@@ -10,6 +10,7 @@ enum {
     SENTENCE_ROWS = 2,
     LESSON_ROWS = 4,
     MEMBERS_WITH_CORNER = 4,
+    MARK_COLUMNS = 3,   /* for the mark of a property and the spaces around its title */
     COLUMNS_PER_ROW = 7 /* a flatter ring would not look like one */
 };
 
@@ -36,21 +37,32 @@ static void draw_centred_text(const struct lab_picture *picture, struct canvas *
     }
 }
 
-/* Draws the line between the cluster and the text. It has a remark on the text, or names the properties: all of them
- * only if none is broken. */
-static void draw_remark(const struct lab_picture *picture, struct canvas *canvas, int y)
+/* Names the properties that have no tick, or all if there is none such. Short titles are used where long ones would not
+ * fit. */
+static void draw_properties(const struct lab_frame *frame, struct canvas *canvas, int y)
 {
-    const struct lab_frame *frame = picture->frame;
-    if (picture->aside != NULL) {
-        canvas_left(canvas, 1, y, canvas->width - 2, STYLE_DIM, picture->aside);
-        return;
+    unsigned unticked = 0;
+    int width = 1;
+    for (enum lab_property i = 0; i < LAB_SAFETY_PROPERTIES; i++) {
+        if (!frame->violations[i].is_broken && frame->violations[i].doubt == LAB_NO_DOUBT) continue;
+        unticked |= 1u << i;
+        width +=
+            MARK_COLUMNS + canvas_text_width(canvas, bytes_from_string(lab_text(lab_properties[i].title)));
     }
-    if (!picture->shows_properties || picture->is_large) return;
 
-    bool is_safe = lab_is_safe(frame);
+    bool is_short = unticked == 0 || width > canvas->width;
     int x = 1;
     for (enum lab_property i = 0; i < LAB_SAFETY_PROPERTIES; i++)
-        if (is_safe || frame->violations[i].is_broken) x += draw_property(frame, i, is_safe, canvas, x, y);
+        if (unticked == 0 || lab_has(unticked, i)) x += draw_property(frame, i, is_short, canvas, x, y);
+}
+
+/* Draws the line between the cluster and the text. It has a remark on the text, or the properties. */
+static void draw_remark(const struct lab_picture *picture, struct canvas *canvas, int y)
+{
+    if (picture->aside != NULL)
+        canvas_left(canvas, 1, y, canvas->width - 2, STYLE_DIM, picture->aside);
+    else if (picture->shows_properties && !picture->is_large)
+        draw_properties(picture->frame, canvas, y);
 }
 
 static void draw_side_by_side(const struct lab_picture *picture, struct canvas *canvas, struct area area,

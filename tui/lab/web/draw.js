@@ -186,7 +186,7 @@ function revealChoices({ title, choices }) {
 // A property has a tick only if it is neither broken nor in doubt.
 function propertyItem(i, why, doubt) {
   const [name, definition] = properties[i], holds = !why && !doubt;
-  return make("li", { class: why ? "bad" : "", title: why || doubt || definition },
+  return make("li", { class: why ? "bad" : doubt ? "doubted" : "", title: why || doubt || definition },
     make("span", { class: holds ? "good" : "" }, holds ? "✓ " : why ? "✗ " : "? "), name);
 }
 
