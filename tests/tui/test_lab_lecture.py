@@ -76,10 +76,19 @@ def test_page_down_alone_ends_a_lesson_in_a_terminal(lab, lesson):
 @in_chromium
 @pytest.mark.parametrize("lesson", LESSONS, ids=lambda path: path.stem)
 def test_page_down_alone_ends_a_lesson_on_a_projector_and_every_slide_is_readable(browser, lesson):
-    open_anew(browser, int(lesson.name[:2]))
+    open_anew(browser)
+    # The test moves the page's clock, so that a busy machine sees the same moments of each scene.
+    browser.value("window.requestAnimationFrame = () => 0")
+    do(browser, f"lesson {int(lesson.name[:2])}")
     browser.press("j")
     for _ in range(PRESSES_MAX):
         assert browser.value(FLAWS) == []
+        for _ in range(scale(3, in_soak=100)):
+            if not browser.value("state.plays"):
+                break
+            browser.value("advance(100)")
+            assert browser.value(FLAWS) == []
+
         if "The lesson is over" in browser.text("#texts"):
             return
         browser.press("PageDown")
