@@ -4,16 +4,20 @@
  *     test_lab_projector [FIRST_SEED RUNS] */
 #include "base/array.h"
 #include "base/duration.h"
+#include "base/memory.h"
 #include "base/rng.h"
 #include "tests/unit/lab_fixture.h"
 #include "tui/lab/controller.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/picture/paragraph.h"
 #include "tui/lab/picture/ring.h"
 
 #include <glob.h>
 #include <locale.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 enum { WIDTH = 80, HEIGHT = 24, PRESSES_MAX = 100 };
 
@@ -469,6 +473,111 @@ static void every_picture_shows_each_property_that_has_no_tick(void **state)
     }
 }
 
+/* Checks that the screen has every line of the paragraphs from `first` up to, but not including, `end`. */
+static void check_paragraphs(struct lecture *lecture, size_t first, size_t end, const char *what)
+{
+    struct lab_picture picture;
+    controller_draw(lecture->controller, &lecture->canvas, WIDTH, HEIGHT);
+    controller_picture(lecture->controller, &picture);
+
+    struct buf lines = {0};
+    for (size_t i = first; i < end; i++)
+        for (const char *text = picture.panel[i].text; *text != 0;) {
+            struct bytes line = paragraph_next_line(&lecture->canvas, &text, WIDTH - 2);
+            buf_printf(&lines, "%.*s\n", (int)line.size, (const char *)line.data);
+        }
+    char *copy = mem_strdup(buf_string(&lines)), *rest = NULL;
+    for (char *line = strtok_r(copy, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
+        expect_on_screen(&lecture->canvas, shows(lecture, line), what);
+    free(copy);
+    buf_deinit(&lines);
+}
+
+/* Asks for each hint of the open task, and for one more, which leaves the last one on the screen. */
+static void check_hints(struct lecture *lecture)
+{
+    struct lab_picture picture;
+    controller_picture(lecture->controller, &picture);
+    const struct lesson *lesson = controller_lesson_open(lecture->controller);
+    size_t page = picture.panel_count,
+           hints = lesson->pages[controller_page(lecture->controller) - 1].hints.count;
+
+    for (size_t i = 0; hints > 0 && i <= hints; i++) {
+        press(lecture, 'i');
+        check_paragraphs(lecture, 0, page, "a hint has displaced the page");
+        check_paragraphs(lecture, page, page + 1, "the hint is missing");
+
+        press(lecture, '1');
+        check_paragraphs(lecture, 0, page, "a hint has displaced the page");
+        check_text(lecture);
+    }
+}
+
+static void every_hint_can_be_read_together_with_its_page(void **state)
+{
+    (void)state;
+    glob_t lessons;
+    assert_int_equal(glob(SOURCE_FOLDER "/tui/lab/lessons/*.lesson", 0, NULL, &lessons), 0);
+
+    for (size_t i = 0; i < lessons.gl_pathc * LAB_LANGUAGES * 2; i++) {
+        struct lecture lecture;
+        lecture_begin(&lecture);
+        lab_set_language((enum lab_language)(i / 2 % LAB_LANGUAGES));
+        must(controller_open_lesson(lecture.controller, lessons.gl_pathv[i / 2 / LAB_LANGUAGES]));
+        if (i % 2 == 1) press(&lecture, 'j');
+
+        for (int presses = 0; controller_lesson(lecture.controller) != CONTROLLER_LESSON_OVER; presses++) {
+            assert_true(presses < PRESSES_MAX);
+            bool is_at_task = controller_lesson(lecture.controller) == CONTROLLER_WAITS_FOR_TASK;
+            if (is_at_task && controller_error(lecture.controller) == NULL) check_hints(&lecture);
+            press(&lecture, INPUT_PAGE_DOWN);
+        }
+        lecture_end(&lecture);
+    }
+    globfree(&lessons);
+}
+
+static void write_words(FILE *file, const char *key, size_t count)
+{
+    fprintf(file, "%s:", key);
+    for (size_t i = 0; i < count; i++) fprintf(file, " %s%zu", key, i);
+    fputc('\n', file);
+}
+
+/* Opens a lesson with one task, whose text and hints have random lengths. */
+static void open_wordy_lesson(struct lecture *lecture, struct rng *rng)
+{
+    static const char *const pictures[] = {"plain", "detailed", "variables", "large"};
+    char path[] = "./wordy-XXXXXX";
+    FILE *file = fdopen(mkstemp(path), "w");
+    fprintf(file, "format: 6\ntitle: T\npicture: %s\ndo: members %d\npage:\ntask: Crash one.\ncheck: down\n",
+            pictures[rng_below(rng, ARRAY_COUNT(pictures))], 3 + (int)rng_below(rng, 3));
+    write_words(file, "text", 1 + rng_below(rng, 70));
+    for (int i = 0; i < 2; i++) write_words(file, "hint", 1 + rng_below(rng, 70));
+    fclose(file);
+
+    struct error *error = controller_open_lesson(lecture->controller, path);
+    unlink(path);
+    must(error);
+}
+
+static void any_hint_can_be_read_together_with_a_page_that_fits(void **state)
+{
+    (void)state;
+    struct rng rng;
+    rng_init(&rng, first_seed);
+    for (uint64_t i = 0; i < runs; i++) {
+        struct lecture lecture;
+        lecture_begin(&lecture);
+        open_wordy_lesson(&lecture, &rng);
+        if (rng_below(&rng, 4) == 0) press(&lecture, 'j');
+
+        controller_draw(lecture.controller, &lecture.canvas, WIDTH, HEIGHT);
+        if (!controller_places(lecture.controller)->is_text_cut) check_hints(&lecture);
+        lecture_end(&lecture);
+    }
+}
+
 static void a_hint_displaces_neither_the_page_nor_the_events(void **state)
 {
     (void)state;
@@ -527,6 +636,8 @@ int main(int count, char **arguments)
         cmocka_unit_test(members_change_seats_only_if_their_group_is_scattered),
         cmocka_unit_test(figure_2_and_the_properties_appear_when_asked_for_or_broken),
         cmocka_unit_test(every_picture_shows_each_property_that_has_no_tick),
+        cmocka_unit_test(every_hint_can_be_read_together_with_its_page),
+        cmocka_unit_test(any_hint_can_be_read_together_with_a_page_that_fits),
         cmocka_unit_test(a_hint_displaces_neither_the_page_nor_the_events),
         cmocka_unit_test(a_projector_of_any_size_keeps_seven_members_apart),
     };

@@ -198,7 +198,6 @@ static void describe_page(const struct panel *panel)
     const struct lesson_page *page = panel->page;
     if (controller_may_say(controller, &page->text, &page->must))
         add_phrase(panel, STYLE_NORMAL, "", &page->text);
-    panel->picture->may_drop_first = controller->hints > 0 && panel->picture->panel_count > 0;
     if (controller->state == PAGE_READ && lesson_say(&page->ask) != NULL) {
         add_phrase(panel, STYLE_ACCENT, "? ", &page->ask);
         if (page->choices.count > 0) describe_choices(panel);
@@ -206,6 +205,9 @@ static void describe_page(const struct panel *panel)
     }
     add_phrase(panel, STYLE_WARNING, controller->glyphs->ascii ? "> " : "▶ ", &page->task);
     if (controller->hints == 0) return;
+
+    panel->picture->ends_with_hint = true;
+    panel->picture->is_hint_asked = controller->is_hint_asked;
     struct buf *out = add_paragraph(panel, STYLE_ACCENT);
     lab_say(out, SAY_HINT, LAB_NUMBER(controller->hints), LAB_NUMBER(page->hints.count));
     say_phrase(panel, &page->hints.items[controller->hints - 1], out);

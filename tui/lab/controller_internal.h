@@ -71,6 +71,7 @@ struct controller {
     size_t shown;           /* how many commands of the solution have run */
     uint64_t opened;        /* the event at which the page's text has appeared */
     size_t hints;           /* how many hints the student has asked for */
+    bool is_hint_asked;     /* the last key has asked for a hint */
     size_t choice;          /* the student's answer to the question, from 1; 0: none */
     bool was_asked_to_choose;
     struct {

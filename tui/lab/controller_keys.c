@@ -164,6 +164,7 @@ void controller_handle(struct controller *controller, const struct input *input)
         return;
     }
     controller->status[0] = 0;
+    controller->is_hint_asked = false;
     if (key == INPUT_CLICK)
         handle_click(controller, input);
     else

@@ -991,5 +991,6 @@ struct error *controller_hint(struct controller *controller)
         controller_tell(controller, page->show.count > 0 ? SAY_NO_MORE_HINTS : SAY_NO_MORE_HINTS_EXAM);
     else
         controller->hints++;
+    controller->is_hint_asked = true;
     return NULL;
 }

@@ -6,7 +6,7 @@
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/lab/picture/paragraph.h"
 
-enum { TOP_ROWS = 2, WHY_ROWS = 2, NOTICES_SHORT = 26 };
+enum { TOP_ROWS = 2, WHY_ROWS = 2, BORDER_ROWS = 2, NOTICES_SHORT = 26 };
 
 const struct signs *signs_of(const struct canvas *canvas)
 {
@@ -344,6 +344,7 @@ static void draw_screen(const struct lab_picture *picture, struct canvas *canvas
     int why = TOP_ROWS + cluster, panel = why + 1 + WHY_ROWS;
     *places = (struct lab_places){.time_line = 1,
                                   .pointed = picture->pointed,
+                                  .text_top = panel + 1,
                                   .bottom = canvas->height - 1,
                                   .is_text_cut = draw_panel_rows(picture, canvas) > rows - cluster};
     draw_title(picture, canvas);
@@ -370,14 +371,27 @@ static void draw_once(const struct lab_picture *picture, struct canvas *canvas, 
         draw_screen(picture, canvas, places);
 }
 
+/* Draws a hint in a box from the top of the screen. Returns false if it needs more than `rows` rows. */
+static bool draw_hint_box(const struct lab_paragraph *hint, struct canvas *canvas, int rows)
+{
+    int text = paragraph_rows(canvas, hint->text);
+    if (text + BORDER_ROWS > rows) return false;
+
+    draw_box(canvas, (struct area){0, 0, canvas->width, text + BORDER_ROWS}, hint->style, false);
+    paragraph_draw(canvas, 1, text, hint->style, hint->text);
+    return true;
+}
+
 void lab_draw(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
 {
     draw_once(picture, canvas, places);
-    if (!places->is_text_cut || !picture->may_drop_first) return;
+    if (!places->is_text_cut || !picture->ends_with_hint) return;
 
     struct lab_picture shorter = *picture;
     shorter.panel_count--;
-    memcpy(shorter.panel, picture->panel + 1, shorter.panel_count * sizeof(*shorter.panel));
     canvas_resize(canvas, canvas->width, canvas->height, canvas->glyphs);
     draw_once(&shorter, canvas, places);
+    if (picture->is_hint_asked &&
+        !draw_hint_box(&picture->panel[shorter.panel_count], canvas, places->text_top))
+        places->is_text_cut = true;
 }

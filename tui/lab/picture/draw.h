@@ -41,8 +41,9 @@ struct lab_picture {
     bool is_welcome;                                /* the panel shows the greeting, not a lesson */
     size_t panel_count;
     bool has_lesson;
-    bool
-        may_drop_first; /* the first paragraph has been read, and can be left out if the panel does not fit */
+    /* The last paragraph is a hint. If the panel has no room for it, it is shown only while `is_hint_asked`, in a box
+     * over the cluster. */
+    bool ends_with_hint, is_hint_asked;
     bool is_text_idle;  /* the panel says nothing about this moment, so a projector tells what is happening */
     const char *advice; /* how to go on; it gets only room that nothing else needs. NULL: none */
     const char *aside;  /* a remark on the panel; NULL: none */
@@ -52,6 +53,7 @@ struct lab_picture {
 /* Where members and messages were drawn, for resolving mouse clicks. */
 struct lab_places {
     int width, time_line, bottom;
+    int text_top; /* the first row of the panel's text */
     struct lab_place {
         int x, y, width, height;
         int member;       /* LAB_NOBODY: a message was drawn here */

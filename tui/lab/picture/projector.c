@@ -116,5 +116,6 @@ void projector_draw(const struct lab_picture *picture, struct canvas *canvas, st
     else
         draw_side_by_side(picture, canvas, above, places);
     draw_remark(picture, canvas, area.y + cluster);
-    draw_centred_text(&shown, canvas, area.y + cluster + 1);
+    places->text_top = area.y + cluster + 1;
+    draw_centred_text(&shown, canvas, places->text_top);
 }
