@@ -11,7 +11,7 @@ bool lab_is_called_outside(const struct lab_member *member);
 const char *lab_role_name(const struct lab_member *member);
 /* A short label for an arrow: "append 5", "vote? t2". */
 struct lab_string lab_message_label(const struct lab_message *message);
-/* The shortest label for a message, without indexes: "x=1", "vote?". */
+/* The shortest label for a message, without indexes: "x=1", "vote S1?". */
 struct lab_string lab_message_word(const struct lab_message *message);
 /* Returns the message's name in the Raft paper, its sender and receiver, and what it carries. */
 struct lab_string lab_message_heading(const struct lab_message *message, const char *arrow);
