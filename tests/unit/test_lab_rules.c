@@ -231,7 +231,7 @@ static void a_member_that_contradicts_its_past_is_named_once(void **state)
     buf_append_string(&text, lab_violation_text(session_frame(session), LAB_COMPLETENESS).text);
     assert_non_null(
         strstr(buf_string(&text), "S1 has applied different entries at index 2 before and after"));
-    assert_non_null(strstr(buf_string(&text), "without entry 2, which it had committed itself"));
+    assert_non_null(strstr(buf_string(&text), "without entry 2, which it committed itself"));
     buf_deinit(&text);
     session_free(session);
 }
