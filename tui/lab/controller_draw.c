@@ -157,6 +157,12 @@ static void describe_choices(const struct panel *panel)
     }
 }
 
+static const char *tick_of(const struct panel *panel)
+{
+    return panel->controller->glyphs->ascii ? "+ " : "✓ ";
+}
+
+/* Shows the question or the student's prediction, then the right choice, and then the reason. */
 static void describe_answer(const struct panel *panel)
 {
     const struct lesson_page *page = panel->page;
@@ -170,11 +176,11 @@ static void describe_answer(const struct panel *panel)
                 choice == page->right ? SAY_PREDICTED_RIGHT : SAY_PREDICTED_WRONG, buf_string(&chosen));
         buf_deinit(&chosen);
     }
-    if (lesson_say(&page->answer) != NULL)
-        add_phrase(panel, STYLE_NORMAL, "", &page->answer);
-    else
-        add_phrase(panel, STYLE_GOOD, panel->controller->glyphs->ascii ? "+ " : "✓ ",
-                   &page->choices.items[page->right - 1]);
+
+    if (page->choices.count > 0) {
+        add_phrase(panel, STYLE_GOOD, tick_of(panel), &page->choices.items[page->right - 1]);
+    }
+    add_phrase(panel, STYLE_NORMAL, "", &page->answer);
 }
 
 /* Shows the page's `done` text if its conditions still hold, and otherwise a generic message of success. */
@@ -182,7 +188,7 @@ static void describe_result(const struct panel *panel)
 {
     const struct lesson_page *page = panel->page;
     struct buf *out = add_paragraph(panel, STYLE_GOOD);
-    buf_append_string(out, panel->controller->glyphs->ascii ? "+ " : "✓ ");
+    buf_append_string(out, tick_of(panel));
     if (lesson_say(&page->done) != NULL && condition_holds(panel->frame, page->check) &&
         controller_may_say(panel->controller, &page->done, &page->then))
         say_phrase(panel, &page->done, out);
