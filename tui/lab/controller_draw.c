@@ -219,6 +219,21 @@ static void describe_page(const struct panel *panel)
     say_phrase(panel, &page->hints.items[controller->hints - 1], out);
 }
 
+/* Says what to watch while a scene plays. A projector has no list of events, so it names what the scene leads to. */
+static void describe_scene(const struct panel *panel)
+{
+    struct buf *out = add_paragraph(panel, STYLE_NORMAL);
+    if (!panel->picture->is_projected || panel->picture->is_large) {
+        lab_say(out, SAY_WATCH);
+        return;
+    }
+
+    struct buf goal = {0};
+    condition_say(panel->controller->play_until, panel->frame, &goal);
+    lab_say(out, SAY_WATCH_UNTIL, buf_string(&goal));
+    buf_deinit(&goal);
+}
+
 static void describe_lesson(const struct panel *panel)
 {
     const struct controller *controller = panel->controller;
@@ -229,7 +244,7 @@ static void describe_lesson(const struct panel *panel)
     if (deviation.reason != SAY_NOTHING)
         describe_deviation(panel, deviation);
     else if (is_in_scene) /* the page's text is not true yet */
-        lab_say(add_paragraph(panel, STYLE_NORMAL), SAY_WATCH);
+        describe_scene(panel);
     else if (controller->state == PAGE_ANSWERED)
         describe_answer(panel);
     else if (controller->state == PAGE_DONE)
@@ -254,6 +269,12 @@ static void describe_free_play(const struct panel *panel)
     bool is_sound = panel->picture->panel_count == 0;
 
     if (figure != NULL && has_room) lab_say(add_paragraph(panel, STYLE_NORMAL), figure->caption);
+    if (panel->picture->is_projected) { /* the greeting and the advice name controls that a projector hides */
+        if (panel->picture->panel_count == 0)
+            lab_say(add_paragraph(panel, STYLE_NORMAL), SAY_SITUATION, lab_situation(panel->frame).text);
+        return;
+    }
+
     if (is_sound && (controller->shows_variables || controller->keeps_welcome) &&
         waits_for_timeout(panel->frame))
         panel->picture->advice = lab_text(SAY_NOBODY_CAMPAIGNS);
@@ -473,6 +494,16 @@ static bool shows_properties(const struct controller *controller)
            (controller->shows_properties || frame->rules_off != 0 || !lab_is_safe(frame) || has_doubt(frame));
 }
 
+/* Returns the last event. On a lesson's page, the commands that set it up are no news, nor is what came before it. */
+static const struct lab_note *news_of(const struct controller *controller)
+{
+    const struct lab_frame *frame = session_frame(controller->session);
+    const struct lab_note *last = &frame->notes[0];
+    if (frame->note_count == 0) return NULL;
+    if (controller_page_open(controller) == NULL) return last;
+    return lab_is_command(last) || last->event <= controller->opened ? NULL : last;
+}
+
 void controller_picture(struct controller *controller, struct lab_picture *picture)
 {
     const struct history *history = session_history(controller->session);
@@ -501,6 +532,7 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
         .branch = history->branch,
         .branch_count = history->branch_count,
         .title = buf_string(&controller->title),
+        .news = news_of(controller),
         .plays = controller->plays,
         .speed = controller->speed,
     };

@@ -266,6 +266,12 @@ struct lab_frame {
     uint64_t trace;              /* digest of all events */
 };
 
+/* Whether the note repeats what was typed, instead of telling what a member has done. */
+static inline bool lab_is_command(const struct lab_note *note)
+{
+    return note->kind == LAB_NOTE_ACTION || note->kind == LAB_NOTE_SETTING;
+}
+
 /* Tests one bit in a set of members, rules or steps. */
 static inline bool lab_has(unsigned set, int member)
 {

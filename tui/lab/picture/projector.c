@@ -17,12 +17,11 @@ enum {
 /* Returns what the chosen message will do or, while time runs, the last event. It is empty if there is neither. */
 static struct lab_string sentence_of_moment(const struct lab_picture *picture, const struct canvas *canvas)
 {
-    const struct lab_frame *frame = picture->frame;
     const struct lab_message *message = lab_explained(picture);
     if (message != NULL && !picture->plays)
         return lab_printf("%s: %s", lab_message_name(message, canvas->glyphs->arrow).text,
                           lab_explain(message).text);
-    return frame->note_count > 0 ? lab_note_text(frame, &frame->notes[0]) : (struct lab_string){""};
+    return picture->news != NULL ? lab_note_text(picture->frame, picture->news) : (struct lab_string){""};
 }
 
 static void draw_centred_text(const struct lab_picture *picture, struct canvas *canvas, int y)

@@ -149,7 +149,7 @@ function showViews(views) {
 function textsOf({ page, rest }, { texts, explained, plays }) {
   if (!page.views.projector || !page.isIdle || page.isLarge) return texts;
   if (explained && !plays) return [["", `${explained.name}: ${explained.why}`]];
-  return rest.notes.length > 0 ? [["", rest.notes[0][1]]] : texts;
+  return rest.hasNews && rest.notes.length > 0 ? [["", rest.notes[0][1]]] : texts;
 }
 
 // Gives the text the largest size at which it fits its place. If it is too long even for the smallest, its end is shown,

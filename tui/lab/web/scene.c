@@ -192,8 +192,9 @@ static void write_modes(struct writer *writer, const struct lab_frame *frame)
 }
 
 /* Writes the clients, the properties and the last events. */
-static void write_rest(struct writer *writer, const struct lab_frame *frame)
+static void write_rest(struct writer *writer, const struct lab_picture *picture)
 {
+    const struct lab_frame *frame = picture->frame;
     struct buf *out = &writer->part;
     json_open(out, "calls", '[');
     for (size_t i = 0; i < frame->call_count && i < 2; i++) {
@@ -225,6 +226,7 @@ static void write_rest(struct writer *writer, const struct lab_frame *frame)
     write_modes(writer, frame);
     write_figure_2(writer, frame);
 
+    json_add_int(out, "hasNews", picture->news != NULL);
     json_open(out, "notes", '[');
     size_t most = writer->share != NULL ? NOTES_RECORDED : LAB_NOTES_MAX; /* to keep recordings small */
     for (size_t i = 0; i < frame->note_count && i < most && frame->notes[i].event > 0; i++) {
@@ -299,7 +301,7 @@ void scene_write(struct controller *controller, scene_share *share, void *contex
     const struct lab_frame *frame = picture.frame;
     json_open(&writer.part, NULL, '{');
     write_page(&writer, &picture);
-    write_rest(&writer, frame);
+    write_rest(&writer, &picture);
 
     json_open(out, NULL, '[');
     for (size_t i = 0; i < frame->members; i++) write_member(&writer, &picture, i);
