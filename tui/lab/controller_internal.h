@@ -142,7 +142,7 @@ bool controller_is_plain(const struct controller *controller);
 const struct lab_message *controller_explained(const struct controller *controller);
 
 /* The questions that a user can ask about the cluster's state. */
-enum question { QUESTION_POSSIBLE, QUESTION_WINNERS, QUESTION_SAFE, QUESTIONS };
+enum question { QUESTION_POSSIBLE, QUESTION_SAFE, QUESTION_WINNERS, QUESTIONS };
 /* Appends the answer line by line, or nothing if the question does not apply. Returns the question's text. */
 const char *controller_answer(const struct controller *controller, enum question question, struct buf *out);
 

@@ -135,6 +135,16 @@ function openTab(name) {
   }
 }
 
+// Shows the next (1) or the previous (-1) screenful of the side panel. Returns false if there is none.
+function turnSide(direction) {
+  const panel = document.querySelector("#side > :not([hidden])");
+  if (!panel) return false;
+
+  const before = panel.scrollTop;
+  panel.scrollTop += direction * .9 * panel.clientHeight;
+  return panel.scrollTop !== before;
+}
+
 function showViews(views) {
   if (views.projector && !look.contains("is-projected")) openTab();
   look.toggle("is-projected", Boolean(views.projector));
@@ -156,7 +166,7 @@ function textsOf({ page, rest }, { texts, explained, plays }) {
 // where the task and its hint are.
 function fitText(isProjected) {
   const covered = isProjected ? Math.max(0, $("notice").offsetHeight - $("remote").offsetHeight) : 0; // by a notice of several lines
-  const page = $("page"), key = JSON.stringify([isProjected, covered, $("texts").shown, $("buttons").shown, innerWidth, innerHeight]);
+  const page = $("page"), key = JSON.stringify([isProjected, covered, $("texts").shown, $("buttons").shown, page.offsetWidth, innerHeight]);
   if (page.fittedTo === key) return;
   page.fittedTo = key;
   Object.assign(page.style, { fontSize: "", marginBottom: `${covered}px` });
@@ -283,8 +293,15 @@ document.onkeydown = event => {
   const focus = event.target, activates = event.key === "Enter" || event.key === " ";
   if (event.altKey || event.ctrlKey || event.metaKey || event.isComposing || $("dialog").open || focus.matches("#command")) return;
   if ((focus.matches("button") && activates) || (focus.matches("select, #scroller") && (activates || event.key.startsWith("Arrow")))) return;
-  // On a projector, the side panel covers the ring, and a remote must be able to get rid of it.
-  if (look.contains("is-projected") && ["Escape", "PageDown", "PageUp"].includes(event.key)) openTab();
+
+  // On a projector, the side panel covers the ring. A remote turns its pages, and closes it after the last.
+  const direction = { Escape: 0, PageDown: 1, PageUp: -1 }[event.key];
+  if (look.contains("is-projected") && document.body.matches(".has-side") && direction !== undefined) {
+    if (!turnSide(direction)) openTab();
+    event.preventDefault();
+    return engine.redraw();
+  }
+
   if (focus.matches(".target") && activates) focus.onclick();
   else if (!engine.press(event.key)) return;
   event.preventDefault();

@@ -113,6 +113,7 @@ function act(verb, argument) {
 
 function showTab(name) {
   openTab(name);
+  if (name === "answers") $(name).scrollTop = 0;
   redraw();
   $(name).scrollIntoView({ block: "nearest" });
 }
