@@ -3,12 +3,12 @@
 
 #include <sys/param.h>
 
-enum { CALLS_MAX = 2, FRAME_ROWS = 2, ONE_ROW_WIDTH = 34 };
+enum { CALLS_MAX = 2, FRAME_ROWS = 2 };
 
 /* In a narrow box, the answer goes below its request. */
 static int rows_per_call(int width)
 {
-    return width >= ONE_ROW_WIDTH ? 1 : 2;
+    return width >= CLIENTS_WIDE ? 1 : 2;
 }
 
 int clients_shown(const struct lab_frame *frame)

@@ -6,7 +6,7 @@
 #include "tui/lab/picture/draw.h"
 #include "tui/lab/picture/placement.h"
 
-enum { LOG_LABEL = 5, CELL_MIN = 6, CELL_WIDE = 8, CLIENTS_NARROW = 19 };
+enum { LOG_LABEL = 5, CELL_MIN = 6, CELL_WIDE = 8, CLIENTS_NARROW = 19, CLIENTS_WIDE = 34 };
 
 /* The symbols that the laboratory needs in addition to the canvas's glyphs. */
 struct signs {

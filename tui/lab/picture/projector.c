@@ -73,22 +73,25 @@ static void draw_side_by_side(const struct lab_picture *picture, struct canvas *
                     places);
 }
 
-/* Draws the ring above `log_rows` rows of logs. A ring of many members has no free corner for the clients, so they
- * then stand beside the logs. */
+/* Draws the ring above `log_rows` rows of logs. The clients stand beside the logs if the ring has no free corner, or
+ * if a partition would put that corner on one of its sides. */
 static void draw_stacked(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                          int log_rows, struct lab_places *places)
 {
     int rows = area.height - log_rows, width = MIN(area.width - 2, COLUMNS_PER_ROW * rows);
     struct area ring = {(area.width - width) / 2, area.y, width, rows},
                 logs = {ring.x, area.y + rows, width, log_rows};
-    bool has_free_corner = picture->frame->members <= MEMBERS_WITH_CORNER || log_rows == 0;
+    bool has_free_corner =
+        (picture->frame->members <= MEMBERS_WITH_CORNER && picture->seating.groups == 1) || log_rows == 0;
     ring_draw(picture, canvas, ring, has_free_corner, places);
     if (log_rows == 0) return;
 
-    if (!has_free_corner && clients_shown(picture->frame) > 0) {
-        logs.width -= CLIENTS_NARROW;
-        clients_draw(picture->frame, canvas,
-                     (struct area){logs.x + logs.width, logs.y, CLIENTS_NARROW, log_rows}, places);
+    int calls = clients_shown(picture->frame);
+    if (!has_free_corner && calls > 0) {
+        int columns = clients_rows(calls, CLIENTS_NARROW) <= log_rows ? CLIENTS_NARROW : CLIENTS_WIDE;
+        columns = MIN(columns, logs.width / 2);
+        logs.width -= columns;
+        clients_draw(picture->frame, canvas, (struct area){logs.x + logs.width, logs.y, columns, log_rows}, places);
     }
     draw_logs(picture, canvas, logs, CELL_WIDE, places);
 }

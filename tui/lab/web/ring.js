@@ -8,7 +8,7 @@ const ruler = document.createElement("canvas").getContext("2d");
 let stage; // one of those sizes, with the stage's middle, width and height
 
 // ---- room for labels ----
-// A box is its middle and its size. Members and clients have fixed ones, to which their texts are fitted; a message
+// A box is its middle and its size. Members and clients get theirs first, and their texts are fitted to them; a message
 // gets the nearest one that is free. So no label can cover another.
 
 const family = getComputedStyle(document.body).fontFamily;
@@ -48,11 +48,11 @@ function claim(taken, wanted) {
 
 // ---- geometry ----
 
-function measureStage(isProjected) {
+function measureStage(isProjected, count) {
   const sizes = isProjected ? PROJECTED_SIZES : USUAL_SIZES, { width, height } = $("ring").getBoundingClientRect();
   const fitting = Math.round(STAGE_HEIGHT * width / (height || 1));
   const wanted = Math.max(STAGE_WIDTH_MIN, Math.min(sizes.widest, fitting));
-  return { ...sizes, x: wanted / 2, y: STAGE_HEIGHT / 2, width: wanted, height: STAGE_HEIGHT };
+  return { ...sizes, x: wanted / 2, y: STAGE_HEIGHT / 2, width: wanted, height: STAGE_HEIGHT, shownHeight: count <= 2 ? 380 : STAGE_HEIGHT };
 }
 
 // Returns the place of a seat. Half a seat further on is the gap to the next one.
@@ -70,7 +70,7 @@ function placeOf(seat, count) {
 
 const bodyBox = place => ({ ...place, width: 2 * stage.radius + 12, height: 2 * stage.radius + 12 });
 const roleBox = place => ({ x: place.x, y: place.y + (place.y < stage.y - 15 ? -1 : 1) * (stage.radius + 28), width: 160, height: 32 });
-const clientBox = number => ({ ...stage.client, x: stage.x + (number === 0 ? -1 : 1) * (stage.x - stage.client.width / 2 - 2), y: stage.client.height / 2 + 2 });
+const cornerBox = number => ({ ...stage.client, x: stage.x + (number === 0 ? -1 : 1) * (stage.x - stage.client.width / 2 - 2), y: stage.client.height / 2 + 2 });
 
 // ---- members ----
 
@@ -116,19 +116,31 @@ function drawMembers(moment, state, places) {
 
 // ---- links and partitions ----
 
-// Each group but the largest is fenced off by a curve. It comes in through the gap before the group, bends around the
-// middle of the ring, and leaves through the gap after the group.
-function partitionLines(members) {
+const between = (a, b, fraction) => ({ x: a.x + fraction * (b.x - a.x), y: a.y + fraction * (b.y - a.y) });
+const BEND = Array.from({ length: 25 }, (_, i) => i / 24);
+
+// Each group but the largest is fenced off by a curve, which is a list of points. It comes in through the gap before the
+// group, bends around the middle of the ring, and leaves through the gap after the group.
+function fencesOf(members) {
   const count = members.length, groupAt = seat => members.find(member => member.seat === (seat + count) % count).group;
   const sizeOf = group => members.filter(member => member.group === group).length;
   const firsts = members.filter(({ seat, group }) => groupAt(seat - 1) !== group).sort((a, b) => sizeOf(b.group) - sizeOf(a.group));
   const middle = { x: stage.x, y: (placeOf(0, count).y + placeOf(count / 2, count).y) / 2 };
-  const outward = (gap, factor) => `${middle.x + factor * (gap.x - middle.x)} ${middle.y + factor * (gap.y - middle.y)}`;
 
   return firsts.slice(1).map(({ seat, group }) => {
     const before = placeOf(seat - .5, count), after = placeOf(seat + sizeOf(group) - .5, count);
-    return make("path", { class: "partition", d: `M${outward(before, 4)}L${outward(before, 1)}Q${middle.x} ${middle.y} ${outward(after, 1)}L${outward(after, 4)}` });
+    const bend = BEND.map(part => between(between(before, middle, part), between(middle, after, part), part));
+    return [between(middle, before, 4), ...bend, between(middle, after, 4)];
   });
+}
+
+const fencePicture = points => make("path", { class: "partition", d: `M${points.map(({ x, y }) => `${x} ${y}`).join("L")}` });
+
+// Whether the straight way from one point to another crosses a fence.
+function crosses(fences, from, to) {
+  const isLeftOf = (a, b, point) => (b.x - a.x) * (point.y - a.y) < (b.y - a.y) * (point.x - a.x);
+  const meets = (a, b) => isLeftOf(from, to, a) !== isLeftOf(from, to, b) && isLeftOf(a, b, from) !== isLeftOf(a, b, to);
+  return fences.some(points => points.some((point, i) => i > 0 && meets(points[i - 1], point)));
 }
 
 function drawLinks(moment, places) {
@@ -208,9 +220,40 @@ function drawMessages(moment, state, places, taken) {
 
 // ---- clients ----
 
-// On a projector there is no room for the heading: the arrow shows who is asked.
-function callTexts(call, { x, y, width }) {
-  const asked = at => fitted(x, at, 19, width - 12, call.asked, { color: "var(--ink)" });
+const CLIENT_GRID = 8;         // the distance between the places that are tried
+const CLIENT_WIDTH_MIN = 150;  // in a crowded part of the ring
+const ARROW_ROOM = 20;
+
+const cornersOf = ({ x, y, width, height }) => [-.5, .5].flatMap(right => [-.5, .5].map(down => ({ x: x + right * width, y: y + down * height })));
+
+// Returns the boxes of this size that are on the stage, the nearest to `place` first.
+function boxesAround(place, { width, height }) {
+  const boxes = [], distance = box => Math.hypot(box.x - place.x, box.y - place.y);
+  for (let x = width / 2 + 2; x < stage.width - width / 2; x += CLIENT_GRID)
+    for (let y = height / 2 + 2; y < stage.shownHeight - height / 2; y += CLIENT_GRID) boxes.push({ x, y, width, height });
+  return boxes.sort((a, b) => distance(a) - distance(b));
+}
+
+// A client stays in its corner unless a partition separates it from its member. It then moves next to the member, if
+// need be in a narrower box or onto the line. Where the member's side has no room at all, the client gets no arrow.
+function placeClient(corner, member, fences, taken) {
+  const isFree = box => !taken.some(other => overlap(box, other));
+  const reaches = point => !crosses(fences, point, member);
+  const isOnSide = box => reaches(box) && cornersOf(box).every(reaches);
+  if (fences.length === 0 || (isFree(corner) && isOnSide(corner))) return { ...corner, hasArrow: true };
+
+  const near = { ...member, width: 2 * (stage.radius + ARROW_ROOM), height: 2 * (stage.radius + ARROW_ROOM) };
+  const isClose = box => Math.hypot(box.x - member.x, box.y - member.y) < stage.radius + box.width;
+  const free = [corner.width, CLIENT_WIDTH_MIN].flatMap(width => boxesAround(member, { ...corner, width }))
+                                               .filter(box => isFree(box) && !overlap(box, near));
+  const found = free.filter(isClose).find(isOnSide) ?? free.find(isOnSide) ?? free.find(reaches);
+  return { ...found ?? free[0] ?? corner, hasArrow: Boolean(found) };
+}
+
+// On a projector there is no room for the heading: the arrow shows who is asked, or else the request names the member.
+function callTexts(call, { x, y, width, hasArrow }) {
+  const request = hasArrow || !stage.least ? call.asked : `S${call.member + 1}: ${call.asked}`;
+  const asked = at => fitted(x, at, 19, width - 12, request, { color: "var(--ink)" });
   const answer = at => fitted(x, at, 19, width - 12, call.answer, { "font-weight": 700 });
   if (stage.least) return [asked(y - 14), answer(y + 15)];
   return [fitted(x, y - 26, 17, width - 12, `${words.client} → S${call.member + 1}`, { color: "var(--client)" }), asked(y - 2), answer(y + 24)];
@@ -220,21 +263,34 @@ function callTexts(call, { x, y, width }) {
 function callPicture(call, box, to) {
   const { x, y, width, height } = box;
   const length = Math.hypot(to.x - x, to.y - y) - stage.radius - 12, angle = Math.atan2(to.y - y, to.x - x) * 180 / Math.PI;
-  return make("g", { class: `call ${call.look}` },
-    make("path", { d: `M0 0H${length - 14}v-7l14 7l-14 7v-7`, transform: `translate(${x} ${y}) rotate(${angle})` }),
+  const arrow = make("path", { d: `M0 0H${length - 14}v-7l14 7l-14 7v-7`, transform: `translate(${x} ${y}) rotate(${angle})` });
+  return make("g", { class: `call ${call.look}` }, box.hasArrow ? arrow : "",
     make("rect", { x: x - width / 2, y: y - height / 2, width, height, rx: 8, "data-part": "client" }), ...callTexts(call, box));
+}
+
+// Returns the clients' boxes.
+let clientBoxes = [];
+function drawClients(calls, places, fences, taken) {
+  update($("calls"), [calls, places, fences, stage], () => {
+    clientBoxes = [];
+    for (const [i, call] of calls.entries())
+      clientBoxes.push(placeClient(cornerBox(i), places[call.member], fences, [...taken, ...clientBoxes]));
+    return calls.map((call, i) => callPicture(call, clientBoxes[i], places[call.member]));
+  });
+  return clientBoxes;
 }
 
 function drawRing(moment, state) {
   const { members } = moment;
-  stage = measureStage(moment.page.views.projector);
+  stage = measureStage(moment.page.views.projector, members.length);
   const places = members.map(member => placeOf(member.seat, members.length));
   const calls = moment.rest.calls.slice().reverse().sort((a, b) => places[a.member].x - places[b.member].x); // so their arrows do not cross
-  set($("ring"), { viewBox: `0 0 ${stage.width} ${members.length <= 2 ? 380 : stage.height}` });
+  set($("ring"), { viewBox: `0 0 ${stage.width} ${stage.shownHeight}` });
 
+  const fences = fencesOf(members), taken = [...places.map(bodyBox), ...places.map(roleBox)];
   drawLinks(moment, places);
-  update($("partitions"), [members.map(member => member.group), stage], () => partitionLines(members));
-  update($("calls"), [calls, places, stage], () => calls.map((call, i) => callPicture(call, clientBox(i), places[call.member])));
+  update($("partitions"), fences, () => fences.map(fencePicture));
+  taken.push(...drawClients(calls, places, fences, taken));
   drawMembers(moment, state, places);
-  drawMessages(moment, state, places, [...places.map(bodyBox), ...places.map(roleBox), ...calls.map((_, i) => clientBox(i))]);
+  drawMessages(moment, state, places, taken);
 }
