@@ -197,6 +197,7 @@ enum lab_note_kind {
 
 struct lab_note {
     int64_t at;
+    int64_t delay; /* for LAB_NOTE_ACTION: the time until the member learns of it; 0: none */
     uint64_t event;
     enum lab_note_kind kind;
     int member, peer;

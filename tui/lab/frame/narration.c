@@ -1,6 +1,7 @@
 #include "tui/lab/frame/narration.h"
 
 #include "base/array.h"
+#include "base/duration.h"
 
 #include <string.h>
 
@@ -383,6 +384,7 @@ struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_
 
     struct buf out = {0};
     lab_fill(&out, lab_text(text), values, ARRAY_COUNT(values));
+    if (note->delay != 0) lab_say(&out, SAY_ARRIVES_LATER, LAB_NUMBER(note->delay / MILLISECOND));
     if (note->kind == LAB_NOTE_NO_VOTE)
         lab_say(&out, lab_refusal_reason(note->verdict), lab_name(note->other));
     return lab_string_take(&out);

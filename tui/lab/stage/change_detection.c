@@ -28,7 +28,11 @@ uint64_t stage_note_count(const struct stage *stage)
 
 void stage_note_action(struct stage *stage, const char *text, uint64_t notes_before)
 {
-    snprintf(stage_note(stage, LAB_NOTE_ACTION, 0)->text, LAB_ANSWER, "%s", text);
+    struct lab_note *note = stage_note(stage, LAB_NOTE_ACTION, 0);
+    snprintf(note->text, sizeof(note->text), "%s", text);
+    note->delay = stage->action_delay;
+    stage->action_delay = 0;
+
     lab_notes_move_back(&stage->notes, notes_before);
     lab_tally_count(&stage->tally, text);
     stage->highlight_ends = -1; /* the action's effects begin a new highlight */

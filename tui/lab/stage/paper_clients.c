@@ -194,6 +194,7 @@ static struct paper_call *ask(struct stage *stage, size_t member, struct paper_c
                                   .member = member,
                                   .arrives = stage_now(stage) + PAPER_REACTION,
                                   .expires = stage_now(stage) + REQUEST_TIMEOUT});
+    stage->action_delay = PAPER_REACTION;
     stage_show_call(stage, number, member, asked);
     return &stage->paper->calls[number];
 }
