@@ -1,6 +1,8 @@
-/* Draws the logs, one row for each member. Where room is short, older entries show only their term. */
+/* Draws the logs, one row for each member. Where room is short, older entries show only their term, and a projector
+ * folds runs of entries that look alike. */
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/picture/draw_internal.h"
+#include "tui/lab/picture/folds.h"
 #include "tui/screen/entry_box.h"
 
 #include <sys/param.h>
@@ -13,7 +15,26 @@ struct columns {
     uint64_t first, last;
     uint64_t first_wide; /* from here on, entries show their content */
     int wide;            /* the minimum width of a cell that shows content */
+    bool is_folded;      /* each run of folds.h has one column */
 };
+
+/* The indexes that one column shows. */
+struct column {
+    uint64_t first, last;
+    bool is_wide;
+};
+
+static struct column column_at(const struct lab_frame *frame, const struct columns *columns, uint64_t first)
+{
+    uint64_t last = columns->is_folded ? folds_end_of_run(frame, first) : first;
+    return (struct column){first, last, first >= columns->first_wide};
+}
+
+static struct lab_string heading_of(struct column column)
+{
+    if (column.first == column.last) return lab_printf("%s", LAB_NUMBER(column.first));
+    return lab_printf("%s-%s", LAB_NUMBER(column.first), LAB_NUMBER(column.last));
+}
 
 static const struct lab_entry *entry_at(const struct lab_frame *frame, size_t member, uint64_t index)
 {
@@ -23,17 +44,17 @@ static const struct lab_entry *entry_at(const struct lab_frame *frame, size_t me
                : &none;
 }
 
-/* Returns the column width for a log index. It grows up to CELL_WIDE, so that x=10 is not cut to look like x=11. */
+/* Returns the column width. It grows up to CELL_WIDE, so that x=10 is not cut to look like x=11. */
 static int width_of(const struct lab_frame *frame, const struct canvas *canvas, const struct columns *columns,
-                    uint64_t index)
+                    struct column column)
 {
-    int width = MAX(3, (int)strlen(LAB_NUMBER(index)) + 1);
+    int width = MAX(3, (int)strlen(heading_of(column).text) + 1);
     for (size_t i = 0; i < frame->members; i++) {
-        const struct lab_entry *entry = entry_at(frame, i, index);
+        const struct lab_entry *entry = entry_at(frame, i, column.last);
         int narrow = (int)strlen(LAB_NUMBER(entry->term)) + 2,
             whole = narrow + canvas_text_width(canvas, bytes_from_string(entry->text));
         width = MAX(width, narrow);
-        if (entry->term != 0 && whole > narrow && index >= columns->first_wide)
+        if (entry->term != 0 && whole > narrow && column.is_wide && column.first == column.last)
             width = MAX(MAX(width, columns->wide), whole < CELL_WIDE ? whole : CELL_WIDE);
     }
     return width;
@@ -42,8 +63,11 @@ static int width_of(const struct lab_frame *frame, const struct canvas *canvas, 
 static bool fit(const struct lab_frame *frame, const struct canvas *canvas, const struct columns *columns,
                 int room)
 {
-    for (uint64_t index = columns->first; index <= columns->last && room >= 0; index++)
-        room -= width_of(frame, canvas, columns, index);
+    for (uint64_t index = columns->first; index <= columns->last && room >= 0;) {
+        struct column column = column_at(frame, columns, index);
+        room -= width_of(frame, canvas, columns, column);
+        index = column.last + 1;
+    }
     return room >= 0;
 }
 
@@ -60,6 +84,7 @@ static struct columns choose_columns(const struct lab_picture *picture, const st
 
     struct columns narrow = columns;
     narrow.first_wide = columns.last + 1;
+    columns.is_folded = narrow.is_folded = picture->is_projected && !fit(frame, canvas, &narrow, room);
     if (fit(frame, canvas, &narrow, room)) kept = 0;
 
     while (columns.first < columns.last && !fit(frame, canvas, &columns, room))
@@ -87,13 +112,15 @@ static unsigned draw_progress(const struct lab_frame *frame, size_t member, uint
 }
 
 /* Draws one log entry. Returns a bit for each enum lab_part that was drawn. */
-static unsigned draw_cell(const struct lab_member *member, const struct lab_entry *entry, uint64_t index,
-                          bool is_wide, struct canvas *canvas, struct area cell)
+static unsigned draw_cell(const struct lab_member *member, const struct lab_entry *entry, struct column column,
+                          struct canvas *canvas, struct area cell)
 {
     unsigned parts = 0;
+    uint64_t index = column.last;
+    bool has_text = column.is_wide && column.first == column.last;
     bool is_known = index <= member->commit;
     if (entry->term != 0) {
-        entry_box_draw(canvas, cell.x, cell.y, cell.width, entry->term, is_wide ? entry->text : "",
+        entry_box_draw(canvas, cell.x, cell.y, cell.width, entry->term, has_text ? entry->text : "",
                        is_known                  ? LOG_CELL_COMMITTED
                        : index <= member->stored ? LOG_CELL_STORED
                                                  : LOG_CELL_SENT);
@@ -103,18 +130,19 @@ static unsigned draw_cell(const struct lab_member *member, const struct lab_entr
         parts |= 1U << LAB_PART_SNAPSHOT;
     }
 
-    bool is_before_all = index == 1 && member->commit == 0 && member->life == LAB_UP;
+    bool is_before_all = column.first == 1 && member->commit == 0 && member->life == LAB_UP;
     if (index != member->commit && !is_before_all) return parts;
     canvas_text(canvas, cell.x + (is_before_all ? 0 : cell.width) - 1, cell.y, STYLE_NORMAL,
                 signs_of(canvas)->commit);
     return parts | 1U << LAB_PART_COMMIT;
 }
 
-static void draw_column(const struct lab_picture *picture, uint64_t index, bool is_wide,
+static void draw_column(const struct lab_picture *picture, struct column column,
                         struct canvas *canvas, struct area cell, struct lab_places *places)
 {
     const struct lab_frame *frame = picture->frame;
-    int digits = canvas_text(canvas, cell.x, cell.y, STYLE_DIM, LAB_NUMBER(index));
+    uint64_t index = column.last;
+    int digits = canvas_text(canvas, cell.x, cell.y, STYLE_DIM, heading_of(column).text);
     if (index <= frame->committed) {
         canvas_text(canvas, cell.x + digits, cell.y, STYLE_GOOD, signs_of(canvas)->yes);
         places->parts |= 1U << LAB_PART_COMMITTED;
@@ -123,7 +151,7 @@ static void draw_column(const struct lab_picture *picture, uint64_t index, bool 
     for (size_t i = 0; i < frame->members; i++) {
         cell.y++;
         places->parts |=
-            draw_cell(&frame->member[i], entry_at(frame, i, index), index, is_wide, canvas, cell);
+            draw_cell(&frame->member[i], entry_at(frame, i, index), column, canvas, cell);
         if (picture->shows_variables) places->parts |= draw_progress(frame, i, index, canvas, cell);
     }
 }
@@ -150,11 +178,13 @@ void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct 
     if (!picture->shows_variables) canvas_text(canvas, area.x, area.y, STYLE_DIM, lab_text(SAY_LOG));
 
     struct area cell = {.x = left, .y = area.y};
-    for (uint64_t index = columns.first;; index++, cell.x += cell.width) {
-        cell.width = width_of(frame, canvas, &columns, index);
+    for (uint64_t index = columns.first;; cell.x += cell.width) {
+        struct column column = column_at(frame, &columns, index);
+        cell.width = width_of(frame, canvas, &columns, column);
         if (cell.x + cell.width > left + room) break;
         if (picture->is_projected && index > columns.last + 1) break; /* one empty column is enough */
-        draw_column(picture, index, index >= columns.first_wide, canvas, cell, places);
+        draw_column(picture, column, canvas, cell, places);
+        index = column.last + 1;
     }
 
     for (int i = 0; i < (int)frame->members; i++) {

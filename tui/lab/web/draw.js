@@ -68,33 +68,46 @@ const mark = (part, text = "") => make("span", { class: `mark ${part}`, "data-pa
 const nameCell = (member, i, hasLetter) => make("th", { class: member.look }, `S${i + 1}${member.look === "leader" ? "★" : ""}`,
                                                 hasLetter && i > 0 ? make("small", {}, ` (${"abcdef"[i - 1]})`) : "");
 
-function cellOf(member, [next, match], index) {
-  const [term, text, look] = member.log[index - member.from] ?? [0];
+// A column shows the indexes from `first` to `index`. If those are several, it has their number in place of a command.
+function cellOf(member, [next, match], [first, index]) {
+  const [term, command, look] = member.log[index - member.from] ?? [0], text = first < index ? `×${index - first + 1}` : command;
   const marks = Object.entries({ commit: member.commit, match, next }).filter(([, at]) => at === index).map(([part]) => mark(part));
-  if (index === 1 && member.commit === 0 && member.look !== "down") marks.push(make("span", { class: "mark commit zero", "data-part": "commit" }));
+  if (first === 1 && member.commit === 0 && member.look !== "down") marks.push(make("span", { class: "mark commit zero", "data-part": "commit" }));
   if (term === 0) return make("td", {}, index < member.first ? mark("snapshot", "·") : "", ...marks);
-  return make("td", {}, make("div", { class: `entry ${look}`, style: `--term: ${colourOf(term)}`, title: text, "data-part": look === "known" ? look : "" },
+  return make("td", {}, make("div", { class: `entry ${look}${first < index ? " folded" : ""}`, style: `--term: ${colourOf(term)}`, title: text, "data-part": look === "known" ? look : "" },
                              make("b", {}, term), make("span", {}, text)), ...marks);
 }
 
 // A log that ends before the newest cells must not look empty.
-function cellsOf(member, progress, indexes) {
-  const cells = indexes.map(index => cellOf(member, progress, index));
-  if (member.last > 0 && member.last < indexes.at(-1) - CELLS)
+function cellsOf(member, progress, columns) {
+  const cells = columns.map(column => cellOf(member, progress, column));
+  if (member.last > 0 && member.last < columns.at(-1 - CELLS)?.[0])
     cells.at(-2).append(make("span", { class: "ends" }, filled(words.logEnds, { index: member.last })));
   return cells;
 }
 
-// Short logs have wider cells. After the last entry there is one more, for nextIndex.
+// Returns the first and the last index of each column.
+function columnsOf(first, last, folds) {
+  const columns = [], ends = new Map(folds);
+  for (let index = first; index <= last; index = columns.at(-1)[1] + 1) columns.push([index, ends.get(index) ?? index]);
+  return columns;
+}
+
+function columnHeading([first, last], committed) {
+  return make("th", {}, first, last <= committed ? mark("committed", "✓") : "", first < last ? make("div", {}, `–${last}`) : "");
+}
+
+// Short logs have wider cells, and a projector folds long ones. After the last entry there is one more cell, for nextIndex.
 function drawLogs({ members, rest, page }) {
   const first = members[0].from, longest = Math.max(...members.map(member => member.last));
-  const cells = [5, 8].find(count => count >= longest) ?? CELLS, last = Math.max(cells, longest) + 1;
-  const indexes = Array.from({ length: last - first + 1 }, (_, i) => first + i), scroller = $("scroller");
+  const folds = page.views.projector && longest > CELLS ? rest.folds : [], used = columnsOf(first, longest, folds).length;
+  const cells = [5, 8].find(count => count >= used) ?? CELLS;
+  const columns = columnsOf(first, longest + 1 + Math.max(0, cells - used), folds), scroller = $("scroller");
   const followsEnd = scroller.scrollLeft + scroller.clientWidth >= scroller.scrollWidth - 4;
-  const heading = index => make("th", {}, index, index <= rest.committed ? mark("committed", "✓") : "");
-  update($("logs"), [members, rest.progress, rest.committed, page.hasLetters], () => [make("tr", {}, make("th", {}, first > 1 ? "…" : words.log), ...indexes.map(heading)),
-    ...members.map((member, i) => make("tr", {}, nameCell(member, i, page.hasLetters), ...cellsOf(member, rest.progress[i] ?? [], indexes)))]);
-  set($("facts"), { style: `--screens: ${indexes.length / (cells + 1)}; --rows: ${members.length}` });
+  const headings = () => columns.map(column => columnHeading(column, rest.committed));
+  update($("logs"), [members, rest.progress, rest.committed, page.hasLetters, columns], () => [make("tr", {}, make("th", {}, first > 1 ? "…" : words.log), ...headings()),
+    ...members.map((member, i) => make("tr", {}, nameCell(member, i, page.hasLetters), ...cellsOf(member, rest.progress[i] ?? [], columns)))]);
+  set($("facts"), { style: `--screens: ${columns.length / (cells + 1)}; --rows: ${members.length}` });
   if (followsEnd) scroller.scrollLeft = scroller.scrollWidth;
 }
 

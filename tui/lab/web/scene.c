@@ -7,6 +7,7 @@
 #include "tui/lab/frame/figure2.h"
 #include "tui/lab/frame/modes.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/picture/folds.h"
 #include "tui/lab/session/command.h"
 #include "tui/lab/web/menu.h"
 
@@ -191,6 +192,23 @@ static void write_modes(struct writer *writer, const struct lab_frame *frame)
     json_close(&writer->part, ']');
 }
 
+/* Writes the first and the last index of each run that a projector may draw as one column. */
+static void write_folds(struct buf *out, const struct lab_frame *frame)
+{
+    json_open(out, "folds", '[');
+    for (uint64_t first = frame->first_entry; first < frame->first_entry + LAB_ENTRIES_MAX;) {
+        uint64_t last = folds_end_of_run(frame, first);
+        if (last > first) {
+            json_open(out, NULL, '[');
+            json_add_uint(out, NULL, first);
+            json_add_uint(out, NULL, last);
+            json_close(out, ']');
+        }
+        first = last + 1;
+    }
+    json_close(out, ']');
+}
+
 /* Writes the clients, the properties and the last events. */
 static void write_rest(struct writer *writer, const struct lab_picture *picture)
 {
@@ -225,6 +243,7 @@ static void write_rest(struct writer *writer, const struct lab_picture *picture)
     json_close(out, ']');
     write_modes(writer, frame);
     write_figure_2(writer, frame);
+    write_folds(out, frame);
 
     json_add_int(out, "hasNews", picture->news != NULL);
     json_open(out, "notes", '[');
