@@ -169,12 +169,12 @@ const WORD_WIDTH = 7; // the most that a label shows of a message, in multiples 
 const TIP = 30;       // the room for the arrow in a label
 
 // Messages that go the same way on one link share a label. It names the explained one, or else the next to arrive.
-function bundlesOf(messages, explained) {
+function bundlesOf(messages, explained, isBrief) {
   const wayOf = message => `${message.from} ${message.to}`;
   const inOrder = [...messages].sort((a, b) => (b === explained) - (a === explained));
   return [...new Set(inOrder.map(wayOf))].map(way => {
     const [message, ...others] = inOrder.filter(other => wayOf(other) === way), areAlike = others.every(other => other.word === message.word);
-    const word = shortened(message.word, readable(LABEL_SIZE), WORD_WIDTH * readable(LABEL_SIZE));
+    const word = shortened((isBrief && message.briefWord) || message.word, readable(LABEL_SIZE), WORD_WIDTH * readable(LABEL_SIZE));
     return { message, text: others.length === 0 ? word : areAlike ? `${others.length + 1}× ${word}` : `${word} (+${others.length})` };
   });
 }
@@ -199,10 +199,17 @@ function labelPicture({ text, size, goesLeft }, { width, height }) {
           make("path", { d: "M11 0L1 -8V-2H-10V2H1V8Z" })];
 }
 
+// If the ring has no room for all labels, they get their brief words.
+function placeLabels(messages, state, places, taken) {
+  const place = (isBrief, boxes) => bundlesOf(messages, state.explained, isBrief).map(bundle => placeBundle(bundle, true, state, places, boxes));
+  const isCrowded = messages.some(message => message.briefWord) && place(false, [...taken]).some(({ label }) => !label);
+  return place(isCrowded, taken);
+}
+
 function drawMessages(moment, state, places, taken) {
   const labelled = moment.page.isLarge && moment.rest.hasRoles ? [] : watched(moment);
   const dots = moment.messages.filter(message => !labelled.includes(message) && !(moment.page.isLarge && message.routine));
-  const placed = [...bundlesOf(labelled, state.explained).map(bundle => placeBundle(bundle, true, state, places, taken)),
+  const placed = [...placeLabels(labelled, state, places, taken),
                   ...dots.map(message => placeBundle({ message }, false, state, places, taken))].filter(({ box }) => box);
 
   drawLayer($("messages"), placed.map(item => [String(item.message.number), item]), "rect", ({ message, label, box }, group, picture, target) => {
@@ -222,7 +229,7 @@ function drawMessages(moment, state, places, taken) {
 
 const CLIENT_GRID = 8;         // the distance between the places that are tried
 const CLIENT_WIDTH_MIN = 150;  // in a crowded part of the ring
-const ARROW_ROOM = 20;
+const ARROW_ROOM = 32;
 
 const cornersOf = ({ x, y, width, height }) => [-.5, .5].flatMap(right => [-.5, .5].map(down => ({ x: x + right * width, y: y + down * height })));
 

@@ -125,6 +125,8 @@ static void write_message(struct writer *writer, const struct lab_message *messa
     json_add_int(&writer->part, "no", message->reject);
     json_add_int(&writer->part, "reply", raft_message_type_is_response(message->type));
     json_add_go_string(&writer->part, "word", lab_message_word(message).text);
+    if (message->type == RAFT_VOTE) /* for a crowded ring */
+        json_add_go_string(&writer->part, "briefWord", lab_printf("%s?", lab_name(message->from)).text);
     json_add_go_string(&writer->part, "heading", lab_message_heading(message, "→").text);
     json_add_go_string(&writer->part, "why", lab_explain(message).text);
     json_add_go_string(&writer->part, "name", lab_message_name(message, "→").text);
