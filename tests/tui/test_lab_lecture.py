@@ -36,6 +36,21 @@ FLAWS = """(() => {
   if (filled < 2 / 3) flaws.push(`the ring and the logs fill only ${filled}`);
   if (boxOf($('logs')).bottom > boxOf($('scroller')).bottom + 1) flaws.push('the last log is cut off');
   if ($('page').scrollHeight > $('page').clientHeight) flaws.push(`does not fit: ${$('page').textContent}`);
+
+  const areaOf = element => boxOf(element).width * boxOf(element).height;
+  for (const entry of document.querySelectorAll('#logs .entry:not(.known)'))
+    if (areaOf(entry.firstChild) > .6 * areaOf(entry)) flaws.push(`looks committed: ${entry.outerHTML}`);
+
+  const pointOf = (path, length) => path.getPointAtLength(length).matrixTransform(path.getCTM());
+  for (const arrow of document.querySelectorAll('.call path'))
+    for (const line of document.querySelectorAll('.partition'))
+      for (let length = 0; length < arrow.getTotalLength() - 60; length += 3)
+        if (line.isPointInStroke(pointOf(arrow, length).matrixTransform(line.getCTM().inverse()))) flaws.push('a client reaches across a partition');
+
+  for (const label of document.querySelectorAll('.message:has(.pill)')) {
+    const [, candidate] = label.lastChild.ariaLabel.match(/^RequestVote (S\\d)/) ?? [];
+    if (candidate && !label.textContent.includes(candidate)) flaws.push(`names no candidate: ${label.textContent}`);
+  }
   return flaws;
 })()"""
 
@@ -83,6 +98,7 @@ def test_page_down_alone_ends_a_lesson_on_a_projector_and_every_slide_is_readabl
     browser.press("j")
     for _ in range(PRESSES_MAX):
         assert browser.value(FLAWS) == []
+        assert "action:" not in browser.text("#texts")
         for _ in range(scale(3, in_soak=100)):
             if not browser.value("state.plays"):
                 break
@@ -91,7 +107,11 @@ def test_page_down_alone_ends_a_lesson_on_a_projector_and_every_slide_is_readabl
 
         if "The lesson is over" in browser.text("#texts"):
             return
+
+        right = browser.value("state.moment[1].choices[state.moment[1].right] ?? null")
         browser.press("PageDown")
+        if right and not browser.value("state.isBad"):  # homework waits for a second press
+            assert f"✓ {right}" in browser.text("#texts")
     pytest.fail(browser.text("#texts"))
 
 
@@ -100,7 +120,7 @@ def test_page_down_alone_ends_a_lesson_on_a_projector_and_every_slide_is_readabl
 @pytest.mark.timeout(7200)
 def test_random_scenes_of_three_to_seven_members_are_readable_on_a_projector(browser):
     lines = ["timeout S{}", "put S{}", "put a-very-long-key=很长很长的值 S{}", "get x S{}", "next", "next {}", "duplicate next", "cut S1,S{}", "heal",
-             "heartbeats", "properties"]
+             "cut S{}", "heartbeats", "properties"]
     open_anew(browser)
     browser.click("#projector")
     for seed in range(first_seed(), first_seed() + scale(10, in_soak=500)):
@@ -111,6 +131,43 @@ def test_random_scenes_of_three_to_seven_members_are_readable_on_a_projector(bro
             line = draw.choice(lines).format(draw.randint(1, members))
             do(browser, line)
             assert browser.value(FLAWS) == [], f"seed {seed}: {line}"
+
+
+@live
+@in_chromium
+def test_random_typed_logs_are_shown_whole_with_clients_on_their_side(browser):
+    open_anew(browser)
+    browser.press("j")
+    for seed in range(first_seed(), first_seed() + scale(15, in_soak=500)):
+        draw, members = random.Random(seed), 3 + seed % 5
+        terms = [term for term in range(1, 5) for _ in range(draw.randint(1, 10))]
+        logs = [terms] + [terms[:draw.randint(1, len(terms))] for _ in range(members - 1)]
+        do(browser, "logs " + " / ".join(" ".join(map(str, log)) + " term 4" for log in logs))
+        assert browser.value(FLAWS) == [], f"seed {seed}"
+        assert browser.value("$('scroller').scrollLeft") <= 1, f"seed {seed}"
+        assert "Drag" not in browser.text("#texts")
+
+        names = [f"S{i + 1}" for i in range(members)]
+        do(browser, "cut " + ",".join(draw.sample(names, draw.randint(1, members - 1))), *(f"put {name}" for name in draw.sample(names, 2)))
+        assert browser.value(FLAWS) == [], f"seed {seed}"
+
+
+@live
+@in_chromium
+@pytest.mark.parametrize("language", ["en", "zh"])
+@pytest.mark.parametrize("figure", ["6", "7", "8a", "8b", "8c", "8d", "8e"])
+def test_the_fates_need_no_scrolling_and_a_remote_shows_all_answers(browser, figure, language):
+    fits = "{}.getBoundingClientRect().bottom <= $('answers').getBoundingClientRect().bottom + 1"
+    open_anew(browser)
+    browser.value(f"setLanguage('{language}')")
+    do(browser, f"figure {figure}", "projector on", "questions")
+    assert browser.value(fits.format("$('answers').querySelector('h3:last-of-type').previousSibling"))
+
+    if not browser.value(fits.format("$('answers').lastChild")):
+        browser.press("PageDown")
+    assert is_seen(browser, "#answers") and browser.value(fits.format("$('answers').lastChild"))
+    browser.press("PageDown")
+    assert not is_seen(browser, "#answers")
 
 
 @live

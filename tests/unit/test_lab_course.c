@@ -60,6 +60,22 @@ static void a_delay_is_exact_also_in_the_saved_run(void **state)
     }
 }
 
+static void the_list_of_events_accounts_for_every_millisecond_of_a_commit(void **state)
+{
+    (void)state;
+    for (int64_t delay = 5; delay <= 45; delay += 10) {
+        struct session *session =
+            play(lab_printf("logs - leader / - / -\nlatency %sms\nrun 1s\nput x=1 S1", LAB_NUMBER(delay)).text);
+        const struct lab_frame *frame = session_frame(session);
+        const struct lab_note put = frame->notes[0];
+        assert_non_null(strstr(lab_note_text(frame, &put).text, "1 ms later"));
+
+        must(session_do(session, "until committed x=1"));
+        assert_int_equal(session_frame(session)->now, put.at + put.delay + 2 * delay * MILLISECOND);
+        session_free(session);
+    }
+}
+
 #define OLD_RUN "members 3\nseed 1\nformat 8\nbehaviour paper\ntimers off\n"
 
 /* A saved run counts events, so it plays the same only if these delays never change. */
@@ -122,6 +138,8 @@ static void assert_probes(const char *run, int follower, const char *wanted)
     const struct lab_member *leader = &session_frame(session)->member[0];
     for (uint64_t next = 0; leader->progress[follower].match == 0; must(session_do(session, "step"))) {
         if (leader->progress[follower].next == next) continue;
+        bool has_jumped = leader->progress[follower].next + 1 < next;
+        assert_false(has_jumped && strstr(lab_text(lab_steps[LAB_STEP_BACK_UP].text), "by 1") != NULL);
         next = leader->progress[follower].next;
         buf_printf(&probes, "%s ", LAB_NUMBER(next));
     }
@@ -272,6 +290,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_delay_is_exact_also_in_the_saved_run),
+        cmocka_unit_test(the_list_of_events_accounts_for_every_millisecond_of_a_commit),
         cmocka_unit_test(an_old_run_keeps_its_loose_delays),
         cmocka_unit_test(a_first_delay_that_is_typed_into_an_old_run_is_exact),
         cmocka_unit_test(a_lesson_has_exact_delays_from_format_6_on),

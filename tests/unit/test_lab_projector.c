@@ -7,8 +7,9 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "tests/unit/lab_fixture.h"
-#include "tui/lab/controller.h"
+#include "tui/lab/controller_internal.h"
 #include "tui/lab/frame/narration.h"
+#include "tui/lab/picture/folds.h"
 #include "tui/lab/picture/paragraph.h"
 #include "tui/lab/picture/ring.h"
 
@@ -124,6 +125,11 @@ static size_t check_label(const struct lecture *lecture, const struct lab_pictur
     expect_on_screen(canvas, strcmp(found.text, tip.text) == 0, "a label does not point at its receiver");
     expect_on_screen(canvas, count_in(text_at(canvas, place->x, place->y, place->width).text) == on_link,
                      "a label miscounts the messages of its link");
+
+    struct lab_string label = text_at(canvas, place->x, place->y, place->width);
+    bool asks_for_vote = named->type == RAFT_VOTE || named->type == RAFT_PRE_VOTE;
+    expect_on_screen(canvas, !asks_for_vote || strstr(label.text, lab_name(named->from)) != NULL,
+                     "a label does not name the candidate");
     return on_link;
 }
 
@@ -157,6 +163,9 @@ static void check_frame(struct lecture *lecture)
         for (size_t k = 0; k < i; k++)
             expect_on_screen(&lecture->canvas, !overlap(&places->items[i], &places->items[k]),
                              "two labels overlap");
+    if (picture.is_projected && controller_lesson(lecture->controller) == CONTROLLER_PLAYS_SCENE)
+        expect_on_screen(&lecture->canvas, !shows(lecture, lab_format(SAY_NOTE_ACTION, "").text),
+                         "the caption of a scene is a command");
     if (picture.is_projected || (picture.is_plain && !picture.shows_variables)) check_ring(lecture, &picture);
 }
 
@@ -179,6 +188,16 @@ static void check_text(struct lecture *lecture)
     expect_on_screen(&lecture->canvas, (places->pointed & ~places->parts) == 0, "the text points to nothing");
 }
 
+static void check_right_choice(struct lecture *lecture)
+{
+    const struct lesson_page *page = controller_page_open(lecture->controller);
+    struct buf ticked = {0};
+    buf_append_string(&ticked, "✓ ");
+    controller_phrase(lecture->controller, &page->choices.items[page->right - 1], &ticked);
+    expect_on_screen(&lecture->canvas, shows(lecture, buf_string(&ticked)), "the right choice has no tick");
+    buf_deinit(&ticked);
+}
+
 static void present(struct lecture *lecture, const char *path)
 {
     struct controller *controller = lecture->controller;
@@ -189,8 +208,10 @@ static void present(struct lecture *lecture, const char *path)
             fail_msg("%s: PgDn does not get past page %zu", path, controller_page(controller));
         check_text(lecture);
 
+        bool asks = controller_offers_choices(controller);
         press(lecture, INPUT_PAGE_DOWN);
         if (controller_error(controller) != NULL) continue; /* homework waits for a second press */
+        if (asks) check_right_choice(lecture);
         check_moment(lecture);
         while (controller_lesson(controller) == CONTROLLER_PLAYS_SCENE) {
             assert_true(controller_plays(controller));
@@ -338,6 +359,45 @@ static void no_label_overlaps_another_in_random_runs(void **state)
         lecture_end(&lecture);
     }
     assert_true(counted_labels > runs);
+}
+
+/* ---- long logs ---- */
+
+/* Types five logs that have a common beginning, and then end or go on in a term of their own. */
+static void type_long_logs(struct lecture *lecture, struct rng *rng)
+{
+    struct buf line = {0};
+    buf_append_string(&line, "logs");
+    for (uint64_t member = 0; member < 5; member++) {
+        uint64_t shared = member == 0 ? 30 : 2 + rng_below(rng, 29), own = 4 * rng_below(rng, 2);
+        for (uint64_t i = 0; i < shared + own; i++)
+            buf_printf(&line, " %s", LAB_NUMBER(i < shared ? 1 + i / 10 : 4 + member));
+        if (member < 4) buf_append_string(&line, " /");
+    }
+    type(lecture, LAB_LIST(buf_string(&line), "projector on"));
+    buf_deinit(&line);
+}
+
+static void a_projector_folds_long_logs_and_hides_no_difference(void **state)
+{
+    (void)state;
+    struct rng rng;
+    rng_init(&rng, first_seed);
+    for (uint64_t i = 0; i < runs; i++) {
+        struct lecture lecture;
+        lecture_begin(&lecture);
+        type_long_logs(&lecture, &rng);
+        check_frame(&lecture);
+        expect_on_screen(&lecture.canvas, !controller_places(lecture.controller)->has_earlier_entries,
+                         "the beginning of the logs is hidden");
+
+        const struct lab_frame *frame = session_frame(lecture.session);
+        for (uint64_t index = 1; index < LAB_ENTRIES_MAX; index++)
+            for (size_t k = 0; k < frame->members; k++)
+                assert_int_equal(frame->member[k].entries[index - 1].term,
+                                 frame->member[k].entries[folds_end_of_run(frame, index) - 1].term);
+        lecture_end(&lecture);
+    }
 }
 
 /* ---- partitions ---- */
@@ -632,6 +692,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(the_remote_warns_before_it_spoils_homework),
         cmocka_unit_test(without_a_lesson_the_remote_steps_on_a_projector),
         cmocka_unit_test(no_label_overlaps_another_in_random_runs),
+        cmocka_unit_test(a_projector_folds_long_logs_and_hides_no_difference),
         cmocka_unit_test(a_line_separates_the_groups_of_any_partition),
         cmocka_unit_test(members_change_seats_only_if_their_group_is_scattered),
         cmocka_unit_test(figure_2_and_the_properties_appear_when_asked_for_or_broken),

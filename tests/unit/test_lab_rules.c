@@ -236,6 +236,16 @@ static void a_member_that_contradicts_its_past_is_named_once(void **state)
     session_free(session);
 }
 
+static void a_commit_after_the_election_is_not_said_to_come_before_it(void **state)
+{
+    (void)state;
+    struct session *session = BEGIN("logs 1 term 1 leader / 1 2:x=5 term 2 / 1 2:x=5 term 2 commit 2 leader",
+                                    "cut S3", "spoil S2 term", "put x=9 S1", "run 1s");
+    assert_non_null(strstr(lab_violation_text(session_frame(session), LAB_COMPLETENESS).text,
+                           "without entry 2, which S1 committed in a lower term"));
+    session_free(session);
+}
+
 static void a_joint_change_needs_both_majorities_even_after_a_restart(void **state)
 {
     (void)state;
@@ -270,6 +280,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_member_with_an_empty_disk_stays_out),
         cmocka_unit_test(a_majority_with_empty_disks_founds_a_second_cluster),
         cmocka_unit_test(a_member_that_contradicts_its_past_is_named_once),
+        cmocka_unit_test(a_commit_after_the_election_is_not_said_to_come_before_it),
         cmocka_unit_test(a_joint_change_needs_both_majorities_even_after_a_restart),
         cmocka_unit_test(a_joint_change_is_left_before_the_next_even_without_the_rule),
         cmocka_unit_test(two_removals_at_once_are_safe_only_with_the_rule),
