@@ -227,8 +227,8 @@ function drawMessages(moment, state, places, taken) {
 
 // ---- clients ----
 
-const CLIENT_GRID = 8;         // the distance between the places that are tried
-const CLIENT_WIDTH_MIN = 150;  // in a crowded part of the ring
+const CLIENT_GRID = 8;            // the distance between the places that are tried
+const NARROW_WIDTHS = [196, 150]; // for a crowded part of the ring
 const ARROW_ROOM = 32;
 
 const cornersOf = ({ x, y, width, height }) => [-.5, .5].flatMap(right => [-.5, .5].map(down => ({ x: x + right * width, y: y + down * height })));
@@ -251,7 +251,7 @@ function placeClient(corner, member, fences, taken) {
 
   const near = { ...member, width: 2 * (stage.radius + ARROW_ROOM), height: 2 * (stage.radius + ARROW_ROOM) };
   const isClose = box => Math.hypot(box.x - member.x, box.y - member.y) < stage.radius + box.width;
-  const free = [corner.width, CLIENT_WIDTH_MIN].flatMap(width => boxesAround(member, { ...corner, width }))
+  const free = [corner.width, ...NARROW_WIDTHS].flatMap(width => boxesAround(member, { ...corner, width }))
                                                .filter(box => isFree(box) && !overlap(box, near));
   const found = free.filter(isClose).find(isOnSide) ?? free.find(isOnSide) ?? free.find(reaches);
   return { ...found ?? free[0] ?? corner, hasArrow: Boolean(found) };
