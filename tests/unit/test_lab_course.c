@@ -64,8 +64,8 @@ static void the_list_of_events_accounts_for_every_millisecond_of_a_commit(void *
 {
     (void)state;
     for (int64_t delay = 5; delay <= 45; delay += 10) {
-        struct session *session =
-            play(lab_printf("logs - leader / - / -\nlatency %sms\nrun 1s\nput x=1 S1", LAB_NUMBER(delay)).text);
+        struct session *session = play(
+            lab_printf("logs - leader / - / -\nlatency %sms\nrun 1s\nput x=1 S1", LAB_NUMBER(delay)).text);
         const struct lab_frame *frame = session_frame(session);
         const struct lab_note put = frame->notes[0];
         assert_non_null(strstr(lab_note_text(frame, &put).text, "1 ms later"));

@@ -227,7 +227,8 @@ static void draw_notes(const struct lab_picture *picture, struct canvas *canvas,
     int row = 0;
     for (size_t i = 0; i < frame->note_count && row < rows; i++) {
         const struct lab_note *note = &frame->notes[i];
-        if (lab_is_command(note) && picture->is_plain && picture->panel_count > 0 && !picture->is_welcome) continue;
+        if (lab_is_command(note) && picture->is_plain && picture->panel_count > 0 && !picture->is_welcome)
+            continue;
         enum style style = note->kind == LAB_NOTE_ANSWER   ? STYLE_ACCENT
                            : note->kind == LAB_NOTE_BROKEN ? STYLE_BAD
                                                            : STYLE_NORMAL;

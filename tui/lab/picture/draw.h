@@ -46,9 +46,9 @@ struct lab_picture {
     bool ends_with_hint, is_hint_asked;
     bool is_text_idle;  /* the panel says nothing about this moment, so a projector tells what is happening */
     const struct lab_note *news; /* the last event, if it belongs to this moment; NULL: none */
-    const char *advice; /* how to go on; it gets only room that nothing else needs. NULL: none */
-    const char *aside;  /* a remark on the panel; NULL: none */
-    unsigned pointed;   /* a bit for each enum lab_part that the panel's text refers to */
+    const char *advice;          /* how to go on; it gets only room that nothing else needs. NULL: none */
+    const char *aside;           /* a remark on the panel; NULL: none */
+    unsigned pointed;            /* a bit for each enum lab_part that the panel's text refers to */
 };
 
 /* Where members and messages were drawn, for resolving mouse clicks. */

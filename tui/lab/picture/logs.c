@@ -112,8 +112,8 @@ static unsigned draw_progress(const struct lab_frame *frame, size_t member, uint
 }
 
 /* Draws one log entry. Returns a bit for each enum lab_part that was drawn. */
-static unsigned draw_cell(const struct lab_member *member, const struct lab_entry *entry, struct column column,
-                          struct canvas *canvas, struct area cell)
+static unsigned draw_cell(const struct lab_member *member, const struct lab_entry *entry,
+                          struct column column, struct canvas *canvas, struct area cell)
 {
     unsigned parts = 0;
     uint64_t index = column.last;
@@ -137,8 +137,8 @@ static unsigned draw_cell(const struct lab_member *member, const struct lab_entr
     return parts | 1U << LAB_PART_COMMIT;
 }
 
-static void draw_column(const struct lab_picture *picture, struct column column,
-                        struct canvas *canvas, struct area cell, struct lab_places *places)
+static void draw_column(const struct lab_picture *picture, struct column column, struct canvas *canvas,
+                        struct area cell, struct lab_places *places)
 {
     const struct lab_frame *frame = picture->frame;
     uint64_t index = column.last;
@@ -150,8 +150,7 @@ static void draw_column(const struct lab_picture *picture, struct column column,
 
     for (size_t i = 0; i < frame->members; i++) {
         cell.y++;
-        places->parts |=
-            draw_cell(&frame->member[i], entry_at(frame, i, index), column, canvas, cell);
+        places->parts |= draw_cell(&frame->member[i], entry_at(frame, i, index), column, canvas, cell);
         if (picture->shows_variables) places->parts |= draw_progress(frame, i, index, canvas, cell);
     }
 }

@@ -91,7 +91,8 @@ static void draw_stacked(const struct lab_picture *picture, struct canvas *canva
         int columns = clients_rows(calls, CLIENTS_NARROW) <= log_rows ? CLIENTS_NARROW : CLIENTS_WIDE;
         columns = MIN(columns, logs.width / 2);
         logs.width -= columns;
-        clients_draw(picture->frame, canvas, (struct area){logs.x + logs.width, logs.y, columns, log_rows}, places);
+        clients_draw(picture->frame, canvas, (struct area){logs.x + logs.width, logs.y, columns, log_rows},
+                     places);
     }
     draw_logs(picture, canvas, logs, CELL_WIDE, places);
 }

@@ -58,7 +58,7 @@ struct stage {
     struct safety *safety;     /* the checker; NULL for an external run */
     unsigned noted_violations; /* a bit for each property whose violation has a note */
     struct lab_tally tally;
-    int64_t action_delay; /* for the note of the action that is being run */
+    int64_t action_delay;                       /* for the note of the action that is being run */
     LIST_HEAD(, stage_call) calls;              /* unanswered requests to etcd, newest first */
     struct lab_call shown_calls[LAB_CALLS_MAX]; /* call n is at n % LAB_CALLS_MAX */
     size_t call_count;
