@@ -229,7 +229,7 @@ function drawMessages(moment, state, places, taken) {
 
 const CLIENT_GRID = 8;            // the distance between the places that are tried
 const NARROW_WIDTHS = [196, 150]; // for a crowded part of the ring
-const ARROW_ROOM = 32;
+const ARROW_ROOM = 32, ARROW_WIDTH = 24; // the width includes its distance from a partition
 
 const cornersOf = ({ x, y, width, height }) => [-.5, .5].flatMap(right => [-.5, .5].map(down => ({ x: x + right * width, y: y + down * height })));
 
@@ -245,8 +245,9 @@ function boxesAround(place, { width, height }) {
 // need be in a narrower box or onto the line. Where the member's side has no room at all, the client gets no arrow.
 function placeClient(corner, member, fences, taken) {
   const isFree = box => !taken.some(other => overlap(box, other));
-  const reaches = point => !crosses(fences, point, member);
-  const isOnSide = box => reaches(box) && cornersOf(box).every(reaches);
+  const around = ({ x, y }) => cornersOf({ x, y, width: ARROW_WIDTH, height: ARROW_WIDTH }), tip = around(member);
+  const reaches = box => around(box).every((start, i) => !crosses(fences, start, tip[i]));
+  const isOnSide = box => reaches(box) && !cornersOf(box).some(point => crosses(fences, point, member));
   if (fences.length === 0 || (isFree(corner) && isOnSide(corner))) return { ...corner, hasArrow: true };
 
   const near = { ...member, width: 2 * (stage.radius + ARROW_ROOM), height: 2 * (stage.radius + ARROW_ROOM) };
