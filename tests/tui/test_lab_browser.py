@@ -673,10 +673,10 @@ def test_a_recording_plays_and_its_texts_stay_text(browser, tmp_path, size):
         browser.press("Home", key)
         assert browser.text("#texts") == first + "predict first: choose an answer"
     browser.press("ArrowRight")
-    assert (browser.text("#texts"), browser.value("location.hash")) == ("Wait and see.", "#1")
+    assert (browser.text("#texts"), browser.value("location.hash")) == ("✓ nobodyWait and see.", "#1")
     browser.press("Home")
     browser.click(".choice")
-    assert browser.text("#texts") == f'You predicted "{MARKUP}". Not quite.Wait and see.'
+    assert browser.text("#texts") == f'You predicted "{MARKUP}". Not quite.✓ nobodyWait and see.'
     steps = browser.value("Array.from({ length: 60 }, () => { engine.step(); return document.querySelector('main').textContent; })")
     for parts in (("candidate", "RequestVote"), ("This is a majority: the entry is committed",), ("LEADER", "put <i>=1OK", "2<i>=1", "It is stored.")):
         assert any(all(part in step for part in parts) for step in steps)
