@@ -44,7 +44,7 @@ struct lab_picture {
     /* The last paragraph is a hint. If the panel has no room for it, it is shown only while `is_hint_asked`, in a box
      * over the cluster. */
     bool ends_with_hint, is_hint_asked;
-    bool is_text_idle;  /* the panel says nothing about this moment, so a projector tells what is happening */
+    bool is_text_idle; /* the panel says nothing about this moment, so a projector tells what is happening */
     const struct lab_note *news; /* the last event, if it belongs to this moment; NULL: none */
     const char *advice;          /* how to go on; it gets only room that nothing else needs. NULL: none */
     const char *aside;           /* a remark on the panel; NULL: none */
