@@ -8,8 +8,8 @@
 #include "base/rng.h"
 #include "tests/unit/lab_fixture.h"
 #include "tui/lab/controller_internal.h"
+#include "tui/lab/frame/folds.h"
 #include "tui/lab/frame/narration.h"
-#include "tui/lab/picture/folds.h"
 #include "tui/lab/picture/paragraph.h"
 #include "tui/lab/picture/ring.h"
 

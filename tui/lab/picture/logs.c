@@ -1,8 +1,8 @@
 /* Draws the logs, one row for each member. Where room is short, older entries show only their term, and a projector
  * folds runs of entries that look alike. */
 #include "tui/lab/frame/condition.h"
+#include "tui/lab/frame/folds.h"
 #include "tui/lab/picture/draw_internal.h"
-#include "tui/lab/picture/folds.h"
 #include "tui/screen/entry_box.h"
 
 #include <sys/param.h>

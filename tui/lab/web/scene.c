@@ -5,9 +5,9 @@
 #include "base/json_writer.h"
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/figure2.h"
+#include "tui/lab/frame/folds.h"
 #include "tui/lab/frame/modes.h"
 #include "tui/lab/frame/narration.h"
-#include "tui/lab/picture/folds.h"
 #include "tui/lab/session/command.h"
 #include "tui/lab/web/menu.h"
 

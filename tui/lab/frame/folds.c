@@ -1,4 +1,4 @@
-#include "tui/lab/picture/folds.h"
+#include "tui/lab/frame/folds.h"
 
 #include "tui/lab/frame/condition.h"
 

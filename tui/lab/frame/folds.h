@@ -1,7 +1,7 @@
 /* folds: finds the neighbouring log indexes that look alike in all logs. A projector cannot scroll, so when the logs
  * are too long it draws each such run as one column. */
-#ifndef TUI_LAB_PICTURE_FOLDS_H
-#define TUI_LAB_PICTURE_FOLDS_H
+#ifndef TUI_LAB_FRAME_FOLDS_H
+#define TUI_LAB_FRAME_FOLDS_H
 
 #include "tui/lab/frame/frame.h"
 
