@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 import pytest
-from harness.client import grpc, put_op, refusal, rpc
+from harness.client import grpc, put_op, range_op, refusal, rpc
 from harness.programs import ETCD34, ETCD35, OURS, RELEASES, built, installed, run
 from harness.waiting import wait_for
 from probing import probes, with_metrics_ports
@@ -73,9 +73,15 @@ def read_superseded(client):
     return client.get(b"account", revision=client.put(b"account").header.revision - 1)
 
 
-def pay(client):
+def compact_the_neighbors(client):
+    """A compaction reads only near the rows that it removes. These follow the account, so it fails before it removes any."""
+    client.fill((b"z%d" % number, b"") for number in range(10))
+    return client.compact(client.revision())
+
+
+def pay(client, *more):
     compare = rpc.Compare(result=rpc.Compare.EQUAL, target=rpc.Compare.VALUE, key=b"account", value=RIGHT)
-    return client.txn(compare=[compare], success=[put_op(b"paid")])
+    return client.txn(compare=[compare], success=[put_op(b"paid"), *more])
 
 
 def wait_for_lock(client):
@@ -99,7 +105,7 @@ USES = {
     "watch with previous values": watch_previous,
     "lock that is waited for": wait_for_lock,
     "hash": lambda client: client.hash_kv(),
-    "compaction": lambda client: client.compact(client.revision()),
+    "compaction": compact_the_neighbors,
     "defragmentation": lambda client: client.defragment(),
     "snapshot": lambda client: list(client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"")),
 }
@@ -522,10 +528,15 @@ def test_of_two_members_that_differ_neither_gives_up_its_data(sandbox):
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_members_without_a_sound_donor_stop_with_the_way_out(sandbox, size):
+    """The write has too many rows to be tried before it is proposed, so each member meets the damage in its log."""
     cluster = filled(sandbox.cluster(size, NO_SCRUB))
+    for first in range(0, 5000, 100):
+        cluster[0].client.txn(success=[put_op(b"debt%d" % number) for number in range(first, first + 100)])
+    cluster.catch_up()
     for member in cluster:
+        commit(member)
         damage(member)
-    refusal(pay, cluster[0].client)
+    refusal(pay, cluster[0].client, range_op(b"debt", range_end=b"debu"))
     for member in cluster:
         assert member.ended() == 1
         assert f"etcdutl doctor {member.data}" in member.log()
