@@ -90,7 +90,7 @@ def test_writes_in_transactions_are_counted(sandbox):
 
 
 def test_files_that_are_gone_are_no_full_disk(sandbox):
-    cluster = sandbox.cluster().start()
+    cluster = sandbox.cluster().start().confirm_data()  # or saving the first comparison fails, before any check of the files
     victim = cluster.followers()[0]
     victim.data.rename(sandbox.path("moved"))
     victim.wait_for_log("cannot find the member's files")

@@ -166,6 +166,37 @@ static bool is_at(const void *context)
     return wanted->id.size > 0 ? bytes_equal(place.id, wanted->id) : bytes_equal(place.scope, wanted->scope);
 }
 
+static bool lists_row(const void *context)
+{
+    const struct place *row = context;
+    view()->type->move(view(), -CANVAS_SIZE_MAX * 100L);
+    for (size_t i = 0; i < CANVAS_SIZE_MAX; i++) {
+        struct arena *arena = arena_new();
+        app_layout(app);
+        struct place here = place_copy(app_place(app), arena);
+        bool is_found = bytes_equal(here.id, row->id);
+        if (!is_found) view()->type->move(view(), 1);
+        bool is_last = bytes_equal(app_place(app).id, here.id);
+        arena_free(arena);
+        if (is_last) return is_found;
+    }
+    return false;
+}
+
+/* Set when the row that is being checked has left its list, as a finding or a logged request does in time. */
+static bool has_row_expired;
+
+/* Whether a row that was not reached has left its list. That is reported, because only some lists may lose rows. */
+static bool has_expired(const struct place *row)
+{
+    if (view()->type != row->view || row->view->list == NULL || row->id.size == 0) return false;
+    view()->type->filter(view(), "");
+    if (lists_row(row)) return false;
+    fprintf(report, "expired in %s\n", row->view->name);
+    has_row_expired = true;
+    return true;
+}
+
 /* ---- Each offered key acts, and each other key changes nothing ---- */
 
 static bool has_reached_edge;
@@ -301,7 +332,8 @@ static bool is_new(const struct view_type *type)
 static void return_to(size_t depth, const struct place *place)
 {
     while (app->depth > depth) app_leave(app);
-    if (!await(is_at, place)) fault("going back does not lead to %.*s", (int)place->id.size, place->id.data);
+    if (!has_row_expired && !await(is_at, place) && !has_expired(place))
+        fault("going back does not lead to %.*s", (int)place->id.size, place->id.data);
 }
 
 static void check_offered_key(const struct binding *binding)
@@ -445,28 +477,12 @@ static void check_cut_key(const char *word, struct panel band)
 
 /* ---- Each visible cell can be found by the filter ---- */
 
-static bool lists_row(const void *context)
-{
-    const struct place *row = context;
-    view()->type->move(view(), -CANVAS_SIZE_MAX * 100L);
-    for (size_t i = 0; i < CANVAS_SIZE_MAX; i++) {
-        struct arena *arena = arena_new();
-        app_layout(app);
-        struct place here = place_copy(app_place(app), arena);
-        bool is_found = bytes_equal(here.id, row->id);
-        if (!is_found) view()->type->move(view(), 1);
-        bool is_last = bytes_equal(app_place(app).id, here.id);
-        arena_free(arena);
-        if (is_last) return is_found;
-    }
-    return false;
-}
-
 static void return_to_row(const struct place *row)
 {
     view()->type->filter(view(), "");
     view()->type->go(view(), app, *row);
-    if (!await(is_at, row)) fault("the row %.*s is gone", (int)row->id.size, row->id.data);
+    if (!has_row_expired && !await(is_at, row) && !has_expired(row))
+        fault("the row %.*s is gone", (int)row->id.size, row->id.data);
     draw();
 }
 
@@ -491,10 +507,10 @@ static bool check_word(const struct place *row, size_t nth, struct arena *arena)
     if (is_cut || !has_letter_or_digit(word) || view()->type->filter == NULL) return true;
 
     view()->type->filter(view(), arena_printf(arena, "\"%s\"", word));
-    if (!lists_row(row) && !await(lists_row, row))
+    if (!lists_row(row) && !await(lists_row, row) && !has_expired(row))
         fault("the filter does not find %s in %.*s", word, (int)row->id.size, row->id.data);
     return_to_row(row);
-    return true;
+    return !has_row_expired;
 }
 
 /* ---- Each reference opens its object and leads back ---- */
@@ -539,7 +555,7 @@ static void go_back(const struct place *place, size_t depth)
 static void check_references(const struct place *row, struct arena *arena)
 {
     size_t depth = app->depth;
-    for (size_t nth = 0; nth < LINKS_MAX && follow(nth, arena); nth++) {
+    for (size_t nth = 0; nth < LINKS_MAX && !has_row_expired && follow(nth, arena); nth++) {
         if (is_new(view()->type)) walk_view();
         settle();
         struct place between = place_copy(app_place(app), arena);
@@ -553,6 +569,7 @@ static void check_references(const struct place *row, struct arena *arena)
 static void check_row(bool is_first, struct arena *arena)
 {
     struct place row = place_copy(app_place(app), arena);
+    has_row_expired = false;
     check_footer();
     check_other_keys();
     check_offered_keys(is_first);
@@ -577,6 +594,7 @@ static void walk_view(void)
         draw();
         has_moved = !bytes_equal(app_place(app).id, before.id);
     }
+    has_row_expired = false;
     fprintf(report, "visited %s, %zu rows\n", view()->type->name, rows);
     fflush(report);
     arena_free(arena);
