@@ -9,7 +9,7 @@ The other follower is the one that is restarted and replaced.
 
 Each member has its database on a disk of its own, where a read takes 1 ms (slow_disk.py). The logs are on the ordinary disk.
 With a cold cache, pages are evicted from outside, so that a tenth of each database stays cached. With a warm cache, the control,
-the databases are read once, and nothing is evicted unless the machine does so by itself.
+the members run with --memory-mlock. The control is left out for a size that does not fit in the machine's memory.
 
   s          until the job is done. A compaction must be done at all members, and always removes S times R values
   read       megabytes from the disk, at the member that has read most
@@ -23,6 +23,7 @@ It needs root, Linux 6.5, and about four times the size on the disk under /var/t
 import argparse
 import collections
 import contextlib
+import os
 import shutil
 import threading
 import time
@@ -47,8 +48,8 @@ COMPACTIONS = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_cou
 class LargeCluster:
     """Three members with their slow disks. The sandbox ends them, and `cleanup` then removes the disks."""
 
-    def __init__(self, path: str, megabytes: int, options: argparse.Namespace, cleanup: contextlib.ExitStack) -> None:
-        self.path, self.options = path, options
+    def __init__(self, path: str, megabytes: int, cache: str, options: argparse.Namespace, cleanup: contextlib.ExitStack) -> None:
+        self.path, self.is_warm, self.options = path, cache == "warm", options
         self.keys = megabytes * MEGABYTE // BYTES_PER_KEY
         self.cache_size: int | None = None
         self.compacted = 0
@@ -67,6 +68,8 @@ class LargeCluster:
         member.data = disk.folder / "data"
         member.patience = PATIENCE
         member.flags += [f"--quota-backend-bytes={2**40}", f"--wal-dir={self.work.path(f'{name}.wal')}"]
+        if self.is_warm:
+            member.flags.append("--memory-mlock")
         return member
 
     def spawn(self, member: Server) -> None:
@@ -91,15 +94,6 @@ class LargeCluster:
         for member in self.members:
             self.wait_until_current(member)
         self.compacted = self.leader.client.revision()
-
-    def make_warm(self) -> None:
-        """A follower that was sent a snapshot may not have it cached. The files are read side by side, so that all keep their
-        newest pages if they do not fit in the memory together."""
-        with contextlib.ExitStack() as opened:
-            files = [opened.enter_context(open(member.db, "rb")) for member in self.members]
-            for _ in range(0, self.database_size(), MEGABYTE):
-                for file in files:
-                    file.read(MEGABYTE)
 
     def make_cold(self) -> None:
         self.cache_size = int(self.database_size() * CACHED_SHARE)
@@ -266,7 +260,7 @@ def measure(cluster: LargeCluster, load: Load, name: str, job: Step) -> None:
           f"{events[PERCENTILE_99]:14.1f}{events[LONGEST]:9.1f}", flush=True)
 
 
-def run_jobs(cluster: LargeCluster, cache: str) -> None:
+def run_jobs(cluster: LargeCluster) -> None:
     began = time.monotonic()
     cluster.start()
     cluster.fill()
@@ -274,10 +268,8 @@ def run_jobs(cluster: LargeCluster, cache: str) -> None:
           flush=True)
     for disk in cluster.disks:
         disk.trim()
-    if cache == "cold":
+    if not cluster.is_warm:
         cluster.make_cold()
-    else:
-        cluster.make_warm()
 
     with cluster.load() as load:
         time.sleep(WINDOW_MIN)
@@ -288,11 +280,19 @@ def run_jobs(cluster: LargeCluster, cache: str) -> None:
                 measure(cluster, load, name, job)
 
 
+def fits_in_memory(megabytes: int) -> bool:
+    """A defragmentation adds a fourth copy of the database to those of the three members."""
+    return 4 * megabytes * MEGABYTE <= os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+
+
 def run_cluster(path: str, megabytes: int, cache: str, options: argparse.Namespace) -> None:
     print(f"\n{path}, {cache} cache: ", end="", flush=True)
+    if cache == "warm" and not fits_in_memory(megabytes):
+        print(f"skipped, because the machine has too little memory for databases of {megabytes} MB")
+        return
     with contextlib.ExitStack() as cleanup:
         try:
-            run_jobs(LargeCluster(path, megabytes, options, cleanup), cache)
+            run_jobs(LargeCluster(path, megabytes, cache, options, cleanup))
         except grpc.RpcError as error:
             raise Failure(error.details()) from None
 
