@@ -39,7 +39,7 @@ void config_check_warn(struct config_check *check, const char *subject, struct e
     say(check, "Warning", subject, error);
 }
 
-/* ---- what the member would be started with ---- */
+/* ---- reading the options that the member would start with ---- */
 
 static bool is_check_flag(const char *word)
 {
@@ -72,7 +72,7 @@ static struct error *read_environment_file(const char *path, struct arena *arena
     return NULL;
 }
 
-/* Only the last assignment of each variable counts. */
+/* Builds an environ-style array from `variables`, keeping only the last assignment of each variable. */
 static char **environment_of(const struct words *variables, struct arena *arena)
 {
     char **list = arena_zalloc(arena, (variables->count + 1) * sizeof(*list)), **end = list;
@@ -98,7 +98,8 @@ static struct error *read_options(int argc, char **argv, char **environment, str
         else if (!is_check_flag(argv[i]))
             words_add(&arguments, arena, bytes_from_string(argv[i]));
     }
-    command_line_split(arena, "$DAEMON_ARGS", SYNTAX_SYSTEMD, &variables, &arguments); /* as our unit does */
+    /* as the packaged systemd unit does */
+    command_line_split(arena, "$DAEMON_ARGS", SYNTAX_SYSTEMD, &variables, &arguments);
 
     char **words = arena_zalloc(arena, (arguments.count + 1) * sizeof(*words));
     for (size_t i = 0; i < arguments.count; i++) words[i] = arena_string(arena, arguments.items[i]);
@@ -109,7 +110,8 @@ static struct error *read_options(int argc, char **argv, char **environment, str
             ERROR_INVALID,
             "--check-config takes --env-file FILE and the member's flags; `etcd --help` lists them");
 
-    /* Later notes are general advice. These are about what was typed, such as a misspelled variable. */
+    /* Drop the notes that options_complete adds, which are general advice. The notes so far concern what was
+     * typed, such as a misspelled variable. */
     size_t note_count = parsed->note_count;
     struct error *error = options_complete(parsed);
     parsed->note_count = note_count;
@@ -117,11 +119,11 @@ static struct error *read_options(int argc, char **argv, char **environment, str
     return error;
 }
 
-/* ---- the start's own validation ---- */
+/* ---- a dry run of the startup code ---- */
 
 static struct error *dry_run(struct config_check *check)
 {
-    static struct server server; /* it lasts until the process ends */
+    static struct server server; /* static, because check->server outlives this call */
     const struct options *options = check->options;
     const struct logger *unused;
     server = (struct server){.options = options, .logger = &log_discard, .memory = check->arena};
@@ -134,7 +136,7 @@ static struct error *dry_run(struct config_check *check)
     return server_dry_run(&server);
 }
 
-/* ---- values with which a member starts, but that were meant in another unit ---- */
+/* ---- detecting valid values that were probably meant in another unit ---- */
 
 static void check_units(struct config_check *check)
 {

@@ -12,18 +12,18 @@ bool config_check_is_asked(int argc, char **argv);
 /* Prints what it finds, and returns the exit status. */
 int config_check_run(int argc, char **argv, char **environment);
 
-/* ---- between config_check*.c ---- */
+/* ---- shared by the config_check*.c files ---- */
 
 struct config_check {
     const struct options *options;
     struct arena *arena;
     size_t errors;
-    const struct server *server; /* after server_dry_run */
+    const struct server *server; /* the server that server_dry_run has set up */
 };
 
 /* Prints and frees the error, which may be NULL. Returns true if it is NULL. */
 bool config_check_expect(struct config_check *check, const char *subject, struct error *error);
-/* The same, but prints it as a warning. */
+/* Like config_check_expect, but prints the error as a warning. */
 void config_check_warn(struct config_check *check, const char *subject, struct error *error);
 
 void config_check_certificates(struct config_check *check);

@@ -1,4 +1,5 @@
-/* Judges the certificates that the start has loaded, as the clients and the other members would. */
+/* Checks the certificates that the dry run of startup has loaded, as clients and other members would check
+ * them. */
 #include "server/config_check.h"
 
 #include "base/iso_time.h"
@@ -10,7 +11,8 @@
 
 #include <time.h>
 
-/* All but the chain, since clients may trust a CA that the member does not know. */
+/* Checks the validity period, usage and host name of the certificate in `path`. The chain is not verified,
+ * because clients may trust a CA that the member does not know. */
 static struct error *check_served(const char *path, const char *host)
 {
     STACK_OF(X509) *chain = NULL;
@@ -54,7 +56,8 @@ static void check_expiry(void *check, const char *path, struct validity validity
                                     iso_time_of_seconds(validity.ends, 0, ISO_UTC).text));
 }
 
-/* A member starts without its revocation list, but then refuses every handshake. */
+/* Checks that the revocation list can be loaded. Otherwise the member would start, but refuse every
+ * handshake. */
 static struct error *check_revocations(const char *path)
 {
     if (*path == '\0') return NULL;

@@ -1,5 +1,5 @@
-/* Compares a configuration with its data directory. The running member may change the files meanwhile, so what cannot
- * be read there is only a warning. */
+/* Compares a configuration with its data directory. The running member may change the files meanwhile, so a
+ * failure to read them is only a warning. */
 #include "server/config_check.h"
 
 #include "api/message.h"
@@ -26,7 +26,8 @@
 
 enum { NEW_DATABASE_BYTES = 32 << 10 };
 
-/* A missing folder is created at the start, so its nearest parent counts. */
+/* Checks that the member could write in `folder`. Startup creates a missing folder, so in that case the
+ * nearest existing parent is checked. */
 static struct error *check_writable(const char *folder, struct arena *arena)
 {
     char *path = arena_strdup(arena, folder);
@@ -40,7 +41,8 @@ static struct error *check_writable(const char *folder, struct arena *arena)
     return NULL;
 }
 
-/* Returns the ids that stand at the head of every segment of the log, or NULL. */
+/* Returns the member id and cluster id that begin every WAL segment in `folder`, or NULL if they cannot be
+ * read. */
 static const Etcdserverpb__Metadata *read_ids(const char *folder, struct arena *arena)
 {
     struct wal_source source = {0};
@@ -103,7 +105,8 @@ static void check_owner(struct config_check *check, const struct cluster_member 
         config_check_expect(check, "--data-dir", error);
 }
 
-/* Returns the options that would be in force, and tells how the stored overrides bear on them. */
+/* Returns the options with the stored overrides (`etcdctl config set`) applied. Prints a warning for each
+ * override, whether it takes effect or is ignored. */
 static struct options with_overrides(struct config_check *check, const char *folder,
                                      const Etcdserverpb__Metadata *ids)
 {

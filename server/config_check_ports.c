@@ -6,7 +6,8 @@
 
 #include <stdlib.h>
 
-/* A host name may stand for any address. */
+/* Whether the member would listen at the advertised URL `text`. A host name may resolve to any address, so it
+ * matches every address with the same port. */
 static bool has_listener(const struct config_check *check, const char *text, bool is_for_peers)
 {
     struct cluster_url url;

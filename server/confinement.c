@@ -25,7 +25,7 @@
 
 enum { MADE_MAX = 16 };
 
-/* ---- refusals ---- */
+/* ---- recording and logging what the sandbox blocks ---- */
 
 /* A system call and a path that the sandbox has blocked, kept in shared memory until the control loop logs
  * them. They are detected where logging is unsafe: in signal handlers, in forked processes and under the

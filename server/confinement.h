@@ -17,8 +17,8 @@ struct server;
 void confinement_begin(const struct server *server);
 /* After a failed start, removes the folders that confinement_begin created, if they are still empty. */
 void confinement_undo_folders(void);
-/* Logs what the sandbox has blocked since the last call: at most one system call and one path a minute. Control
- * loop. */
+/* Logs what the sandbox has blocked since the last call: at most one system call and one path a minute. Call
+ * it on the control loop. */
 void confinement_log_refusals(const struct logger *logger);
 
 #endif

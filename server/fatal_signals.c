@@ -18,7 +18,7 @@ static const int numbers[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGHUP, 
 
 static struct {
     uv_async_t async;
-    atomic_int number; /* the first signal; 0: none has come */
+    atomic_int number; /* the first fatal signal received; 0: none */
     atomic_bool is_own, lacks_memory, is_told;
     atomic_bool is_catching;
     struct sigaction former_bus_action;
@@ -87,7 +87,8 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
     bool is_reported = state.is_catching;
     if (is_reported) on_signal(number, info, context);
     if (signals_is_own_fault(number, info))
-        sigaction(number, &state.former_bus_action, NULL); /* the fault repeats */
+        /* the fault recurs on return, and reaches the former handler */
+        sigaction(number, &state.former_bus_action, NULL);
     else if (!is_reported)
         signals_end_by(number);
 }

@@ -8,9 +8,10 @@
 
 struct server;
 
-/* From now on, a page of a map of fs_real that cannot be read, because the file was truncated or the device has
- * failed, reads as zeros. So whoever reads a map must check its content. A system call that is given such a page
- * may still fail with EFAULT. Any other SIGBUS stays fatal. Call it once, before fatal_signals_catch. */
+/* From now on, an unreadable page of a file that fs_real has mapped reads as zeros instead of raising SIGBUS.
+ * That happens if the file was truncated or the device has failed, so readers of a map must check its
+ * content. A system call that is given such a page may still fail with EFAULT. Any other SIGBUS stays fatal.
+ * Call it once, before fatal_signals_catch. */
 void fatal_signals_zero_unreadable_pages(void);
 /* Installs the handlers. Call it on the control loop. Signals that are ignored or already handled, for
  * example by a sanitizer, are left alone. */

@@ -17,7 +17,8 @@ struct error *housekeeping_check_files(const struct server *server)
 {
     const struct datadir *directory = &server->member.directory;
     bool has_database = true, has_log = true;
-    /* If only the file is gone, that is damage, which the scrub finds. Only another member's database can cure it. */
+    /* Tolerate a missing database file if the member can heal: the scrub treats that as damage, which only
+     * another member's database can repair. The file's folder must still exist. */
     const struct fitness *fitness = engine_fitness(server->engine);
     bool may_lack_file = !fitness_allows(fitness, MAY_APPLY) ||
                          (server->options->scrub_rate != 0 && !fitness_is(fitness, FITNESS_DATA_DEGRADED));

@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* How long a removed member still answers the others. */
+/* How long a removed member keeps answering the other members before it stops. */
 #define REMOVAL_DELAY SECOND
 
 static void tell_init(struct server *server)

@@ -185,7 +185,8 @@ static bool is_refusal(enum grpc_code code)
            code != GRPC_UNAVAILABLE;
 }
 
-/* What a rule refuses is counted by the rule, and not as an error of the client. */
+/* Whether a traffic rule caused this error. The rule counts such refusals, so they do not count as errors of
+ * the client. */
 static bool is_of_rule(struct bytes error)
 {
     return api_error_is_of_rule(api_error_by_text(error));
@@ -297,7 +298,7 @@ static void on_outcome(void *context, struct node *node, const struct node_outco
         audit_request(accounting, outcome, ledger_caller(account), has_failed ? rpc_text(request) : NULL);
 }
 
-/* ---- entries ---- */
+/* ---- applied log entries ---- */
 
 static void on_expiry(void *context, uint64_t proposal)
 {
@@ -559,13 +560,14 @@ static void audit_end(struct audit *audit, const struct accounting_end *end, con
                                             .is_unconfirmed = !is_refused && end->code != GRPC_OK});
 }
 
-/* A login counts for the user that it names, as it does for rules. That proves nothing about the connection. */
+/* Charges a login to the user that it names, as the traffic rules do. The connection's user is cleared
+ * afterwards, because a login does not prove who makes the later calls. */
 static void count_login(struct accounting *accounting, struct node *node, const struct note *note,
                         const struct common_cost *cost)
 {
     struct connection *connection = note->connection;
     struct bytes user = node_login_name(note->end.request);
-    /* An unknown name may be a password that was typed in the wrong place. */
+    /* Record only the names of existing users: an unknown name may be a password typed in the wrong place. */
     if (node != NULL && node_has_user(node, user)) name_connection(accounting, connection, user, note->agent);
     count(accounting, node, connection, &(struct kind){.method = note->end.method}, cost);
     charge_admission(node, connection, note->ended - note->began, false);
@@ -616,7 +618,7 @@ void accounting_apply_note(struct accounting *accounting, struct node *node, con
     if (accounting->audit != NULL) audit_end(accounting->audit, end, caller);
 }
 
-/* ---- cetcdpb.Clients ---- */
+/* ---- answering the calls of the cetcdpb.Clients service ---- */
 
 struct killing {
     const Cetcdpb__ClientKillRequest *request;

@@ -29,10 +29,11 @@ struct ledger;
 struct ledger_stream;
 struct watch_message;
 
-/* `audit` is borrowed, and may be NULL. Call audit_set_member on it first. */
+/* Creates the accounting state. `audit` is borrowed, and may be NULL. Call audit_set_member on `audit`
+ * first. */
 struct accounting *accounting_new(uint64_t member_id, struct audit *audit)
     __attribute__((returns_nonnull, warn_unused_result));
-/* The engine must have stopped, and all connections must be closed. */
+/* Frees the accounting state. The engine must have stopped, and all connections must be closed. */
 void accounting_free(struct accounting *accounting);
 /* Returns the callbacks to put in node_config.observer. */
 const struct node_observer *accounting_observer(struct accounting *accounting)
@@ -40,7 +41,7 @@ const struct node_observer *accounting_observer(struct accounting *accounting)
 /* Registers an I/O loop. Call it before the loop runs. */
 void accounting_add_loop(struct accounting *accounting, struct loop *loop, struct engine *engine);
 
-/* Only the node's thread may use the result. */
+/* Returns the per-client statistics. Only the node's thread may use them. */
 struct ledger *accounting_ledger(struct accounting *accounting) __attribute__((returns_nonnull));
 /* Returns the `count` heaviest clients, as a ClientList response without a header. Node thread. */
 Cetcdpb__ClientListResponse *accounting_heaviest(struct accounting *accounting, size_t count,
@@ -52,12 +53,14 @@ Cetcdpb__ClientListResponse *accounting_heaviest(struct accounting *accounting, 
  * it before the engine stops. */
 void accounting_close_loop(struct accounting *accounting, struct loop *loop);
 
-/* Records an accepted connection. If it makes no call and its host has many connections, it is listed as a client of
- * which only the host is known. With `is_crowded` it may soon be evicted, so it is listed at once. */
+/* Records an accepted connection. If the connection makes no call within a second and its host has many
+ * connections, it appears in the client list under its host alone. `is_crowded` skips that wait, because the
+ * connection may soon be evicted. */
 void accounting_accept(struct accounting *accounting, struct transport *transport, bool is_crowded);
 /* Links a new call to its connection. Call it before any other function here sees the call. */
 void accounting_begin_call(struct accounting *accounting, struct grpc_call *call);
-/* This member has told the call's client to open another connection, so this one no longer counts toward a cap. */
+/* Records that this member has told the call's client to open another connection. The call's connection then
+ * no longer counts toward a traffic rule's cap on connections. */
 void accounting_note_drain(struct grpc_call *call);
 /* Describes the caller, for the requests that this call sends to the node. The user agent is in the call's arena. */
 struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id method);
@@ -73,7 +76,8 @@ struct accounting_end {
     enum grpc_code code;
     struct bytes text;
     struct bytes request;                 /* encoded, without secrets; may be empty */
-    const struct node_identity *identity; /* NULL: the connection's latest user */
+    /* the caller's credentials; NULL: use the connection's latest user */
+    const struct node_identity *identity;
 };
 /* Records a finished call that never reached the node, or whose method is accounted on the loop. Copies `end`. */
 void accounting_end_call(struct grpc_call *call, const struct accounting_end *end);
@@ -87,8 +91,8 @@ void accounting_write_user(const struct grpc_call *call, struct buf *out);
 struct accounting_stream {
     struct accounting *accounting;
     struct grpc_caller *connection; /* holds a reference; NULL: the stream is not accounted */
-    struct watch_stream *watches;   /* node thread; to be set by the owner */
-    struct ledger_stream *account;  /* node thread; NULL until its first request */
+    struct watch_stream *watches; /* the stream's watchers; node thread; the struct's owner sets it */
+    struct ledger_stream *account; /* the stream's statistics; node thread; NULL until its first request */
 };
 
 /* Initializes the stream and takes a reference to the call's connection. Loop thread. */

@@ -19,15 +19,15 @@ struct accounting_loop;
  * with is_last set. */
 struct connection {
     /* Used only by the connection's I/O loop. */
-    struct grpc_caller shared; /* the transport, each call and each watch stream hold a reference */
+    struct grpc_caller shared; /* reference count; held by the transport, each call and each watch stream */
     struct transport_watcher watcher;
     struct transport *transport; /* NULL: closed */
     LIST_ENTRY(connection) link; /* the node thread reads it, so accounting.users guards changes */
     int64_t opened_at, called_at;
-    enum api_method_id method;    /* of the latest call */
+    enum api_method_id method; /* the method of the latest call */
     struct tcp_counters counters; /* the kernel's counters at the last sample */
-    struct loop_timer silence;    /* when a placeholder is listed */
-    bool is_listed;               /* a note of this placeholder was sent */
+    struct loop_timer silence; /* fires to add a placeholder that has made no call to the client list */
+    bool is_listed; /* this placeholder was reported to the node thread for the client list */
 
     /* The name of the connection's most recent user, guarded by the mutex accounting.users. The array also
      * keeps the I/O loop's fields and the node thread's fields in different cache lines. */
@@ -35,25 +35,26 @@ struct connection {
     size_t user_size;
 
     /* Used only by the node's thread. */
-    struct ledger_connection *account; /* NULL until its first request */
+    struct ledger_connection *account; /* the connection's statistics; NULL until its first request */
     struct caller *caller;             /* the client to which `account` belongs */
     struct buf token;                  /* cached simple token of the account's user; may be empty */
     bool is_counted;                   /* the handshake has been charged */
 
     atomic_bool is_killed;
-    atomic_bool is_drained; /* connections_review leaves it out */
-    atomic_bool is_surplus; /* connections_review wants it closed */
+    /* the client was told to reconnect, so connections_review skips this connection */
+    atomic_bool is_drained;
+    atomic_bool is_surplus; /* connections_review has asked the I/O loop to close this connection */
     /* Set at creation, so any thread may read them. */
     struct accounting_loop *loop;
     struct caller *names; /* address and certificate, but no user or agent */
     const void *identity;
     int64_t handshake_time;
-    struct trust_path path; /* of its certificate */
-    bool is_placeholder;    /* it stands for a connection until the first call */
+    struct trust_path path; /* the CAs behind the client's certificate */
+    bool is_placeholder; /* represents an accepted connection that has made no call yet */
 };
 
-/* A message from an I/O loop to the node's thread: a call has ended, a placeholder is to be listed, or a
- * connection is no longer used. */
+/* A message from an I/O loop to the node's thread. It says that a call has ended, that a connection without
+ * calls should appear in the client list, or that a connection is no longer used. */
 struct note {
     struct note *next;
     struct connection *connection;

@@ -61,7 +61,7 @@ struct audit {
     int64_t second;     /* the second since 1970 for which `opening` was formatted */
     struct buf opening; /* the cached start of a line */
     struct buf line;
-    struct buf lists[LISTS]; /* without their brackets */
+    struct buf lists[LISTS]; /* the JSON contents of each list, without its brackets */
     size_t key_count, listed_count, listed_bytes;
 };
 
@@ -343,7 +343,8 @@ static void list_field(struct audit *audit, const struct audit_record *record,
     }
 }
 
-/* A rule is shown in the words of its command. Only a valid one is, which limits the size of the line. */
+/* Adds a traffic rule to the audit line, in the syntax of the command that sets it. Invalid rules are
+ * omitted, which limits the size of the line. */
 static void list_rule(struct audit *audit, struct bytes encoded)
 {
     struct arena *arena = arena_new();
@@ -358,7 +359,8 @@ static void list_rule(struct audit *audit, struct bytes encoded)
     arena_free(arena);
 }
 
-/* Only a change that was made is shown: a refused one may be of any size, and hold a secret. */
+/* Adds a change of a setting to the audit line, but only if the change succeeded: a refused change may be of
+ * any size, and may hold a secret. */
 static void list_setting(struct audit *audit, const struct audit_record *record, struct bytes encoded)
 {
     struct arena *arena = arena_new();
@@ -442,7 +444,7 @@ static void list_reads(struct audit *audit, const struct audit_record *record,
     }
 }
 
-/* ---- the line ---- */
+/* ---- formatting an audit line ---- */
 
 /* Begins a line with the time, the member and the event. Formatting a time costs more than the rest of the line, so
  * the first two are cached for a second, and only the microseconds are updated. */

@@ -63,14 +63,14 @@ enum audit_entry_status {
     AUDIT_DUE,
     AUDIT_DUE_FROM_BEFORE, /* this member proposed the entry before its last restart */
 };
-/* Returns whether this member must log an entry. Call it for every applied entry, with the store's revision
- * afterwards, or 0 if that is unchanged. */
+/* Returns whether this member must log an entry. Call it for every applied entry. `revision` is the store's
+ * revision after the entry, or 0 if the entry left it unchanged. */
 enum audit_entry_status audit_note_entry(struct audit *audit, uint64_t proposal, uint64_t index,
                                          int64_t revision);
 
 /* Whether --audit-log-events includes this event. `audit` may be NULL. */
 bool audit_wants(const struct audit *audit, enum audit_event event);
-/* Writes a line, if the options ask for it. */
+/* Writes an audit line for the record, unless the --audit-log-* options filter it out. */
 void audit_add(struct audit *audit, const struct audit_record *record);
 /* Counts a refused request as a dropped audit line, if refusals are being audited. Any thread; `audit` may be
  * NULL. */

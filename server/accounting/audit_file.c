@@ -32,7 +32,7 @@ enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3, TAIL_MAX = 1 << 20, MARK_SIZE = 
 struct audit_file {
     const struct logger *logger;
     struct log_rotation *output;
-    char *path;       /* NULL: the output is not a regular file */
+    char *path; /* the log file's path; NULL: the output is not a regular file */
     char *mark_path;  /* the path of member/audit; NULL before audit_file_read_past */
     uint32_t foreign; /* checksum of the last line that an earlier data directory logged */
     size_t piece_max; /* the most bytes in one write, unless a single line is longer */
@@ -46,7 +46,8 @@ struct audit_file {
     struct audit_span waiting_span, lost_span;
     struct audit_mark end; /* the position at closing; index 0: unknown */
     uint64_t lost;         /* lines dropped instead of queued since the last batch */
-    bool is_full;          /* drop lines until the next batch, so the gap follows `waiting` */
+    /* the queue overflowed: drop all lines until the next batch, so that the gap comes after `waiting` */
+    bool is_full;
     bool is_idle, is_closing;
     int64_t stuck_at; /* monotonic time at which the current write counts as stuck; 0: no write */
 
@@ -77,7 +78,8 @@ static void set_failing(struct audit_file *file, bool is_failing)
     file->is_failing = is_failing;
 }
 
-/* Returns the number of bytes that were written. */
+/* Writes `text` to the log, after ending any incomplete last line. Returns how many bytes of `text` were
+ * written. */
 static size_t write_text(struct audit_file *file, struct bytes text)
 {
     int64_t wall = clock_wall();
@@ -246,7 +248,7 @@ struct audit_past audit_file_read_past(struct audit_file *file, const char *fold
     return past;
 }
 
-/* ---- the thread ---- */
+/* ---- the writer thread ---- */
 
 /* Sleeps until there are lines, or a failed write is due for a retry. The caller holds the lock. */
 static void wait_for_lines(struct audit_file *file)

@@ -21,12 +21,16 @@ enum {
     SAMPLED_MAX = 128, /* connections whose TCP counters a loop reads per second */
     NOTE_TEXT_MAX = 256,
     NOTE_REQUEST_MAX = 4096,
-    MANY_OF_ONE_HOST = 16, /* a few connections without calls are normal: they ask for metrics or health */
+    /* A host's connections without calls appear in the client list only if the host has this many
+     * connections. A few are normal: they ask for metrics or health. */
+    MANY_OF_ONE_HOST = 16,
 };
 
 #define BATCH_TIME   (100 * MILLISECOND)
 #define SILENCE_TIME SECOND
-#define GRACE_TIME   (2 * SECOND) /* in which a surplus connection can learn why, or begin maintenance */
+/* A connection over a cap stays open until it is this old, so that its client can learn why it is refused, or
+ * begin maintenance. A maintenance connection also stays open for this long after its latest call. */
+#define GRACE_TIME   (2 * SECOND)
 
 /* Notes that go to the node's thread together. The batch and its notes are allocated in `arena`. */
 struct batch {
@@ -43,7 +47,7 @@ struct accounting_loop {
     struct loop *loop;
     struct engine *engine;
     LIST_HEAD(, connection) connections; /* this loop's open connections */
-    struct batch *batch;                 /* NULL: there are no notes */
+    struct batch *batch; /* the notes not yet sent to the node thread; NULL: none */
     struct loop_timer flush, sample;
     struct connection *next_sampled; /* where sampling continues; NULL: at the head of the list */
     bool is_closed;
@@ -52,7 +56,7 @@ struct accounting_loop {
     atomic_bool is_kill_posted;
 };
 
-/* ---- notes ---- */
+/* ---- sending notes to the node thread ---- */
 
 static void apply_batch(struct engine *engine, struct node *node, struct engine_task *task)
 {
@@ -239,7 +243,8 @@ void accounting_accept(struct accounting *accounting, struct transport *transpor
     loop_timer_set(event_loop, &connection->silence, loop_now(event_loop) + (is_crowded ? 0 : SILENCE_TIME));
 }
 
-/* Returns the connection of a transport that makes a call. The first call ends the placeholder, which lies below TLS. */
+/* Returns the connection of a transport on which a call begins. The first call replaces the placeholder,
+ * which watches the plain transport below TLS, with a full connection. */
 static struct connection *calling_connection(struct accounting *accounting, struct transport *transport)
 {
     struct transport_watcher *watcher = transport_watcher(transport);

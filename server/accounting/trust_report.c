@@ -5,7 +5,7 @@
 #include "server/accounting/accounting_internal.h"
 #include "server/accounting/connections.h"
 
-enum { CLIENTS_MAX = 20 }; /* that are named for each CA */
+enum { CLIENTS_MAX = 20 }; /* the most clients that the report names for each CA */
 enum { ISSUING_MAX = 64 };
 
 void trust_report_init(struct accounting *accounting, const struct tls *client, const struct tls *peer,
@@ -31,7 +31,7 @@ static Cetcdpb__Authority *find(Cetcdpb__Authority *const *list, size_t count, u
     return NULL;
 }
 
-/* NULL: it is not trusted. */
+/* Returns the trusted CA at which the certificate chain `path` ends, or NULL if that CA is not in `trust`. */
 static const struct trust_authority *anchor_of(const struct trust *trust, const struct trust_path *path)
 {
     for (size_t i = 0; i < trust->count; i++)
@@ -49,7 +49,7 @@ static Cetcdpb__Authority *authority_new(const struct trust_authority *from, str
     return authority;
 }
 
-/* Lists an issuing CA, unless it is listed already. */
+/* Adds an issuing CA to `side`, unless it is listed already, and returns its entry. */
 static Cetcdpb__Authority *list_issuing(Cetcdpb__Trust *side, const struct trust_authority *from,
                                         uint64_t root, struct arena *arena)
 {
@@ -61,7 +61,8 @@ static Cetcdpb__Authority *list_issuing(Cetcdpb__Trust *side, const struct trust
     return issuing;
 }
 
-/* Lists and returns the issuing CA of a certificate in use. NULL: there is none below the root, or there are too many. */
+/* Adds to `side` the intermediate CA that issued a certificate in use, and returns its entry. Returns NULL if
+ * the chain has no such CA below a trusted root, or if the list is full. */
 static Cetcdpb__Authority *issuing_of(Cetcdpb__Trust *side, const struct trust *trust,
                                       const struct trust_path *path, struct arena *arena)
 {

@@ -13,16 +13,17 @@ enum { TRUST_OF_CLIENTS, TRUST_OF_PEERS, TRUST_OF_DIALING, TRUST_USES };
 
 struct trust_report {
     const struct tls *tls[TRUST_USES];
-    struct trust trust[TRUST_USES]; /* guarded by accounting.users */
+    struct trust trust[TRUST_USES]; /* the CAs of each entry in `tls`; guarded by accounting.users */
 };
 
-/* Call it before clients are served. The settings are borrowed, and may be NULL. */
+/* Sets the TLS settings that the report covers. They are borrowed, and may be NULL. Call it before clients
+ * are served. */
 void trust_report_init(struct accounting *accounting, const struct tls *client, const struct tls *peer,
                        const struct tls *dial);
 /* Updates the report from the certificate files. The I/O loop does this when a call begins, because the node must not
  * wait for a disk. */
 void trust_report_refresh(struct accounting *accounting);
-/* Node thread. */
+/* Fills in response->client_trust and response->peer_trust. Node thread. */
 void trust_report_write(struct accounting *accounting, struct arena *arena,
                         Cetcdpb__ClientListResponse *response);
 

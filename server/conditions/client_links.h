@@ -9,7 +9,8 @@
 
 #include "conditions.pb-c.h"
 
-enum { CLIENT_LINKS_MAX = 8 }; /* a new host replaces the one with the least trouble */
+/* if the table is full, a new host replaces the one with the fewest lost and slow packets */
+enum { CLIENT_LINKS_MAX = 8 };
 
 /* All zeros is an empty table. */
 struct client_links {
@@ -18,7 +19,8 @@ struct client_links {
         double packets, lost, slow; /* packet counts that decay exponentially; as of `at` */
         uint32_t round_trip_us;
         int64_t at;
-        int64_t troubled_since, troubled_at; /* the first and last lossy or slow sample of an episode */
+        /* the first and the latest lossy or slow sample of the current spell of trouble */
+        int64_t troubled_since, troubled_at;
         int64_t stuck_at;                    /* when our packets last went unacknowledged */
         int64_t heard_at; /* when the client's packets last arrived while ours were stuck */
     } rows[CLIENT_LINKS_MAX];

@@ -83,7 +83,7 @@ static int64_t last_time(const struct occurrences *occurrences)
                                    : occurrences->ring[(occurrences->count - 1) % CONDITIONS_RECENT_MAX].at;
 }
 
-/* ---- From the log ---- */
+/* ---- turning log records into conditions ---- */
 
 static const struct warning {
     const char *text, *error; /* substrings to find in the message and (unless NULL) its error */
@@ -256,7 +256,7 @@ const struct logger *conditions_open(const struct logger *log)
     return &state.logger;
 }
 
-/* ---- From measurements and other members ---- */
+/* ---- storing measurements and other members' reports ---- */
 
 /* Replaces a stored report by a copy of `report`, or clears it if that is NULL. The caller holds the mutex. */
 static void store_report(struct stored_report *stored, const Cetcdpb__Report *report)
@@ -410,7 +410,7 @@ void conditions_store_peer_report(const Cetcdpb__Report *report)
     pthread_mutex_unlock(&state.mutex);
 }
 
-/* ---- Reports ---- */
+/* ---- building reports ---- */
 
 static Cetcdpb__Occurrence **list_occurrences(const struct occurrences *occurrences, int64_t now,
                                               struct arena *arena, size_t *count)

@@ -16,9 +16,10 @@
 struct tcp_counters;
 
 enum {
-    CONDITIONS_MAX = 32,           /* a new condition replaces the one that has been quiet for longest */
+    /* the table's size; a new condition replaces the one that has been quiet for longest */
+    CONDITIONS_MAX = 32,
     CONDITIONS_RECENT_MAX = 16,    /* occurrences that are stored for each condition */
-    CONDITIONS_REPORT_MAX = 65536, /* bytes of an encoded report */
+    CONDITIONS_REPORT_MAX = 65536, /* the most bytes in an encoded report */
 };
 
 /* Returns a logger that wraps `log` and records warnings and errors as conditions, even those that the level
@@ -66,8 +67,8 @@ const char *conditions_listeners(struct arena *arena) __attribute__((returns_non
 /* Whether another member seems to be in trouble: its report is overdue, or says that the member is not
  * serving or that its disk hangs. */
 bool conditions_peer_has_trouble(uint64_t member_id);
-/* Whether this member runs without its database, and so takes everybody for an administrator, although another member
- * reports that authentication is enabled. */
+/* Whether this member has lost its users: it runs without its database, and so would treat every caller as an
+ * administrator, while another member reports that authentication is enabled. */
 bool conditions_has_lost_users(void);
 
 /* Converts a duration for a field of a report, clamped to the field's range. */

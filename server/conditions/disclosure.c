@@ -8,7 +8,8 @@
 
 #define WITHHELD "(details need the root role)"
 
-/* The names of the fields that any user sees, and of the error texts that are replaced by WITHHELD. */
+/* For each message type, `shown` names the fields that any user may see, and `errors` names the fields whose
+ * error texts are replaced by WITHHELD. */
 static const struct policy {
     const ProtobufCMessageDescriptor *message;
     const char *shown, *errors;
@@ -18,7 +19,8 @@ static const struct policy {
      "is_stopping is_fenced configured_quota stored_index "
      "refusals has_authentication slow_calls fitness never_heals heals advertise_client_urls "
      "advertise_peer_urls "
-     "disk_available descriptors_used descriptors_limit", /* these three are in /metrics, too */
+     /* /metrics shows these three fields to everyone anyway */
+     "disk_available descriptors_used descriptors_limit",
      "last_words"},
     {&cetcdpb__condition__descriptor, "message resource peer count recent is_effect kind", "detail"},
     {&cetcdpb__link__descriptor,
@@ -37,11 +39,12 @@ static bool is_listed(const char *names, const char *name)
     return false;
 }
 
-/* Keeps only a system error at the end, such as "connection refused": it gives the cause, but names nothing. */
+/* Replaces an error text with WITHHELD. A system error at its end, such as "connection refused", is kept: it
+ * gives the cause without revealing any path or address. */
 static const char *withhold(const char *error, struct arena *arena)
 {
     const char *last = strrchr(error, ':');
-    /* Without the call, "permission denied" would be taken for that of a file. */
+    /* Keep the name of a failed socket call, or "permission denied" would read like a file error. */
     const char *call = strstr(error, "bind: ") != NULL      ? ": bind"
                        : strstr(error, "connect: ") != NULL ? ": connect"
                                                             : "";
@@ -55,7 +58,8 @@ static const char *withhold(const char *error, struct arena *arena)
 
 static ProtobufCMessage *limit(const ProtobufCMessage *whole, struct arena *arena);
 
-/* Copies a field from one message's struct to another's, and limits the messages that it contains. */
+/* Copies a field from one message's struct to another's, and strips nested messages to their public
+ * fields. */
 static void copy_field(const ProtobufCFieldDescriptor *field, const char *from, char *to, struct arena *arena)
 {
     size_t count = 1, size = message_element_size(field->type);

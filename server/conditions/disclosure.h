@@ -1,7 +1,8 @@
 /* disclosure: the part of a member's report that a user without the root role may see (doc/api.md).
  *
- * That is what kind of trouble the member has, but nothing about its host or about other clients. A field is left out
- * unless disclosure.c lists it, so new fields, also those of later releases, are for administrators. Any thread. */
+ * Such a user sees what kind of trouble the member has, but nothing about its host or about other clients. A
+ * field is left out unless disclosure.c lists it, so only administrators see new fields, including those of
+ * later releases. Any thread. */
 #ifndef SERVER_CONDITIONS_DISCLOSURE_H
 #define SERVER_CONDITIONS_DISCLOSURE_H
 

@@ -19,7 +19,7 @@
 enum { RUNS_MAX = 8 };
 
 struct run_history {
-    char path[4096]; /* "": no run has begun */
+    char path[4096]; /* the path of member/runs; "" before run_history_begin */
     struct run {
         long long started, oom_kills;
         Cetcdpb__Run__End end;

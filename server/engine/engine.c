@@ -44,20 +44,20 @@ struct commit {
     struct work work;
     struct engine_task done;
     struct backend_batch *batch;
-    struct raft_snapshot snapshot; /* its file is saved after the batch; index 0: none */
+    struct raft_snapshot snapshot; /* the .snap file to save after the batch; index 0: none */
 };
 
-/* A received database on its way to the backend thread and back. Afterwards the previous state is freed
- * there. */
+/* A database received from another member, on its way to the backend thread and back. Afterwards `clean_up`
+ * frees the node's previous state on the backend thread. */
 struct install {
     struct work work, clean_up;
     struct engine_task done;
-    uint64_t index; /* 0: none */
+    uint64_t index; /* the received snapshot's log index; 0: no installation is under way */
     struct node_state *state;
-    struct error *damage; /* why there is no state */
+    struct error *damage; /* the corruption that kept `state` from being built, or NULL */
 };
 
-/* Entries for a new database, on their way to the backend thread and back. */
+/* Log entries from which a damaged database is rebuilt, on their way to the backend thread and back. */
 struct rebuild {
     struct work work;
     struct engine_task done;
@@ -66,7 +66,7 @@ struct rebuild {
     bool success;
 };
 
-/* Pages that the node has missed, on their way to a fetch thread and back. */
+/* A request to read database pages that were not in the page cache, on its way to a fetch thread and back. */
 struct fetch {
     struct work work;
     struct engine_task done;
@@ -75,32 +75,34 @@ struct fetch {
     bool has_thread;
 };
 
-/* The next segment of the log while it is being made. */
+/* The next WAL segment, while the segment thread prepares it. */
 struct next_segment {
     struct work work;
-    struct wal_spare *spare; /* used by log_job; NULL: none is being made */
-    int64_t rested_at;       /* segment thread */
+    struct wal_spare *spare; /* the segment being prepared, or NULL; used by log_job */
+    int64_t rested_at; /* when the segment thread last ended a pause */
     atomic_bool is_made;
 };
 
 /* The thread that keeps raft going while a run of the node takes long. */
 struct stand_in {
     struct worker worker;
-    pthread_mutex_t lock;     /* a run of the node holds it, except while raft is lent */
+    /* held during a run of the node, except while the node lets the stand-in use raft */
+    pthread_mutex_t lock;
     atomic_size_t run;        /* counts the beginnings and ends of the node's runs, so it is odd during one */
-    atomic_size_t long_run;   /* the last one that was found to take long */
-    _Atomic int64_t began;    /* when the last one began */
-    struct alarm_clock alarm; /* rings if a run that has lent raft may take long */
-    int64_t alarm_at;         /* under `lock` */
+    atomic_size_t long_run; /* the value of `run` during the latest run that took long */
+    _Atomic int64_t began; /* when the latest run began */
+    struct alarm_clock alarm; /* wakes the stand-in to check whether the current run takes long */
+    int64_t alarm_at; /* the time for which `alarm` is set; guarded by `lock` */
     struct mail *held, **end; /* tasks that wait for the next run, oldest first; under `lock` */
     atomic_size_t held_count;
 };
 
-/* A loop offers a run to the node after this many tasks at the latest. */
+/* An I/O loop triggers a run of the node after posting this many tasks, at the latest. */
 enum { GATHERED_MAX = 128 };
 
-/* A thread that has other work, too, runs the node only if at most this many tasks wait. On two processors
- * the node thread would only displace it, or the one that writes the log. */
+/* Returns the most waiting tasks for which a thread with other duties runs the node itself. The limit is
+ * higher on one or two processors, where waking the node thread would only displace the caller or the WAL
+ * writer. */
 static size_t choose_tasks_here_max(void)
 {
     return parallel_processors() <= 2 ? GATHERED_MAX : 16;
@@ -111,24 +113,24 @@ struct engine {
     struct node_config node_config;
     char *snap_directory;
     struct node *node;
-    struct claim node_claim;  /* the thread that has it runs the node */
+    struct claim node_claim; /* only the thread that holds this claim may run the node */
     struct node_ready ready;  /* results of the last run; belongs to the thread that has the claim */
     struct alarm_clock alarm; /* rings on config.loop when the next run is due */
-    int64_t alarm_at;         /* like `ready` */
+    int64_t alarm_at; /* the time for which `alarm` is set; belongs to the thread that has the claim */
     size_t tasks_here_max;
     struct backend *backend;
     struct member_log log; /* its WAL is used by log_job */
     struct worker node_worker, backend_worker, segment_worker;
-    struct commit commit; /* at most one at a time, and none while a database is being installed */
+    struct commit commit; /* at most one commit at a time, and none while a database is being installed */
     struct install install;
     struct rebuild rebuild;
-    struct fetch fetches[NODE_FETCHES]; /* by their number */
+    struct fetch fetches[NODE_FETCHES]; /* indexed by node_fetch.number */
     struct stand_in stand_in;
     struct next_segment next_segment;
-    struct engine_task log_done; /* makes the node look into `log_written` */
+    struct engine_task log_done; /* passes the writes in `log_written` to the node */
     struct pool_job *log_job;
-    struct mailbox log_writes;  /* struct node_log_write, linked by .mail */
-    struct mailbox log_written; /* the same, when they are durable */
+    struct mailbox log_writes; /* pending WAL writes: struct node_log_write, linked by .mail */
+    struct mailbox log_written; /* the writes from `log_writes`, once they are durable */
     struct engine_task stop_task;
     atomic_bool failed;
     atomic_bool end_workers; /* the threads of run_works end once their mailboxes are empty */
@@ -167,7 +169,8 @@ static bool worker_sleep(struct worker *worker)
     return sem_wait(&worker->wake) == 0;
 }
 
-/* Returns false at `until`, a clock_monotonic() time. */
+/* Sleeps until the worker is woken (returns true), or until the clock_monotonic() time `until` (returns
+ * false). */
 static bool worker_sleep_until(struct worker *worker, int64_t until)
 {
     struct timespec at = {.tv_sec = until / SECOND, .tv_nsec = until % SECOND};
@@ -180,7 +183,8 @@ void engine_fail(struct engine *engine, struct error *error)
     error_free(error);
 }
 
-/* The node deals with damage. Takes over the error, which may be NULL. */
+/* Fails the engine with `error`, unless that is NULL or reports corruption, which the node handles itself.
+ * Takes ownership of `error`. */
 static void fail_unless_damage(struct engine *engine, struct error *error)
 {
     error = error_ignore(ERROR_CORRUPT, error);
@@ -192,7 +196,8 @@ static void *run_works(void *argument)
 {
     struct worker *worker = argument;
     for (;;) {
-        bool is_ending = atomic_load(&worker->engine->end_workers); /* first, so that no work is missed */
+        /* read before the mailbox, so that no work is missed */
+        bool is_ending = atomic_load(&worker->engine->end_workers);
         struct mail *mail = mailbox_take(&worker->mailbox);
         if (mail == NULL) {
             if (is_ending) return NULL;
@@ -302,7 +307,8 @@ static void pages_are_fetched(struct engine *engine, struct node *node, struct e
     node_fetched(node, CONTAINER(task, struct fetch, done)->pages);
 }
 
-/* Only the first fetch has a thread from the start. It also serves those that cannot get one. */
+/* Passes page reads to the fetch threads, starting those on demand. Only thread 0 exists from the start; it
+ * also takes the reads of any thread that cannot be started. */
 static void hand_out_fetches(struct engine *engine, struct mail *mail)
 {
     while (mail != NULL) {
@@ -348,7 +354,8 @@ static void hand_out_peer_messages(struct engine *engine, struct mail *mail)
         engine->config.on_peer_messages(engine->config.context, mail);
 }
 
-/* The image must contain exactly the last commit, so this runs before the next batch is committed. */
+/* Opens a view of the database for each snapshot that goes to another member, and passes both to on_snapshot.
+ * The view must contain exactly the last commit, so this runs before the next batch is committed. */
 static void hand_out_snapshots(struct engine *engine, struct mail *mail)
 {
     const struct engine_config *config = &engine->config;
@@ -405,11 +412,12 @@ static void hand_out(struct engine *engine, struct node_ready *ready)
     hand_out_log_writes(engine, ready->log_writes);
     hand_out_to_backend(engine, ready);
     hand_out_withdrawal(engine, ready->withdraws);
-    /* Report this first, because a client might contact other members right after its reply. */
+    /* Report a membership change before any reply, because a client might contact other members right after
+     * its reply. */
     if (ready->membership_changed && config->on_membership != NULL)
         config->on_membership(config->context, node_cluster(engine->node));
     loop_post_begin();
-    /* As in etcd, an event leaves before the answer to its write. */
+    /* As in etcd, send watch events before the reply to the write that caused them. */
     for (struct mail *mail = ready->watch_messages; mail != NULL;) {
         struct watch_message *message = (struct watch_message *)mail;
         mail = mail->next;
@@ -464,7 +472,8 @@ static void count_run(struct stand_in *stand_in)
     atomic_store_explicit(&stand_in->run, run + 1, memory_order_release);
 }
 
-/* Under load, the time of the next run seldom changes. */
+/* Schedules the node's next timed run. The alarm is left alone if its time is unchanged, as is usual under
+ * load. */
 static void set_alarm(struct engine *engine, int64_t now)
 {
     int64_t at = engine->ready.wake_at;
@@ -502,9 +511,9 @@ static bool run_is_long(struct stand_in *stand_in)
     return atomic_load(&stand_in->long_run) == atomic_load(&stand_in->run);
 }
 
-/* Call this between the slices of long work. The kernel often wakes an I/O thread on the node's processor,
- * and would let it wait there for milliseconds with the responses. Afterwards the node works for longer than
- * it was away, so that other programs cannot starve it. */
+/* Yields the CPU between the slices of long work. The kernel often wakes an I/O thread on the node's
+ * processor, and would let that thread and its responses wait there for milliseconds. *not_before delays the
+ * next yield by more than this one took, so that other programs cannot starve the node. */
 static void give_way(int64_t *not_before)
 {
     const int64_t least_work = 100 * MICROSECOND;
@@ -528,7 +537,8 @@ static void *run_node(void *argument)
             continue;
         }
         if (!claim_return(&engine->node_claim, seen)) continue;
-        while (!worker_sleep(&engine->node_worker)) continue; /* until somebody passes the claim on */
+        /* sleep until another thread hands over the claim */
+        while (!worker_sleep(&engine->node_worker)) continue;
     }
 }
 
@@ -538,7 +548,8 @@ static void pass_to_node_thread(struct engine *engine)
     worker_wake(&engine->node_worker);
 }
 
-/* Runs the node once on a thread that has the claim but also other work. The node thread does the rest. */
+/* Runs the node once, briefly, on a thread that has the claim but also other duties. Any remaining work is
+ * passed to the dedicated node thread. */
 static void run_here(struct engine *engine)
 {
     size_t seen = claim_count(&engine->node_claim);
@@ -547,7 +558,8 @@ static void run_here(struct engine *engine)
     if (!is_done || !claim_return(&engine->node_claim, seen)) pass_to_node_thread(engine);
 }
 
-/* Call this after adding tasks for the node. If nobody runs it, it is run here or by the node thread. */
+/* Makes sure that the node runs after tasks were posted. An idle node runs on the calling thread if `here` is
+ * set and few tasks are waiting, and otherwise on the dedicated node thread. */
 static void offer_run(struct engine *engine, bool here)
 {
     if (!claim_acquire(&engine->node_claim)) {
@@ -567,7 +579,8 @@ static void run_is_due(void *context)
 
 /* ---- stand-in thread ---- */
 
-/* The stand-in's alarm is put off before it rings, at most twice in a tick. So short runs hardly ever wake it. */
+/* Lets the stand-in use raft while the node does work that may take long. The alarm that wakes the stand-in
+ * is postponed before it rings, at most twice per tick, so short runs hardly ever wake that thread. */
 static void lend_raft(void *context)
 {
     struct stand_in *stand_in = context;
@@ -609,7 +622,8 @@ static void hold(struct stand_in *stand_in, struct mail *mail)
     atomic_fetch_add_explicit(&stand_in->held_count, 1, memory_order_relaxed);
 }
 
-/* Returns the time for the next step. */
+/* Runs one step of raft, with the tasks that the stand-in may run, and holds back the other tasks. Returns
+ * when the next step is due. */
 static int64_t step_stand_in(struct engine *engine)
 {
     struct node_ready ready;
@@ -628,7 +642,8 @@ static int64_t step_stand_in(struct engine *engine)
     return ready.wake_at;
 }
 
-/* Returns when the long run has ended. Until then, the lock is free only while raft is lent. */
+/* Keeps raft going until the node's long run has ended. During that run, the lock is free only between
+ * lend_raft and reclaim_raft. */
 static void stand_in_for_run(struct engine *engine)
 {
     struct stand_in *stand_in = &engine->stand_in;
@@ -657,10 +672,11 @@ static void *run_stand_in(void *argument)
     return NULL;
 }
 
-/* ---- the log ---- */
+/* ---- writing the WAL ---- */
 
-/* Uses the disk for a third of the time at most. Otherwise the zeros would delay the log of this member, and
- * of others that share the disk, until the segment is full. */
+/* Pauses while the next segment is filled with zeros, so that this uses the disk for at most a third of the
+ * time. Otherwise, until the segment is complete, it would delay the WAL writes of this member and of other
+ * members that share the disk. */
 static void leave_disk_to_others(void *context)
 {
     struct next_segment *next = context;
@@ -707,8 +723,9 @@ static void log_is_durable(struct engine *engine, struct node *node, struct engi
     }
 }
 
-/* Makes all waiting writes with a single sync. After a few entries, this thread answers them before it begins the next
- * sync: that takes less time than waking two others for it, and more writes share that sync. */
+/* Writes all waiting entries to the WAL with a single sync. If they were few, this thread then runs the node
+ * to answer them before it begins the next sync: that is faster than waking two other threads, and more
+ * writes share that next sync. */
 static void write_log(void *context)
 {
     struct engine *engine = context;
@@ -753,7 +770,7 @@ void engine_post_and_run(struct engine *engine, struct engine_task *task)
     offer_run(engine, true);
 }
 
-/* Tasks that a loop's thread has posted without offering a run. */
+/* Counts the tasks that this thread's I/O loop has posted since it last triggered a run of the node. */
 static _Thread_local struct {
     struct loop_deferred at_end;
     struct engine *engine;
@@ -849,7 +866,7 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
         worker_init(&fetch->worker, engine);
     }
     engine->log_done = (struct engine_task){.run = log_is_durable, .stand_in = engine_task_stands_in};
-    claim_init(&engine->node_claim, true); /* the node thread begins */
+    claim_init(&engine->node_claim, true); /* the node thread holds the claim at first */
     mailbox_init(&engine->log_writes);
     mailbox_init(&engine->log_written);
     engine->next_segment.work.run = make_segment;

@@ -8,25 +8,25 @@
  * distributes the results. It never waits for a disk or a socket. Tasks are the only way to use the node.
  * "Node thread" in a header means the thread that runs the node at this moment.
  *
- * The node has a thread of its own, which works beside the others when there is much to do, and otherwise
- * sleeps. If nobody runs the node, a thread that brings only a few tasks runs it itself, instead of waking that
- * thread and being woken by it again. These are the pool (net/thread_pool.h) and the loop for other members,
- * which also keeps the node's time: a heartbeat is made and sent with one wake-up.
+ * The node has a dedicated thread, which works in parallel with the others under load, and otherwise sleeps.
+ * If the node is idle, a thread that posts only a few tasks runs the node itself, which saves waking the
+ * dedicated thread and being woken by it again. The pool's threads (net/thread_pool.h) do this, and so does the
+ * peer loop, which also ticks the node's clock: a heartbeat is thus made and sent with one wake-up.
  *
- * Such a thread does only work that is known to be short (node_run_briefly). If a run lasts longer than half a
- * heartbeat interval to a whole one, the stand-in thread keeps raft going until it ends (node.h). It runs the tasks that allow
- * this. The others wait, in their order.
+ * Those threads do only work that is known to be short (node_run_briefly). Once any run of the node has lasted
+ * between half a heartbeat interval and a whole one, the stand-in thread keeps raft going until the run ends
+ * (node.h). The stand-in runs the tasks that allow this; all other tasks wait, in their order.
  *
  * All waiting log entries are written together, with a single fdatasync. The segment thread prepares the next
- * file for this. Fetch threads read pages that the node has missed in the page cache (node_ready.fetches).
+ * WAL file. Fetch threads read pages that the node has missed in the page cache (node_ready.fetches).
  *
  * The backend thread also saves .snap files (node_ready.snapshot_file). It installs a database that was
  * received from another member (node_ready.install), too, and builds the node's new state from it. No commits
  * happen in the meantime.
  *
- * Damage in the database is left to the node. Any other failure of a disk is
- * fatal: no write may be acknowledged that could be lost, and the result of a failed fsync
- * is unknown. on_failed is called once, on the thread that detected the failure. The process must then end.
+ * Damage in the database is left to the node. Any other failure of a disk is fatal: no write may be
+ * acknowledged that could be lost, and the result of a failed fsync is unknown. on_failed is called once, on
+ * the thread that detected the failure. The process must then end.
  */
 #ifndef SERVER_ENGINE_ENGINE_H
 #define SERVER_ENGINE_ENGINE_H
@@ -48,8 +48,9 @@ struct member;
 struct engine_task {
     struct mail mail;
     void (*run)(struct engine *engine, struct node *node, struct engine_task *task);
-    /* Optional. The stand-in calls this, within the limits of node_stand_in_begin. If it returns true, the task
-     * is done; otherwise `run` is called later. */
+    /* Optional. During a long run of the node, the stand-in thread calls this instead of `run`. It may use
+     * only the functions that node_stand_in_begin allows. If it returns true, the task is done; otherwise
+     * `run` is called later. */
     bool (*stand_in)(struct engine *engine, struct node *node, struct engine_task *task);
 };
 
@@ -62,10 +63,11 @@ struct engine_config {
     struct snap_metrics *snap_metrics;
     const char *snap_directory; /* copied */
     const struct logger *logger;
-    struct thread_pool *pool; /* writes the log */
-    struct loop *loop;        /* begins the runs that are due; it must not be running during engine_new */
-    /* The node has completed a request, or a watch response is ready. They must pass it on to the right loop.
-     * Node thread. */
+    struct thread_pool *pool; /* its threads write the WAL */
+    /* Runs the node when the node's timer is due. This loop must not be running during engine_new. */
+    struct loop *loop;
+    /* on_reply receives a completed request, and on_watch a watch response. Both must pass it on to the right
+     * I/O loop. Node thread. */
     void (*on_reply)(void *context, struct node_request *request);
     void (*on_watch)(void *context, struct watch_message *message);
     /* Messages for other members: a list of struct node_peer_message, oldest first; owned by the callee.
@@ -83,7 +85,8 @@ struct engine_config {
      * has been removed. Node thread. */
     void (*on_published)(void *context);
     void (*on_removed)(void *context);
-    /* Optional; node_ready.withdraws has changed. On the node thread, or the stand-in. */
+    /* Optional; called when the member begins or ceases to hide from clients, so that they turn to other
+     * members (node_ready.withdraws). Node thread or stand-in thread. */
     void (*on_withdrawal)(void *context, bool withdraws);
     /* A disk has failed. Called at most once, on any thread. `error` is borrowed. */
     void (*on_failed)(void *context, const struct error *error);
@@ -96,15 +99,18 @@ struct error *engine_new(const struct engine_config *config, struct engine **eng
 void engine_start(struct engine *engine);
 /* Runs a task on the node thread. Any thread. */
 void engine_post(struct engine *engine, struct engine_task *task);
-/* Like engine_post, for the thread that runs this loop. The node runs once for all tasks of a turn of the
- * loop, or for every hundred or so. */
+/* Like engine_post, but for the thread that runs `loop`. Tasks are batched: the node runs once at the end of
+ * the loop's iteration, or after every hundred tasks or so. */
 void engine_post_from(struct engine *engine, struct loop *loop, struct engine_task *task);
-/* Like engine_post, but the calling thread runs the node at once if nobody else does. For a loop that has
- * collected the work of its turn in one task; not within another callback. */
+/* Like engine_post, but the calling thread runs the node at once if the node is idle. This is meant for a
+ * loop that has collected the work of one iteration in a single task. Do not call it from within another
+ * callback. */
 void engine_post_and_run(struct engine *engine, struct engine_task *task);
-/* For engine_task.stand_in, if `run` keeps within its limits. */
+/* An implementation of engine_task.stand_in that calls `run`. Use it only if `run` calls nothing but the
+ * functions that node_stand_in_begin allows. */
 bool engine_task_stands_in(struct engine *engine, struct node *node, struct engine_task *task);
-/* For engine_task.stand_in: returns true if node_stand_in_refers does, and passes the request to on_reply. */
+/* A helper for engine_task.stand_in. If the request can be answered while the node is busy
+ * (node_stand_in_refers), passes it to on_reply and returns true. */
 bool engine_refer(struct engine *engine, struct node_request *request);
 /* The number of tasks waiting for the node thread, to limit the load. Any thread. */
 size_t engine_waiting(struct engine *engine);
@@ -116,13 +122,14 @@ void engine_leave_loop(struct engine *engine);
 /* Frees a stopped engine. Until then, other threads may still read the node's metrics. */
 void engine_free(struct engine *engine);
 
-/* Reports a disk failure elsewhere, which leads to on_failed. Takes over the error. Any thread. */
+/* Reports a disk failure that was detected outside the engine, which leads to on_failed. Takes ownership of
+ * `error`. Any thread. */
 void engine_fail(struct engine *engine, struct error *error);
 
 /* Writes the JSON response of /version: the versions of server, cluster and storage. Any thread. */
 void engine_write_version(struct engine *engine, struct buf *out);
 
-/* Any thread. */
+/* Returns the node's metrics. Any thread. */
 struct node_metrics *engine_node_metrics(struct engine *engine);
 const struct fitness *engine_fitness(struct engine *engine);
 

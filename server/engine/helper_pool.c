@@ -11,8 +11,8 @@ struct helper_pool {
     pthread_mutex_t mutex;
     pthread_cond_t filled;
     struct fair_queue jobs;
-    struct shares places;            /* of the same jobs */
-    LIST_HEAD(, helper_job) waiting; /* the same jobs, in no order */
+    struct shares places; /* counts the waiting jobs by source, to choose which one to evict */
+    LIST_HEAD(, helper_job) waiting; /* all waiting jobs, unordered, for helper_pool_share */
     size_t limit;
     size_t idle; /* number of threads waiting for a job */
     bool ends;
@@ -87,7 +87,7 @@ static void start_thread(struct helper_pool *pool)
         pool->thread_count++;
 }
 
-/* Needs the mutex. */
+/* Removes a waiting job, and reports it to its loop as dropped. The caller holds the mutex. */
 static void drop(struct helper_pool *pool, struct helper_job *job)
 {
     fair_queue_remove(&pool->jobs, &job->turn);

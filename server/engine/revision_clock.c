@@ -53,7 +53,8 @@ struct revision_clock {
     struct revision_dater dater;
 };
 
-/* The caller holds the mutex, so that the dater gets its views in order. */
+/* Returns the current time and raft role, as input for the dater. The caller holds the mutex, so that the
+ * dater gets these inputs in chronological order. */
 static struct dater_view view_of(struct revision_clock *clock)
 {
     return (struct dater_view){
@@ -108,7 +109,7 @@ static struct error *begin_anew(void *context)
     return NULL;
 }
 
-/* ---- the file ---- */
+/* ---- saving member/times ---- */
 
 /* Encodes the next write to the file. Returns false if none is due. */
 static bool prepare_saving(struct revision_clock *clock, bool is_last)
@@ -216,7 +217,8 @@ static void look(struct loop *loop, struct loop_timer *timer)
 
 /* ---- the interface ---- */
 
-/* Tools can set a file's modification time back, but not the time of its last status change. */
+/* Returns when the file last changed, or 0. Uses the later of mtime and ctime, because tools can set mtime
+ * back, but not ctime. */
 static int64_t date_of(const char *path)
 {
     struct stat status;
@@ -225,7 +227,7 @@ static int64_t date_of(const char *path)
                      status.st_ctim.tv_sec * SECOND + status.st_ctim.tv_nsec);
 }
 
-/* Returns a number for this boot of the host, or 0. */
+/* Returns a checksum of the host's boot id, or 0 if that cannot be read. */
 static uint32_t read_boot(void)
 {
     char id[40];
@@ -269,7 +271,8 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
 
     revision_times_load(&clock->dater.times, config->cluster_id, fs_real(), clock->path);
     revision_dater_start(&clock->dater, config->log, read_boot(), config->election_timeout);
-    if (backend_damage(config->backend) == NULL) TRY(begin_anew(clock)); /* otherwise once it is replaced */
+    /* for a damaged database, this happens once it is replaced */
+    if (backend_damage(config->backend) == NULL) TRY(begin_anew(clock));
     backend_observe(config->backend,
                     &(const struct backend_observer){row_changed, entry_applied, begin_anew, clock});
     loop_timer_set(config->loop, &clock->timer, clock_monotonic() + LOOK_INTERVAL);
@@ -325,7 +328,8 @@ Cetcdpb__RevisionTimesResponse *revision_clock_answer(struct revision_clock *clo
     pthread_mutex_lock(&clock->mutex);
     const struct dater_view view = view_of(clock);
     revision_dater_tick(&clock->dater, view);
-    /* An answer reads the whole map, for which the node's thread must not wait. */
+    /* Answer from a copy: this reads all periods, and the node's thread must not wait that long for the
+     * mutex. */
     struct revision_times copy = clock->dater.times;
     copy.periods = mem_alloc((copy.count + 1) * sizeof(*copy.periods));
     if (copy.count > 0) memcpy(copy.periods, clock->dater.times.periods, copy.count * sizeof(*copy.periods));

@@ -9,7 +9,8 @@
 
 struct revision_clock;
 
-/* Returns dater_log.date. Call it before the log and the database are opened. */
+/* Returns when the database or the WAL was last written, for dater_log.date, or 0 if there is no WAL. Call it
+ * before either is opened. */
 int64_t revision_clock_last_write(const char *data_directory, const char *wal_directory);
 
 struct revision_clock_config {

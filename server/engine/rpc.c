@@ -6,7 +6,8 @@
 
 #include <assert.h>
 
-/* Around it in the call's arena lie the decoded request and the state of the call. */
+/* Prefetches an rpc and the memory around it, where the call's arena holds the decoded request and the call's
+ * state. */
 static void prefetch_rpc(const struct rpc *rpc)
 {
     const size_t before = 256, after = 64;

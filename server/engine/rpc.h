@@ -32,13 +32,13 @@ struct rpc {
     struct engine_task submit;
     struct engine_task cancel;
     struct loop_task deliver;
-    struct loop_task forget; /* the cancel task has run on the node thread */
+    struct loop_task forget; /* posted to the loop once the cancel task has run on the node thread */
     /* Node thread; set while the request is forwarded to the leader. */
     void (*recall)(void *asking, struct rpc *rpc);
     void *asking;
-    struct mail recalled;    /* for the code that forwards requests: the rpc is canceled */
-    struct forward *forward; /* peer loop; NULL: that code does not have it */
-    bool gone;               /* node thread; canceled */
+    struct mail recalled; /* tells the code that forwards requests that the rpc is canceled */
+    struct forward *forward; /* the state of forwarding to the leader; NULL: not being forwarded; peer loop */
+    bool gone; /* the rpc was canceled; node thread */
     bool returned;           /* node thread; the node no longer has the request */
     bool cancelling;         /* loop thread; the cancel task is on its way */
     bool delivered;          /* loop thread; the result has arrived */

@@ -98,7 +98,8 @@ static struct error *refuse_loop(const char *address, const char *listen_address
                      address, listen_address);
 }
 
-/* If the gateway connected to itself, its own connections would exhaust it. */
+/* Rejects an endpoint that resolves to the gateway's own listen address. The gateway would connect to itself
+ * until it ran out of resources. */
 static struct error *check_target(const struct command *command, const char *address)
 {
     char *host = NULL, *port = NULL, *own_host = NULL, *own_port = NULL;

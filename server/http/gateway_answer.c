@@ -8,7 +8,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { COPIES = 4 }; /* the encoded and the decoded answer, and JSON, which is longer */
+/* Memory to reserve for a conversion, in multiples of the encoded size. It covers the encoded answer, the
+ * decoded answer, and the JSON, which is longer. */
+enum { COPIES = 4 };
 
 struct gateway_conversion {
     uv_work_t work;
@@ -17,7 +19,7 @@ struct gateway_conversion {
     struct gateway_answer answer;
     struct buf encoded, json;
     struct error *error;
-    gateway_converted *done; /* NULL: cancelled */
+    gateway_converted *done; /* the callback for the result; NULL: the conversion was canceled */
     void *context;
 };
 

@@ -19,15 +19,16 @@ struct error *gateway_answer_write(struct buf *out, const struct gateway_answer 
     __attribute__((warn_unused_result));
 
 struct gateway_conversion;
-/* Both arguments are borrowed. `error` is NULL if there is JSON. */
+/* Receives the result of a conversion. `json` and `error` are borrowed; `error` is NULL on success. */
 typedef void gateway_converted(void *context, struct bytes json, const struct error *error);
 
-/* Copies the answer to this call, which goes on counting in the memory budget. `done` runs on the call's loop. */
+/* Starts converting a copy of `answer` on libuv's pool. The copy counts toward the memory budget of `call`.
+ * `done` runs on the call's loop. */
 struct gateway_conversion *gateway_conversion_begin(struct grpc_call *call,
                                                     const struct gateway_answer *answer,
                                                     gateway_converted *done, void *context)
     __attribute__((returns_nonnull));
-/* `done` has not been called, and will not be. */
+/* Cancels a conversion whose `done` has not been called yet. `done` will then never be called. */
 void gateway_conversion_cancel(struct gateway_conversion *conversion);
 
 #endif

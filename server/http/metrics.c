@@ -47,7 +47,7 @@ struct counter_row {
         name_, offsetof(struct node_metrics, field_), "gauge", help_                                         \
     }
 
-/* Counters and gauges are both 64-bit integers. */
+/* The node's counters and gauges. Both kinds are 64-bit integers, so write_node reads them alike. */
 static const struct counter_row node_rows[] = {
     GAUGE("etcd_server_has_leader", has_leader,
           "1 while this member has a leader. At 0 it cannot serve writes."),
@@ -289,7 +289,8 @@ static const char only_in_proxy[] = "Always 0 on a member; see the metrics of et
 
 static const struct {
     const char *name, *type, *help;
-    uint64_t first; /* for histograms: as in struct metric_histogram, divided by `unit` */
+    /* for histograms: the first bucket's bound, as in struct metric_histogram; shown divided by `unit` */
+    uint64_t first;
     unsigned count;
     double unit;
 } idle_rows[] = {
@@ -397,7 +398,8 @@ static void write_grpc(struct metrics_writer *writer, struct metrics_sources *so
     metrics_single(writer, "etcd_network_client_grpc_sent_bytes_total", "counter",
                    "Bytes in gRPC messages to clients, without framing.", (double)sent);
 
-    /* Dashboards subtract handled calls from started ones. Reading in this order keeps that from being negative. */
+    /* Read the handled calls before the started ones, so that their difference, which dashboards show, is
+     * never negative. */
     write_handled(writer, sources);
     write_method_counters(writer, sources, "grpc_server_started_total", "Calls started, by method.",
                           offsetof(struct grpc_method_metrics, started));
@@ -770,7 +772,7 @@ static void write_scrapes(struct metrics_writer *writer, struct metrics_sources 
     metrics_sample(writer, "code=\"200\"", (double)metric_read(&sources->scrapes));
     metrics_sample(writer, "code=\"500\"", 0);
     metrics_sample(writer, "code=\"503\"", 0);
-    metric_add(&sources->scrapes, 1); /* included from the next scrape on */
+    metric_add(&sources->scrapes, 1); /* the current scrape shows up only in the next one */
 }
 
 /* ---- peers ---- */
@@ -821,7 +823,7 @@ static void write_links(struct metrics_writer *writer, struct metrics_sources *s
     }
 }
 
-/* Like etcd, counts this member as well. */
+/* Writes etcd_network_known_peers. As in etcd, this member is listed too. */
 static void write_known(struct metrics_writer *writer, struct metrics_sources *sources,
                         const struct peer_list *list)
 {
@@ -918,7 +920,8 @@ static void write_peers(struct metrics_writer *writer, struct metrics_sources *s
     }
 }
 
-/* Several kinds of connections may share a file, and use different certificates in it. */
+/* The certificate files in use, each with its earliest expiry. Several kinds of connections may share a file,
+ * and use different certificates in it. */
 struct certificate_files {
     const char *paths[2 * METRICS_TLS_MAX];
     struct validity validities[2 * METRICS_TLS_MAX];
@@ -964,7 +967,7 @@ static void write_certificates(struct metrics_writer *writer, const struct metri
 
 static void write_rotation(struct metrics_writer *writer, const struct metrics_sources *sources)
 {
-    const char *previous = ""; /* the client and metrics ports share their files */
+    const char *previous = ""; /* to skip duplicates: the client and metrics ports share their files */
     metrics_begin(
         writer, "etcd_server_ca_rotation_step", "gauge",
         "0: one CA is trusted; 1: several are; 2: and the newest has signed this member's certificate.");

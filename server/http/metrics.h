@@ -37,8 +37,8 @@ struct metrics_sources {
     uint64_t member_id;
     _Atomic uint64_t quota_bytes;
     metric_counter scrubs, log_repairs;
-    metric_gauge disk_space; /* bytes; -1: not measured yet */
-    int64_t started_at;      /* nanoseconds since 1970 */
+    metric_gauge disk_space; /* free bytes on the data or WAL disk; -1: not measured yet */
+    int64_t started_at; /* the process's start, in nanoseconds since 1970 */
     struct inflight_budget *budget;
     struct snap_metrics *snap;
     struct peers *peers; /* NULL: no peers */
@@ -48,15 +48,15 @@ struct metrics_sources {
     struct audit *audit;                    /* NULL: there is no audit log */
     struct archiver *archiver;              /* NULL: there is no archive */
     struct auto_maintenance *maintenance;   /* NULL: not running */
-    const struct tls *tls[METRICS_TLS_MAX]; /* settings of all kinds of connections; NULL: unused */
-    const bool *gates;                      /* array of OPTIONS_GATE_COUNT */
+    const struct tls *tls[METRICS_TLS_MAX]; /* TLS settings for each kind of connection; NULL: unused */
+    const bool *gates; /* which feature gates are on; OPTIONS_GATE_COUNT items */
     struct health_metrics health;
     metric_counter scrapes;
 };
 
 /* Appends all metrics in one of the two formats of base/metrics_writer.h. Any thread. */
 void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_protobuf);
-/* Appends only those of certificates, backups and the archive, as text. Any thread. */
+/* Appends only the metrics of certificates, backups and the archive, in the text format. Any thread. */
 void metrics_write_maintenance(struct buf *out, const struct metrics_sources *sources);
 /* Writes the metrics that every program with a gRPC server has: those of its calls and its process. Uses only
  * grpc, methods and started_at of the sources. */

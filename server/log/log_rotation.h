@@ -22,9 +22,9 @@ struct log_rotation;
 
 /* The settings of --log-rotation-config-json. All zero is lumberjack's default. */
 struct log_rotation_options {
-    int64_t max_size_mib; /* 0: 100 */
-    int64_t max_age_days; /* 0: no limit */
-    int64_t max_backups;  /* 0: no limit */
+    int64_t max_size_mib; /* size at which the file is rotated; 0 means 100 */
+    int64_t max_age_days; /* age at which old files are removed; 0: no limit */
+    int64_t max_backups; /* number of old files to keep; 0: no limit */
     bool local_time;      /* use local time in file names instead of UTC */
     bool compress;
 };
@@ -36,7 +36,7 @@ struct error *log_rotation_parse(const char *json, struct log_rotation_options *
 /* Opens or creates the file (mode 0600) and its directory. `path` is copied. */
 struct error *log_rotation_open(const char *path, const struct log_rotation_options *options,
                                 struct log_rotation **rotation) __attribute__((warn_unused_result));
-/* Writes to a copy of the descriptor, and never rotates. */
+/* Opens a log that writes to a duplicate of `descriptor`, and is never rotated. */
 struct error *log_rotation_open_stream(int descriptor, struct log_rotation **rotation)
     __attribute__((warn_unused_result));
 /* Appends one line. `wall` is the current time in nanoseconds, for the name of a rotated file. If no new file
@@ -44,14 +44,15 @@ struct error *log_rotation_open_stream(int descriptor, struct log_rotation **rot
  * not all, errno says why. */
 size_t log_rotation_write(struct log_rotation *rotation, struct bytes line, int64_t wall);
 /* Catches up with another program, such as logrotate, that has emptied, renamed or removed the current file.
- * If no new file can be opened, it keeps the old one; if that is removed, too, it returns false, with errno. */
+ * If no new file can be opened, writing continues in the old one. If that has been removed too, returns false
+ * and sets errno. */
 bool log_rotation_follow_path(struct log_rotation *rotation);
-/* Whether it is a pipe that holds something. */
+/* Whether the output is a pipe that holds data which its reader has not read yet. */
 bool log_rotation_is_unread(const struct log_rotation *rotation);
-/* Waits for the helper thread. NULL is allowed. */
+/* Closes the log, after waiting for the helper thread. NULL is allowed. */
 void log_rotation_close(struct log_rotation *rotation);
 
-/* Sets the limit in bytes; for tests. */
+/* Sets the size in bytes at which the file is rotated. UINT64_MAX turns rotation off. */
 void log_rotation_set_limit(struct log_rotation *rotation, uint64_t bytes);
 
 #endif

@@ -34,15 +34,15 @@
 enum { OUTPUTS_MAX = 16, SAMPLES = 512, SAMPLE_FIRST = 100, SAMPLE_THEREAFTER = 100 };
 
 enum {
-    READER_WAIT_MS = 250, /* well below an election timeout */
-    FATAL_WAIT_MS = 5000, /* for the line that says why the process ends */
+    READER_WAIT_MS = 250, /* how long a line waits for a slow reader; well below an election timeout */
+    FATAL_WAIT_MS = 5000, /* the same wait for a fatal line, which says why the process ends */
 };
 
 struct output {
     int file;
-    bool has_reader; /* it is no regular file, so a write may wait for another process */
+    bool has_reader; /* not a regular file, so a write may block on another process */
     bool is_stalled; /* the reader took nothing at the last try */
-    bool is_torn;    /* a line lacks its end */
+    bool is_torn; /* the last line was written only in part */
 };
 
 /* Where lines go. */
@@ -51,7 +51,7 @@ struct outputs {
     size_t count;
     bool is_journal; /* files[0] is a datagram socket to the journal, files[1] is stderr */
     struct sockaddr_un journal;
-    struct log_rotation *rotation; /* another output; may be NULL */
+    struct log_rotation *rotation; /* the rotated log file, in addition to `files`; may be NULL */
 };
 
 static struct {
@@ -61,7 +61,7 @@ static struct {
     struct outputs outputs;
     enum logging_format format;
     struct buf line, shown;
-    bool has_ended;   /* with a fatal line */
+    bool has_ended; /* a fatal line was written, so nothing more is logged */
     uint64_t dropped; /* lines that an output has lost since the last report */
     /* For logging_loss, which must not wait for the mutex. */
     _Atomic uint64_t lost;
@@ -90,7 +90,7 @@ bool logging_parse_level(const char *name, enum log_level *level)
     return false;
 }
 
-/* ---- one line ---- */
+/* ---- formatting a line ---- */
 
 static void append_json(struct buf *line, const struct log_record *record, int64_t wall)
 {
@@ -154,7 +154,8 @@ void logging_format_line(struct buf *line, enum logging_format format, const str
 
 /* ---- the log of the process ---- */
 
-/* Messages that differ only in numbers ("trace[77] put") count as the same. */
+/* Whether to omit this record because its message has been repeated too often in this second. Messages that
+ * differ only in numbers ("trace[77] put") count as the same. */
 static bool is_sampled_out(const struct log_record *record, int64_t wall)
 {
     uint32_t hash = 2166136261u ^ (uint32_t)record->level;
@@ -170,14 +171,15 @@ static bool is_sampled_out(const struct log_record *record, int64_t wall)
     return count > SAMPLE_FIRST && (count - SAMPLE_FIRST) % SAMPLE_THEREAFTER != 0;
 }
 
-/* In milliseconds. */
+/* Returns how many milliseconds a line of this level may wait for the output's reader. */
 static int patience(const struct output *output, enum log_level level)
 {
     if (level >= LOG_FATAL) return FATAL_WAIT_MS;
     return output->is_stalled ? 0 : READER_WAIT_MS;
 }
 
-/* The descriptor may be shared with other processes, so it cannot be made non-blocking. */
+/* Waits up to `wait_ms` for the output to become writable. This uses poll, because the descriptor may be
+ * shared with other processes, and so cannot be made non-blocking. */
 static bool has_room(const struct output *output, int wait_ms)
 {
     struct pollfd wanted = {.fd = output->file, .events = POLLOUT};
@@ -201,7 +203,8 @@ static bool write_text(struct output *output, struct bytes text, int wait_ms)
         size_t size = output->has_reader && text.size > PIPE_BUF ? PIPE_BUF : text.size;
         ssize_t written = write(output->file, text.data, size);
         if (written < 0 && errno == EINTR) continue;
-        if (written < 0 && errno == EAGAIN) { /* a terminal has too little room, or another writer */
+        /* a terminal has too little room, or another process is writing to it */
+        if (written < 0 && errno == EAGAIN) {
             if (wait_ms-- == 0) break;
             poll(NULL, 0, 1);
             continue;
@@ -286,7 +289,8 @@ static bool write_record(const struct log_record *record, int64_t wall)
     buf_clear(&state.line);
     buf_clear(&state.shown);
     logging_format_line(&state.line, state.format, record, wall);
-    escape_json(&state.shown, buf_bytes(&state.line)); /* logs are read on terminals */
+    /* escape control characters, because logs are read on terminals */
+    escape_json(&state.shown, buf_bytes(&state.line));
     struct bytes line = buf_bytes(&state.shown);
     if (outputs->is_journal) {
         struct output *journal = &outputs->files[0];
@@ -338,8 +342,9 @@ struct logging_loss logging_loss(void)
 
 /* ---- outputs ---- */
 
-/* A terminal that has any room counts as writable, and then blocks in the middle of a line. Opened anew, it can be
- * non-blocking for this process alone. Takes over `file`, and returns it if it is no terminal or that fails. */
+/* Reopens a terminal in non-blocking mode, which then affects only this process. Otherwise a terminal with
+ * little room would poll as writable, and block in the middle of a line. Takes ownership of `file`, and
+ * returns it unchanged if it is not a terminal or cannot be reopened. */
 static int reopen_terminal(int file)
 {
     char name[PATH_MAX];

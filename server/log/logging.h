@@ -6,11 +6,11 @@
  *
  * Each record is written as one line, with a single write() per output. Any thread. Repeated messages are
  * sampled: in each second, the first 100 of the same text and level are written, and then every 100th.
- * A fatal line is the last, whatever other threads still have to say.
+ * Nothing is written after a fatal line, even if other threads keep logging.
  *
- * A pipe, socket or terminal that takes nothing for a quarter of a second loses lines until it does, so that it
- * cannot stop the member. A warning then says how many. A fatal line waits five seconds. Such an
- * output gets long lines in pieces of PIPE_BUF.
+ * If a pipe, socket or terminal accepts no data for a quarter of a second, its lines are dropped until it
+ * accepts data again, so that it cannot block the member. A warning then says how many were lost. A fatal line
+ * waits five seconds. Long lines are written to such an output in pieces of PIPE_BUF.
  */
 #ifndef SERVER_LOG_LOGGING_H
 #define SERVER_LOG_LOGGING_H
@@ -50,11 +50,11 @@ struct error *logging_open(const struct logging_options *options, const struct l
 void logging_close(void);
 
 struct logging_loss {
-    uint64_t lines;  /* that an output has not taken, since the start. Sampling is no loss. */
-    int system;      /* errno of the latest; 0: its reader took nothing */
-    bool is_stalled; /* the reader has taken no line since */
+    uint64_t lines; /* lines that an output has lost since startup; lines omitted by sampling do not count */
+    int system; /* errno of the latest loss; 0: the output's reader was not reading */
+    bool is_stalled; /* the reader has accepted no line since the latest loss */
 };
-/* Any thread; it never waits. */
+/* Returns the statistics of lost log lines, without blocking. Any thread. */
 struct logging_loss logging_loss(void);
 
 /* Formats a record as one line including the newline, with this time in nanoseconds since 1970. Public for

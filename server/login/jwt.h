@@ -26,7 +26,7 @@ struct jwt_options {
     /* Paths of PEM files; "": none. For HS256 and similar, the content of private_key is the secret. */
     const char *private_key;
     const char *public_key; /* if set alone, tokens can only be verified */
-    int64_t ttl;            /* nanoseconds */
+    int64_t ttl; /* a token's lifetime, in nanoseconds */
 };
 
 /* Reads the keys. Errors have etcd's texts where etcd has one. */
@@ -44,12 +44,14 @@ struct jwt_claims {
 enum auth_token_fault jwt_verify(const struct jwt *jwt, struct bytes token, int64_t now, struct arena *arena,
                                  struct jwt_claims *claims) __attribute__((warn_unused_result));
 
-/* Whether the key's curve is not the method's. etcd starts with such a key, but cannot sign with it. */
+/* Whether the key's elliptic curve differs from the one that the signing method requires. etcd starts with
+ * such a key, but cannot sign with it. */
 bool jwt_has_wrong_curve(const struct jwt *jwt);
 bool jwt_can_sign(const struct jwt *jwt);
 /* The error if only a public key is configured. */
 #define JWT_VERIFY_ONLY "auth: token signing attempted with verify-only key"
-/* The error for a name that JSON cannot hold. etcd signs a token for another name, with U+FFFD in it. */
+/* The error for a user name that is not UTF-8, which JSON cannot hold. etcd instead signs a token for a
+ * different name, with U+FFFD in it. */
 #define JWT_NAME_IS_NO_TEXT                                                                                  \
     "auth: a signed token cannot hold a user name that is not UTF-8; use another name, or simple tokens"
 /* Appends a new token. Returns false on failure. */

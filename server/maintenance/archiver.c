@@ -23,12 +23,13 @@
  * free if the archive shares a disk with the member's data. */
 enum { QUOTAS_PER_ARCHIVE = 4, OWN_DISK_RESERVE = 4 * WAL_SEGMENT_SIZE };
 
-enum { CORRUPT = 1 }; /* the row of node_metrics.alarm_members */
+enum { CORRUPT = 1 }; /* index of the CORRUPT alarms in node_metrics.alarm_members */
 
 static struct ship_command *prepared_command; /* forked by archiver_prepare, taken by archiver_new */
 
 struct archiver {
-    struct archiver_config config; /* the thread uses it only between enter and leave */
+    /* the archiver's thread may use it only between enter() and detached_leave() */
+    struct archiver_config config;
     struct arena *arena;
     const char *directory, *data_directory, *wal_directory, *note_path;
     struct series_memory_file memory_file;
@@ -37,12 +38,14 @@ struct archiver {
     struct member_archive *archive;
     bool shares_disk; /* --backup-dir is on the disk of the data or the log */
     struct loop_timer timer;
-    int64_t reminded_at; /* only the loop's thread uses it */
+    int64_t reminded_at; /* when remind_of_loss last repeated its warning; loop thread only */
     struct archive_health health;
     int64_t suspended; /* how long the host has been suspended in all; only the archiver's thread uses it */
-    metric_gauge skipped; /* what the archive's clock is ahead of the monotonic one */
+    metric_gauge skipped; /* how far the archive's clock is ahead of the monotonic clock; see read_clock */
 
-    pthread_mutex_t fresh_mutex; /* guards `fresh`; the node takes it for each row */
+    /* guards `fresh`, the changes not yet collected by the archiver's thread; the node locks it for each
+     * row */
+    pthread_mutex_t fresh_mutex;
     struct backlog fresh;
 
     struct detached_thread detached; /* its mutex guards the fields below */
@@ -61,7 +64,8 @@ static void free_archiver(void *context)
     free(archiver);
 }
 
-/* Requires the mutex, unless the thread was abandoned. */
+/* Ends the archiver's read transaction, if one is open, so that its next read fails. Requires the mutex,
+ * unless the thread was abandoned. */
 static void cancel_reading(struct archiver *archiver)
 {
     if (archiver->reader.tx == NULL) return;
@@ -130,8 +134,9 @@ bool archiver_is_member_corrupt(struct engine *engine, uint64_t member_id)
     return false;
 }
 
-/* The monotonic clock stands still while the host is suspended, which would look like a step of the wall clock. So the
- * archive's clock skips enough for a pause. It does not skip it all, because files would expire. */
+/* Returns the archive's clock: monotonic time, plus TIME_BREAK for each suspension of the host. The monotonic
+ * clock stands still during a suspension, which would otherwise look like a step of the wall clock instead of
+ * a pause. Adding the suspension's whole length would make files expire. */
 static int64_t read_clock(struct archiver *archiver)
 {
     int64_t suspended = clock_read(CLOCK_BOOTTIME) - clock_read(CLOCK_MONOTONIC);
@@ -328,7 +333,8 @@ static void tell_shipping(void *context, const char *trouble)
 
 /* ---- the loop's thread ---- */
 
-/* Keeps the loss of a series in the member's report. Requires the mutex, so that no reminder follows its end. */
+/* Repeats the warning about a lost archive series, so that it stays in the member's report. Requires the
+ * mutex, so that no reminder can follow the message that the loss has ended. */
 static void remind_of_loss(struct archiver *archiver)
 {
     if (metric_gauge_read(&archiver->health.has_lost_series) == 0 ||

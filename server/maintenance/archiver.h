@@ -26,14 +26,17 @@ struct archiver_config {
     struct restore_marker restore;
     const struct options *options;
     const struct logger *logger;
-    const struct logger *reminder; /* repeats a warning to triage, without logging it again */
+    /* a logger that keeps a warning in the member's report, without logging it again */
+    const struct logger *reminder;
     metric_gauge *former_until;    /* not 0: keep the backups of lost data (start_check.h) */
 };
 
-/* Call this once, before the process has threads or is confined. It forks the process for --backup-ship-command. */
+/* Forks the helper process for --backup-ship-command, if that is set. Call it once, before the server has
+ * threads or is sandboxed. */
 struct error *archiver_prepare(const struct options *options) __attribute__((warn_unused_result));
 
-/* Call this before engine_start. *archiver is NULL without a --backup-dir. */
+/* Creates the archiver, or sets *archiver to NULL if there is no --backup-dir. Call it before
+ * engine_start. */
 struct error *archiver_new(const struct archiver_config *config, struct archiver **archiver)
     __attribute__((warn_unused_result));
 /* Writes and ships the last changes, unless the directory hangs, and frees the archiver. Call it on the
@@ -46,9 +49,9 @@ void archiver_write_metrics(struct archiver *archiver, struct health_backups bac
 
 /* Whether this member is unfit, or a CORRUPT alarm names it or no member at all. Any thread may call this. */
 bool archiver_is_member_corrupt(struct engine *engine, uint64_t member_id);
-/* Whether both paths exist on one file system. */
+/* Whether both paths exist and are on the same file system. */
 bool archiver_is_same_disk(const char *one, const char *other);
-/* The id of the series that the member continues; 0: none. Any thread. */
+/* Returns the id of the archive series that the member continues, or 0 if there is none. Any thread. */
 uint64_t archiver_remembered_series(const char *member_directory, uint64_t member_id);
 
 void archiver_log_event(const struct logger *logger, const char *directory, enum archive_event event,

@@ -17,8 +17,8 @@
 
 #include "rpc.pb-c.h"
 
-/* Election timeouts per step. This is long enough that a member which hangs briefly neither delays the next
- * round nor has its backup canceled. */
+/* The interval between two scheduling rounds ("steps"), in election timeouts. This is long enough that a
+ * member which hangs briefly neither delays the next round nor has its backup canceled. */
 #define STEP_ELECTIONS 5
 
 /* How long startup and shutdown wait for --backup-dir to respond. */
@@ -27,7 +27,7 @@
 enum { ROOM_PERCENT = 90 /* percentage of the quota below which the alarm is disarmed */ };
 
 enum { FAILED, SUCCEEDED };
-enum { NOSPACE }; /* the row of node_metrics.alarm_members */
+enum { NOSPACE }; /* index of the NOSPACE alarms in node_metrics.alarm_members */
 
 struct auto_maintenance {
     struct auto_maintenance_config config;
@@ -38,7 +38,7 @@ struct auto_maintenance {
     bool is_closed;
     void (*closed)(void *context);
     void *closed_context;
-    struct schedule_answer own_answer; /* this member's answer to its own question as leader */
+    struct schedule_answer own_answer; /* this member's own answer in a scheduling round that it leads */
 
     struct defragmentation defragmentation;
     bool is_defragmenting;
@@ -48,14 +48,14 @@ struct auto_maintenance {
     bool is_catching_up;
     struct backup_thread *thread; /* writes the backup; NULL: none is running */
     struct loop_task thread_ended;
-    bool is_looking;  /* the thread does not make a backup, but looks for the newest one */
-    bool is_given_up; /* the failure of this work has been reported */
+    bool is_looking; /* `thread` is searching for the newest backup, not making one */
+    bool is_given_up; /* the current backup or search was already reported as failed */
     _Atomic int64_t backs_up_until, backup_moved_at;
-    int64_t started_at; /* monotonic */
+    int64_t started_at; /* monotonic time at which this struct was created */
     metric_counter backups[2], yields, unshipped_losses;
     metric_gauge last_backup, last_size, last_failed;
 
-    /* The NOSPACE alarm. */
+    /* The request that disarms the NOSPACE alarm. */
     struct rpc rpc;
     Etcdserverpb__AlarmRequest alarm;
     struct buf raw;
@@ -211,7 +211,8 @@ static void end_backup(struct auto_maintenance *maintenance, struct error *error
     error_free(error);
 }
 
-/* Takes the late result of the search for backups at startup. If the directory is unusable, the first backup logs why. */
+/* Records the result of the startup search for backups, if that ended only after DIRECTORY_WAIT. If the
+ * directory is unusable, the first backup logs why. */
 static void end_look(struct auto_maintenance *maintenance, struct error *error, int64_t newest)
 {
     metric_set(&maintenance->last_failed, error != NULL);
@@ -221,8 +222,8 @@ static void end_look(struct auto_maintenance *maintenance, struct error *error, 
     error_free(error);
 }
 
-/* Cancels the backup if the maintainer reports an obstacle. Returns whether it has been given up, now or
- * earlier. */
+/* Cancels the backup if maintainer_backup_obstacle finds a reason to. Returns whether the backup has been
+ * given up, now or earlier. */
 static bool give_up_if_hindered(struct auto_maintenance *maintenance, const struct maintainer_view *view)
 {
     const char *obstacle = maintainer_backup_obstacle(&maintenance->maintainer, view);
@@ -237,7 +238,8 @@ static bool give_up_if_hindered(struct auto_maintenance *maintenance, const stru
     return true;
 }
 
-/* Runs on the backup's thread. */
+/* Records the backup's progress. Returns false to cancel the backup if its deadline has passed or the member
+ * is corrupt. Runs on the backup's thread. */
 static bool backup_goes_on(void *context)
 {
     struct auto_maintenance *maintenance = context;
@@ -247,7 +249,7 @@ static bool backup_goes_on(void *context)
            !archiver_is_member_corrupt(maintenance->config.engine, maintenance->config.member_id);
 }
 
-/* Runs on the backup's thread. */
+/* Tells the loop that the backup thread has finished. Runs on the backup's thread. */
 static void post_end(void *context)
 {
     struct auto_maintenance *maintenance = context;
@@ -415,7 +417,8 @@ static bool answer_leader(void *context, const struct schedule_question *questio
     return true;
 }
 
-/* Asks all members, including this one. */
+/* Sends a scheduling question to all members, including this one. `done` receives the other members'
+ * answers. */
 static void ask_everybody(struct auto_maintenance *maintenance, const struct schedule_question *question,
                           peers_schedule_done *done)
 {

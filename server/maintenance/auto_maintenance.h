@@ -26,7 +26,7 @@ struct auto_maintenance_config {
     struct peers *peers;
     struct backend *backend;
     uint64_t member_id, cluster_id;
-    struct overrides *overrides; /* borrowed; has the options */
+    struct overrides *overrides; /* the source of the current options; borrowed */
     const struct logger *logger;
     const char *member_directory; /* borrowed */
     metric_gauge *former_until;   /* not 0: keep the backups of lost data (start_check.h) */

@@ -16,8 +16,8 @@
 struct backup_thread {
     struct backup_thread_config config;
     struct arena *arena;
-    struct backup_origin origin; /* for backup_look */
-    uint64_t size;               /* for backup_make */
+    struct backup_origin origin; /* tells backup_look which backups belong to this cluster */
+    uint64_t size; /* the size of the database to back up, in bytes */
     struct error *(*work)(struct backup_thread *thread);
     struct error *error;
     struct backup_made made;
@@ -117,7 +117,7 @@ static struct backup_thread *new_thread(const struct backup_thread_config *confi
     return thread;
 }
 
-/* Starts the thread, unless its preparation has ended with an error. */
+/* Starts the thread, unless `error` says that its preparation has failed. On any error, frees `thread`. */
 static struct error *start(struct backup_thread *thread, struct error *error, struct backup_thread **started)
 {
     if (error == NULL) error = detached_start(&thread->detached, "etcd-backup", run);
@@ -138,7 +138,8 @@ struct error *backup_thread_find_newest(const struct backup_thread_config *confi
     if (error == NULL) error = backup_origin_read(&thread->reader, &thread->origin);
     end_reader(thread);
     thread->work = look;
-    /* A member whose database is damaged must start to get another. It just knows of no backup until then. */
+    /* Ignore corruption: a member with a damaged database must still start, to get a copy from another
+     * member. Until then it just knows of no backup. */
     return start(thread, error_ignore(ERROR_CORRUPT, error), started);
 }
 

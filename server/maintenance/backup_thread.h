@@ -15,13 +15,14 @@
 struct backup_thread;
 
 struct backup_thread_config {
-    /* The directory's path is copied. The reserve applies only if the directory shares a disk with the data
-     * or the log. The thread fills in the series and the position. */
+    /* Describes the backup to make. The directory's path is copied. The reserve of free space applies only if
+     * the directory shares a disk with the data or the WAL. The thread fills in the series and the
+     * position. */
     struct full_backup backup;
     const char *data_directory, *wal_directory, *member_directory; /* copied */
     struct backend *backend;
-    /* These two run on the new thread and must not block. The first is called whenever the work has made
-     * progress, and may return false to cancel it. */
+    /* Both callbacks run on the new thread and must not block. `goes_on` is called whenever the work has made
+     * progress, and may return false to cancel it. `ended` is called when the work is over. */
     bool (*goes_on)(void *context);
     void (*ended)(void *context);
     void *context;

@@ -16,12 +16,13 @@ struct earlier_data_owner {
 };
 
 struct earlier_data {
-    int64_t revision;    /* the highest one found; 0 or 1: no data */
+    int64_t revision; /* the highest revision found; 0 or 1: no data */
     uint32_t digest;     /* that revision's digest (changes.h) */
     int64_t last_backup; /* the time of the newest full backup, in seconds since 1970; 0: none */
 };
 
-/* Skips unreadable files. Blocks for as long as the directory hangs. */
+/* Searches `directory` for the data of the member `self`. Skips unreadable files. Blocks for as long as the
+ * directory hangs. */
 struct earlier_data earlier_data_find(struct fs *fs, const char *directory,
                                       const struct earlier_data_owner *self);
 

@@ -47,11 +47,11 @@ struct start_check {
     bool has_note, was_current, has_logged_loss;
 };
 
-/* ---- restored apart ---- */
+/* ---- detecting a restored cluster that lacks members of --initial-cluster ---- */
 
 struct member_scan {
     const struct start_check *check;
-    bool *is_present; /* for each member of --initial-cluster */
+    bool *is_present; /* for each member of --initial-cluster: whether the database lists it */
     bool has_self, has_removed;
 };
 
@@ -138,7 +138,7 @@ static bool has_had_other_members(const struct member *member)
     struct backend_reader reader;
     size_t count = 0;
     if (!call_succeeds(backend_read_begin(member->backend, &reader)))
-        return true; /* it waits for their copy */
+        return true; /* an unreadable database waits for a copy from other members */
     error_free(buckets_visit(&reader, BUCKET_MEMBERS, count_row, &count));
     error_free(buckets_visit(&reader, BUCKET_MEMBERS_REMOVED, count_row, &count));
     backend_read_end(&reader);
@@ -161,7 +161,7 @@ struct error *start_check_refuse_split(const struct member *member, const struct
     return error;
 }
 
-/* ---- started empty ---- */
+/* ---- detecting an empty start while backups hold earlier data ---- */
 
 static void free_search(void *context)
 {

@@ -28,18 +28,21 @@ struct start_check_config {
     const struct member *member;
     const struct options *options;
     const struct logger *logger;
-    const struct logger *reminder; /* repeats a warning to triage, without logging it again */
+    /* a logger that keeps a warning in the member's report, without logging it again */
+    const struct logger *reminder;
     /* Output: backups up to this time must be kept, because they hold data that the cluster has lost. While
      * it is not 0, the archive keeps its earlier series, too. */
     metric_gauge *former_until;
 };
 
-/* The one case that is refused, because etcd's tools cannot cause it: the member was restored from an archive with
- * MARKER_ALONE, its cluster has never had another member, and its options name others. Changes nothing. */
+/* Returns an error if the member was restored from an archive as a cluster of one (MARKER_ALONE), its cluster
+ * has never had another member, and its options name other members. This is the only mistake that prevents
+ * the start, because etcd's tools cannot cause it. Changes nothing. */
 struct error *start_check_refuse_split(const struct member *member, const struct options *options)
     __attribute__((warn_unused_result));
 
-/* Call it before the node runs and before anything is written to --backup-dir. It waits only briefly for that directory. */
+/* Starts both checks. Call it before the node runs and before anything is written to --backup-dir. It waits
+ * only briefly for that directory. */
 struct start_check *start_check_new(const struct start_check_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Call this on the loop's thread, before the engine stops. */

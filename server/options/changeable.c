@@ -17,7 +17,7 @@
 
 enum { QUOTA_MIN = 1 << 20, REVISIONS_MIN = 100 };
 
-/* ---- setting ---- */
+/* ---- parsing and setting values ---- */
 
 static struct error *set_retention(struct options *options, const char *text, struct arena *arena)
 {
@@ -140,9 +140,10 @@ struct error *changeable_check_quota(const struct options *options, uint64_t siz
                      quota, size);
 }
 
-/* ---- showing ---- */
+/* ---- formatting values ---- */
 
-/* Returns the type and value by which the member acts, where the flag has several ways to say the same. */
+/* Loads the option's effective value, and returns that value's type. Where a flag has several ways to say the
+ * same thing, such as a quota of 0 for the default, the value is normalized. */
 static enum option_type load(const struct options *options, const struct option *option,
                              union option_value *value)
 {

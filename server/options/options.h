@@ -38,7 +38,7 @@ enum options_gate {
 };
 
 const char *options_gate_name(enum options_gate gate);
-/* "ALPHA" or "BETA" */
+/* Returns the gate's maturity: "ALPHA" or "BETA". */
 const char *options_gate_stage(enum options_gate gate);
 
 /* TLS settings for one kind of connection; "" means not set. Lists are separated by commas. */
@@ -48,7 +48,7 @@ struct options_tls {
     const char *trusted_ca_file;
     const char *crl_file;
     const char *allowed_cn, *allowed_hostname;
-    const char *ca_file; /* of etcd 3.3: sets trusted_ca_file and client_cert_auth */
+    const char *ca_file; /* etcd 3.3's option; sets trusted_ca_file and client_cert_auth */
     bool client_cert_auth;
     bool auto_tls;
     bool skip_san_verification;
@@ -102,7 +102,7 @@ struct options {
     uint64_t heartbeat_interval; /* ms */
     uint64_t election_timeout;   /* ms */
     uint64_t max_wals;
-    uint64_t max_inflight_bytes; /* 0: by the memory that there is */
+    uint64_t max_inflight_bytes; /* 0: derived from the available memory */
     uint64_t scrub_rate;         /* bytes per second; 0: off */
     uint64_t max_snapshots;
     uint64_t max_txn_ops;
@@ -113,12 +113,12 @@ struct options {
     uint64_t max_range_keys, max_range_bytes, max_client_bytes_per_second; /* not in etcd; 0: no limit */
     uint64_t auto_defrag_threshold;                                        /* percent; 0: off */
     uint64_t auto_defrag_min_bytes;
-    uint64_t backup_keep; /* 0: all */
+    uint64_t backup_keep; /* number of full backups to keep; 0: all */
     uint64_t backup_keep_daily, backup_keep_weekly;
     int64_t backup_interval, backup_ship_interval, backup_ship_timeout;
     const char *backup_ship_command; /* "": none */
-    int64_t archive_retention;       /* 0: no archive */
-    uint64_t archive_max_bytes;      /* 0: by the quota */
+    int64_t archive_retention; /* how long the archive keeps history; 0: no archive */
+    uint64_t archive_max_bytes; /* 0: derived from the backend quota */
     int64_t backend_batch_limit;
     int64_t compaction_batch_limit;
     int64_t quota_backend_bytes;
@@ -156,7 +156,7 @@ struct options {
     bool enable_pprof;
     bool enable_distributed_tracing;
     const char *tracing_address, *tracing_service, *tracing_instance;
-    int64_t tracing_rate; /* calls of a million */
+    int64_t tracing_rate; /* how many calls per million are traced */
     bool enable_log_rotation;
     bool version;
     bool help;
@@ -168,14 +168,15 @@ struct options {
     bool gates[OPTIONS_GATE_COUNT];
     int64_t auto_compaction_period;          /* nanoseconds; 0: off */
     int64_t auto_compaction_revisions;       /* 0: off */
-    int auto_defrag_from, auto_defrag_until; /* minutes since midnight; equal: at any time */
+    /* auto_defrag_window, in minutes since midnight; equal: at any time */
+    int auto_defrag_from, auto_defrag_until;
 };
 
 /* A message that parsing produced. The server logs it once the log is open. */
 struct options_note {
     enum log_level level;
     const char *message;
-    const char *keys[2]; /* NULL: unused */
+    const char *keys[2]; /* names of the message's log fields; NULL: unused */
     const char *values[2];
 };
 
