@@ -30,7 +30,7 @@ static void on_accept(void *context, size_t index, struct transport *transport)
     struct bound *bound = context;
     struct server *server = bound->server;
     if (bound->traffic >= TRAFFIC_GRPC_HTTP && atomic_load(&server->is_withdrawn)) {
-        transport_close(transport, NULL); /* it was on its way, or came to a unix socket */
+        transport_close(transport, NULL); /* accepted just before the member withdrew, or on a unix socket */
         return;
     }
     if (bound->traffic != TRAFFIC_PEER)

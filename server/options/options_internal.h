@@ -34,16 +34,16 @@ struct option {
     const char *name;
     enum option_type type;
     enum option_use use;
-    size_t offset;       /* with OPTION_LIVE: offset of the field */
+    size_t offset; /* with OPTION_LIVE: the field's offset in struct options */
     const char *initial; /* the default */
-    const char *help;    /* NULL: not shown in --help */
+    const char *help; /* the help text; NULL: not shown in --help */
     const char *file;    /* key in the file, or "block/key"; NULL: same as name; "": not allowed in a file */
     const char *other;
     const char *text;
-    const char *choices; /* separated by "|", such as "new|existing" */
+    const char *choices; /* the values of an OPTION_CHOICE, separated by "|", such as "new|existing" */
     const char *notice;  /* warning to log whenever the option is used; NULL: none */
     bool names_value;    /* the error repeats the invalid value, as in etcd */
-    bool is_size;        /* a number of bytes */
+    bool is_size; /* the value is a number of bytes */
     bool is_ours;        /* not in etcd; the help says so */
 };
 
@@ -85,7 +85,7 @@ struct option_given {
 
 struct option_parser {
     struct options_parsed *parsed;
-    struct option_given *given; /* array of option_count */
+    struct option_given *given; /* one item for each row of option_table */
 };
 
 static inline struct option_given *option_given(struct option_parser *parser, const struct option *option)
@@ -93,7 +93,8 @@ static inline struct option_given *option_given(struct option_parser *parser, co
     return &parser->given[option - option_table];
 }
 
-/* The note's strings must be static or owned by parsed->memory. */
+/* Adds a message that the server logs once its log is open. The note's strings must be static or owned by
+ * parsed->memory. */
 void options_note(struct options_parsed *parsed, struct options_note note);
 
 /* In options_host.c: if the member listens on every address and no URLs to advertise were set, advertises the

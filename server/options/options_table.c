@@ -7,7 +7,8 @@
     {                                                                                                        \
         .name = (name_), .type = (type_), .use = (use_), .initial = (initial_), __VA_ARGS__                  \
     }
-/* The help may be followed by further fields. */
+/* A current option, which sets `field` of struct options. The variable arguments are its help text,
+ * optionally followed by further fields of struct option. */
 #define LIVE(name, type, field, initial, ...)                                                                \
     ROW(name, type, OPTION_LIVE, initial, .offset = offsetof(struct options, field), .help = __VA_ARGS__)
 #define LIVE_IN(name, type, field, key, ...) LIVE(name, type, field, __VA_ARGS__, .file = (key))

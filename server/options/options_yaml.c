@@ -39,7 +39,8 @@ static struct error *value_error(const struct file *file, size_t line, const cha
 
 /* ---- values ---- */
 
-/* Spellings that YAML does not know, and quoted ones. */
+/* Converts a string such as "yes" or "off" to "true" or "false". This covers quoted booleans, and spellings
+ * that YAML does not know. Other text is returned unchanged. */
 static const char *bool_word(const char *text)
 {
     static const char *const words[][2] = {{"true", "true"},   {"yes", "true"}, {"on", "true"},
@@ -104,7 +105,7 @@ static struct error *flag_text(struct file *file, const struct option *option, c
 static const char *expected(const struct option *option)
 {
     if (option->is_ours && (option->is_size || option->type == OPTION_DURATION))
-        return NULL; /* the reason has it */
+        return NULL; /* the parser's reason already says what is expected */
     return option->type == OPTION_BOOL       ? "expected true or false"
            : option->type == OPTION_DURATION ? "expected a duration such as 5s or 100ms"
            : option->type >= OPTION_UINT     ? "expected an integer"
@@ -121,7 +122,7 @@ static struct error *refuse_value(const struct file *file, const struct option *
                                     what == NULL ? "" : ": ", what == NULL ? "" : what));
 }
 
-/* For these types etcd treats "" as the default. */
+/* Whether `text` is "" and the option has a type for which etcd treats "" as the default. */
 static bool is_default(const struct option *option, const char *text)
 {
     return *text == '\0' && option->type != OPTION_STRING && option->type <= OPTION_GATES;
@@ -188,7 +189,7 @@ static void note_unknown(struct file *file, const char *key, size_t line)
 
 /* ---- misplaced security settings ---- */
 
-/* Ignores case, and takes an underscore for a dash. */
+/* Whether `written` equals `name`, ignoring case and reading each underscore as a dash. */
 static bool is_spelling_of(const char *name, const char *written)
 {
     for (; *name != '\0'; name++, written++)
@@ -216,8 +217,8 @@ static bool asks_for_security(const struct document_entry *entry)
            (value->text == NULL || !option_is_default(option, value->plain));
 }
 
-/* Whether the entry exists only to hold common settings that others refer to. A misspelled security block
- * does not. */
+/* Whether the entry exists only to hold common settings that YAML aliases refer to. A misspelled security
+ * block never counts as such a template. */
 static bool is_template(const struct document_entry *entry)
 {
     return entry->value->is_shared && !entry->is_alias &&
@@ -259,7 +260,8 @@ static struct error *check_unknown(struct file *file, const char *prefix, const 
     return NULL;
 }
 
-/* The depth of the table's paths limits the recursion. */
+/* Applies the keys of a YAML mapping, and of the blocks nested in it. The depth of the option table's paths
+ * limits the recursion. */
 static struct error *apply_block(struct file *file, const char *prefix, const struct document_value *block,
                                  int depth)
 {

@@ -1,13 +1,14 @@
-/* bootstrap: the requests that a member sends to other members' peer URLs when it starts for the first time, or is forced.
+/* bootstrap: the requests that a member sends to other members' peer URLs at its first start, with
+ * --force-new-cluster, or when it starts over.
  *
  *     a new cluster       GET /members   to check that this member has not been started before
- *     a running cluster   GET /members   for its ID, its origin and its members, which must match --initial-cluster,
- *                                        and for the same check
+ *     a running cluster   GET /members   for its ID, its origin and its members, which must match
+ *                                        --initial-cluster, and for the same check
  *                         GET /version, /downgrade/enabled   to check that this release may join
  *     a forced cluster    GET /downgrade/enabled, /members   to check that the others have no quorum
  *     starting over       the same, and GET /version         to check that they have one
  *
- * Each request goes to all members at once, and the first response that settles it counts. The functions block the
+ * Each request goes to all members at once, and the first conclusive response counts. The functions block the
  * calling thread, within etcd's time limits, and use their own loop.
  */
 #ifndef SERVER_PEER_BOOTSTRAP_H
@@ -23,7 +24,7 @@ struct bootstrap {
     const char *local_address;                 /* numeric source address; NULL: chosen by the system */
     const struct logger *logger;
     const char *version;        /* version of this release, as X.Y.Z */
-    const char *latest_version; /* of a cluster that it may join */
+    const char *latest_version; /* the highest version of a cluster that this member may join */
     size_t max_learners;
     int64_t request_timeout; /* nanoseconds */
 
@@ -31,7 +32,7 @@ struct bootstrap {
     struct cluster_member *remotes;
     size_t remote_count;
     uint64_t cluster_id;
-    struct version cluster_version; /* zero: no cluster was joined, or it has none yet */
+    struct version cluster_version; /* zero: no cluster was joined, or that cluster has no version yet */
 };
 
 /* Frees the members that were found. */
@@ -45,8 +46,9 @@ struct error *bootstrap_find_running(void *context, const struct cluster_initial
                                      struct member_running *running) __attribute__((warn_unused_result));
 struct error *bootstrap_check_force(void *context, const struct cluster *cluster, uint64_t cluster_id,
                                     uint64_t id) __attribute__((warn_unused_result));
-/* The start_over_ask of member/start_over.h. It asks again and again until request_timeout has passed. Members
- * that run etcd 3.4 count toward the quorum, but cannot answer. */
+/* Finds the running cluster for a member that starts over; implements start_over_ask of member/start_over.h.
+ * Retries until request_timeout has passed. Members that run etcd 3.4 count toward the quorum, but cannot
+ * answer. */
 struct error *bootstrap_find_working(void *context, const struct cluster_urls *urls, uint64_t id,
                                      uint64_t *cluster_id, int64_t *origin)
     __attribute__((warn_unused_result));

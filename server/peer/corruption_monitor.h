@@ -38,8 +38,8 @@ void corruption_monitor_check_initially(struct corruption_monitor *monitor,
                                         void (*done)(void *context, struct error *error), void *context);
 /* Call this before closing the peers. Afterwards no check starts and engine_post is not called. */
 void corruption_monitor_close(struct corruption_monitor *monitor);
-/* The monitor must be closed, the engine stopped, and the loop must have run all posted tasks. NULL is
- * allowed. */
+/* Frees the monitor, which may be NULL. It must be closed, the engine stopped, and the loop must have run all
+ * posted tasks. */
 void corruption_monitor_free(struct corruption_monitor *monitor);
 
 #endif

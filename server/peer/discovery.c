@@ -152,7 +152,8 @@ static struct error *enroll(struct seeker *seeker)
     return seeker->service->enroll(seeker->service, seeker->own_urls);
 }
 
-/* The registry is read as a whole after each change, so missed and deleted entries need no care. */
+/* Waits until enough members have registered. The whole registry is read again after each change, so missed
+ * and deleted entries need no special handling. */
 static struct error *wait_for_others(struct seeker *seeker)
 {
     TRY(persist(seeker, read_registry));
@@ -165,13 +166,15 @@ static struct error *wait_for_others(struct seeker *seeker)
         int64_t began = clock_monotonic();
         seeker->service->wait(seeker->service);
         TRY(persist(seeker, read_registry));
-        /* A service that does not let us wait is not asked without a pause. */
+        /* If nothing has changed, pause, so that a service whose wait returns at once is not polled in a
+         * tight loop. */
         if (seeker->registry->count == told) sleep_for(began + FIRST_PAUSE - clock_monotonic());
     }
     return NULL;
 }
 
-/* Two members with one name would count as one member with the addresses of both. */
+/* Rejects a discovered cluster with duplicate names: two members with one name would count as one member with
+ * the addresses of both. */
 static struct error *check_names(const char *cluster, size_t size)
 {
     struct cluster_initial initial = {0};
@@ -342,8 +345,9 @@ static struct error *ask_dns(const struct options *options, const struct logger 
     return error;
 }
 
-/* The log is the last thing that a first start creates. Without it, the member would begin anew, whatever
- * else is in its directory. */
+/* Sets *started to whether the member has started before, that is, whether its WAL exists. The WAL is the
+ * last thing that a first start creates; without it the member begins anew, whatever else is in its
+ * directory. */
 static struct error *has_started(const struct options *options, bool *started)
 {
     struct datadir directory;

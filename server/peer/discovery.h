@@ -25,14 +25,15 @@
 #include "cluster/cluster.h"
 #include "server/options/options.h"
 
-/* Replaces --initial-cluster and --initial-cluster-token. Allocated in `memory`. */
+/* The discovered values, which replace --initial-cluster and --initial-cluster-token. The strings are
+ * allocated in discovery_find's `memory`. */
 struct discovery_found {
     const char *initial_cluster;
     const char *token;
 };
 
-/* If no method is configured, or the member has started before, returns the values of the options. `sha1` is
- * needed for the member's ID. */
+/* Finds the cluster's members and token. If no discovery method is configured, or the member has started
+ * before, returns the values of the options. `sha1` is needed for the member's ID. */
 struct error *discovery_find(const struct options *options, cluster_sha1 *sha1, const struct logger *logger,
                              struct arena *memory, struct discovery_found *found)
     __attribute__((warn_unused_result));
@@ -48,7 +49,7 @@ struct discovery_member {
 };
 
 struct discovery_registry {
-    struct discovery_member members[DISCOVERY_MEMBERS_MAX]; /* by age, once sorted */
+    struct discovery_member members[DISCOVERY_MEMBERS_MAX]; /* oldest first, once sorted */
     size_t count;
 };
 

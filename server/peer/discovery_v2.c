@@ -117,7 +117,7 @@ struct exchange {
     int64_t timeout;
     /* The answer, in `memory`. */
     bool is_done;
-    const char *failure; /* NULL: the answer is complete */
+    const char *failure; /* why the request failed; NULL: the answer is complete */
     int status;
     const char *location;
     uint64_t index;

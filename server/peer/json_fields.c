@@ -2,7 +2,8 @@
 
 #include "cluster/json_reader.h"
 
-/* The nesting of the tables bounds the recursion. */
+/* Reads an object into the variables that `fields` names. The nesting of the field tables bounds the
+ * recursion. */
 static void read_object(struct json_reader *reader, const struct json_field *fields)
 {
     struct buf key = {0};

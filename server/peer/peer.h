@@ -35,38 +35,39 @@ struct rules;
 
 struct tls;
 
-/* The part of the other member in a connection. */
+/* The other member's role in a connection: it has accepted the connection, or opened it. */
 enum peer_role { PEER_AS_SERVER, PEER_AS_CLIENT, PEER_ROLES };
 
 struct peers_config {
     struct loop *loop;
     uint64_t member_id;
     uint64_t cluster_id;
-    int64_t origin;                            /* node_recovery.origin */
+    int64_t origin; /* the revision at which the cluster was founded (node_recovery.origin) */
     const char *version;                       /* for X-Server-Version, as X.Y.Z; borrowed */
-    struct version version_limit;              /* node_version_limit */
+    /* the highest version to which this member would raise the cluster (node_version_limit) */
+    struct version version_limit;
     const struct cluster_urls *own_urls;       /* our advertised peer URLs; borrowed */
     const struct transport_security *security; /* for https URLs; NULL: those are unreachable */
-    const struct tls *tls[PEER_ROLES];         /* what verifies the others; may be NULL */
+    const struct tls *tls[PEER_ROLES]; /* TLS settings that verify a peer in each role; may be NULL */
     const char *local_address;                 /* numeric source address; NULL: chosen by the system */
     int64_t dial_timeout;                      /* nanoseconds */
     int64_t request_timeout;                   /* nanoseconds for a whole request */
     int64_t election_timeout;                  /* nanoseconds; told to the other members */
     int64_t read_timeout, write_timeout;       /* nanoseconds without progress before a stream is closed */
     const struct token_provider *tokens;       /* identifies users by tokens forwarded from other members */
-    struct rules *rules;                       /* exchanged with the other members; may be NULL */
+    struct rules *rules; /* the traffic rules, which members exchange; may be NULL */
     const struct logger *logger;
     struct fs *fs; /* for received databases */
     const char *snap_directory;
     bool pass_over_v2_keys; /* accept received databases with v2 keys; otherwise they are refused */
     struct snap_metrics *snap_metrics;
-    uint64_t (*now)(void *context); /* nanoseconds, for measuring writes */
+    uint64_t (*now)(void *context); /* a clock in nanoseconds, for timing writes */
     /* Called once, when another member reports that this one was removed from the cluster. */
     void (*on_removed)(void *context);
     void *context;
 };
 
-/* Any thread. Call it before the loop runs. */
+/* Creates the peer transport. Any thread may call this, before the loop runs. */
 struct peers *peers_new(const struct peers_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Sets the receiver of incoming messages. Call it before the loop runs. */
@@ -94,9 +95,12 @@ void peers_set_membership(struct peers *peers, const struct cluster *cluster);
 /* Whether the member list is known, and lacks this id. */
 bool peers_lack_member(const struct peers *peers, uint64_t id);
 
-/* Forwards a request that only the leader can answer (node_request.for_leader) and that belongs to a struct
- * rpc. Retries it, here or at a new leader, until it has a result. The engine's on_reply is not called for
- * it. Or makes the roll call that the request wants, and submits it again. Node thread. */
+/* Forwards a request that only the leader can answer (node_request.for_leader). The request must belong to a
+ * struct rpc. It is retried, here or at a new leader, until it has a result; the engine's on_reply is not
+ * called for it.
+ *
+ * If the request instead needs a roll call (a check of which members are reachable, before a membership
+ * change), makes that check and submits the request again. Node thread. */
 void peers_ask(struct peers *peers, struct node_request *request);
 
 /* Requests the HashKV at `revision` from all other members. `done` receives one answer per member within the
@@ -104,13 +108,13 @@ void peers_ask(struct peers *peers, struct node_request *request);
 typedef void peers_hashes_done(void *context, const struct corruption_answer *answers, size_t count);
 void peers_ask_hashes(struct peers *peers, int64_t revision, peers_hashes_done *done, void *context);
 
-/* Sends the leader's question to all other members (cluster/schedule.h). `done` runs as above, at the latest at
- * the deadline. */
+/* Sends the leader's scheduling question to all other members (cluster/schedule.h). `done` receives one
+ * borrowed answer per member, at the latest at the deadline. It may run before this function returns. */
 typedef void peers_schedule_done(void *context, const struct schedule_answer *answers, size_t count);
 void peers_ask_schedule(struct peers *peers, const struct schedule_question *question, int64_t deadline,
                         peers_schedule_done *done, void *context);
-/* Sets the function that answers such questions. It returns false to refuse an answer. Call this before the
- * loop runs. */
+/* Sets the function that answers the leader's scheduling questions. It returns false to refuse an answer.
+ * Call this before the loop runs. */
 typedef bool peers_schedule_hear(void *context, const struct schedule_question *question,
                                  struct schedule_answer *answer);
 void peers_set_schedule(struct peers *peers, peers_schedule_hear *hear, void *context);
@@ -136,8 +140,8 @@ struct peer_metrics {
     uint64_t id;
     metric_counter sent_bytes, received_bytes, sent_failures, received_failures, disconnects;
     metric_gauge active;
-    metric_gauge known; /* it is in the member list */
-    metric_gauge clock; /* its wall clock less our monotonic one, in nanoseconds; 0: not known */
+    metric_gauge known; /* 1 while the peer is in the member list */
+    metric_gauge clock; /* the peer's wall clock minus our monotonic clock, in nanoseconds; 0: unknown */
     struct metric_histogram round_trip;
     struct peer_snapshot_metrics snapshots[2]; /* indexed by PEER_SENT and PEER_RECEIVED */
 };

@@ -22,13 +22,13 @@
 
 enum peer_stream { PEER_STREAM_MESSAGE, PEER_STREAM_APPEND, PEER_STREAMS };
 
-/* A longer record ends the connection. */
+/* The maximum size of a record in bytes. A longer record ends the connection. */
 #define PEER_RECORD_MAX ((uint64_t)512 << 20)
 
 struct peer_codec {
     enum peer_stream stream;
     uint64_t from, to;    /* IDs of the stream's sender and receiver */
-    uint64_t term, index; /* position of a msgapp stream */
+    uint64_t term, index; /* on a msgapp stream: the term and last index of the previous message */
     struct buf partial;   /* decoder: the start of an incomplete record */
 };
 

@@ -17,7 +17,9 @@
 #include <unistd.h>
 
 #define INTERVAL        SECOND
-#define CHANGE_DELAY    (20 * MILLISECOND) /* lets all streams of a link open or close first */
+/* How long to wait after a link has changed before measuring it, so that all its streams open or close
+ * first. */
+#define CHANGE_DELAY    (20 * MILLISECOND)
 #define TELL_TIMEOUT    (3 * SECOND)
 #define LAST_WORDS_TIME (300 * MILLISECOND)
 #define CUT             (4 * SECOND)         /* a link that is silent for this long counts as cut */
@@ -25,7 +27,7 @@
 #define HANDSHAKE_PAUSE (1500 * MILLISECOND) /* the least time between two tests of a link */
 #define HANDSHAKE_TIME  (5 * SECOND)
 
-/* ---- Testing a link with a new connection ---- */
+/* ---- testing a link with a new connection ---- */
 
 static void on_handshake_done(struct http1_client_request *request, const struct error *error)
 {
@@ -49,8 +51,9 @@ static void close_handshake(struct peer_handshake *handshake)
     http1_client_free(client);
 }
 
-/* Connects as after a restart: the name is looked up again, and both sides use their TLS files as they are now. It
- * takes a request, because in TLS 1.3 a client learns only from the answer that its certificate was refused. */
+/* Tests the link to the peer with a new connection, if a test is wanted. As after a restart, the name is
+ * looked up again, and both sides use their current TLS files. The test sends a request, because in TLS 1.3 a
+ * client learns only from the response that its certificate was refused. */
 static void test_link(struct peer *peer, bool is_requested, int64_t now)
 {
     static const struct http1_client_handler handler = {.on_done = on_handshake_done};
@@ -83,7 +86,8 @@ static void test_link(struct peer *peer, bool is_requested, int64_t now)
     if (handshake->client != NULL) http1_client_request(handshake->client, &request);
 }
 
-/* Reports the newest connection to the peer, which is the last test or the stream. */
+/* Adds to `entry` the age and result of the newest connection to the peer, which is either the last test or
+ * the message stream. */
 static void report_handshake(struct peer *peer, int64_t now, Cetcdpb__Link *entry)
 {
     struct peer_handshake *handshake = &peer->link_state.handshake;
@@ -95,7 +99,7 @@ static void report_handshake(struct peer *peer, int64_t now, Cetcdpb__Link *entr
     if (is_tested) entry->handshake_error = handshake->error;
 }
 
-/* ---- Links ---- */
+/* ---- measuring links ---- */
 
 /* Adds the TCP counters of one stream to the link. They distinguish a bad network from a stuck process, because a
  * host still acknowledges packets for a process that does not run. */
@@ -167,7 +171,7 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
     return entry;
 }
 
-/* ---- Sending reports ---- */
+/* ---- sending reports ---- */
 
 static void post_report(struct http1_client *client, const char *cluster_id, struct bytes report,
                         int64_t deadline, const struct http1_client_handler *handler, void *context)
@@ -309,7 +313,7 @@ void peers_send_final_report(const char *urls, const struct transport_security *
     arena_free(arena);
 }
 
-/* ---- Receiving reports ---- */
+/* ---- receiving reports ---- */
 
 /* Returns the id of the member that sent a report, or 0. A report of a fatal error is matched by name, because its
  * sender may not know its id, or may run on another member's data. A member that has never started has no name yet.
@@ -335,7 +339,8 @@ static uint64_t sender_of(const struct peers *peers, const Cetcdpb__Report *repo
     return sender == 0 && unnamed == 1 ? added : sender;
 }
 
-/* Members of earlier releases quote the output of their ship command, and refused options, as they are. */
+/* Masks secrets in a peer's report. Earlier releases quote the output of their ship command, and refused
+ * options, without masking them. */
 static void mask_secrets(Cetcdpb__Report *report, struct arena *arena)
 {
     report->last_words = secret_mask_foreign(arena, report->last_words);

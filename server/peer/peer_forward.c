@@ -25,9 +25,9 @@
 #define TRY_AGAIN_AFTER   (50 * MILLISECOND)
 #define TRY_AGAIN_LONGEST (200 * MILLISECOND)
 
-enum { ANSWER_MAX = INT32_MAX }; /* as in gRPC: a lease may have very many keys */
+enum { ANSWER_MAX = INT32_MAX }; /* the largest response, as in gRPC: a lease may have very many keys */
 
-/* The differences between the kinds of requests. */
+/* Describes how one kind of request is forwarded to the leader. */
 struct kind {
     enum node_operation operation;
     const char *target; /* path of the POST */
@@ -48,21 +48,24 @@ struct forward {
     struct peers *peers;
     struct rpc *rpc;
     const struct kind *kind;
-    struct forward_queue *queue; /* of the waiting ones, of its POST, or of the pausing ones */
+    /* its current queue: forwards_waiting, forwards_pausing, or that of its POST */
+    struct forward_queue *queue;
     TAILQ_ENTRY(forward) link;
-    struct forward_post *post; /* NULL: it is in none */
-    size_t position;           /* in a POST of several renewals */
+    struct forward_post *post; /* the POST that carries the request; NULL: none */
+    size_t position; /* the request's index in a POST of several renewals */
     struct loop_timer retry;
-    int64_t revision; /* before the leader was asked: a renewed lease may be gone at a later one */
+    /* The revision for the response's header. It is read before the leader is asked, because a renewed lease
+     * may be gone at a later revision. */
+    int64_t revision;
 };
 
 struct forward_post {
     struct peer *leader;
     struct http1_client **client; /* one of the leader's forward_clients */
-    size_t url;                   /* the leader's current one when it was sent */
+    size_t url; /* index of the leader's URL that was current when the POST was sent */
     struct http1_client_request *request;
-    struct forward_queue forwards; /* those that were not recalled */
-    size_t renewals; /* how many were sent to PEER_RENEWALS_PATH; 0: it is one of etcd's POSTs */
+    struct forward_queue forwards; /* the requests in this POST that have not been canceled */
+    size_t renewals; /* number of renewals sent to PEER_RENEWALS_PATH; 0: an etcd-style POST of one request */
 };
 
 /* ---- leases ---- */
@@ -123,8 +126,8 @@ static bool take_time_to_live(struct bytes body, struct buf *response)
            copy_fields(&etcdserverpb__lease_time_to_live_response__descriptor, inner, response);
 }
 
-/* The lease does not exist. A keep-alive reports this with TTL 0, which is omitted from the message, and a
- * query with TTL -1. */
+/* Status 404 means that the lease does not exist. A keep-alive reports this with TTL 0, which is omitted from
+ * the message, and a time-to-live query with TTL -1. */
 static enum api_error renewal_refused(const struct node_request *request, int status, struct bytes body,
                                       struct buf *response)
 {
@@ -247,7 +250,7 @@ static void on_retry(struct loop *loop, struct loop_timer *timer)
     rpc_try_again(rpc);
 }
 
-/* The pause grows with the time spent on the request. */
+/* Schedules a retry. The pause grows with the time already spent on the request. */
 static void try_again_later(struct forward *forward, int64_t now)
 {
     int64_t tried_for = now - forward->rpc->forwarded_at;
@@ -278,7 +281,7 @@ static void retry_or_fail(struct forward *forward)
 
 /* ---- the leader's answers ---- */
 
-/* The response starts with this member's own header. */
+/* Writes the header of the client's response, which names this member and not the leader. */
 static void write_header(const struct forward *forward, struct buf *out)
 {
     const struct peers *peers = forward->peers;
@@ -291,7 +294,8 @@ static void write_header(const struct forward *forward, struct buf *out)
     kv_header_write(out, &header, forward->kind->has_revision ? forward->revision : 0);
 }
 
-/* Status 0: there is no answer. */
+/* Completes or retries the request according to the leader's response. Status 0 means that there was no
+ * response. */
 static void take_answer(struct forward *forward, int status, struct bytes body)
 {
     struct buf response = {0};
@@ -314,7 +318,7 @@ static void take_answer(struct forward *forward, int status, struct bytes body)
     buf_deinit(&response);
 }
 
-/* Takes its part of the answer to several renewals. */
+/* Completes or retries one renewal, using its TTL in the leader's response to a batch of renewals. */
 static void take_ttl(struct forward *forward, int status, struct bytes body)
 {
     const Etcdserverpb__LeaseKeepAliveRequest *asked = forward->rpc->request.message;
@@ -347,7 +351,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
     int status = error == NULL ? http1_client_request_status(request) : 0;
     struct forward *forward, *next;
     if (error != NULL && !error_is(error, ERROR_CANCELED)) peer_url_failed(post->leader, post->url);
-    /* The next connection uses the member's current URL. */
+    /* Close the failed connection, so that the next one uses the leader's current URL. */
     if (error != NULL && !TAILQ_EMPTY(&post->forwards)) close_client(post->client);
     for (forward = TAILQ_FIRST(&post->forwards); forward != NULL; forward = next) {
         next = TAILQ_NEXT(forward, link);
@@ -361,7 +365,8 @@ static const struct http1_client_handler forward_handler = {.on_done = on_done};
 
 /* ---- sending requests ---- */
 
-/* Returns the place of a connection that is idle or not open yet; NULL: all are busy. */
+/* Returns the slot in peer->forward_clients of a connection that is idle or not open yet, or NULL if all are
+ * busy. */
 static struct http1_client **choose_client(struct peer *peer)
 {
     struct http1_client **unused = NULL;
@@ -396,7 +401,8 @@ static void write_renewals(struct forward_post *post, struct buf *body)
     }
 }
 
-/* Sends the first waiting request, and those that can go with it. */
+/* Sends the first waiting request to the leader. If it is a renewal and the leader accepts batches, the
+ * renewals right behind it go in the same POST. */
 static void send_post(struct forward *forward, struct peer *leader, struct http1_client **client)
 {
     const struct kind *kind = forward->kind;
@@ -438,8 +444,9 @@ static void send_post(struct forward *forward, struct peer *leader, struct http1
     buf_deinit(&body);
 }
 
-/* A leader that hangs or is cut off never answers. Its requests must not wait for their deadline, because
- * leases would expire at the new leader in the meantime. */
+/* After a change of leader, takes back the requests that were sent to the former leader, which may hang or be
+ * cut off. They must not wait for their deadline, because leases would expire at the new leader in the
+ * meantime. */
 static void follow_leader(struct peers *peers)
 {
     uint64_t leader = (uint64_t)metric_gauge_read(&engine_node_metrics(peers->engine)->leader);

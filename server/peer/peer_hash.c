@@ -14,7 +14,7 @@ struct hash_round {
     struct corruption_answer answers[CLUSTER_MEMBERS_MAX];
 };
 
-/* Fields with the value zero are omitted. */
+/* Parses a member's JSON answer into *hash. The sender omits fields whose value is zero. */
 static bool parse_answer(struct bytes body, struct corruption_hash *hash)
 {
     int64_t value = 0;
@@ -28,7 +28,7 @@ static bool parse_answer(struct bytes body, struct corruption_hash *hash)
     return is_valid && value >= 0 && value <= UINT32_MAX;
 }
 
-/* Returns false if another URL of the member should be tried. */
+/* Records a member's answer. Returns false if another URL of that member should be tried. */
 static bool handle_answer(void *context, uint64_t member_id, int status, struct bytes body)
 {
     struct hash_round *round = context;

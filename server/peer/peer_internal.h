@@ -48,33 +48,40 @@ enum {
 /* Total bytes of received entries that may wait for the node. */
 #define PEER_RECEIVE_BYTES_MAX ((size_t)512 << 20)
 #define PEER_MEMBERS_BODY_MAX  ((size_t)4 << 20)
-#define PEER_ORIGIN_HEADER     "x-etcd-origin-revision" /* of a response to GET /members, in hex; not in etcd */
+/* Not in etcd. In a response to GET /members: the revision at which the cluster was founded, in hex. */
+#define PEER_ORIGIN_HEADER     "x-etcd-origin-revision"
 #define PEER_SCHEDULE_PATH     "/members/turns"         /* not in etcd, which answers 404 */
-#define PEER_CONDITIONS_PATH   "/members/conditions"    /* the same */
+#define PEER_CONDITIONS_PATH   "/members/conditions" /* not in etcd either */
 #define PEER_PROMOTE_PATH      "/members/promote/"      /* followed by the ID in decimal */
 /* Not in etcd. A member that serves this path says so with the header, in the response that opens a stream. */
 #define PEER_RENEWALS_PATH   "/leases/renewals"
 #define PEER_RENEWALS_HEADER "x-lease-renewals"
-/* Not in etcd. In the same response: the member's election timeout, in milliseconds and in hex. */
+/* Not in etcd. In the response that opens a stream: the member's election timeout, in milliseconds and in
+ * hex. */
 #define PEER_ELECTION_HEADER "x-election-timeout"
-/* Not in etcd. In the same response: the member takes messages of the type RAFT_NODE_REPORT. */
+/* Not in etcd. In the response that opens a stream: the member accepts messages of the type
+ * RAFT_NODE_REPORT. */
 #define PEER_REPORTS_HEADER "x-node-reports"
-/* Not in etcd. In the same response: the member serves this path. The value "0" says that it has nothing to send. */
+/* Not in etcd. The header, in the response that opens a stream, says that the member serves PEER_RULES_PATH.
+ * Its value is "0" if the member has no rules to send. */
 #define PEER_RULES_PATH   "/members/rules"
 #define PEER_RULES_HEADER "x-rules"
-/* Not in etcd. In the request that tests a link: the sender's ID in hex, and its wish for a test in return. */
+/* Not in etcd. In the request that tests a link, the first header has the sender's ID in hex, and the second
+ * asks the receiver to test the link in the other direction. */
 #define PEER_TEST_HEADER      "x-link-test"
 #define PEER_TEST_BACK_HEADER "x-link-test-back"
-/* How long another member's question about a lease may wait here. The sender repeats it. */
+/* How long a lease request that another member has forwarded may wait here. The sender then retries it. */
 #define PEER_LEASE_WAIT_MAX SECOND
 /* How long to accept messages from a removed member. It may have been the leader and still be handing
  * over. */
 #define PEER_LEAVING       (500 * MILLISECOND)
 #define PEER_RETRY         (100 * MILLISECOND) /* first pause before reconnecting */
 #define PEER_RETRY_LONGEST SECOND
-/* If a connection has been silent for this time when the member connects to us, we replace it. */
+/* When a member contacts us, we replace our own connection to that member if it has been silent for this
+ * long. */
 #define PEER_SILENT (250 * MILLISECOND)
-/* The others probe every member at least twice in this time. */
+/* This member counts as reached by the others for this long after a request to its peer port. They probe
+ * every member at least twice in this time. */
 #define PEER_REACHED         (15 * SECOND)
 #define PEER_ALIVE_INTERVAL  (5 * SECOND / 3)
 #define PEER_REPORT_INTERVAL (50 * MILLISECOND)
@@ -108,7 +115,7 @@ struct peer_reader {
     int64_t attached_at, heard_at;
     bool attached;
     bool waits_for_member; /* no attempt is planned until the member becomes active */
-    bool was_attached;     /* the attempt under way is the first since then */
+    bool was_attached; /* the previous attempt had opened the stream, so this is the first reconnection */
     bool is_replaced;      /* the connection is being replaced; the member itself is fine */
     char *why;             /* reason, if we closed the connection */
 };
@@ -120,9 +127,11 @@ struct peer_post {
     size_t url;                           /* index of the URL that the client uses */
 };
 
-/* In our responses to /version: see node_peer_version_limit. */
+/* A header of our responses to /version: the highest version to which this member, as leader, would raise the
+ * cluster (node_peer_version_limit). */
 #define PEER_VERSION_LIMIT_HEADER "x-cluster-version-limit"
-/* Likewise, for node_peer_sorts_like_etcd. */
+/* A header of our responses to /version: this member can sort permissions in etcd's order
+ * (node_peer_sorts_like_etcd). */
 #define PEER_PERMISSION_ORDER_HEADER "x-permission-order"
 
 struct peer_prober {
@@ -130,47 +139,48 @@ struct peer_prober {
     struct http1_client *client;
     struct http1_client_request *request;
     struct loop_timer next;
-    struct backoff backoff; /* used while the version is unknown */
+    struct backoff backoff; /* spaces out the probes while the peer's version is unknown */
     size_t url;
     int64_t asked_at;
     int64_t smoothed; /* smoothed round-trip time in nanoseconds */
     bool told_drift;
-    bool has_moved;                  /* `client` has an old address */
-    char failure[256];               /* why the last round failed; empty: it did not */
-    char version[PEER_VERSION_SIZE]; /* "": unknown */
-    struct version version_limit;    /* from the last response; zero: it had none */
+    bool has_moved; /* `client` still connects to a former URL of the peer */
+    char failure[256]; /* why the last round of probing failed; empty: it succeeded */
+    char version[PEER_VERSION_SIZE]; /* the peer's server version; "": unknown */
+    struct version version_limit; /* PEER_VERSION_LIMIT_HEADER of the last response; zero: it had none */
     bool sorts_like_etcd;
 };
 
 /* What is known about the connections to a member, for reports. Times are monotonic. */
 struct peer_link {
     int64_t begun, measured_at;
-    int64_t heard_at; /* when its last message or keepalive arrived */
-    /* Open streams outlast a change of the peer's URLs, so until the new ones have worked, reports try them. */
+    int64_t heard_at; /* when the peer's last message or keepalive arrived */
+    /* The peer's URLs have changed, and no report has arrived at the new ones yet. Open streams outlast such
+     * a change, so only sending a report tests the new URLs. */
     bool has_moved;
     char move_error[200];
-    char dial_error[200], send_error[100]; /* the last ones of the reader and the writer of messages */
+    char dial_error[200], send_error[100]; /* the latest errors of the message stream's reader and writer */
     struct peer_socket {
-        uint32_t packets, packets_lost; /* the kernel's counters at the last look */
-        int64_t answered_at;            /* the last look at which it was not retransmitting */
-    } sockets[PEER_STREAMS];            /* of the writers */
-    double packets, packets_lost;       /* older ones count less */
+        uint32_t packets, packets_lost; /* the kernel's counters at the last sample */
+        int64_t answered_at; /* when the socket was last seen not retransmitting */
+    } sockets[PEER_STREAMS]; /* one for each writer's stream */
+    double packets, packets_lost; /* counts that decay over time */
     struct http1_client *client;        /* sends our reports */
     bool has_failed;                    /* the last report did not arrive */
-    int64_t told_at, round_trip;        /* of the last report; 0: unknown */
+    int64_t told_at, round_trip; /* when the last report was sent, and its round-trip time; 0: unknown */
     struct peer_handshake {
-        struct http1_client *client; /* of the test under way, or NULL */
-        int64_t begun, tested_at;    /* when the last test began, and the last one that has ended */
-        char error[200];             /* of that one; empty: it has worked */
+        struct http1_client *client; /* the connection of the link test under way, or NULL */
+        int64_t begun, tested_at; /* when the latest test began, and when the latest finished test began */
+        char error[200]; /* why the latest finished test failed; empty: it succeeded */
         bool is_owed;                /* the peer has asked for a test */
     } handshake;
 };
 
 struct peer_view_query {
-    struct http1_client *client; /* NULL: no question is under way */
+    struct http1_client *client; /* the connection of the pending GET /members; NULL: none */
     size_t url;
     int64_t origin;
-    size_t failures; /* in a row */
+    size_t failures; /* consecutive failed requests */
     int64_t first_failure_at;
 };
 
@@ -180,7 +190,7 @@ struct peer_liveness {
     struct transport_connect *dialing;
     struct transport *transport;
     int64_t opened_at;
-    bool last_was_brief; /* the connection before this one has closed at once */
+    bool last_was_brief; /* the previous connection closed right after it was opened */
 };
 
 /* One of the other members. */
@@ -190,7 +200,7 @@ struct peer {
     uint64_t id;
     char id_text[PEER_ID_SIZE];
     struct cluster_urls urls; /* sorted */
-    size_t url;               /* the one that streams and pipeline use */
+    size_t url; /* index of the URL that streams and pipeline use */
     struct peer_writer writers[PEER_STREAMS];
     struct peer_reader readers[PEER_STREAMS];
     struct peer_queue posts_waiting;
@@ -202,29 +212,32 @@ struct peer {
     struct peer_liveness liveness;
     struct peer_link link_state;
     struct peer_certificates {
-        struct trust_peer last[PEER_ROLES]; /* on the newest stream or test of the link */
-        bool are_one;         /* it has shown the same in both roles, so that of its port tells both */
+        struct trust_peer last[PEER_ROLES]; /* the peer's certificate on the newest stream or link test */
+        /* the peer has shown one certificate in both roles, so its server certificate stands for both */
+        bool are_one;
         int64_t connected_at; /* when a stream was last seen open */
     } certificates;
     struct {
         bool are_taken, has_failed;
-        bool are_doubted; /* its last update was doubted, which has been logged */
+        bool are_doubted; /* the peer's last rule update was not trusted, and that has been logged */
         struct http1_client *client;
     } rules;
-    struct http1_client *forward_clients[PEER_FORWARD_CLIENTS]; /* filled from the start */
-    bool takes_renewals;                                        /* it serves PEER_RENEWALS_PATH */
+    /* connections for forwarded requests; the lowest free slot is used first */
+    struct http1_client *forward_clients[PEER_FORWARD_CLIENTS];
+    bool takes_renewals; /* the peer serves PEER_RENEWALS_PATH */
     bool is_remote; /* a remote (see peer.h), until it appears in the member list */
     bool has_streams;
-    bool rejects;         /* a stream from it has ended, and it has rejected the next one */
-    int64_t active_since; /* 0: inactive */
-    int64_t reported_at;  /* time of the last report to the node that it is unreachable */
+    bool rejects; /* a stream from the peer has ended, and the peer has rejected the next one */
+    int64_t active_since; /* when the peer became active; 0: it is inactive */
+    int64_t reported_at; /* when the node was last told that the peer is unreachable */
     size_t receiving;     /* messages that the node has not processed yet */
     struct peer_metrics *metrics;
     struct loop_timer leaving; /* set once the member has been removed */
     bool closing;
 };
 
-/* Never freed while the process runs, because other threads read it. */
+/* An item of the list of all peers' metrics. Never freed while the process runs, because other threads read
+ * it. */
 struct peer_metrics_entry {
     struct peer_metrics metrics;
     struct peer_metrics_entry *next;
@@ -238,15 +251,16 @@ struct peers {
     struct engine *engine;
     struct http_router router;
     LIST_HEAD(, peer) list;
-    struct forward_queue forwards_waiting, forwards_pausing; /* for a connection; before the next attempt */
+    /* Forwarded requests that wait for a connection, and those that wait for their next attempt. */
+    struct forward_queue forwards_waiting, forwards_pausing;
     uint64_t forwards_leader;                                /* the member to which requests are forwarded */
     LIST_HEAD(, peer_round) rounds;
-    peers_schedule_hear *hear_schedule; /* NULL: not set */
+    peers_schedule_hear *hear_schedule; /* answers scheduling questions; NULL: not set */
     void *schedule_context;
     LIST_HEAD(, peer_sending) sendings;
     LIST_HEAD(, peer_receiving) receivings;
     size_t helpers;          /* number of running helper jobs */
-    struct cluster *cluster; /* NULL: unknown */
+    struct cluster *cluster; /* the member list; NULL: not known yet */
     char cluster_id_text[PEER_ID_SIZE], member_id_text[PEER_ID_SIZE];
     char *own_urls_text;
     struct version version;
@@ -258,7 +272,7 @@ struct peers {
     struct loop_task wake;
     atomic_bool woken; /* `wake` has been posted */
 
-    /* For the node. */
+    /* Received messages that are collected for the node. */
     struct peer_batch *batch;
     struct loop_deferred hand_in;
     size_t receiving_bytes;
@@ -273,27 +287,32 @@ struct peers {
 /* ---- peer.c ---- */
 
 struct peer *peers_find(const struct peers *peers, uint64_t id);
-bool peers_member_is_healing(const struct peers *peers); /* node_is_rejoining */
-/* Whether this member is healing, and nobody connects to it. It may then be a copy of a member that runs elsewhere. So
- * it exchanges no messages, and does not take the streams away from that one. */
+/* whether this member is rejoining after it lost data (node_is_rejoining) */
+bool peers_member_is_healing(const struct peers *peers);
+/* Whether this member is rejoining after it lost data, and no peer connects to it. It may then be a copy of a
+ * member that runs elsewhere, so it must neither exchange messages nor take the streams away from the
+ * original. */
 bool peers_must_stay_silent(const struct peers *peers);
 /* Passes a message from `peer` to the node, or drops it if too many are waiting. Takes ownership. */
 void peer_receive(struct peer *peer, struct raft_message *message);
-/* Even a peer that stayed active may have written proposals into a dial that we gave up. */
+/* Tells the node that the peer's messages now arrive on a new stream, so earlier ones may be lost. Even a
+ * peer that stayed active may have written proposals into a connection that we abandoned while dialing. */
 void peer_report_new_stream(struct peer *peer);
-/* Whether it has been removed from the cluster. Its open streams are still used for PEER_LEAVING. */
+/* Whether the peer has been removed from the cluster. Its open streams are still used for PEER_LEAVING. */
 bool peer_is_leaving(const struct peer *peer);
 void peer_became_active(struct peer *peer, const char *why);
 void peer_became_inactive(struct peer *peer, const char *why);
-/* Tells the node, but not more often than every PEER_REPORT_INTERVAL. */
+/* Tells the node that the peer is unreachable, at most once per PEER_REPORT_INTERVAL. */
 void peer_report_unreachable(struct peer *peer);
-/* Tells the node, after the messages that were received. */
+/* Tells the node that the peer's process seems to have ended. The node first gets the messages already
+ * received. */
 void peer_report_gone(struct peer *peer);
 /* Tells the node what the peer announced when it opened a stream. An election timeout of 0 is unknown. */
 void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports,
                           bool has_overrides);
 void peers_report_snapshot(struct peers *peers, uint64_t id, bool success);
-void peer_report_version(struct peer *peer, const char *version); /* NULL: unknown */
+/* tells the node the peer's version; NULL: unknown */
+void peer_report_version(struct peer *peer, const char *version);
 /* A URL has failed. Switches to the next one, unless that has already happened. */
 void peer_url_failed(struct peer *peer, size_t url);
 /* Both return a client for a URL, or NULL if the URL is unusable. peer_client_for does not need a member. */
@@ -307,7 +326,7 @@ void peers_were_removed(struct peers *peers, uint64_t by);
 void peers_wake(struct peers *peers);
 
 void peer_queue_put(struct peer_queue *queue, struct mail *mail);
-struct node_peer_message *peer_queue_take(struct peer_queue *queue); /* NULL: empty */
+struct node_peer_message *peer_queue_take(struct peer_queue *queue); /* returns NULL if the queue is empty */
 void peer_queue_drop(struct peer_queue *queue);
 void peer_message_free(struct node_peer_message *message);
 
@@ -341,7 +360,7 @@ void peer_streams_report_if_dead(struct peer *peer);
 /* Begins to find out whether the member's process runs, unless that is under way. Calls peer_streams_report_if_dead
  * when the state has become PEER_LIVENESS_DEAD, perhaps before it returns. */
 void peer_liveness_check(struct peer *peer);
-/* Forgets the result. */
+/* Stops the check, and forgets its result. */
 void peer_liveness_stop(struct peer *peer);
 
 /* ---- peer_pipeline.c ---- */
@@ -358,7 +377,7 @@ void peer_prober_start(struct peer *peer);
 void peer_prober_probe_now(struct peer *peer);
 /* Makes the member's version unknown, because it may come back as another release. */
 void peer_prober_forget(struct peer *peer);
-/* The member has new URLs. */
+/* Tells the prober that the member has new URLs. */
 void peer_prober_moved(struct peer *peer);
 void peer_prober_stop(struct peer *peer);
 /* Parses the response to GET /version and appends the two versions. Returns false if it is malformed or the
@@ -368,20 +387,23 @@ bool peer_parse_versions(struct bytes body, struct buf *server, struct buf *clus
 /* ---- peer_conditions.c ---- */
 
 extern const struct http_handler peer_conditions_handler;
-/* A link has changed: measures all soon, and from then on regularly. */
+/* Schedules a measurement of all links soon, and regularly from then on. Call it when a link has changed. */
 void peer_conditions_measure_soon(struct peers *peers);
 void peer_conditions_stop(struct peer *peer);
 
 /* ---- peer_trust.c ---- */
 
-/* These note the certificate that the peer has shown on a new stream, or in a test of the link. */
+/* These record the certificate that the peer has shown on a new stream, or in a test of the link. */
 void peer_trust_note_stream(struct peer *peer, enum peer_role role, struct transport *transport);
 void peer_trust_note_test(struct peer *peer, enum peer_role role, struct transport *transport);
-/* Call it for each GET /raft/probing, which may be a peer's test of the link. */
+/* Records the sender's certificate if a GET /raft/probing is a peer's test of the link. Call it for each such
+ * request. */
 void peer_trust_on_test(struct peers *peers, struct http_exchange *exchange);
-/* Whether its last certificate in this role needs a CA that has left the file. It may have renewed that since. */
+/* Whether the peer's last certificate in this role needs a CA that was removed from the CA file. The peer may
+ * have renewed that certificate since. */
 bool peer_trust_needs_removed_ca(const struct peer *peer, enum peer_role role);
-/* Call it once a second, and soon after a stream has opened or closed. */
+/* Tells TLS which certificates the peers use. Call it once a second, and soon after a stream has opened or
+ * closed. */
 void peer_trust_update(struct peers *peers, int64_t now);
 void peer_trust_forget(struct peer *peer);
 
@@ -395,7 +417,8 @@ void peer_rules_stop(struct peer *peer);
 
 /* Queues a request for the leader from peers_ask. */
 void peer_forward(struct peers *peers, struct node_request *request);
-/* Sends queued requests while there are connections for them. Takes back those at a former leader. */
+/* Sends queued requests while there are connections for them. Takes back the requests that were sent to a
+ * former leader. */
 void peer_forward_send(struct peers *peers);
 /* The client has disconnected: cancels the request if it is still pending. */
 void peer_forward_recall(struct rpc *rpc);
@@ -428,7 +451,9 @@ void peer_rounds_close(struct peers *peers);
 
 /* ---- peer_quorum_check.c ---- */
 
-/* For the request of a struct rpc. If that is canceled, it returns when the roll call has ended. */
+/* Checks which members are reachable and up to date for a membership change, then submits the change again.
+ * The request must belong to a struct rpc. If the rpc is canceled, it still completes only after the
+ * check. */
 void peer_roll_call(struct peers *peers, struct node_request *request);
 
 /* ---- peer_schedule.c ---- */
@@ -437,10 +462,12 @@ void peer_serve_schedule(struct http_exchange *exchange, struct peers *peers);
 
 /* ---- peer_data_loss_check.c ---- */
 
-/* Asks the member, unless that is under way, and passes the answer to node_learn_peer_view. */
+/* Asks the peer whether this member has run before, unless that request is under way, and passes the answer
+ * to node_learn_peer_view. */
 void peer_view_ask(struct peer *peer);
 void peer_view_stop(struct peer *peer);
-/* The origin in a response to GET /members; 0: it has none. */
+/* Returns the cluster's founding revision (PEER_ORIGIN_HEADER) from a response to GET /members, or 0 if it
+ * has none. */
 int64_t peer_view_origin(const struct http_header *headers, size_t count);
 
 /* ---- peer_snapshot_send.c ---- */

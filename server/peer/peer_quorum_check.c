@@ -18,7 +18,9 @@
 
 #include <stdlib.h>
 
-#define REFUSED_WITHIN SECOND /* less than any timeout of a dial */
+/* A probe that fails within this time was refused rather than timed out, since every dial timeout is
+ * longer. */
+#define REFUSED_WITHIN SECOND
 
 struct roll_call {
     struct peers *peers;
@@ -83,9 +85,10 @@ static void judge(struct roll_call *call, bool is_over)
     rpc_try_again(rpc);
 }
 
-/* For a member whose probe has failed. A frozen member keeps its streams, too, but its keepalives stop. If only the
- * other member can dial, two followers hear nothing of each other. Then its stream to this member has to do, unless the
- * probe has timed out. */
+/* Whether a member whose probe has failed still exchanges messages with this one. An open stream is not
+ * enough: a frozen member keeps its streams too, but its keepalives stop. The exception is when only the
+ * other member can dial, because two followers then hear nothing of each other. Its open stream to this
+ * member then suffices, unless the probe has timed out. */
 static bool is_connected(const struct roll_call *call, uint64_t member_id)
 {
     const struct peer *peer = call->peers->closed ? NULL : peers_find(call->peers, member_id);

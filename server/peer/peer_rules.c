@@ -1,5 +1,5 @@
-/* Sends the operator's rules (server/rules/rules.h) to the members that have said that they take them, once a second
- * and when a link comes up. Each message has all rules, so a lost one does not matter. */
+/* Sends the traffic rules (server/rules/rules.h) to the members that have announced support for them, once a
+ * second and when a link comes up. Each message has all rules, so a lost one does not matter. */
 #include "server/peer/peer_internal.h"
 
 #include "api/message.h"
@@ -22,7 +22,8 @@ static void tell(struct peer *peer, struct bytes news)
 {
     static const struct http1_client_handler handler = {.on_done = on_told};
     if (peer->rules.client != NULL && !http1_client_is_idle(peer->rules.client)) return;
-    if (peer->rules.has_failed) peer_rules_stop(peer); /* another of its URLs may be in use by now */
+    /* reconnect: the peer may be at another of its URLs by now */
+    if (peer->rules.has_failed) peer_rules_stop(peer);
     if (peer->rules.client == NULL) peer->rules.client = peer_client(peer, peer->url);
     if (peer->rules.client == NULL) return;
     http1_client_request(peer->rules.client,
@@ -62,7 +63,8 @@ void peer_rules_stop(struct peer *peer)
 
 /* ---- receiving ---- */
 
-/* A restored cluster may have the ids of the old one, but not its origin. */
+/* Whether the rule update comes from a member of this cluster. Ids are not enough: a restored cluster may
+ * have the ids of the old one, but has another origin (founding revision). */
 static bool is_of_member(const struct peers *peers, const Cetcdpb__RuleNews *news)
 {
     bool are_origins_known = news->origin != 0 && peers->config.origin != 0;
@@ -90,7 +92,8 @@ static void log_doubt(const struct peers *peers, struct peer *sender)
                                   "list` and `etcdctl config show`, and repeat or undo the changes"));
 }
 
-/* News that wait until it is known whether authentication is off. In the exchange's arena, with a reference to it. */
+/* A rule update that is held back until it is known whether authentication is off. It is allocated in the
+ * exchange's arena, and holds a reference to the exchange. */
 struct doubted_news {
     struct auth_query query;
     struct http_exchange *exchange;

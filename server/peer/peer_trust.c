@@ -1,15 +1,17 @@
-/* Tells TLS which certificates the other members use, because a CA that has left the CA file is kept only while they
- * need it (tls/trusted_set.h).
+/* Tells TLS which certificates the other members use, because a CA that was removed from the CA file stays
+ * trusted only while they need it (tls/trusted_set.h).
  *
- * This module only observes, and never ends a stream: a link that works may be impossible to make again, for example
- * with etcd, which never reloads its CA file. Streams outlast the renewal of a certificate, so they do not tell what a
- * peer needs now. While a peer seems to hold a CA back, tests of the link find that out on connections of their own. */
+ * This module only observes, and never ends a stream: a working link may be impossible to open again, for
+ * example with etcd, which never reloads its CA file. Streams outlast the renewal of a certificate, so they
+ * do not show what a peer needs now. While a peer seems to need a removed CA, link tests check that on
+ * separate connections. */
 #include "server/peer/peer_internal.h"
 
 #include "base/array.h"
 #include "base/text.h"
 
-#define ABSENCE_LONGEST (5 * MINUTE) /* after this, even the peer's last certificate is refused */
+/* after a peer is disconnected for this long, its last certificate no longer keeps a removed CA trusted */
+#define ABSENCE_LONGEST (5 * MINUTE)
 
 void peer_trust_note_test(struct peer *peer, enum peer_role role, struct transport *transport)
 {
@@ -21,7 +23,7 @@ void peer_trust_note_test(struct peer *peer, enum peer_role role, struct transpo
 void peer_trust_note_stream(struct peer *peer, enum peer_role role, struct transport *transport)
 {
     struct peer_certificates *known = &peer->certificates;
-    if (role == PEER_AS_CLIENT) known->are_one = false; /* it may have restarted with other flags */
+    if (role == PEER_AS_CLIENT) known->are_one = false; /* the peer may have restarted with other flags */
     known->connected_at = clock_monotonic();
     trust_peer_deinit(&known->last[role]);
     peer_trust_note_test(peer, role, transport);
@@ -64,7 +66,7 @@ static void add_stream(struct sightings *sightings, struct transport *transport)
 
 static void add_peer(struct sightings *sightings, struct peer *peer, int64_t now)
 {
-    bool is_heard = false; /* the kernel of a frozen peer still takes what is written to it */
+    bool is_heard = false; /* only readers count, because the kernel of a frozen peer still accepts writes */
     for (size_t i = 0; i < PEER_STREAMS; i++) {
         is_heard |= peer->readers[i].attached;
         if (peer->readers[i].attached)

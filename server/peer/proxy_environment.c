@@ -128,7 +128,8 @@ static char *unescaped(struct bytes text)
     return (char *)buf_take(&plain, NULL);
 }
 
-/* `user_info` is "user:password", perhaps with percent-encoded characters. */
+/* Sets the proxy's user and password from `user_info`, which is "user:password" and may be
+ * percent-encoded. */
 static void set_login(struct tunnel_proxy *proxy, struct bytes user_info)
 {
     proxy->user = unescaped(bytes_split(&user_info, ':'));

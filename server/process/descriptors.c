@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { TABLE_SIZE = 65536 }; /* costs half a megabyte in the kernel */
+enum { TABLE_SIZE = 65536 }; /* slots to reserve in the kernel's descriptor table; costs half a megabyte */
 
 uint64_t descriptors_used(void)
 {
@@ -38,7 +38,8 @@ static void raise_limit(void)
     }
 }
 
-/* The table grows to hold the highest descriptor, and never shrinks. A failure is harmless. */
+/* Enlarges the kernel's descriptor table by briefly opening a high descriptor. The table grows to hold the
+ * highest descriptor, and never shrinks. A failure is harmless. */
 static void grow_table(void)
 {
     uint64_t limit = descriptors_limit();

@@ -35,7 +35,7 @@ static struct {
     pid_t process;
 } broker = {.socket = -1};
 
-/* ---- names ---- */
+/* ---- checking paths against the allowed prefixes ---- */
 
 /* Returns the absolute path without "//" and "/./", as a new string. It does not touch the file system. */
 static char *normalize(const char *path)

@@ -235,7 +235,7 @@ static void allow_nearest(struct landlock *rules, const char *folder, uint64_t r
     free(path);
 }
 
-/* ---- reading ---- */
+/* ---- allowing reads ---- */
 
 void landlock_allow_read(struct landlock *rules, const char *path)
 {
@@ -276,7 +276,7 @@ void landlock_allow_read_renewed(struct landlock *rules, const char *path)
     free(target);
 }
 
-/* ---- writing ---- */
+/* ---- allowing writes ---- */
 
 void landlock_allow_write(struct landlock *rules, const char *folder)
 {

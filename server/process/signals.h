@@ -1,6 +1,7 @@
-/* signals: makes signals end the process, also if it is process 1 of a container.
+/* signals: makes signals end the process, even if it is process 1 of a container.
  *
- * The kernel drops a signal for which process 1 has no handler, and makes that process the parent of all orphans. */
+ * The kernel drops a signal for which process 1 has no handler, and makes that process the parent of all
+ * orphans. */
 #ifndef SERVER_PROCESS_SIGNALS_H
 #define SERVER_PROCESS_SIGNALS_H
 

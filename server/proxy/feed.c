@@ -28,7 +28,7 @@ struct feed {
     int64_t created_at; /* the member's revision when it created the watch */
     struct feed_readers readers;
     bool is_serving;            /* a message is being delivered to the readers */
-    struct feed_reader *cursor; /* the next reader that receives it */
+    struct feed_reader *cursor; /* the next reader to receive the current message */
     UT_hash_handle by_token;    /* used by feed_request_progress to ask once per token */
 };
 
@@ -316,7 +316,8 @@ static void serve(struct feed *feed, Etcdserverpb__WatchResponse *response)
         stop(feed);
     else if (starts_later)
         replace(feed, feed_new(feed->feeds, first, 0));
-    else if (response->created && feed->next > first->next_revision) /* the feed began too late */
+    /* the feed starts after the reader's next revision */
+    else if (response->created && feed->next > first->next_revision)
         replace(feed, feed_new(feed->feeds, first, first->next_revision));
     else if (feed->is_live)
         merge(feed);
@@ -393,7 +394,7 @@ void feed_request_progress(struct feed_reader *const *readers, size_t count)
     HASH_CLEAR(by_token, asked[true]);
 }
 
-/* ---- events as bytes ---- */
+/* ---- encoding events ---- */
 
 static bool wants(const struct feed_reader *reader, const Mvccpb__Event *event)
 {

@@ -22,7 +22,8 @@ struct forward {
     struct grpc_call *call;
     enum api_method_id id;
     const struct api_method *method;
-    ProtobufCMessage *request; /* decoded, without the prefix; NULL: it was not needed */
+    /* the decoded request, without the --namespace prefix; NULL: it was not needed */
+    ProtobufCMessage *request;
     struct client_relay *relay;
     struct blob *response; /* a unary call's response, held until its status arrives */
     enum response_kind kind;

@@ -44,7 +44,7 @@ struct guarded_write {
     ProtobufCMessage *request;
     struct guard guards[GUARDS_MAX];
     size_t guard_count;
-    bool is_joined;           /* guards[0] is the range of all writes */
+    bool is_joined; /* there were too many guards, so guards[0] is one range that covers all writes */
     struct client_call *sent; /* the transaction in flight; NULL while waiting for owners */
     bool has_room;            /* buffer space for the response is reserved, so the write has begun */
     struct leasing_waiter waiter;
@@ -202,11 +202,11 @@ static void on_refused(struct guarded_write *write, const Etcdserverpb__TxnRespo
         grpc_call_unref(write->call);
 }
 
-/* Learns the new values of the keys that this proxy owns. */
+/* Records the new values of the keys that this proxy owns, and releases any key that now has a lease. */
 static void learn(const struct guarded_write *write, const Etcdserverpb__TxnResponse *response)
 {
     struct leasing *leasing = leasing_of(write);
-    size_t next = 1; /* after the response to the write itself */
+    size_t next = 1; /* index of the next response; index 0 answers the write itself */
     for (size_t i = 0; i < write->guard_count; i++) {
         const struct guard *guard = &write->guards[i];
         if (guard->tenure == 0) continue;
@@ -285,7 +285,7 @@ static void on_reply(void *context, struct client_reply *reply)
     grpc_call_unref(write->call);
 }
 
-/* ---- the method ---- */
+/* ---- the gRPC handlers ---- */
 
 static void begin(struct grpc_call *call)
 {

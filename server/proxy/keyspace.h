@@ -15,7 +15,8 @@
 
 /* Returns the key with the prefix in front, in `arena`. */
 struct bytes keyspace_key(struct bytes prefix, struct bytes key, struct arena *arena);
-/* Returns the end of a range (api/keys.h) whose keys have got the prefix. */
+/* Returns the range end (api/keys.h) for a range whose keys get the prefix. An open end becomes the end of
+ * the prefix. */
 struct bytes keyspace_range_end(struct bytes prefix, struct bytes range_end, struct arena *arena);
 
 /* Adds the prefix; the new keys are allocated in `arena`. An empty key that a method does not allow stays

@@ -47,7 +47,8 @@ struct leasing {
     int signal; /* the signal to raise again once the lease is revoked */
 };
 
-/* The monotonic clock stands still while the machine sleeps, but the members' clocks do not. */
+/* Returns a clock that keeps running while the machine sleeps, as the members' clocks do. The monotonic clock
+ * would stand still. */
 static int64_t time_since_boot(void)
 {
     return clock_read(CLOCK_BOOTTIME);
@@ -58,7 +59,7 @@ struct ownership *leasing_ownership(struct leasing *leasing)
     return leasing->ownership;
 }
 
-/* ---- transactions about owners ---- */
+/* ---- transactions on ownership keys ---- */
 
 struct bytes leasing_prefix(const struct leasing *leasing)
 {
@@ -121,7 +122,7 @@ static void owner_request_free(struct owner_request *request)
     free(request);
 }
 
-/* ---- giving back ---- */
+/* ---- releasing owned keys ---- */
 
 /* Retries a failed deletion of an ownership key until the lease has ended, because writers are waiting for it. */
 static void on_row_deleted(void *context, struct client_reply *reply)
@@ -199,7 +200,7 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
     arena_free(txn.arena);
 }
 
-/* ---- acquiring ---- */
+/* ---- acquiring keys ---- */
 
 /* Records whether the key was acquired. `response` is NULL after an error. */
 static void end_acquisition(struct leasing *leasing, struct bytes key,
@@ -307,7 +308,7 @@ struct blob *leasing_find(struct leasing *leasing, const Etcdserverpb__RangeRequ
     return NULL;
 }
 
-/* ---- waiting ---- */
+/* ---- writes that wait for other proxies to release keys ---- */
 
 void leasing_wait(struct leasing *leasing, struct leasing_waiter *waiter, int64_t until)
 {
@@ -499,7 +500,7 @@ static void on_signal(uv_signal_t *handle, int number)
 {
     struct leasing *leasing = handle->data;
     leasing->signal = number;
-    for (size_t i = 0; i < 2; i++) uv_signal_stop(&leasing->signals[i]); /* the default action is back */
+    for (size_t i = 0; i < 2; i++) uv_signal_stop(&leasing->signals[i]); /* restores the default action */
     signals_prepare();
     loop_timer_clear(leasing->proxy->loop, &leasing->timer);
     if (leasing->lease == 0)

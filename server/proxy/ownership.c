@@ -13,7 +13,7 @@ struct owned_key {
     struct buf name;
     enum key_state state;
     int64_t tenure;      /* OWNED: the revision at which the key was acquired */
-    int64_t ended;       /* while acquiring: tenures that began before this revision have ended */
+    int64_t ended; /* ACQUIRING: any ownership that began before this revision has ended */
     int64_t rests_until; /* RESTING: when the key may be acquired again */
     size_t writes;       /* this proxy's writes in flight */
     int64_t revision;    /* the revision at which the key had the value below */
@@ -169,7 +169,7 @@ enum ownership_answer ownership_read(struct ownership *ownership, struct bytes n
     return OWNERSHIP_KNOWN;
 }
 
-/* ---- tenures ---- */
+/* ---- beginning and ending the ownership of a key ---- */
 
 bool ownership_acquired(struct ownership *ownership, struct bytes name, int64_t revision,
                         const Mvccpb__KeyValue *kv, int64_t rests_until)

@@ -19,7 +19,8 @@
 
 #include "rpc.pb-c.h"
 
-enum { RESERVED_DESCRIPTORS = 64 }; /* for connections to members, the log and the listeners */
+/* file descriptors kept free for connections to members, the log and the listeners */
+enum { RESERVED_DESCRIPTORS = 64 };
 
 /* ---- what all kinds of calls have in common ---- */
 
@@ -231,7 +232,8 @@ static struct error *listen_on(struct proxy *proxy, const char *address, struct 
     return NULL;
 }
 
-/* Without a handshake nobody would notice that a CA was retired, and its connections would stay open. */
+/* A timer that checks the TLS files every second. Otherwise only a handshake would notice that a CA was
+ * retired, and that CA's connections would stay open. */
 struct file_watch {
     struct loop_timer timer;
     const struct tls *tls;

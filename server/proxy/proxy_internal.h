@@ -16,7 +16,7 @@ struct registry;
 struct proxy {
     struct loop *loop;
     const struct logger *logger;
-    struct client *client; /* its endpoints are the members */
+    struct client *client; /* the client that is connected to the members */
     struct bytes prefix;   /* --namespace; may be empty */
     struct read_cache *cache;
     struct feeds *feeds;

@@ -21,7 +21,7 @@
 
 enum {
     READ_CACHE_ENTRIES_MAX = 2048,
-    READ_CACHE_BYTES_MAX = 64 * 1024 * 1024, /* requests and responses together */
+    READ_CACHE_BYTES_MAX = 64 * 1024 * 1024, /* total size of all cached requests and responses */
     READ_CACHE_RESPONSE_MAX = 1024 * 1024,   /* larger responses are not cached */
 };
 

@@ -16,7 +16,8 @@ struct grpc_call;
 struct proxy;
 struct registry;
 
-/* Borrows the strings, which may be "". The TTL is in seconds. Registration runs in the background. */
+/* Creates the registry, and starts registering in the background. The strings are borrowed, and may be "".
+ * The TTL is in seconds. */
 struct registry *registry_new(struct proxy *proxy, const char *address, const char *prefix, int64_t ttl)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Answers a MemberList call, now or later. Returns false when the call is to be forwarded to a member. */

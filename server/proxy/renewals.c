@@ -23,7 +23,7 @@ struct waiter {
     LIST_ENTRY(waiter) of_renewal; /* linked until `answer` is set */
     STAILQ_ENTRY(waiter) of_session;
     struct renewer *session;
-    struct blob *answer; /* held until the client's earlier requests are answered */
+    struct blob *answer; /* the response, held until the client's earlier requests are answered */
 };
 
 /* A lease whose renewal is in flight, and the client requests that wait for it. */
@@ -54,7 +54,7 @@ struct renewer {
     bool asks_no_more, requires_leader;
 };
 
-/* ---- waiting ---- */
+/* ---- answering waiting clients ---- */
 
 static void drop_oldest(struct renewer *session)
 {
