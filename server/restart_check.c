@@ -13,7 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* In this time the other members show whether they still need a CA (server/peer/peer_trust.c). */
+/* How long to wait before warning of a removed CA that is still trusted. In this time the other members show
+ * whether they still need that CA (server/peer/peer_trust.c). */
 #define PEERS_SHOW_NEEDS (2500 * MILLISECOND)
 
 /* ---- whether files have changed ---- */
@@ -82,10 +83,12 @@ static void check_peers(struct restart_check *restart_check, const struct option
 
 /* ---- CAs that are trusted, but not in their file ---- */
 
-/* Says which ports keep which CA, and which clients depend on it. Returns whether an own certificate needs one. */
+/* Describes in `text` which ports still trust a CA that was removed from its file, and which clients depend
+ * on that CA. Returns whether one of this member's own certificates needs such a CA. */
 static bool describe_kept(const struct security *security, struct buf *text)
 {
-    enum { CLIENTS_SIZE = 110, WITH_METRICS_SIZE = 140 }; /* a line of a diagnosis has room for this */
+    /* limits for the list of clients, so that it fits in one line of a diagnosis */
+    enum { CLIENTS_SIZE = 110, WITH_METRICS_SIZE = 140 };
     struct buf client = {0}, peer = {0}, clients = {0};
     enum trust_reason of_client =
         trust_describe_kept(security->client != NULL ? security->client : security->metrics, &client);
@@ -129,7 +132,8 @@ static void check_kept_authorities(struct restart_check *restart_check, const st
     buf_deinit(&text);
 }
 
-/* The log has this warning only once a minute, and the renewal of any other CA file ends its condition. */
+/* Keeps the warning about an unusable CA file in the member's report. The log has that warning only once a
+ * minute, and the renewal of any other CA file would clear it from the report. */
 static void check_unusable_authorities(const struct security *security)
 {
     const struct tls *const all[] = {security->client, security->metrics, security->dial};

@@ -60,7 +60,7 @@ struct sampler {
     uint32_t gauges_due;
 };
 
-/* ---- Lists ---- */
+/* ---- lists of members and clients ---- */
 
 static Etcdserverpb__MemberListResponse *list_members(const struct cluster *cluster, struct arena *arena)
 {
@@ -74,7 +74,7 @@ static Etcdserverpb__MemberListResponse *list_members(const struct cluster *clus
     return list;
 }
 
-/* To save space, a client's only recorded prefix is the one where it fills the database. */
+/* To save space, keeps at most one of the client's prefixes: the one where it fills the database. */
 static void trim_prefixes(Cetcdpb__Client *client)
 {
     enum { NOTABLE_BYTES = 1 << 20 };
@@ -163,7 +163,7 @@ static void add_lists(struct sampler *sampler, Cetcdpb__FlightSample *sample, st
     add_gauges(sampler, sample->lists, arena);
 }
 
-/* ---- Counters ---- */
+/* ---- counters ---- */
 
 static Etcdserverpb__StatusResponse *read_status(const struct server *server, struct arena *arena)
 {
@@ -284,7 +284,7 @@ static void add_histograms(const struct metrics_sources *sources, Cetcdpb__Fligh
     }
 }
 
-/* ---- Other members ---- */
+/* ---- other members ---- */
 
 struct peer_visit {
     Cetcdpb__FlightSample *sample;
@@ -314,7 +314,7 @@ static void add_peer(void *context, struct peer_metrics *metrics)
     sample->others[sample->n_others++] = report;
 }
 
-/* ---- The clock ---- */
+/* ---- correcting the wall clock ---- */
 
 struct clocks {
     int64_t offsets[PEERS_MAX]; /* the value of peer_metrics.clock for each peer */
@@ -367,7 +367,7 @@ static int64_t read_clocks(struct sampler *sampler, int64_t now)
     return now + sampler->clock_offset;
 }
 
-/* ---- Each second ---- */
+/* ---- taking a sample each second ---- */
 
 static void record_sample(struct sampler *sampler, int64_t now)
 {

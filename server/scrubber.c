@@ -19,19 +19,20 @@ struct scrubber {
     struct loop_timer timer;
     struct wal_scrub *log;
     struct engine_task renewal;
-    _Atomic uint64_t renewal_index; /* for that task; 0: it is not posted */
+    /* the index at which `renewal` asks for a snapshot; 0: that task is not posted */
+    _Atomic uint64_t renewal_index;
     uv_work_t work;
-    bool is_reading; /* the pool has the remaining fields */
+    bool is_reading; /* a step is running on libuv's pool, which then owns the fields below */
 
     bool is_at_log;
-    uint64_t offset; /* in the database */
-    uint64_t bytes;  /* read in this step */
+    uint64_t offset; /* where reading continues in the database */
+    uint64_t bytes; /* bytes read in this step */
     bool is_pass_over;
     struct error *error;
 };
 
-/* As long as reading 80 MiB takes, which is 20 s by default. Otherwise small files would keep a disk as busy as large
- * ones. */
+/* Returns the pause between two passes: the time that reading 80 MiB takes, which is 20 s by default.
+ * Otherwise small files would keep a disk as busy as large ones. */
 static int64_t pause_between_passes(const struct server *server)
 {
     return (int64_t)((UINT64_C(80) << 20) * SECOND / server->options->scrub_rate);
@@ -54,7 +55,8 @@ static struct error *read_log(struct scrubber *scrubber)
     return error;
 }
 
-/* Damage needs no report from here, because the node learns of it from the backend. */
+/* Scrubs the next part of the database. Damage is not reported here, because the node learns of it from the
+ * backend. */
 static struct error *read_database(struct scrubber *scrubber)
 {
     struct error *error =

@@ -1,6 +1,6 @@
-/* scrubber: reads the member's files from the device again and again, at --scrub-rate, so that damage is found while
- * the other members still have what it has destroyed. A pass reads the database, and then the part of the log that a
- * restart needs. It runs on the control loop, and reads in libuv's pool. */
+/* scrubber: keeps rereading the member's files from the device, at --scrub-rate, so that damage is found
+ * while the other members still have the lost data. A pass reads the database, and then the part of the WAL
+ * that a restart needs. The scrubber runs on the control loop, and reads on libuv's pool. */
 #ifndef SERVER_SCRUBBER_H
 #define SERVER_SCRUBBER_H
 

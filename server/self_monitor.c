@@ -48,7 +48,7 @@ static long long read_named_number(const char *path, const char *name)
     return number;
 }
 
-/* ---- Disks ---- */
+/* ---- checking disks and files ---- */
 
 /* Updates *fewest and returns true if this path's volume has the fewest free inodes so far. */
 static bool count_inodes(const char *path, struct self_monitor_inodes *fewest)
@@ -124,7 +124,8 @@ static void check_disks(struct server *server)
 
     server->self_monitor.disks_seen = (struct self_monitor_disks){0};
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-        if (paths[i] == directory->database && is_damaged) continue; /* it may run on a placeholder */
+        /* the member may be running on a placeholder database */
+        if (paths[i] == directory->database && is_damaged) continue;
         if (count_inodes(paths[i], &server->self_monitor.disks_seen.inodes)) most_crowded = paths[i];
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
@@ -166,7 +167,8 @@ static void check_disks(struct server *server)
     server->self_monitor.warned_at = now;
 }
 
-/* The condition lasts until the operator has moved the file away. */
+/* Keeps a warning in the report while the member's former, diverged database is still on disk, until the
+ * operator moves that file away. */
 static void check_divergence(const struct server *server)
 {
     struct buf kept = {0};
@@ -193,7 +195,7 @@ static void on_files_checked(uv_work_t *work, int status)
     monitor->is_checking_disks = false;
 }
 
-/* ---- The report ---- */
+/* ---- building the report ---- */
 
 static void add_setting(Cetcdpb__Report *report, const char *name, const char *value, struct arena *arena)
 {
@@ -376,7 +378,7 @@ static void on_tick(struct loop *loop, struct loop_timer *timer)
     loop_timer_set(loop, timer, monitor->tick_due);
 }
 
-/* ---- Start and end ---- */
+/* ---- start and end ---- */
 
 void self_monitor_start(struct server *server)
 {

@@ -6,7 +6,7 @@
  * The price is that a client with no other endpoint backs off, and returns late. So a member whose disk hangs does this
  * only with --withdraw-when-hung. It can still forward lease renewals to the leader, so their streams stay open.
  *
- * The ports for peers and metrics stay open, so the other members can tell the operator's tools why.
+ * The ports for peers and metrics stay open, so the operator's tools can learn the reason from the other members.
  */
 #include "server/server_internal.h"
 
@@ -14,9 +14,11 @@
 #include "base/duration.h"
 #include "server/http/gateway_websocket.h"
 
-/* A hung disk may only be frozen for a snapshot, and some clients never resume a watch. */
+/* How long connections stay open if the disk hangs. It is long because the disk may only be frozen for a
+ * snapshot, and some clients never resume a watch. */
 #define HUNG_GRACE (20 * SECOND)
-/* Otherwise only the last errors have to leave. A large gRPC answer that is on its way may take longer. */
+/* How long connections stay open if the data are damaged: just enough to send the last errors. A large gRPC
+ * answer that is on its way may take longer. */
 #define DAMAGED_GRACE SECOND
 
 static bool only_hangs(const struct io *io)
@@ -57,7 +59,8 @@ static void post(struct loop *loop, struct withdrawal *withdrawal,
     loop_post(loop, &withdrawal->task);
 }
 
-/* The listeners go first, so that a client that is sent away does not come straight back. */
+/* Opens or closes the client listeners, and only then updates the connections, so that a client that is sent
+ * away cannot come straight back. */
 static void update_listeners(struct loop *loop, struct loop_task *task)
 {
     struct server *server = CONTAINER(task, struct server, withdrawal.task);

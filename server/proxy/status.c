@@ -21,7 +21,8 @@ static const int64_t health_timeout = 1 * SECOND, metrics_timeout = 5 * SECOND;
 enum { METRICS_SIZE_MAX = 64 * 1024 * 1024 };
 
 struct status {
-    struct http_endpoints endpoints; /* first: the handler of profiles.h casts the router's context to it */
+    /* must be first: the handler of profiles.h casts the router's context to this type */
+    struct http_endpoints endpoints;
     struct metrics_sources metrics;
     struct grpc_server_metrics *grpc;
     struct proxy *proxy;

@@ -24,7 +24,7 @@ enum {
     NO_ID = -1,
     UNREAD_MAX = 1024 * 1024,        /* a stream with more unsent bytes is paused */
     FRAGMENT_SIZE = 2 * 1024 * 1024, /* the size from which members split a response */
-    WATCHERS_MAX = 1000000,          /* per stream, the limit of our server */
+    WATCHERS_MAX = 1000000, /* the most watchers per stream, as in our server */
 };
 
 static const int64_t progress_pause_first = 100 * MILLISECOND, progress_pause_last = 30 * SECOND;
@@ -51,7 +51,7 @@ struct session {
     struct watcher *creating;   /* the watch that has no created response yet, or NULL */
     struct client_relay *check; /* the read that authorizes `creating` and tells the present revision */
     int64_t progress_revision;  /* the lowest revision reported for a progress request */
-    size_t awaiting;            /* watches that have not reported yet */
+    size_t awaiting; /* watches that have not yet reported their progress */
     int64_t progress_pause;     /* the delay before the progress request is repeated */
     struct loop_timer progress_retry;
     bool is_paused; /* the client does not read: its watches are detached */
@@ -61,7 +61,7 @@ struct session {
 
 /* ---- responses ---- */
 
-/* Sends a response. `events` are encoded events to append (taken), or NULL. */
+/* Sends a response. `events` holds encoded events to append, or is NULL; its reference is taken over. */
 static void respond(struct session *session, const Etcdserverpb__WatchResponse *response, struct blob *events)
 {
     if (response->header != NULL) session->header = *response->header;
@@ -205,7 +205,7 @@ static void on_end(struct feed_reader *reader, const Etcdserverpb__WatchResponse
         return;
     }
     if (canceled == NULL) {
-        proxy_finish(session->call, error); /* a member would end the stream, too */
+        proxy_finish(session->call, error); /* a member would end the whole stream on this error, too */
         return;
     }
 
@@ -392,9 +392,9 @@ static void pause_if_unread(struct loop *loop, struct loop_deferred *deferred)
 {
     struct session *session = CONTAINER(deferred, struct session, pause);
     (void)loop;
-    if (grpc_call_pending(session->call) < UNREAD_MAX) return; /* the client has read it meanwhile */
+    if (grpc_call_pending(session->call) < UNREAD_MAX) return; /* the client has caught up meanwhile */
     session->is_paused = true;
-    grpc_call_pause(session->call); /* its requests would cause more responses */
+    grpc_call_pause(session->call); /* stop reading requests, which would cause more responses */
     for (struct watcher *watcher = session->by_id; watcher != NULL; watcher = watcher->by_id.next)
         if (watcher != session->creating) feed_leave(&watcher->reader);
 }
@@ -409,7 +409,7 @@ static void call_on_writable(struct grpc_call *call)
     if (session->creating == NULL) grpc_call_resume(call);
 }
 
-/* ---- the call ---- */
+/* ---- the gRPC handlers ---- */
 
 static void call_on_open(struct grpc_call *call)
 {

@@ -42,7 +42,7 @@ static struct {
            .items = STAILQ_HEAD_INITIALIZER(state.items),
            .reads = TAILQ_HEAD_INITIALIZER(state.reads)};
 
-/* ---- The queue ---- */
+/* ---- the queue ---- */
 
 static size_t *account_of(const struct item *item)
 {
@@ -114,7 +114,7 @@ bool flight_recorder_cancel_read(struct flight_recorder_read *read)
     return is_waiting;
 }
 
-/* ---- The thread. It holds the mutex, except between begin_work and end_work. ---- */
+/* ---- the recorder's thread, which holds the mutex except between begin_work and end_work ---- */
 
 static void begin_work(void)
 {
@@ -193,7 +193,7 @@ static void *run(void *writer)
     return NULL;
 }
 
-/* ---- The log ---- */
+/* ---- recording log events ---- */
 
 void flight_recorder_set_clock_ahead(int64_t ahead)
 {
@@ -241,7 +241,7 @@ static void emit(void *context, const struct log_record *record)
     emit_unlogged(context, record);
 }
 
-/* ---- Life cycle ---- */
+/* ---- life cycle ---- */
 
 const struct logger *flight_recorder_open(const struct logger *log)
 {

@@ -31,7 +31,7 @@ static const char *const milestones[] = {
     " again", "has resumed", NULL};
 
 static const char *const harmless_texts[] = {
-    /* what happened; "response" holds only counts */
+    /* descriptions of what happened; "response" holds only counts */
     LOG_CODE_KEY, "error", "reason", "cause", "signal", "alarm", "prefix", "response", "response type",
     "too-many", "system-call",
     /* files */

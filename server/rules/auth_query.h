@@ -13,15 +13,15 @@
 
 struct auth_query {
     bool is_current;         /* the member has applied all that was committed when the query began */
-    struct auth_state state; /* only with is_current */
+    struct auth_state state; /* valid only if is_current is set */
 
-    /* Private. */
+    /* Private to auth_query.c. */
     void (*done)(struct auth_query *query);
     struct rpc rpc;
     Etcdserverpb__MemberListRequest request;
 };
 
-/* Call it on the thread of `loop`, on which `done` runs later. */
+/* Starts the query. Call it on the thread of `loop`, on which `done` runs later. */
 void auth_query_start(struct auth_query *query, struct engine *engine, struct loop *loop,
                       void (*done)(struct auth_query *query));
 /* Whether the member knows a leader. Without one, a query only waits, and the node logs that. Any thread. */

@@ -1,11 +1,13 @@
-/* Caps. A request is refused if what it may add does not fit beside what is used:
+/* Enforces caps, the traffic rules that stop data from growing. A request is refused if the current usage plus
+ * what the request may add exceeds the cap. How the usage is found depends on the cap:
  *
- *     with a prefix   the store is counted once, and then every change is added, whichever member it came through
- *     without one     each member measures what the clients hold through it (accounting/ledger.h), and tells the others
- *     connections     each member has so many slots
+ *     with a prefix   the store is counted once, then every applied change is added, from whichever member
+ *     without one     each member measures what the clients hold through it (accounting/ledger.h), and tells
+ *                     the other members
+ *     connections     each member has as many slots as the cap allows
  *
- * What admitted requests may add is set aside until they are answered. A member does not see what the others have set
- * aside, so it takes only a part of the room at a time, and lets further requests wait. */
+ * What admitted requests may add is reserved until they are answered. A member does not see the reservations of
+ * the other members, so it reserves only a part of the free room at a time, and makes further requests wait. */
 #include "server/rules/rules_internal.h"
 
 #include "accounting/ledger.h"
@@ -23,10 +25,13 @@
 #include "usage.pb-c.h"
 
 #define ASK_AGAIN        (5 * MILLISECOND)
-#define MEASURE_INTERVAL (20 * MILLISECOND) /* at least, because measuring visits all clients */
-#define SHARE_LIFETIME   (10 * SECOND)      /* a silent member cannot tell that keys were deleted */
+/* the minimum time between measurements for requests, because each visits all clients */
+#define MEASURE_INTERVAL (20 * MILLISECOND)
+/* A member's reported usage is ignored after this time, because a silent member cannot report deletions. */
+#define SHARE_LIFETIME   (10 * SECOND)
 
-/* Kubernetes marks an object before it deletes it. So keys may still grow a little at a full cap. */
+/* Kubernetes marks an object for deletion by updating it. So even at a full cap, a request may grow existing
+ * keys by up to MARK_BYTES_MAX, until the cap is exceeded by 1/MARKS_PART_OF_CAP. */
 enum { MARK_BYTES_MAX = 512, MARKS_PART_OF_CAP = 16 };
 
 static void set_counted(struct cap *cap)
@@ -35,15 +40,16 @@ static void set_counted(struct cap *cap)
     cap->is_counted = true;
 }
 
-/* ---- a prefix ---- */
+/* ---- measuring the usage under a prefix ---- */
 
-/* A Usage request, which the node reads in slices. It goes from the node's thread to the main loop, and back. */
+/* A Usage request that counts the bytes under a prefix; the node reads them in slices. This struct goes from
+ * the node's thread to the main loop, and back. */
 struct prefix_count {
     struct arena *arena;
     struct rules *rules;
     uint64_t serial;
     Cetcdpb__UsageRequest request;
-    const Cetcdpb__UsageResponse *response; /* NULL: it has failed, and is tried again */
+    const Cetcdpb__UsageResponse *response; /* NULL: the count has failed, and will be retried */
     struct loop_task start;
     struct rpc rpc;
     struct engine_task finish;
@@ -120,7 +126,8 @@ static int64_t count_keys(const struct mvcc_store *store, struct bytes prefix)
     return (int64_t)keys;
 }
 
-/* Counts anew at first, after a failure, and if the sums have lost track, as when a database was received. */
+/* Recounts the usage under the cap's prefix if needed: the first time, after a failed count, and if the
+ * running totals no longer match the store, as after a database was received. */
 static void measure_prefix(struct rules *rules, struct node *node, struct active_rule *active)
 {
     struct cap *cap = &active->cap;
@@ -135,7 +142,8 @@ static void measure_prefix(struct rules *rules, struct node *node, struct active
     if (!cap->is_counted) count_bytes(rules, active);
 }
 
-/* A transaction can change a key more than once, so only the last change counts, against the revision before. */
+/* Adds the effect of one change to the cap's usage. A transaction can change a key more than once, so only
+ * the key's last change counts, compared with the previous revision. */
 static void add_change(struct node *node, struct active_rule *active, const struct mvcc_change *change)
 {
     const struct mvcc_store *store = node_store(node);
@@ -179,7 +187,7 @@ void caps_on_changes(void *context, struct node *node, const struct mvcc_change 
     }
 }
 
-/* ---- clients ---- */
+/* ---- measuring the usage of clients ---- */
 
 static bool matches_caller(void *context, const struct caller *caller)
 {
@@ -208,11 +216,12 @@ static void measure_clients(struct rules *rules, struct active_rule *active)
     set_counted(cap);
 }
 
-/* ---- connections ---- */
+/* ---- caps on connections ---- */
 
 struct cap_slot {
-    const void *connection; /* only compared: it may be gone */
-    bool is_taken;          /* the present search has found the connection */
+    /* the connection's identity; never dereferenced, because the connection may be gone */
+    const void *connection;
+    bool is_taken; /* the current review has found the connection still open */
     UT_hash_handle hh;
 };
 
@@ -224,7 +233,8 @@ static struct cap_slot *slot_of(const struct cap *cap, const void *connection)
     return slot;
 }
 
-/* Returns NULL if the connection has no slot, and none is free. */
+/* Returns the connection's slot under the cap, giving it a free one if needed. Returns NULL if none is
+ * free. */
 static struct cap_slot *acquire_slot(struct active_rule *active, const void *connection)
 {
     struct cap_slot *slot = slot_of(&active->cap, connection);
@@ -262,7 +272,8 @@ static bool may_stay(void *context, const struct connection *connection, const s
         node_is_administrator(slot_review->node, caller->names.user))
         return true;
 
-    /* A connection is known by its user only once a request was answered, but it has its slot before that. */
+    /* A connection's user is known only once a request was answered, but the connection gets its slot before
+     * that. Until then, assume the rule's user. */
     struct cap_slot *slot = slot_of(&active->cap, connection);
     struct rule_client client = {caller->names.user, caller->names.certificate, caller->names.host};
     if (slot != NULL && client.user.size == 0) client.user = bytes_from_string(active->rule->user);
@@ -293,9 +304,10 @@ void caps_deinit(struct cap *cap)
     assert(cap->slots == NULL);
 }
 
-/* ---- requests ---- */
+/* ---- admitting requests ---- */
 
-/* What a request has set aside under one cap. node_request.node.guarded is a list of them. */
+/* The growth that a request has reserved under one cap. node_request.node.guarded points to a list of
+ * these. */
 struct reservation {
     struct reservation *next;
     uint64_t serial;
@@ -310,7 +322,9 @@ struct sizing {
     bool lacks_page;
 };
 
-/* For a cap without bytes, any size will do, and no row has to be read. */
+/* Returns the current size of a key and its value, or 0 if it does not exist. If the cap does not limit
+ * bytes, any existing key counts as 1, so that no row has to be read. Sets lacks_page if the row is not in
+ * memory. */
 static int64_t size_of(void *context, struct bytes key)
 {
     struct sizing *sizing = context;
@@ -339,7 +353,8 @@ static enum fit fit_as_measured(struct active_rule *active, const struct attempt
         acquire_slot(active, attempt->origin->connection) == NULL)
         return FITS_NOT;
 
-    /* The other members may still use their part of a room that was larger, so the parts add up to about half. */
+    /* Reserve at most 1/parts of the free room. The other members may still use their part of an earlier,
+     * larger room, so the parts of all members add up to only about half. */
     int64_t parts = max_int64(1, 2 * (int64_t)cluster_member_count(node_cluster(attempt->node)) - 1);
     enum fit fit = FITS;
     for (enum rule_measure measure = 0; measure < RULE_MEASURES; measure++) {
@@ -353,7 +368,8 @@ static enum fit fit_as_measured(struct active_rule *active, const struct attempt
     return fit;
 }
 
-/* A client that has just made room must find it, so only a measurement after its request began can refuse it. */
+/* Decides whether the growth fits under the cap. A client that has just freed space must be able to use it,
+ * so a request that can wait is refused only by a measurement taken after it began. */
 static enum fit fit_of(struct rules *rules, struct active_rule *active, const struct attempt *attempt,
                        const struct footprint *growth)
 {
@@ -383,7 +399,8 @@ static void release(const struct rules *rules, struct reservation *reservation, 
         for (size_t i = 0; active != NULL && i < RULE_MEASURES; i++) {
             active->cap.pending.of[i] -= reservation->growth.of[i];
             assert(active->cap.pending.of[i] >= 0);
-            /* Until the next measurement. A prefix has the change already. */
+            /* Count the growth as used until the next measurement. A cap with a prefix has counted the change
+             * already. */
             if (is_used && active->rule->prefix.len == 0) active->cap.used.of[i] += reservation->growth.of[i];
         }
         next = reservation->next;

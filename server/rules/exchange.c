@@ -1,4 +1,5 @@
-/* What operators and the other members ask about the rules, and are told. */
+/* Answers operators' requests about traffic rules and settings, and exchanges the rules with other
+ * members. */
 #include "server/rules/rules_internal.h"
 
 #include "api/message.h"
@@ -6,7 +7,8 @@
 
 #include <assert.h>
 
-/* Every request is compared with every rule. Members that cannot reach each other may add up to more. */
+/* The most rules that an operator can set, because every request is compared with every rule. Members that
+ * cannot reach each other may together accept more. */
 enum { RULES_MAX = 100 };
 
 static char *register_name(const char *name, struct arena *arena)
@@ -14,7 +16,7 @@ static char *register_name(const char *name, struct arena *arena)
     return arena_printf(arena, RULES_REGISTER "%s", name);
 }
 
-/* ---- operators; the lock is held ---- */
+/* ---- operators' requests; the lock is held ---- */
 
 static struct error *check_not_built_in(const struct rules *rules, const char *name)
 {
@@ -78,7 +80,8 @@ static struct error *edit(struct rules *rules, struct registers *registers,
     }
 }
 
-/* The caller only carries the news, so its login does not vouch for the inherited changes among them. */
+/* Merges the rules that etcdctl has carried here from another member. The caller only relays them, so its
+ * login does not vouch for the inherited (unverified) changes among them; see rules/rulebook.h. */
 static struct error *merge(struct rulebook *book, const struct rules_request *request, int64_t now)
 {
     const Cetcdpb__Registers *news = ((const Cetcdpb__RuleMergeRequest *)request->message)->registers;
@@ -149,7 +152,7 @@ static void list(const struct rules *rules, struct buf *out, struct arena *arena
     message_pack(out, &response.base);
 }
 
-/* Appends to the encoded response. It needs no lock. */
+/* Appends the list of settings to the encoded response in `out`. Does not need the lock. */
 static struct error *list_settings(const struct rules *rules, const Cetcdpb__SettingListRequest *request,
                                    struct buf *out, struct arena *arena)
 {
@@ -185,7 +188,7 @@ struct error *rules_answer(struct rules *rules, struct node *node, const struct 
     return error;
 }
 
-/* ---- other members ---- */
+/* ---- exchanging rules and cap usage with other members ---- */
 
 static Cetcdpb__Share *share_of(const struct active_rule *active, struct arena *arena)
 {
@@ -223,7 +226,8 @@ bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news)
     return doubts;
 }
 
-/* A new member takes the place of the one that has been silent longest. */
+/* Returns the slot that holds this member's share of a cap's usage. A new member takes over the slot of the
+ * member that has been silent longest. */
 static struct cap_share *place_of(struct active_rule *active, uint64_t member_id)
 {
     struct cap_share *oldest = active->shares;

@@ -9,7 +9,9 @@
 enum {
     CLIENTS_MAX = 4096, /* beyond this number, new clients share one allowance */
     NAMED_MAX = 100,    /* clients with a metric of their own; the others share one */
-    BLOCKED_RATE = 10,  /* the spared requests of a blocked client, per second */
+    /* Requests per second that a blocked client may still make, of the kinds that are never refused, such as
+     * an administrator's maintenance. */
+    BLOCKED_RATE = 10,
 };
 
 #define DEEP_DEBT SECOND
@@ -56,7 +58,8 @@ static struct bucket *bucket_of_client(struct rules *rules, const char *name, in
     return &allowance->bucket;
 }
 
-/* They are never forgotten, because counters must not decrease. */
+/* Returns the client's refusal counters, creating them if needed. They are never removed, because counters
+ * must not decrease. */
 static struct refusals *find_refusals(struct rules *rules, const char *name)
 {
     struct refusals *refusals = NULL;
@@ -80,7 +83,7 @@ void rate_limit_free_clients(struct rules *rules)
     }
 }
 
-/* ---- bytes ---- */
+/* ---- charging for bytes ---- */
 
 static int64_t price_of(const struct active_rule *throttle, enum rule_measure measure, uint64_t amount)
 {
@@ -92,8 +95,9 @@ static bool is_exempt(const struct active_rule *throttle, uint64_t answer)
     return throttle->rule->larger_than > 0 && answer <= throttle->rule->larger_than;
 }
 
-/* Charges `work` to the built-in throttle, and `bytes` to the others that the call is tied to: all, or none.
- * `answer` is the size of the answer so far, without the parts that have been settled. */
+/* Charges `work` to the built-in throttle, and `bytes` to the other throttles attached to the call. Either
+ * all are charged and 0 is returned, or none is and the time to wait is returned. `answer` is the size of the
+ * answer so far, without the parts already charged. */
 static int64_t settle(struct rate_limit *rate_limit, uint64_t work, uint64_t bytes, uint64_t answer,
                       enum charge_terms terms)
 {
@@ -154,7 +158,8 @@ int64_t rate_limit_charge(struct rate_limit *rate_limit, uint64_t bytes, enum ch
     return charge(rate_limit, bytes, bytes, terms);
 }
 
-/* The read work already covers the response of a read, but not the response of a write. */
+/* Charges the larger of the read work and the response's size: the read work already covers the response of a
+ * read, but not the response of a write. */
 int64_t rate_limit_charge_request(struct rate_limit *rate_limit, const struct node_request *request,
                                   enum charge_terms terms)
 {
@@ -199,7 +204,8 @@ static bool is_tied(const struct rate_limit *rate_limit, const struct active_rul
     return false;
 }
 
-/* The oldest tie gives way, because a stream may outlive many rules. */
+/* If the call already has RATE_LIMIT_THROTTLES_MAX throttles, the oldest is dropped, because a stream may
+ * outlive many rules. */
 void rate_limit_attach_throttle(struct rate_limit *rate_limit, const struct active_rule *throttle)
 {
     uint64_t *ties = rate_limit->throttles;
@@ -208,7 +214,8 @@ void rate_limit_attach_throttle(struct rate_limit *rate_limit, const struct acti
     ties[0] = throttle->serial;
 }
 
-/* The call, if its bytes count and it is not a stream of requests. It pays once, however often it asks the node. */
+/* Returns the call's state if its bytes are counted and it is not a stream of requests, otherwise NULL. Such
+ * a call is charged at admission only once, however many requests it sends to the node. */
 static const struct rate_limit *single_call_of(const struct attempt *attempt)
 {
     const struct rate_limit *rate_limit = attempt->origin->ticket;
@@ -228,11 +235,13 @@ static int64_t debt_of(const struct active_rule *throttle, const struct attempt 
     return max_int64(bucket_debt(&throttle->requests, now), of_bytes);
 }
 
-/* Both functions return how long the request has to wait. */
+/* Charges a request to a throttle, if that applies to it. Like pay_spared, returns how long the request has
+ * to wait. */
 static int64_t pay(struct active_rule *active, const struct attempt *attempt, int64_t now)
 {
     int64_t debt = debt_of(active, attempt, now);
-    if (debt > DEEP_DEBT || !is_due(active, attempt)) return 0; /* an observer has counted a refusal */
+    /* deep debt gets here only for an observing rule, which has counted a refusal */
+    if (debt > DEEP_DEBT || !is_due(active, attempt)) return 0;
     bucket_charge(&active->requests, price_of(active, RULE_REQUESTS, 1), now);
     if (single_call_of(attempt) != NULL && !verdict_is_small(active->rule, attempt))
         bucket_charge(&active->bytes, price_of(active, RULE_BYTES, single_call_of(attempt)->request_size),
@@ -241,7 +250,8 @@ static int64_t pay(struct active_rule *active, const struct attempt *attempt, in
     return debt;
 }
 
-/* With an allowance of their own, renewals and maintenance are slowed only if they are a flood themselves. */
+/* Charges a lease renewal or maintenance request, which rules may delay but never refuse. These have a
+ * separate allowance, so they are slowed only if they are a flood themselves. */
 static int64_t pay_spared(struct active_rule *active, const struct attempt *attempt, int64_t now)
 {
     const Cetcdpb__Rule *rule = active->rule;
@@ -328,10 +338,10 @@ void rate_limit_init(struct rate_limit *rate_limit, struct rules *rules, const s
 
 /* ---- streams ---- */
 
-/* On its way to the stream's loop. */
+/* A task that ends a blocked stream, posted to the stream's loop. */
 struct stream_end {
     struct loop_task task;
-    struct rate_limit *stream; /* NULL: it was closed meanwhile */
+    struct rate_limit *stream; /* NULL: the stream was closed meanwhile */
     enum grpc_code code;
     const char *text;
 };
@@ -365,7 +375,8 @@ static void on_stream_end(struct loop *loop, struct loop_task *task)
         pthread_mutex_lock(&stream->rules->lock);
         stream->end = NULL;
         pthread_mutex_unlock(&stream->rules->lock);
-        /* The status comes last, so a stream that is not read would stay, with its watchers and memory. */
+        /* Close the connection if the client is not reading. The status is sent after all pending data, so
+         * the stream would otherwise stay open, with its watchers and memory. */
         struct transport *transport = grpc_call_transport(stream->call);
         if (transport != NULL && grpc_call_pending(stream->call) >= GRPC_SEND_LOW)
             transport_close(transport, NULL);

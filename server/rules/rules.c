@@ -16,7 +16,8 @@ enum { TEXTS_MAX = 1 << 14 };
 
 /* ---- one active rule ---- */
 
-/* Returns a text that lasts as long as the process. After very many names, it has none. */
+/* Returns the error text for a refusal by the rule `name`. The text lasts as long as the process. Once
+ * TEXTS_MAX texts exist, new ones omit the rule's name. */
 static const char *refusal_text(struct rules *rules, enum api_error error, const char *name)
 {
     char text[256];
@@ -43,7 +44,8 @@ static void active_free(struct active_rule *active)
     arena_free(active->arena);
 }
 
-/* Returns NULL for a rule that this release does not wholly understand: it might hit more clients than it should. */
+/* Creates an active rule from its stored form. Returns NULL for a rule that this release does not fully
+ * understand, because it might affect more clients than intended. */
 static struct active_rule *activate(struct rules *rules, const struct register_value *value)
 {
     static const enum api_error errors[] = {[RULE_BLOCK] = API_ERROR_BLOCKED,
@@ -80,7 +82,7 @@ static struct active_rule *add_built_in(struct rules *rules, const char *flag, C
     return rules->active[rules->built_in_count++];
 }
 
-/* ---- all of them ---- */
+/* ---- the list of active rules ---- */
 
 struct active_rule *rules_find(const struct rules *rules, uint64_t serial)
 {
@@ -96,7 +98,8 @@ struct active_rule *rules_find_edit(const struct rules *rules, struct register_e
     return NULL;
 }
 
-/* Replaces the list of active rules, and frees nothing. Those that are unchanged keep their state. */
+/* Rebuilds the list of active rules from the rulebook. Unchanged rules keep their state. The caller frees the
+ * old list and the rules that have ended. */
 static void follow_registers(struct rules *rules)
 {
     struct active_rule **list = NULL;
@@ -132,7 +135,8 @@ static void log_rule(const struct rules *rules, const char *message, const Cetcd
     buf_deinit(&words);
 }
 
-/* Keeps saying that a rule affects clients, so that nobody has to guess why calls were slow. */
+/* Logs every LOG_INTERVAL that a rule refuses or delays calls, so that nobody has to guess why calls were
+ * slow. */
 static void log_effects(const struct rules *rules, struct active_rule *active, int64_t now)
 {
     uint64_t refused = metric_read(&active->refused), delayed = metric_read(&active->delayed);
@@ -148,7 +152,8 @@ static void log_effects(const struct rules *rules, struct active_rule *active, i
              refuses ? LOG_CODE_RULE_REFUSES : LOG_CODE_RULE_DELAYS);
 }
 
-/* A member that joins begins without authentication, which says nothing of its cluster. */
+/* Tells the rulebook if authentication is off. Waits until the node knows its users, because a joining member
+ * begins without authentication, whatever its cluster uses. */
 static void note_users(struct rules *rules, struct node *node)
 {
     if (!node_knows_its_users(node)) return;
@@ -157,7 +162,7 @@ static void note_users(struct rules *rules, struct node *node)
     node_status(node, &status);
     if (status.auth_enabled) return;
 
-    /* This alone is no reason to replace a file that could not be read. */
+    /* Do not let this change alone overwrite a rules file that could not be read. */
     bool keeps_file =
         rules->file.problem != NULL && rules->file.saved_version == rulebook_version(&rules->book);
     rulebook_note_open(&rules->book);
@@ -215,7 +220,7 @@ bool rules_are_active(const struct rules *rules)
     return atomic_load_explicit(&rules->are_active, memory_order_relaxed);
 }
 
-/* ---- changes that wait for current users ---- */
+/* ---- settling changes that wait until users and roles are known to be current ---- */
 
 bool rules_have_authentication(const struct rules *rules)
 {
@@ -326,20 +331,22 @@ const struct node_guard *rules_guard(struct rules *rules)
 void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id,
                  uint64_t member_id)
 {
-    uint64_t writer = (uint64_t)clock_wall(); /* in case the kernel has no random numbers yet */
+    /* a unique id for this run's edits; the clock is a fallback if getrandom fails */
+    uint64_t writer = (uint64_t)clock_wall();
     (void)!getrandom(&writer, sizeof(writer), GRND_NONBLOCK);
     rulebook_init(&rules->book, cluster_id, writer);
     rules->engine = engine;
     rules_file_load(rules, folder);
 
-    /* A mark comes from the member's own configuration, and so needs no consent. */
+    /* Record which settings were edited in the member's own configuration. These marks need no permission
+     * check, so they are confirmed at once. */
     struct arena *arena = arena_new();
     const Cetcdpb__Registers *before = registers_to_message(&rules->book.shared, clock_monotonic(), arena);
     overrides_mark_edits(rules->overrides, &rules->book.shared, member_id);
     rulebook_confirm(&rules->book, before, clock_monotonic());
     arena_free(arena);
 
-    /* A start alone is no reason to replace a file that could not be read. */
+    /* Do not let a mere start overwrite a rules file that could not be read. */
     if (rules->file.problem != NULL) rules->file.saved_version = rulebook_version(&rules->book);
     on_tick(rules->config.loop, &rules->tick); /* so the node has the rules before its first request */
 }

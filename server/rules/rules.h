@@ -1,4 +1,4 @@
-/* rules: enforces the operator's rules at this member, and keeps them. doc/rules.md describes them for users.
+/* rules: stores the operator's traffic rules, and enforces them at this member. doc/rules.md describes them for users.
  *
  *     etcdctl ─▶ rules_answer ─┐               ┌─▶ the file (main thread), the other members (peer loop)
  *     members ─▶ rules_hear ───┴─▶ rulebook ───┴─▶ the active rules ─▶ node/guard.h, for every request
@@ -23,12 +23,12 @@ struct rules;
 
 /* All pointers are borrowed. */
 struct rules_config {
-    struct loop *loop; /* the main thread's */
+    struct loop *loop; /* the main thread's loop */
     struct accounting *accounting;
     const struct logger *logger;
     uint64_t max_range_keys, max_range_bytes, max_client_bytes_per_second; /* 0: no limit */
     const struct options *options;
-    void (*on_change)(void *context); /* main thread: the overrides may have changed */
+    void (*on_change)(void *context); /* called on the main thread when the overrides may have changed */
     void *context;
 };
 
@@ -36,14 +36,14 @@ struct rules_config {
 
 struct rules *rules_new(const struct rules_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
-/* For node_config.guard. */
+/* Returns the callbacks to put in node_config.guard. */
 const struct node_guard *rules_guard(struct rules *rules) __attribute__((returns_nonnull));
 /* Reads FOLDER/rules, or warns that it cannot. Call it before the engine and the peers start. */
 void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id,
                  uint64_t member_id);
 /* Saves the last change. Call it after clients and peers are closed, and before the engine stops. */
 void rules_stop(struct rules *rules);
-/* The engine has stopped, and the loops have run their last tasks. */
+/* Frees the rules. The engine must have stopped, and the loops must have run their last tasks. */
 void rules_free(struct rules *rules);
 
 /* ---- node thread ---- */
@@ -52,8 +52,9 @@ void rules_free(struct rules *rules);
 struct rules_request {
     enum api_method_id method;
     const void *message;
-    enum consent consent;    /* CONSENT_REFUSED: the method changes nothing */
-    struct auth_state basis; /* the users and roles that allow it */
+    /* whether a change is final or provisional; CONSENT_REFUSED: the method changes nothing */
+    enum consent consent;
+    struct auth_state basis; /* the state of users and roles under which the request was authorized */
 };
 
 /* Carries out a request, and appends the response without its header. */
@@ -62,22 +63,27 @@ struct error *rules_answer(struct rules *rules, struct node *node, const struct 
 
 /* ---- any thread ---- */
 
-/* The overrides of settings, which share the rules' registers. */
+/* Returns the overrides of settings, which are stored and replicated together with the rules. */
 struct overrides *rules_overrides(const struct rules *rules) __attribute__((returns_nonnull));
 /* Whether there is any rule. Takes no lock. */
 bool rules_are_active(const struct rules *rules);
-/* The most RULE_KEYS or RULE_BYTES in one answer, or RULE_UNLIMITED. */
+/* Returns the most keys or bytes (`measure`) allowed in one answer, or RULE_UNLIMITED. */
 uint64_t rules_answer_limit(const struct rules *rules, enum rule_measure measure);
-/* Whether an answer exceeds these limits. If so, counts a refusal. */
+/* Whether an answer of this size exceeds rules_answer_limit. If so, counts a refusal. */
 bool rules_refuse_answer(struct rules *rules, uint64_t keys, uint64_t bytes);
 
 /* Whether there has ever been a rule or an override. */
 bool rules_were_ever_set(struct rules *rules);
-/* Notices that authentication is off. Call it before the first client is served, and then about once a second. */
+/* Lets the rules notice when authentication is off, which decides whether changes inherited from earlier
+ * releases are trusted (rules/rulebook.h). Call it before the first client is served, and then about once a
+ * second. */
 void rules_watch_authentication(struct rules *rules);
-/* Fills in registers and shares. */
+/* Fills in the update for other members: the rules and overrides, and this member's share of each cap's
+ * usage. */
 void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
-/* As rulebook_doubts and rulebook_hear (rules/rulebook.h). */
+/* rules_doubt returns whether a peer's update has changes that can be accepted only if authentication is off.
+ * rules_hear merges the update; `is_open` says that a quorum has confirmed that authentication is off. See
+ * rulebook_doubts and rulebook_hear in rules/rulebook.h. */
 bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news);
 struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
     __attribute__((warn_unused_result));

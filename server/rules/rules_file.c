@@ -58,7 +58,7 @@ static void on_written(uv_work_t *work, int status)
     pthread_mutex_unlock(&rules->lock);
 }
 
-/* Returns false if the file is up to date. */
+/* Encodes the rulebook into file->content. Returns false, and does nothing, if the file is up to date. */
 static bool encode(struct rules *rules)
 {
     struct rules_file *file = &rules->file;

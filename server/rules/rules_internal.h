@@ -25,26 +25,26 @@
 
 #include <pthread.h>
 
-#define RULES_REGISTER "rule/" /* and the rule's name */
+#define RULES_REGISTER "rule/" /* the prefix of a rule's register; the rule's name follows */
 
-/* What the clients under a cap hold through one member. */
+/* The bytes, keys and leases that the clients under a cap hold through one member. */
 struct cap_share {
     uint64_t member_id;
     int64_t heard_at;
     struct footprint held;
 };
 
-/* Node thread. */
+/* The usage that is measured against one cap. Node thread. */
 struct cap {
-    struct footprint used;    /* in the whole cluster; connections only here */
-    struct footprint pending; /* what the admitted requests may add */
+    struct footprint used; /* usage in the whole cluster; connections count only this member's */
+    struct footprint pending; /* reserved for admitted requests that are not answered yet */
     int64_t measured_at;
-    int64_t first_bytes;    /* `used` when it was first known */
-    struct cap_slot *slots; /* the connections that may stay */
+    int64_t first_bytes; /* the bytes in `used` when they were first counted */
+    struct cap_slot *slots; /* the connections that may stay open */
 
-    /* With a prefix. */
-    int64_t revision;           /* up to which changes are in `used` */
-    struct prefix_count *count; /* under way; its result will be added to `used` */
+    /* Only for a cap with a prefix. */
+    int64_t revision; /* the revision up to which `used` includes all changes */
+    struct prefix_count *count; /* a count of bytes under way, to be added to `used`; or NULL */
     bool is_counted;
 };
 
@@ -59,14 +59,14 @@ struct active_rule {
     struct {
         uint64_t refused, delayed;
         int64_t at;
-        _Atomic int64_t refused_at; /* when it last showed new refusals; 0: never */
-    } logged;                       /* the last line about its effects */
+        _Atomic int64_t refused_at; /* when a log line last reported new refusals; 0: never */
+    } logged; /* the counters and time of the last log line about this rule's effects */
 
     /* Guarded by the lock. */
     struct bucket requests, bytes;
-    struct bucket spared; /* for the requests that it never refuses */
+    struct bucket spared; /* allowance for the requests that the rule may delay but never refuses */
     struct footprint own_share;
-    struct cap_share shares[CLUSTER_MEMBERS_MAX]; /* of the other members */
+    struct cap_share shares[CLUSTER_MEMBERS_MAX]; /* the other members' shares of a cap's usage */
 };
 
 struct rules_file {
@@ -74,9 +74,9 @@ struct rules_file {
     uv_work_t work;
     bool is_writing;
     int64_t retry_at;
-    struct buf content;  /* what is being written, */
-    uint64_t version;    /* of which version of the rulebook, */
-    struct error *error; /* and how that has ended */
+    struct buf content; /* the encoded rulebook that is being written */
+    uint64_t version; /* the rulebook's version in `content` */
+    struct error *error; /* the result of the write */
 
     /* Guarded by the lock. */
     uint64_t saved_version;
@@ -89,22 +89,22 @@ struct rules {
     struct engine *engine;
     struct overrides *overrides;
     struct active_rule *client_rate, *answer_limits[RULE_MEASURES]; /* the built-in rules, or NULL */
-    size_t built_in_count;                                          /* they are the first of `active` */
+    size_t built_in_count; /* the built-in rules come first in `active` */
     atomic_bool are_active;
 
     pthread_mutex_t lock;
     struct rulebook book;
-    bool has_seen_users; /* the node has known them once */
+    bool has_seen_users; /* the node has known its users at some time in this run */
     struct active_rule **active;
     size_t count;
     LIST_HEAD(, rate_limit) streams;
-    struct allowance *allowances; /* of each client, for client_rate */
+    struct allowance *allowances; /* each client's allowance under client_rate */
     struct refusals *refusals;
 
     /* Node thread. */
     uint64_t active_version, last_serial;
-    size_t unknown_count; /* rules of a later release */
-    char **texts;         /* of refusals, which requests and logs point to */
+    size_t unknown_count; /* rules from a later release, which are not enforced */
+    char **texts; /* error texts of refusals; requests and logs point to them */
     size_t text_count;
     struct engine_task refresh;
     atomic_bool is_refresh_posted;
@@ -115,31 +115,32 @@ struct rules {
     struct loop_task wake;
     atomic_bool is_wake_posted;
     bool is_stopped;
-    struct auth_query query; /* for the provisional and inherited changes */
+    struct auth_query query; /* checks the users, to settle provisional and inherited changes */
     bool is_querying;
 };
 
-/* A request, and who makes it. */
+/* A request that is being checked against the rules, and who makes it. */
 struct attempt {
     struct node *node;
     const void *message;
-    struct node_request *request; /* NULL: it creates a watcher, which cannot wait in the node */
+    struct node_request *request; /* NULL: the attempt creates a watcher, which cannot wait in the node */
     const struct node_origin *origin;
     struct rule_client client;
     bool has_waited;
     bool is_spared; /* an administrator's maintenance: it may be delayed, but not refused */
-    bool is_nobody; /* it lacks the login that keys need */
+    bool is_nobody; /* authentication is on, but the caller has not logged in */
 };
 
 /* ---- rules.c ---- */
 
-/* Makes the active rules those of the registers, and measures the caps. Node thread. */
+/* Updates the active rules from the rulebook, and measures the usage of each cap. Node thread. */
 void rules_refresh(struct rules *rules, struct node *node);
 /* Whether authentication is on, by this member's own state. Any thread. */
 bool rules_have_authentication(const struct rules *rules);
-/* The registers have changed. Any thread. */
+/* Makes the main thread apply and save a change of the rulebook. Any thread. */
 void rules_wake(struct rules *rules);
-/* As rulebook_settle. Any thread, without the lock. */
+/* Confirms or drops the provisional changes, given the current users and roles (rulebook_settle). Any thread,
+ * without the lock. */
 void rules_settle(struct rules *rules, struct auth_state current);
 /* Both return NULL if the rule is gone. */
 struct active_rule *rules_find(const struct rules *rules, uint64_t serial);
@@ -156,11 +157,13 @@ void rules_file_close(struct rules *rules);
 
 struct node_guard verdict_guard(struct rules *rules);
 bool verdict_applies(const Cetcdpb__Rule *rule, const struct attempt *attempt);
-/* Whether the rule lets the request in for its size. A throttle may still hold back a large answer. */
+/* Whether the request is exempt from the rule because it is no larger than rule->larger_than. A throttle may
+ * still hold back a large answer. */
 bool verdict_is_small(const Cetcdpb__Rule *rule, const struct attempt *attempt);
 /* Counts a refusal. Returns false if the rule only observes. */
 bool verdict_refuses(struct active_rule *active);
-/* Ends the open streams that a new rule blocks, and ties those that it throttles to it. The lock is held. */
+/* Applies a new rule to the open streams: ends the streams that it blocks, and attaches it to those that it
+ * throttles. The lock is held. */
 void verdict_review_streams(struct rules *rules, struct active_rule *active);
 
 /* ---- rate_limit.c: node thread ---- */
@@ -168,10 +171,11 @@ void verdict_review_streams(struct rules *rules, struct active_rule *active);
 void rate_limit_name_user(struct rate_limit *rate_limit, struct bytes user);
 /* Applies all throttles. If none refuses, the request is charged. */
 struct node_verdict rate_limit_check(struct rules *rules, const struct attempt *attempt);
-/* The same for the built-in throttle. */
+/* Applies the built-in throttle to a new request. Returns false to refuse it; otherwise the request is
+ * charged. */
 bool rate_limit_admits(struct rate_limit *rate_limit);
 bool rate_limit_allows_next_part(struct rate_limit *rate_limit, uint64_t bytes_so_far);
-/* For these two, the lock is held. */
+/* The caller of the next two functions must hold the lock. */
 void rate_limit_attach_throttle(struct rate_limit *rate_limit, const struct active_rule *throttle);
 void rate_limit_end_stream(struct rate_limit *stream, enum grpc_code code, const char *text);
 void rate_limit_free_clients(struct rules *rules);
@@ -179,7 +183,7 @@ void rate_limit_free_clients(struct rules *rules);
 /* ---- caps.c: node thread ---- */
 
 void caps_measure(struct rules *rules, struct node *node, struct active_rule *active);
-/* Applies all caps. If the request goes on, what it may add is set aside until caps_on_leave. */
+/* Applies all caps. If the request is admitted, what it may add is reserved until caps_on_leave. */
 struct node_verdict caps_check(struct rules *rules, const struct attempt *attempt);
 void caps_on_leave(void *context, struct node *node, const struct node_request *request);
 bool caps_reads_previous(void *context, struct bytes key);

@@ -1,8 +1,9 @@
-/* The node's guard. A request meets the blocks, then the throttles, then the caps.
+/* The node's guard, which checks each request against the blocks, then the throttles, then the caps.
  *
- * The noisy neighbor may be root, or share the operator's address, so nobody is exempt for who they are. What is spared is
- * an administrator's maintenance. Our tools are not even delayed. They are known by their user agent, which anybody can
- * send, but that counts only for administrators, who could as well remove the rule. */
+ * The noisy neighbor may be root, or share the operator's address, so nobody is exempt for who they are. Only
+ * an administrator's maintenance requests are never refused, and if they come from our tools they are not
+ * even delayed. The tools are recognized by their user agent. Anybody can send that, but it counts only for
+ * administrators, who could just as well remove the rule. */
 #include "server/rules/rules_internal.h"
 
 #include "watch/watch_inspect.h"
@@ -14,7 +15,8 @@ bool verdict_applies(const Cetcdpb__Rule *rule, const struct attempt *attempt)
     if (!rule_matches_client(rule, &attempt->client)) return false;
     if (!rule_matches_method(rule, api_method(attempt->origin->method))) return false;
     if (rule->prefix.len == 0 && !rule->writes) return true;
-    if (rule->prefix.len > 0 && attempt->is_nobody) return false; /* it must not use up what others need */
+    /* an anonymous caller must not use up the prefix's allowance */
+    if (rule->prefix.len > 0 && attempt->is_nobody) return false;
     unsigned access = footprint_access(rule, attempt->message);
     return rule->writes ? (access & (FOOTPRINT_ADDS | FOOTPRINT_DELETES)) != 0 : access != 0;
 }
@@ -34,7 +36,8 @@ bool verdict_refuses(struct active_rule *active)
 
 /* ---- requests ---- */
 
-/* A stream keeps its user, whose token may expire, and who may be deleted. */
+/* Records the call's user at its first request. A stream keeps that user, even if the token expires or the
+ * user is deleted. */
 static void name_call(struct node *node, const struct node_identity *identity)
 {
     struct rate_limit *rate_limit = identity->origin.ticket;
@@ -46,7 +49,8 @@ static void name_call(struct node *node, const struct node_identity *identity)
     if (user.size > 0) rate_limit_name_user(rate_limit, user);
 }
 
-/* Lock and Election must be able to delete their keys, or the next in line would wait for a lease to expire. */
+/* Whether this is an internal call of Lock or Election that deletes a key. No rule may stop that, or the next
+ * waiter would have to wait for a lease to expire. */
 static bool deletes_lock_key(const struct attempt *attempt)
 {
     const struct rate_limit *rate_limit = attempt->origin->ticket;
@@ -54,7 +58,7 @@ static bool deletes_lock_key(const struct attempt *attempt)
     return (footprint_access(&everything, attempt->message) & FOOTPRINT_DELETES) != 0;
 }
 
-/* Finds out who makes the attempt. Returns false if no rule applies to it. */
+/* Fills in who makes the attempt. Returns false if the attempt is exempt from all rules. */
 static bool identify(struct attempt *attempt, const struct node_identity *identity)
 {
     const struct node_origin *origin = attempt->origin = &identity->origin;
@@ -66,7 +70,8 @@ static bool identify(struct attempt *attempt, const struct node_identity *identi
 
     if (!node_is_administrator(attempt->node, user)) {
         attempt->is_nobody = user.size == 0;
-        /* The node refuses a bad token at once. It may be an administrator's, who logs in again after that error. */
+        /* Exempt a request with a bad token, which the node refuses at once. The token may be an
+         * administrator's, who logs in again after that error. */
         return logs_in || !attempt->is_nobody || identity->kind == NODE_IDENTITY_NONE;
     }
 
@@ -191,7 +196,8 @@ void verdict_review_streams(struct rules *rules, struct active_rule *active)
     if (rule->action == RULE_CAP || rule->writes || !rule_matches_method(rule, api_method(API_METHOD_WATCH)))
         return;
 
-    /* After Unavailable, clients create their watchers again, and so keep those outside the prefix. */
+    /* For a rule with a prefix, end streams with Unavailable: clients then create their watchers again, and
+     * so keep those outside the prefix. */
     enum grpc_code code = rule->prefix.len > 0 ? GRPC_UNAVAILABLE : api_error_code(active->refusal.error);
     LIST_FOREACH (stream, &rules->streams, link) {
         if (!applies_to_stream(rule, stream)) continue;

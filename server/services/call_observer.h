@@ -23,7 +23,7 @@ struct call_observer_config {
 
 struct call_observer *call_observer_new(const struct call_observer_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
-/* All calls must have ended. NULL is allowed. */
+/* Frees the observer, which may be NULL. All calls must have ended. */
 void call_observer_free(struct call_observer *observer);
 
 /* Records the start of a call; called from grpc_server_config.intercept. Any thread. */

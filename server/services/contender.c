@@ -12,7 +12,7 @@
 
 enum { DEFAULT_TTL = 60 };
 
-/* Of one loop. */
+/* The contenders of one I/O loop. */
 struct contenders {
     LIST_HEAD(, contender) all;
     bool is_stopping;
@@ -82,7 +82,8 @@ void contender_on_close(struct grpc_call *call)
 void contender_fail(struct contender *contender, struct bytes text)
 {
     enum api_error error = api_error_by_text(text);
-    /* Another member can go on with it. A waiter's key stays for that, as after a crash. */
+    /* If this member is unfit or stopping, pass that error on, so that the client retries at another member.
+     * A waiter's key stays for that retry, as after a crash. */
     if (error == API_ERROR_UNFIT || error == API_ERROR_STOPPED)
         service_refuse(contender->call, error);
     else if (api_error_is_of_rule(error))
@@ -152,7 +153,7 @@ static void pass_response(struct contender *contender, struct bytes message)
 {
     struct arena *arena = arena_new();
     const ProtobufCMessage *response = message_unpack(contender->response, message, arena, NULL);
-    assert(response != NULL); /* it comes from our own services */
+    assert(response != NULL); /* the response comes from our own services */
     if (!contender->is_watch || !watch_is_refused(contender, (const void *)response))
         contender->next(contender, response);
     arena_free(arena);
@@ -314,7 +315,7 @@ void contender_delete_in_background(struct contender *contender)
     buf_deinit(&bytes);
 }
 
-/* ---- the recipe ---- */
+/* ---- queuing for a lock or an election ---- */
 
 void contender_request_oldest(struct contender *contender, Etcdserverpb__RangeRequest *request)
 {

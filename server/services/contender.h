@@ -85,14 +85,15 @@ void contender_wait(struct contender *contender);
 
 /* Deletes the key if it is still the one that the contender created. */
 void contender_delete_own(struct contender *contender, contender_next *next);
-/* The same, without waiting for the response: cleans up after a client that has disconnected. Without a leader that
- * may take long, so then the key is spared if it has become the oldest. */
+/* Like contender_delete_own, but does not wait for the response. Use it to clean up after a client that has
+ * disconnected. Without a leader the deletion may arrive late, so it then spares the key if that has become
+ * the oldest, that is, the holder. */
 void contender_delete_in_background(struct contender *contender);
-/* For a member that stops: the contenders that wait on this loop, now or later, delete their keys and only then
- * tell their clients. */
+/* Call it when the member stops. The contenders that wait on this loop, now or later, delete their keys and
+ * only then tell their clients. */
 void contenders_leave(struct loop *loop);
 
-/* End the client's call. */
+/* These three end the client's call, with an error or with a response. */
 void contender_fail(struct contender *contender, struct bytes text);
 void contender_fail_with(struct contender *contender, enum api_error error);
 void contender_reply(struct contender *contender, const ProtobufCMessage *response);

@@ -5,18 +5,20 @@
 #include "server/rules/auth_query.h"
 #include "server/services/service.h"
 
-/* How long a call waits for a quorum. One that would be refused waits for nearly all of etcdctl's timeout. */
+/* How long a call waits for a quorum to confirm this member's users. A call that would otherwise be refused
+ * waits for nearly all of etcdctl's timeout. */
 #define PATIENCE_BEFORE_PROVISIONAL SECOND
 #define PATIENCE_BEFORE_REFUSAL     (4 * SECOND)
 
-/* In the call's arena. It holds a reference to the call until the query has ended. */
+/* The state of a call that waits for the check of users. It is allocated in the call's arena, and holds a
+ * reference to the call until the query has ended. */
 struct control_call {
     struct grpc_call *call;
     const void *request;
     struct bytes raw;
     control_call_handler *handler;
     struct auth_query query;
-    struct loop_timer patience; /* set until the call goes on */
+    struct loop_timer patience; /* the timeout for the query; armed until the call continues */
 };
 
 static enum consent consent_of(struct grpc_call *call, bool is_current)

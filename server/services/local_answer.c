@@ -49,7 +49,7 @@ static void reply(struct loop *loop, struct loop_task *task)
     grpc_call_unref(call);
 }
 
-/* Node thread. */
+/* Records whether the caller is an administrator, then has the loop reply. Node thread. */
 static void check_role(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct local_call *local = CONTAINER(task, struct local_call, check_role);
@@ -58,7 +58,8 @@ static void check_role(struct engine *engine, struct node *node, struct engine_t
     loop_post(local->rpc.loop, &local->reply);
 }
 
-/* The role is checked second, because the Status request waits until this member knows a new token. */
+/* Checks the caller's role only after the Status request, because that request waits until this member knows
+ * a new token. */
 static void on_status(struct rpc *rpc)
 {
     engine_post_from(rpc->engine, rpc->loop, &CONTAINER(rpc, struct local_call, rpc)->check_role);

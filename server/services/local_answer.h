@@ -15,7 +15,8 @@ typedef struct blob *local_answer_fn(struct grpc_call *call, const void *request
                                      Etcdserverpb__ResponseHeader *header);
 /* Replies with the result of `answer`, if the caller has the permission that Maintenance.Status needs. */
 void local_answer_start(struct grpc_call *call, const void *request, local_answer_fn *answer);
-/* For `answer`: whether the caller has the root role, or authentication is disabled. */
+/* Whether the caller has the root role, or authentication is disabled. Call it only from a
+ * local_answer_fn. */
 bool local_answer_is_for_administrator(struct grpc_call *call);
 
 #endif

@@ -6,7 +6,8 @@
 #include "server/services/service.h"
 
 enum { ROWS = 1024, FREE_REFUSALS = 100, DELAYED_PER_SECOND_MAX = 4096 };
-/* Of one read. After so many at this member, a client that had another endpoint would almost surely have tried it. */
+/* Attempts of one read that are refused without delay. After this many at one member, a client that had
+ * another endpoint would almost surely have tried it. */
 enum { FREE_ATTEMPTS = 6 };
 
 #define INTERVAL  (10 * MILLISECOND)
@@ -15,14 +16,17 @@ enum { FREE_ATTEMPTS = 6 };
 struct pace {
     struct row {
         uint32_t kind;
-        int64_t next_at; /* when the next refusal may be sent; in the past by those that are still free */
+        /* When the next refusal of this kind may be sent. It lies in the past while undelayed refusals are
+         * left. */
+        int64_t next_at;
     } rows[ROWS];
     struct read {
         uint32_t kind, attempts;
     } reads[ROWS];
-    /* A delayed call takes memory, and a client that does not wait for answers is not slowed anyway. */
+    /* The current second, for limiting delayed calls to DELAYED_PER_SECOND_MAX. A delayed call takes memory,
+     * and a client that does not wait for answers is not slowed anyway. */
     int64_t second;
-    size_t delayed; /* in that second */
+    size_t delayed; /* calls delayed in that second */
 };
 
 static uint32_t kind_of(const struct grpc_call *call, enum grpc_code code)
@@ -37,7 +41,8 @@ static uint32_t kind_of(const struct grpc_call *call, enum grpc_code code)
     return token.size > 0 ? crc32c(kind, token.data, token.size) : kind;
 }
 
-/* The attempts of one read have the same deadline, apart from the jitter of the network. */
+/* Returns the delay for a read that an unfit member refuses. Attempts of the same read are recognized by
+ * their deadline, which differs only by the jitter of the network. */
 static int64_t pace_read(struct pace *pace, const struct grpc_call *call, enum grpc_code code)
 {
     enum { SHARE_OF_TIME_LEFT = 20 };
@@ -61,13 +66,14 @@ int64_t refusal_pace(struct grpc_call *call, enum grpc_code code, struct bytes t
     if (grpc_call_is_for_another(call)) return 0;
     struct pace *pace = loop_local(grpc_call_loop(call), &key, sizeof(*pace));
     if (code == GRPC_UNAVAILABLE && is_read_of_unfit_member(call, text)) return pace_read(pace, call, code);
-    /* After these codes a client goes to another member, or has waited already. */
+    /* Do not delay these codes: the client goes to another member, or has waited already. */
     if (code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_CANCELED) return 0;
 
     uint32_t kind = kind_of(call, code);
     struct row *row = &pace->rows[kind % ROWS];
     int64_t now = clock_monotonic();
-    if (row->kind != kind && row->next_at > now) return 0; /* the row belongs to a loop */
+    /* the row is in use for another repeated refusal */
+    if (row->kind != kind && row->next_at > now) return 0;
     int64_t at = clamp_int64(row->kind == kind ? row->next_at : INT64_MIN, now - FREE_REFUSALS * INTERVAL,
                              now + DELAY_MAX);
     *row = (struct row){.kind = kind, .next_at = at + INTERVAL};

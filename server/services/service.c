@@ -69,7 +69,8 @@ void service_fail(struct grpc_call *call, const struct node_request *request)
         grpc_call_finish(call, rpc_code(request), bytes_from_string(rpc_text(request)));
 }
 
-/* A learner does not vote yet, and its data may be far behind. */
+/* Whether this member is a learner. A learner refuses most calls, because it does not vote yet and its data
+ * may be far behind. */
 static bool is_learner(const struct service_context *context)
 {
     return metric_gauge_read(&engine_node_metrics(context->engine)->is_learner) != 0;
@@ -94,7 +95,9 @@ void service_identify(struct grpc_call *call, struct arena *arena, struct node_i
     grpc_call_mark(call);
 }
 
-/* The calls inside a Lock or Campaign inherit the metadata, but must keep their place in the queue, or give it up. */
+/* Whether the client asked for the call to fail without a leader. The internal calls of Lock and Campaign
+ * inherit that metadata but ignore it, because they must still be able to keep or give up their place in the
+ * queue. */
 static bool requires_leader(const struct grpc_call *call)
 {
     struct bytes value;
@@ -102,13 +105,14 @@ static bool requires_leader(const struct grpc_call *call)
            bytes_equal(value, BYTES_LITERAL("true"));
 }
 
-/* Streams that would fall silent without a leader. The others, such as a snapshot, can run to their end. */
+/* Whether the call is a stream that would fall silent without a leader. Other streams, such as a snapshot,
+ * can run to their end. */
 static bool follows_cluster(const struct grpc_call *call)
 {
     return api_method_has(api_method(service_method_of(call)->id), API_FOLLOWS_CLUSTER);
 }
 
-/* All calls do, except those that tell what ails the member. */
+/* Whether an unfit member must refuse this call. It answers only the calls that help to diagnose it. */
 static bool needs_fit_member(const struct grpc_call *call)
 {
     const struct service_method *method = service_method_of(call);
@@ -116,7 +120,8 @@ static bool needs_fit_member(const struct grpc_call *call)
                                     : !method->answers_while_unfit;
 }
 
-/* What `rule` and `config` need. A member that waits for a quorum shows none of its data. */
+/* Whether the method is answered while the member still waits for a quorum at startup. These are the methods
+ * that `etcdctl rule` and `etcdctl config` need; none of them shows the member's data. */
 static bool is_answered_early(enum api_method_id id)
 {
     return id == API_METHOD_MEMBER_LIST || id == API_METHOD_CLIENT_LIST ||
@@ -141,13 +146,14 @@ static enum api_error check_call(const struct grpc_call *call)
     return API_OK;
 }
 
-/* For calls that have not asked the node, and those whose end it does not see. */
+/* Reports the end of a call to the accounting. This is needed for calls that never reached the node, and for
+ * those whose end the node does not see. */
 static void account_for_end(struct grpc_call *call, enum grpc_code code, struct bytes text)
 {
     const struct service_method *method = service_method_of(call);
     struct accounting_end end = {.method = method->id, .code = code, .text = text};
     struct node_identity identity = {0};
-    /* A handler that never asks the node is audited, too. */
+    /* A successful call needs an audit line even if its handler never asked the node. */
     enum api_audit audit = api_method(method->id)->audit;
     bool needs_line = code == GRPC_OK && (audit == API_AUDIT_READ || audit == API_AUDIT_CHANGE);
     if (grpc_call_is_marked(call) || needs_line) {
@@ -179,12 +185,14 @@ void service_intercept(struct grpc_call *call)
     }
 }
 
-/* Any user may read a report, and other errors than the fixed ones can hold a key or a name. */
+/* Counts a refused call in the member's report. Only errors with fixed texts are recorded, because any user
+ * may read the report, and other texts can hold a key or a name. */
 static void note_refusal(const struct grpc_call *call, enum grpc_code code, struct bytes text)
 {
     static const char too_large[] = "grpc: received message larger than max";
     enum api_error known = api_error_by_text(text);
-    if (api_error_is_of_rule(known)) return; /* the rule counts it, and it is no trouble of the member */
+    /* the rule counts its own refusals, which are no problem of the member */
+    if (api_error_is_of_rule(known)) return;
     if (known != API_OK)
         conditions_add_refusal(grpc_call_method(call)->name, code, api_error_text(known));
     else if (bytes_starts_with(text, bytes_from_string(too_large)))

@@ -30,8 +30,9 @@ struct service_context {
     struct engine *engine;
     struct backend *backend; /* for reads and defragmentation only */
     const struct logger *logger;
-    atomic_uint snapshots, defragments; /* number in progress */
-    atomic_bool is_open;                /* until then, only the connections of net/early_probe.h get here */
+    atomic_uint snapshots, defragments; /* numbers of snapshots and defragmentations in progress */
+    /* the member serves clients; until then, only connections of net/early_probe.h get here */
+    atomic_bool is_open;
     struct call_observer *observer;
     struct accounting *accounting;
     struct tracer *tracer; /* NULL: calls are not traced */
@@ -51,7 +52,9 @@ struct service_context {
 struct service_method {
     enum api_method_id id;
     bool is_asked_of_node;    /* service_unary_message submits the request as `operation` */
-    bool answers_while_unfit; /* for the others; see node_answers_while_unfit */
+    /* An unfit member still answers this method. If is_asked_of_node is set, node_answers_while_unfit decides
+     * instead. */
+    bool answers_while_unfit;
     enum node_operation operation;
     struct grpc_method callbacks; /* set only the callbacks; the rest comes from methods.def */
 };
@@ -66,7 +69,8 @@ extern const struct service_method service_kv_methods[], service_watch_methods[]
 /* The method of a call. */
 const struct service_method *service_method_of(const struct grpc_call *call);
 
-/* The encoded request of a call of Authenticate, without its password; empty if it has not come that far. */
+/* Returns the encoded request of an Authenticate call, without its password. Empty if the call has not yet
+ * made a request to the node. */
 struct bytes service_auth_request(const struct grpc_call *call);
 
 /* Passes a watch response to its stream. The engine's on_watch; node thread. */
@@ -87,7 +91,8 @@ void service_observe(struct grpc_call *call, enum grpc_code code, struct bytes t
 void service_unary_message(struct grpc_call *call, struct bytes message);
 void service_unary_cancel(struct grpc_call *call);
 void service_unary_begin(struct grpc_call *call);
-/* Submits a request that was decoded and admitted. Both forms of it lie in the call's arena. */
+/* Submits a request that was decoded and admitted. `message` and its encoding `raw` must be in the call's
+ * arena. */
 void service_unary_start(struct grpc_call *call, const void *message, struct bytes raw);
 
 #define SERVICE_ASKS_NODE(method_, operation_)                                                               \
@@ -100,7 +105,8 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
 
 /* Ends the call with one of etcd's errors. */
 void service_refuse(struct grpc_call *call, enum api_error error);
-/* Ends it with the error of this request to the node. No earlier request of the call may have changed anything. */
+/* Ends the call with the error of this request to the node. No earlier request of the call may have changed
+ * anything. */
 void service_fail(struct grpc_call *call, const struct node_request *request);
 /* Returns an error if the node is overloaded. */
 enum api_error service_admit(struct grpc_call *call);

@@ -38,7 +38,7 @@
 
 enum { REQUEST_NAME = 1, REQUEST_PASSWORD = 2, RESPONSE_TOKEN = 2 };
 
-/* State of one of these three calls; lives in the call's arena. */
+/* The state of a UserAdd, UserChangePassword or Authenticate call. It is allocated in the call's arena. */
 struct auth_call {
     struct service_context *service;
     struct grpc_call *call; /* owns a reference until `end` */
@@ -49,7 +49,7 @@ struct auth_call {
     struct bytes password; /* erased at the end */
     bool is_hashed;        /* the request has the hash of `password` */
     struct buf hash;       /* the new hash, or the one to compare with */
-    bool is_good;          /* result of the helper */
+    bool is_good; /* the helper thread's hashing, comparison or signing has succeeded */
     bool is_decoy;         /* the user does not exist; the time of the response must not reveal that */
     uint64_t revision;     /* revision of users and roles when the hash was read */
     struct blob *response;
@@ -166,8 +166,9 @@ static void on_job_done(struct helper_job *job)
         auth->helped(auth);
 }
 
-/* Runs `run` on a helper thread and continues with `helped`. Hosts take turns, within a host its programs, then the
- * names that they ask for, and then their connections. Whether a user exists makes no difference. */
+/* Runs `run` on a helper thread and continues with `helped`. Jobs are queued fairly: first by host, then by
+ * program, then by the user name that they ask for, and then by connection. Whether that user exists makes no
+ * difference. */
 static void help(struct auth_call *auth, void (*run)(struct auth_call *auth),
                  void (*helped)(struct auth_call *auth))
 {

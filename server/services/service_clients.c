@@ -4,7 +4,8 @@
 
 #include "server/services/control_call.h"
 
-/* It affects only this member, and clients connect again, so provisional consent is enough. */
+/* Starts a ClientKill even if this member's users may be out of date. It affects only this member, and
+ * clients reconnect, so provisional consent (rules/consent.h) is enough. */
 static void start_kill(struct grpc_call *call, const void *request, struct bytes raw, bool are_users_current)
 {
     (void)are_users_current;

@@ -228,7 +228,8 @@ static void leader_changed(struct contender *contender, const void *response)
             restart_observation(contender);
             return;
         }
-        watch->header->revision = watch->events[i]->kv->mod_revision; /* a response may have several */
+        /* one response may hold events of several revisions */
+        watch->header->revision = watch->events[i]->kv->mod_revision;
         send_leader(contender, watch->header, watch->events[i]->kv);
     }
 }
@@ -239,7 +240,8 @@ static void follow(struct contender *contender, Etcdserverpb__ResponseHeader *he
     contender_watch(contender, message_bytes(kv->key), BYTES_EMPTY, header->revision + 1, leader_changed);
 }
 
-/* Without a leader: the first put under the prefix is the new leader. */
+/* Handles watch events while the election has no leader: the first key put under the prefix is the new
+ * leader. */
 static void first_key_put(struct contender *contender, const void *response)
 {
     const Etcdserverpb__WatchResponse *watch = response;

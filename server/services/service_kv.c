@@ -20,9 +20,9 @@
 #include "rpc.pb-c.h"
 
 enum {
-    FIRST_PART = 10, /* keys */
-    /* Wanted size in bytes. After a part of less than half this size the number of keys is doubled. The node
-     * ends a part early when its keys turn out to be large. */
+    FIRST_PART = 10, /* the most keys in the first part */
+    /* The target size of a part, in bytes. After a part of less than half this size, the number of keys is
+     * doubled. The node ends a part early when its keys turn out to be large. */
     PART_SIZE = 1536 * 1024,
     FIELD_RANGE_RESPONSE = 1,
     FIELD_HEADER = 1,
@@ -33,7 +33,7 @@ enum {
 };
 
 struct stream {
-    struct grpc_call *call; /* a reference */
+    struct grpc_call *call; /* the stream holds a reference to it */
     struct rpc rpc;
     struct rate_limit rate_limit;
     struct loop_timer delay; /* set while the response waits for the client's allowance */
@@ -69,7 +69,8 @@ static void free_when_over(struct stream *stream)
     free(stream);
 }
 
-/* Takes over the reference to the blob. */
+/* Parses one blob of the node's response and adds its keys to `part`. Takes over the reference to the
+ * blob. */
 static void add_blob(struct part *part, struct blob *blob)
 {
     struct wire_reader reader = wire_reader_of(blob_bytes(blob));
@@ -93,7 +94,7 @@ static void read_part(struct part *part, struct node_request *answer)
 {
     struct blob_list *rest = &answer->response_rest;
     *part = (struct part){.kvs = mem_alloc((rest->count + 3) * sizeof(*part->kvs))};
-    part->blob_count = 1; /* the first one is for the beginning of the message */
+    part->blob_count = 1; /* kvs[0] is kept free for the beginning of the message */
     add_blob(part, answer->response);
     for (size_t i = 0; i < rest->count; i++) add_blob(part, rest->items[i]);
     rest->count = 0;
@@ -107,7 +108,7 @@ static struct grpc_part part_of_buf(struct buf *text)
     return part;
 }
 
-/* Returns the number of bytes that are not sent yet. */
+/* Sends a part to the client. Returns the number of bytes that are still queued on the call. */
 static size_t send_part(struct stream *stream, struct part *part, bool is_last)
 {
     struct buf front = {0}, end = {0};
@@ -209,7 +210,8 @@ static void on_answer(struct rpc *rpc)
         blob_unref(answer->response);
         blob_list_deinit(&answer->response_rest);
         stream->is_waiting = grpc_call_is_live(stream->call);
-        if (stream->is_waiting) grpc_call_wait_for_room(stream->call); /* then this part is read again */
+        /* this part is read again once there is room */
+        if (stream->is_waiting) grpc_call_wait_for_room(stream->call);
     } else {
         goes_on = send_on(stream);
     }

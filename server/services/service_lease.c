@@ -20,13 +20,15 @@
  * full, and while the client does not read. Among many busy streams, it also waits for its turn (message_budget.h). */
 
 enum {
-    WINDOW_MAX = 4096,   /* enough for 10 000 renewals a second if each takes 400 ms */
-    LOOP_WINDOW = 16384, /* is divided among the streams of a loop that wait for results */
+    /* the most pending renewals per stream; enough for 10 000 a second if each takes 400 ms */
+    WINDOW_MAX = 4096,
+    LOOP_WINDOW = 16384, /* pending renewals per I/O loop, divided among its busy streams */
     WINDOW_MIN = 16,
     STREAMS_MANY = 64,
 };
 
-/* Not in the call's arena, because a stream may live for years and that arena never shrinks. */
+/* One pending renewal. It is not in the call's arena, because a stream may live for years and that arena
+ * never shrinks. */
 struct renewal {
     struct rpc rpc;
     Etcdserverpb__LeaseKeepAliveRequest request;
@@ -34,18 +36,20 @@ struct renewal {
     bool is_done;
 };
 
-/* Lies in the call's arena. Each renewal holds a reference to the call. */
+/* The state of a LeaseKeepAlive stream, allocated in the call's arena. Each renewal holds a reference to the
+ * call. */
 struct renewal_stream {
     struct grpc_call *call;
-    STAILQ_HEAD(, renewal) window; /* oldest first */
+    STAILQ_HEAD(, renewal) window; /* the pending renewals, oldest first */
     size_t count;
-    size_t *busy_streams; /* of this loop: those whose window is not empty */
+    size_t *busy_streams; /* the number of this loop's streams that have pending renewals */
     struct message_budget_waiter waiter;
     struct rate_limit rate_limit;
     struct node_identity identity;
-    int64_t identified_at;    /* seconds since 1970 */
+    int64_t identified_at; /* when the token was last verified, in seconds since 1970 */
     bool has_last_request;    /* the client has closed its half, or has sent `undecodable` */
-    struct bytes undecodable; /* ends the call when its turn comes */
+    /* a malformed request, which ends the call once all earlier ones are answered */
+    struct bytes undecodable;
 };
 
 static bool accepts_more(const struct renewal_stream *stream)
@@ -93,7 +97,8 @@ static void renewal_done(struct rpc *rpc)
     grpc_call_unref(call);
 }
 
-/* A signed token expires at a full second. Verifying it for each renewal would cost more than the rest. */
+/* Verifies the stream's signed token again, at most once a second. A token expires at a full second, and
+ * verifying it for each renewal would cost more than the renewal itself. */
 static void notice_expired_token(struct renewal_stream *stream)
 {
     struct node_identity identity;

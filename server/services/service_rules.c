@@ -8,7 +8,7 @@
 #include "server/rules/rules.h"
 #include "server/services/control_call.h"
 
-/* In the call's arena. It holds a reference to the call. */
+/* The state of one call, allocated in the call's arena. It holds a reference to the call. */
 struct rules_call {
     struct rpc
         rpc; /* must be first: call_observer and the audit log read the call's context as a struct rpc */
@@ -38,8 +38,9 @@ static void reply(struct loop *loop, struct loop_task *task)
     grpc_call_unref(call);
 }
 
-/* Entries may have been applied since the permission was checked. A provisional change is tied to the users of this
- * moment, so it is these that must allow it. */
+/* Decides whether the change is final, provisional or refused. The caller's role is checked again, because
+ * entries may have been applied since the first check, and a provisional change is tied to the users as they
+ * are now. */
 static enum consent consent_of(const struct rules_call *asked, struct node *node, struct auth_state users)
 {
     const struct node_identity *identity = &asked->rpc.request.identity;
@@ -124,7 +125,8 @@ static void on_change(struct grpc_call *call, struct bytes message)
     control_call_begin(call, message, start_change);
 }
 
-/* Unlike other calls, these are taken however many tasks wait for the node: they are the remedy for that. */
+/* A row for a method of this service. Unlike other calls, these are admitted however many tasks wait for the
+ * node, because traffic rules are the remedy for such overload. */
 #define RULES(method, on_message_)                                                                           \
     {                                                                                                        \
         .id = API_METHOD_##method, .is_asked_of_node = true, .operation = NODE_ASK_OBSERVER, .callbacks = {  \

@@ -147,7 +147,7 @@ static void on_delay_over(struct loop *loop, struct loop_timer *timer)
     on_answer(&CONTAINER(timer, struct unary, delay)->rpc);
 }
 
-/* ---- the trial of a write ---- */
+/* ---- measuring a write's response with a trial read ---- */
 
 /* Whether a write's response could exceed the size limits, so that a trial read must measure it. A single key is
  * always allowed. */

@@ -36,49 +36,50 @@
 #include "rpc.pb-c.h"
 
 enum {
-    REQUEST_BYTES = 16,        /* of a short request, to estimate how many wait */
-    REQUEST_ARENA_BYTES = 448, /* enough for its task and its decoded form */
+    REQUEST_BYTES = 16, /* the size of a short request, for estimating how many requests wait */
+    REQUEST_ARENA_BYTES = 448, /* enough for a request's task and its decoded form */
     FEW_PARTS = 8,
-    EVENTS_PER_MESSAGE = 16, /* a longer response counts as several in the message budget */
+    EVENTS_PER_MESSAGE = 16, /* every this many events count as one more message in the message budget */
 };
 
-#define RESPONSE_TIME MILLISECOND /* by which each merged response delays the report */
+#define RESPONSE_TIME MILLISECOND /* how much each merged response delays the report of sent bytes */
 #define REPORT_DELAY  (20 * MILLISECOND)
 
 struct sent {
     size_t bytes;
     int64_t events;
-    int64_t merged; /* responses with several revisions that did not come alone */
+    int64_t merged; /* responses that span several revisions and had further responses queued behind them */
 };
 
 struct session {
     struct engine *engine;
     struct loop *loop;
     struct grpc_call *call;         /* loop thread; NULL once the call has ended */
-    struct sent unreported;         /* loop thread; not reported to the node yet */
+    struct sent unreported; /* loop thread; what was sent, but not yet reported to the node */
     bool reporting;                 /* loop thread; a report is on its way */
-    struct sent report;             /* what that report says */
+    struct sent report; /* the contents of the report that is on its way */
     int64_t reported_at;            /* loop thread; when the last report left */
-    struct loop_timer report_timer; /* loop thread */
-    int64_t full_since;             /* loop thread; when the connection became full; 0: it is not */
-    uint64_t full_events;           /* number of events in the response that filled it */
+    struct loop_timer report_timer; /* loop thread; fires when a delayed report is due */
+    int64_t full_since; /* loop thread; when the connection's send buffer became full; 0: it is not full */
+    uint64_t full_events; /* number of events in the response that filled the send buffer */
 
     struct watch_stream *stream; /* node thread */
     struct accounting_stream account;
     int64_t pending;           /* node thread; events that were passed on, but not reported as sent */
-    metric_gauge *all_pending; /* the sum for all sessions */
+    metric_gauge *all_pending; /* the sum of `pending` over all sessions */
     struct mailbox messages;   /* struct watch_message, from the node to the loop */
     struct mail *taken, **end; /* loop thread; messages from the mailbox that were not sent yet */
-    struct message_budget_waiter waiter; /* loop thread; waits to send them, or to receive more requests */
-    bool is_paused;                      /* loop thread; it waits to receive more requests */
-    size_t reserved;                     /* loop thread; requests that it may receive without counting them */
-    uint64_t requests;                   /* loop thread; received so far */
+    /* loop thread; waits for a turn to send `taken`, or to receive more requests */
+    struct message_budget_waiter waiter;
+    bool is_paused; /* loop thread; receiving requests is paused */
+    size_t reserved; /* loop thread; requests that are already counted in the message budget */
+    uint64_t requests; /* loop thread; number of requests received so far */
     struct loop_timer
-        pace; /* loop thread; set while it receives no requests, because a rule throttles its watches */
+        pace; /* loop thread; armed while requests are paused because a rule throttles the stream's watches */
 
     struct rate_limit rate_limit;
     struct loop_timer
-        delay; /* loop thread; set while the first of `taken` waits for the allowance or the pace */
+        delay; /* loop thread; armed while the first message of `taken` waits for a throttle */
 
     struct engine_task open, delivered, close;
     struct loop_task wake, reported, closed;
@@ -99,7 +100,8 @@ static int64_t events_in(const struct watch_message *message)
     return message->kind == WATCH_EVENTS ? (int64_t)message->part_count : 0;
 }
 
-/* Only the node's thread writes the gauge, which saves a locked addition for each message. */
+/* Adds to the counts of unsent events. Only the node's thread writes the gauge, so a plain store replaces an
+ * atomic addition for each message. */
 static void add_pending(struct session *session, int64_t events)
 {
     session->pending += events;
@@ -154,8 +156,8 @@ void service_watch_on_message(void *context, struct watch_message *message)
 
 /* ---- loop thread ---- */
 
-/* Nothing waits for the report of a few events, so it need not cost a run of the node each time. Many bytes are
- * reported at once, before the window is full. */
+/* Returns when to report the sent bytes to the node. Nothing waits for the report of a few events, so that
+ * report is delayed, to save runs of the node. Many bytes are reported at once, before the window is full. */
 static int64_t report_time(const struct session *session)
 {
     int64_t latest = session->reported_at + REPORT_DELAY;
@@ -225,7 +227,8 @@ static void observe(struct session *session, enum watch_message_kind kind, int64
     }
 }
 
-/* Small events are copied behind the head, which costs less than passing each on by itself. */
+/* Sends a response as one blob. For small events, copying them behind the head costs less than passing each
+ * on separately. */
 static void send_joined(struct grpc_call *call, const struct watch_message *message)
 {
     struct blob *whole = blob_new(message->size);
@@ -279,7 +282,8 @@ static void send_first(struct session *session)
     watch_message_free(message);
 }
 
-/* Returns false if the first message has to wait for the allowance. What a closed stream has read is paid, too. */
+/* Charges the first queued message to the client's allowance, if its events were read from the store. Returns
+ * false if the message has to wait. Messages of a closed stream are charged too. */
 static bool pay_first(struct session *session)
 {
     const struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
@@ -291,8 +295,9 @@ static bool pay_first(struct session *session)
     return delay == 0;
 }
 
-/* Returns false if the first message has to wait for a rule. A client may open a new stream for each watch, so the
- * answer to a stream's only request is itself kept back. */
+/* Applies a throttle's delay on creating watchers, normally by pausing the stream's requests. Returns false
+ * if the first queued message has to wait instead. That happens to the answer to a stream's only request,
+ * because a client may open a new stream for each watch. */
 static bool pace_first(struct session *session)
 {
     const struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
@@ -330,7 +335,8 @@ static void on_delay_over(struct loop *loop, struct loop_timer *timer)
     send_messages(CONTAINER(timer, struct session, delay));
 }
 
-/* Only `wake` may empty the mailbox: the next message posts it again. */
+/* Moves the mailbox's messages to `taken`, and sends them. Only the `wake` task may empty the mailbox,
+ * because the next message then posts that task again. */
 static void take_messages(struct loop *loop, struct loop_task *task)
 {
     struct session *session = CONTAINER(task, struct session, wake);

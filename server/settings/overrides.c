@@ -11,12 +11,12 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-enum { MARKS_MAX = 32 }; /* for each setting, since removed members leave theirs behind */
+enum { MARKS_MAX = 32 }; /* the most marks kept for each setting, since removed members leave theirs behind */
 
-/* One for each row of `changeables`. */
+/* The override of one setting. There is one for each row of `changeables`. */
 struct override {
-    const char *text;    /* NULL: the member's own value counts */
-    const char *ignored; /* why, although there is an override; or NULL */
+    const char *text; /* the overriding value; NULL: the member's own value applies */
+    const char *ignored; /* why an existing override is ignored, or NULL */
     struct register_edit edit;
     int64_t expires_at;
 };
@@ -61,7 +61,8 @@ static const char *register_name(const struct changeable *changeable, struct are
     return arena_printf(arena, "setting/%s", changeable->name);
 }
 
-/* The rows have been checked. */
+/* Returns `own` with the overrides in `rows` applied. Errors are ignored, because the rows have been
+ * checked. */
 static struct options options_with(const struct options *own, const struct override *rows,
                                    struct arena *arena)
 {
@@ -118,7 +119,7 @@ void overrides_mark_edits(struct overrides *overrides, struct registers *registe
     registers_set_note(registers, arena_take_text(arena, &note));
 }
 
-/* ---- following the registers ---- */
+/* ---- reading and applying overrides ---- */
 
 static struct override read_row(const struct overrides *overrides, const struct changeable *changeable,
                                 const struct registers *registers)
@@ -190,7 +191,8 @@ void overrides_apply(struct overrides *overrides)
     enum log_level level;
     if (logging_parse_level(current.log_level, &level)) logging_set_level(level);
 
-    /* Other threads keep their copy for longer than the arena lasts. */
+    /* Put back the member's own strings: overridden ones are in the arena, and other threads keep their copy
+     * of the options for longer than that lasts. */
     current.log_level = own->log_level;
     current.auto_compaction_mode = own->auto_compaction_mode;
     current.auto_compaction_retention = own->auto_compaction_retention;
@@ -202,7 +204,7 @@ void overrides_apply(struct overrides *overrides)
 
 /* ---- requests ---- */
 
-/* Some changes, and what they would lead to. */
+/* Requested changes of settings, and the overrides and options that would result. */
 struct plan {
     Cetcdpb__SettingChange *const *changes;
     size_t count;

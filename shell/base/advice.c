@@ -40,7 +40,7 @@ bool word_is_listed(const char *list, struct bytes word, bool in_any_case)
     return false;
 }
 
-/* Names that users of psql, redis-cli, sh and etcd's version 2 know. */
+/* Commands that users of psql, redis-cli, sh and etcd v2 may type, and what to use instead. */
 static const struct {
     const char *typed;
     const char *instead;

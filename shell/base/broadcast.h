@@ -13,7 +13,7 @@
 struct broadcast_options {
     enum client_rpc rpc; /* a method whose response begins with a header */
     const ProtobufCMessage *request;
-    int64_t timeout;              /* for each of the two rounds */
+    int64_t timeout; /* the time limit for each of the two rounds */
     bool only_given;              /* skip the second round */
     bool asks_past_unimplemented; /* make the second round even if the endpoints lack the method */
 };
@@ -31,13 +31,14 @@ struct broadcast {
     const char **endpoints;
     size_t failure_count;
     struct broadcast_failure *failures;
-    const Etcdserverpb__MemberListResponse *members; /* NULL: unknown */
+    const Etcdserverpb__MemberListResponse *members; /* the cluster's member list; NULL: unknown */
 };
 
 /* Blocks until both rounds end. The result has at least one response or failure. */
 struct broadcast broadcast_call(struct blocking_client *client, const struct broadcast_options *options,
                                 struct arena *arena);
-/* The cause of a failure, for a method that needs the root role. `too_old` is for members that lack the method. */
+/* Returns the text to show for a failure of a method that needs the root role. `too_old` is the text for a
+ * member that lacks the method. */
 const char *broadcast_explain(const struct broadcast_failure *failure, const char *too_old);
 /* The member's name, or else its id. */
 const char *broadcast_member_name(const struct broadcast *broadcast, uint64_t id, struct arena *arena);

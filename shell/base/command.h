@@ -25,7 +25,7 @@ struct command_path {
 /* One parsed command line. It is valid as long as the arena of the shell's current command. */
 struct invocation {
     const struct command *command;
-    const char *path; /* "lease grant" */
+    const char *path; /* the command's full name, such as "lease grant" */
     struct flag_set flags;
     struct words words; /* positional arguments */
     struct words typed; /* the whole line, without the program */
@@ -39,28 +39,34 @@ enum command_property {
     COMMAND_SUPPORTS_DRY_RUN = 4, /* writes only through shell_call or a plan, so a dry run may run it */
     COMMAND_NO_ABBREVIATION =
         8, /* is never abbreviated, so that abbreviations of older commands stay unique */
-    COMMAND_FINDS_CLUSTER = 16,    /* without endpoints, it takes the current context or the local member */
+    COMMAND_FINDS_CLUSTER = 16, /* if no endpoints are given, uses the current context or the local member */
     COMMAND_ONLY_READS = 32,       /* changes nothing in a cluster, so etcdtop --read-only allows it */
     COMMAND_TAKES_SECRETS = 64,    /* its words may hold a password, so it stays out of histories */
-    COMMAND_NEEDS_TERMINAL = 128,  /* reads what is typed, or runs a program that may */
+    COMMAND_NEEDS_TERMINAL = 128, /* reads from the terminal, or runs a program that may */
     COMMAND_IS_LOCAL = 256,        /* does not connect, whatever its options say */
-    COMMAND_CHANGES_CLUSTER = 512, /* in a session, the following commands go to the context that it names */
-    COMMAND_NEEDS_JOURNAL = 1024,  /* a file with this command must remember its changes */
-    COMMAND_ASKS = 2048, /* on a terminal also as a one-shot command, which those of etcd never do */
+    /* in a session, later commands go to the context that this command names */
+    COMMAND_CHANGES_CLUSTER = 512,
+    /* a script with this command must record its changes, so that they can be undone */
+    COMMAND_NEEDS_JOURNAL = 1024,
+    /* Asks for confirmation on a terminal even as a one-shot command, which etcd's own commands never do. */
+    COMMAND_ASKS = 2048,
     COMMAND_LOSES_ABBREVIATION =
-        4096, /* etcd 3.6 lacks it, so an abbreviation that also fits another command means that one */
+        /* The command is not in etcd 3.6, so an abbreviation that also fits another command means that other
+         * command. */
+        4096,
     COMMAND_DEFAULTS_TO_HELP =
-        8192, /* a group of etcd's, which without a known command prints its help and succeeds */
-    COMMAND_NEEDS_OURS = 16384, /* the original etcd lacks its methods, so the help marks it */
-    /* It may wait or work for minutes, and leaves nothing to undo. So it can run beside other commands. */
+        8192, /* A command group of etcd: without a known subcommand, it prints its help and succeeds. */
+    COMMAND_NEEDS_OURS = 16384, /* needs methods that the original etcd lacks, so the help marks it */
+    /* The command may wait or work for minutes, and leaves nothing to undo. So it can run beside other
+     * commands. */
     COMMAND_TAKES_LONG = 32768,
 };
 
-/* What one line does. */
+/* The properties and password prompts of one command line, given its words and flags. */
 struct command_traits {
     unsigned properties;
-    size_t logins;        /* passwords that it asks for to log in, besides that of --user */
-    size_t new_passwords; /* lines that it reads for a user's new password */
+    size_t logins; /* passwords that the line asks for to log in, besides that of --user */
+    size_t new_passwords; /* input lines that are read for a user's new password */
 };
 
 /* Returns the command's traits, as modified by the line's words and flags. With --dry-run, any command only reads. */
@@ -80,13 +86,13 @@ enum word_kind {
     WORD_VALUE,
     WORD_TTL,
     WORD_REVISION,
-    WORD_PROGRAM, /* and the words after it are the program's */
+    WORD_PROGRAM, /* a program to run; the words after it are its arguments */
 };
 
 enum { COMMAND_WORDS_MAX = 4 };
 
-/* The jobs by which the help is sorted, in its order. Each top-level command has one. A command in a group has one if
- * it is common enough for a row of its own. */
+/* The topics by which the help is sorted, in their order. Each top-level command has a topic. A command in a
+ * group has one if it is common enough for a row of its own. */
 enum command_topic {
     TOPIC_NONE,
     TOPIC_KEYS,
@@ -98,19 +104,20 @@ enum command_topic {
     TOPIC_MEMBERS,
     TOPIC_ACCESS,
     TOPIC_LEASES,
-    TOPIC_RESTORE, /* from here on, etcdutl's */
+    TOPIC_RESTORE, /* this topic and the following ones are etcdutl's */
     TOPIC_REPAIR,
     TOPIC_CERTIFICATES,
     TOPIC_FILES,
-    TOPIC_OTHER, /* of both */
+    TOPIC_OTHER, /* for both etcdctl and etcdutl */
     COMMAND_TOPICS,
 };
 
-/* Where a command reads its prefix or source. operand.h converts the other spellings. */
+/* Which word or flag gives a command its prefix or source. operand.h converts the other spellings to that
+ * one. */
 enum command_operand {
     OPERAND_NONE,
     OPERAND_PREFIX_WORD,
-    OPERAND_PREFIX_TARGET, /* the word prefix:KEY */
+    OPERAND_PREFIX_TARGET, /* a positional word of the form prefix:KEY */
     OPERAND_SOURCE_WORD,
     OPERAND_SOURCE_FROM,
     OPERAND_SOURCE_DATA_DIR,
@@ -119,8 +126,9 @@ enum command_operand {
 /* What shell_invoke does with more words than a command's usage line has. */
 enum command_surplus {
     SURPLUS_REFUSED,
-    SURPLUS_WARNS,       /* etcd or an earlier release ignores them, so scripts may have them */
-    SURPLUS_LEFT_TO_RUN, /* which uses them, or refuses them with the text and status that scripts know */
+    SURPLUS_WARNS, /* warns of them; etcd or an earlier release ignores them, so scripts may have them */
+    /* passes them to `run`, which uses them, or refuses them with the text and status that scripts know */
+    SURPLUS_LEFT_TO_RUN,
 };
 
 struct command {
@@ -132,12 +140,12 @@ struct command {
         *wrong_count; /* the error for more or fewer words than `usage` has, in place of `surplus`; or NULL */
     const char *summary;
     const char *description;      /* further text, or NULL */
-    const char *examples;         /* lines without the program's name, and # comments; groups have none */
+    const char *examples; /* example lines without the program's name, and # comments; groups have none */
     const struct flag *flags;     /* own flags, or NULL */
     const struct flag *inherited; /* for groups: flags of all children, or NULL */
     const struct command *const *children; /* for groups; NULL terminated */
-    /* Finds what is wrong with the line itself: before `run`, and before a script begins. Returns NULL if nothing is.
-     * May be NULL. */
+    /* Validates the line itself, before `run` and before a script begins. Returns an error text, or NULL if
+     * the line is valid. May be NULL. */
     const char *(*check)(const struct invocation *line);
     int (*run)(struct shell *shell, const struct invocation *line);
     enum command_topic topic;
@@ -147,7 +155,8 @@ struct command {
     void (*refine)(const struct invocation *line, struct command_traits *traits);
     enum word_kind takes[COMMAND_WORDS_MAX]; /* kinds of the positional words, in order */
     size_t range_end;                        /* the index of the word that ends a range of keys; 0: none */
-    const char *const *variables; /* that it reads besides those of flags; NULL terminated, or NULL */
+    /* Environment variables that the command reads besides those of its flags; NULL terminated, or NULL. */
+    const char *const *variables;
 };
 
 /* "etcdctl" with all its commands. */
@@ -174,16 +183,17 @@ enum command_outcome { COMMAND_PARSED, COMMAND_WANTS_HELP, COMMAND_BAD_FLAG, COM
 enum command_outcome command_read(const struct command *root, const struct words *words,
                                   const struct flag_set *defaults, struct arena *arena,
                                   struct invocation *line);
-/* The same for etcdctl. Returns false, with line->command NULL, unless the words run a command. */
+/* Like command_read, for etcdctl's commands. Returns false, with line->command NULL, unless the words run a
+ * command. */
 bool command_parse(const struct words *words, struct arena *arena, struct invocation *line);
 /* The child with this name, or the only one that it abbreviates. NULL if there is none. */
 const struct command *command_child(const struct command *parent, struct bytes name);
-/* `unknown command "x" for "etcdctl"` with suggestions. */
+/* Writes `unknown command "x" for "etcdctl"`, with suggestions. */
 void command_explain_unknown(struct buf *out, const struct command *root, struct bytes name);
 /* The number of letters in which two names differ (Levenshtein distance, ignoring case). SIZE_MAX for long
  * names. */
 size_t command_distance(const char *a, struct bytes b);
-/* "lease grant": the names below the root, separated by blanks. */
+/* Returns the names below the root, separated by blanks, such as "lease grant". */
 const char *command_path_text(const struct command_path *path, struct arena *arena);
 /* The numbers of positional words that the command's usage line asks for and allows. */
 size_t command_words_least(const struct command *command);

@@ -7,15 +7,17 @@
 
 /* ---- flags ---- */
 
-/* Whether the flag's name says that its value has a secret. Other values may be keys, which stay as they are. */
+/* Whether this flag's value holds a secret, judged by the flag's name. Values of other flags may be keys, and
+ * are never masked. */
 static bool has_secret(const char *option, struct arena *arena)
 {
     const char *const sample = "name:word word";
     return strcmp(secret_mask_word(arena, option, sample), sample) != 0;
 }
 
-/* Whether the flag is --user or --password, also with a prefix such as "dest-", and the command cannot ask for that
- * password: beside a password, a colon is part of the user's name, but without one it would end the name. */
+/* Whether `name` is --user or --password, perhaps with a prefix such as "dest-", and the password flag must
+ * stay in the text. That is so if the user's name has a colon: without a password flag, the colon would be
+ * read as the start of a password. */
 static bool needs_password(const struct flag_set *flags, const char *name, struct arena *arena)
 {
     const char *dash = strrchr(name, '-');
@@ -26,7 +28,8 @@ static bool needs_password(const struct flag_set *flags, const char *name, struc
            password->string[0] != 0 && strchr(user->string, ':') != NULL;
 }
 
-/* Returns the value of a flag that has a secret, or NULL if nothing is left of it. */
+/* Returns a flag's value with its secret removed or masked, or NULL if the flag is to be left out
+ * entirely. */
 static const char *without_secret(const struct flag_set *flags, const struct flag_value *value,
                                   const char *option, struct arena *arena)
 {
@@ -40,7 +43,8 @@ static const char *without_secret(const struct flag_set *flags, const struct fla
                : masked;
 }
 
-/* Writes a list as comma-separated values. Its items are endpoints and paths, and a URL may have a login. */
+/* Writes a list as comma-separated values. Its items are endpoints and paths; a login within a URL is
+ * masked. */
 static void append_list(struct buf *out, const struct flag_value *value, struct arena *arena)
 {
     for (size_t i = 0; i < value->list_size; i++) {
@@ -79,12 +83,13 @@ const char *command_text_flag(const struct flag_set *flags, const struct flag_va
 struct bytes command_text_word(const struct invocation *line, size_t index, struct arena *arena)
 {
     const struct words *words = &line->words;
-    /* The command's own row, because a flag may add this property, and then the secret is in that flag. */
+    /* Cut the password off a NAME:PASSWORD word. Test the command's own properties and not the line's traits:
+     * if a flag adds this property, the secret is in that flag. */
     if ((line->command->properties & COMMAND_TAKES_SECRETS) != 0)
         return bytes_before(words->items[index], ':');
     if ((invocation_traits(line).properties & COMMAND_NEEDS_TERMINAL) == 0) return words->items[index];
 
-    /* The arguments of a program may be anything. */
+    /* The line may run a program, whose arguments can hold any secret, so mask what looks like one. */
     const char *word = word_string(words, index);
     const char *masked = secret_mask_word(arena, index > 0 ? word_string(words, index - 1) : "", word);
     return strcmp(masked, word) == 0 ? words->items[index] : bytes_from_string(masked);
@@ -97,7 +102,7 @@ static bool is_like_flag(const char *word)
 
 size_t command_text_separator(const struct invocation *line)
 {
-    /* operand.h may have moved one of the separated words to a flag. */
+    /* There may be fewer words than followed "--", because operand.h may have moved one of them to a flag. */
     size_t count = 0, separated = line->flags.separated.count;
     size_t own = line->words.count > separated ? line->words.count - separated : 0;
     while (count < own && !is_like_flag(word_string(&line->words, count))) count++;
@@ -106,7 +111,8 @@ size_t command_text_separator(const struct invocation *line)
 
 /* ---- the whole line ---- */
 
-/* A session replaces variables and `commands` between double quotes, unless their signs are written as escapes. */
+/* Quotes a word for the interactive shell. `$` and backticks are written as escapes, because that shell
+ * expands variables and commands between double quotes. */
 static void quote_for_session(struct buf *out, struct bytes word)
 {
     struct buf quoted = {0};

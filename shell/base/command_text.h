@@ -1,16 +1,16 @@
 /* command_text: writes a parsed command line back as text, for a user to run. There is no I/O here.
  *
- * Parsing the text gives the same invocation, but for its secrets (base/secret.h). A password is left out, so that the
- * command asks for it. A secret that it cannot ask for is masked. */
+ * Parsing the text gives the same invocation, except for its secrets (base/secret.h). A password is left out,
+ * so that the command asks for it. A secret that the command cannot ask for is masked. */
 #ifndef SHELL_BASE_COMMAND_TEXT_H
 #define SHELL_BASE_COMMAND_TEXT_H
 
 #include "shell/base/command.h"
 
-/* Who reads the text. */
+/* Which shell the text is quoted for. */
 enum command_reader {
-    COMMAND_FOR_BASH,    /* the text begins with the name of the route's root; no word may have a zero byte */
-    COMMAND_FOR_SESSION, /* line.h */
+    COMMAND_FOR_BASH, /* the text begins with the program's name; no word may have a zero byte */
+    COMMAND_FOR_SESSION, /* the interactive shell's syntax (line.h) */
 };
 
 /* Appends the command with its words and the flags that were set. */

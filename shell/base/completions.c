@@ -23,7 +23,7 @@ void completions_add(struct completions *completions, struct bytes word)
         completions->count == 1 ? copy : bytes_of(copy.data, bytes_common_prefix(completions->common, copy));
 }
 
-/* ---- The next word of a command ---- */
+/* ---- the next word of a command ---- */
 
 /* The flag whose value is being typed, because the previous word is `--flag` or `-f`. */
 static const struct flag *open_flag(const struct flag_set *flags, const struct words *words)
@@ -71,7 +71,7 @@ struct next_word completions_next_word(const struct words *before, struct bytes 
     return next;
 }
 
-/* ---- Keys ---- */
+/* ---- completing keys ---- */
 
 /* The key up to the first slash after the typed text, or all of it. */
 static struct bytes segment_of(const struct completions *completions, struct bytes key)

@@ -17,7 +17,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* These variables are read by `watch` itself. */
 
 /* Options that determine where and how to connect. A line that has one of them gets its own client. */
 static const char *const connection_flags[] = {
@@ -85,7 +84,7 @@ static void print_debug(struct shell *shell, const struct flag_set *flags)
     buf_deinit(&text);
 }
 
-/* ---- Options ---- */
+/* ---- client options ---- */
 
 static const char *trimmed(const char *text, struct arena *arena)
 {
@@ -178,7 +177,8 @@ static int check_tls_files(struct shell *shell, const struct flag_set *flags,
     return status;
 }
 
-/* The user enters a password only once per session. */
+/* Returns the password that was entered earlier in this session for the user and context, or NULL. So a
+ * password has to be typed only once. */
 static const char *known_password(const struct shell *shell, const struct flag_set *flags, const char *user)
 {
     for (const struct shell_login *login = shell->logins; login != NULL; login = login->next)
@@ -228,7 +228,7 @@ static void read_login(struct shell *shell, const struct flag_set *flags, struct
     options->password = known_password(shell, flags, user);
     if (options->password != NULL) return;
     struct buf secret = {0};
-    /* In the dashboard, no command line above the prompt shows the user. */
+    /* In etcdtop, name the user in the prompt, because no command line above it shows the user. */
     shell_read_secret(shell,
                       shell->streams.ask != NULL ? arena_printf(shell->arena, "Password of %s: ", user)
                                                  : "Password: ",
@@ -258,7 +258,7 @@ int shell_set_format(struct shell *shell, const struct flag_set *flags)
     return SHELL_OK;
 }
 
-/* ---- Stored data ---- */
+/* ---- reading stored data instead of a cluster (--from) ---- */
 
 /* Turns --from PATH into the endpoint "file://PATH", and returns the path of such an endpoint; NULL: a cluster is
  * meant. A command may have a --from of its own, which hides the global one. */
@@ -289,7 +289,8 @@ struct error *shell_open_stored(struct shell *shell, const char *path, struct so
     return NULL;
 }
 
-/* Certificates and logins that the environment has for the cluster play no part. A slow disk is no reason to give up. */
+/* Prepares a command that reads stored data at `path`. Certificates and logins for a cluster are ignored. The
+ * default command timeout becomes an hour, because a slow disk is no reason to give up. */
 static int prepare_stored(struct shell *shell, const struct flag_set *flags, const char *path)
 {
     struct source *source = NULL;
@@ -304,7 +305,7 @@ static int prepare_stored(struct shell *shell, const struct flag_set *flags, con
     return status;
 }
 
-/* ---- The client ---- */
+/* ---- creating the client ---- */
 
 static void emit_log(void *context, const struct log_record *record)
 {
@@ -331,7 +332,8 @@ static int prepare(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = context_guard(shell, line, options);
     if (status != SHELL_OK) return status;
     read_login(shell, flags, options);
-    /* Without a password, the client does not log in. A single command goes on then, as that of etcd does. */
+    /* With an empty password, the client would not log in. Refuse that in the interactive shell; a one-shot
+     * command goes on, as etcd's does. */
     if (options->user != NULL && options->password[0] == 0 && shell->streams.manner == SHELL_INTERACTIVE &&
         !shell->interrupted)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: not logged in as %s", options->user);
@@ -341,7 +343,8 @@ static int prepare(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
     if (options->endpoint_count == 0)
         return shell_fail(shell, SHELL_BAD_CONNECTION, "etcdclient: no available endpoints");
-    /* In a session, the error messages are sufficient. */
+    /* Log the client's warnings only for a one-shot command or with --debug. In a session, the error messages
+     * are sufficient. */
     bool debug = flag_bool(flags, "debug");
     if (debug || shell->streams.manner == SHELL_ONE_SHOT) {
         struct logger *logger = arena_alloc(shell->arena, sizeof(*logger));
@@ -420,9 +423,10 @@ int shell_open_early(struct shell *shell, const struct invocation *line)
     return open_client(shell, line, shell->streams.manner == SHELL_ONE_SHOT);
 }
 
-/* ---- Sessions ---- */
+/* ---- sessions ---- */
 
-/* A password that the user has entered is valid for the whole session. */
+/* Stores the user and the entered password in the session's flags, so that they apply to the whole
+ * session. */
 static void keep_login(struct flag_set *flags, const struct client_options *options)
 {
     if (options->user == NULL || options->password == NULL || options->password[0] == 0) return;
@@ -430,7 +434,7 @@ static void keep_login(struct flag_set *flags, const struct client_options *opti
     flag_set_assign(flags, flag_find(flags, "password"), options->password, NULL);
 }
 
-/* The option "context" of a session names the context that it is in, however it got there. */
+/* Sets the session's "context" flag to the context that the session is in, however that was chosen. */
 static void keep_context(struct flag_set *flags, const struct shell_found *found)
 {
     if (found->context != NULL || flag_changed(flags, "endpoints"))
@@ -444,7 +448,8 @@ static void set_given_endpoints(struct flag_set *flags, const struct client_opti
     endpoints->list_size = given->endpoint_count;
 }
 
-/* A refusal is an answer, too: the user can log in afterwards. */
+/* Fails if no member answers a Status call. A refusal counts as an answer, because the user can log in
+ * afterwards. */
 static int check_contact(struct shell *shell, struct blocking_client *client)
 {
     const struct client_call_options options = {.deadline = client_deadline_after(shell->command_timeout)};
@@ -466,7 +471,8 @@ static int dial_again(struct shell *shell, struct blocking_client **client)
                : status;
 }
 
-/* `anew`: the session's options are the defaults, and the environment was already evaluated. */
+/* Connects the session with the options in `words`. `anew` means reconnecting: the session's options are then
+ * the defaults, and the environment was already evaluated. */
 static int open_session(struct shell *shell, const struct words *words, bool anew)
 {
     assert(shell->client == NULL && "not allowed while a command is running");
@@ -503,7 +509,7 @@ static int open_session(struct shell *shell, const struct words *words, bool ane
     blocking_free(shell->session);
     source_close(shell->session_source);
     shell->session_source = source;
-    /* Earlier logins and defaults must stay valid. */
+    /* Keep the old session's memory, because earlier logins and defaults point into it. */
     arena_adopt(arena, shell->session_arena);
     shell->session = client;
     shell->session_arena = arena;
@@ -552,7 +558,7 @@ int shell_route(struct shell *shell, const char *endpoints)
 {
     struct flag_value *present = flag_find(&shell->session_flags, "endpoints"), routed = *present;
     struct client_options options = shell->session_options;
-    routed.changed = false; /* or the list would grow */
+    routed.changed = false; /* or flag_set_assign would append to the list instead of replacing it */
     if (options.dial_file == NULL && flag_set_assign(&shell->session_flags, &routed, endpoints, NULL)) {
         options.endpoints = routed.list;
         options.endpoint_count = routed.list_size;
@@ -565,7 +571,8 @@ int shell_route(struct shell *shell, const char *endpoints)
     blocking_free(shell->session);
     shell->session = client;
     *present = routed;
-    /* Secure discovery stays, because it also sets the name that certificates must have. */
+    /* Turn off DNS discovery, which would override these endpoints. Secure discovery stays on, because it
+     * also sets the name that certificates must have. */
     if (options.tls.server_name == NULL) flag_find(&shell->session_flags, "discovery-srv")->string = "";
     return SHELL_OK;
 }
