@@ -32,7 +32,7 @@ const char *const context_options[CONTEXT_OPTIONS] = {
     [CONTEXT_STANDBY_MEMBERS] = "standby-members",
 };
 
-/* ---- The file ---- */
+/* ---- Reading and writing contexts.yaml ---- */
 
 static const char *find_path(struct arena *arena, char **environment)
 {
@@ -190,7 +190,7 @@ bool context_names_cluster(const struct context *context)
     return context->values[CONTEXT_ENDPOINTS] != NULL || context->values[CONTEXT_DISCOVERY] != NULL;
 }
 
-/* ---- Applying ---- */
+/* ---- Setting the connection options from a context or the local member ---- */
 
 static bool is_typed(const struct shell *shell, const struct flag_value *value)
 {
@@ -320,7 +320,7 @@ int context_apply(struct shell *shell, const struct invocation *line)
     return shell_status_of(shell, SHELL_BAD_CONNECTION, apply(shell, line));
 }
 
-/* ---- Where credentials go ---- */
+/* ---- Keeping credentials away from untrusted local processes ---- */
 
 static struct error *limit_recipients(struct shell *shell, struct client_options *options)
 {
@@ -361,7 +361,8 @@ static bool follows_guess(struct shell *shell, const struct flag_set *flags, boo
 {
     const struct flag_value *endpoints = flag_find(flags, "endpoints");
     bool is_named = endpoints->changed && shell->found.note == NULL;
-    /* TLS options turn off the search of this host, but the default endpoint is still only a guess. */
+    /* TLS options turn off the search for a member on this host. The default endpoint is then used, and still
+     * counts as a guess, because the user did not name it. */
     if (is_ours && shell->session == NULL && !endpoints->changed)
         snprintf(shell->guess.endpoint, sizeof(shell->guess.endpoint), "%s", endpoints->flag->initial);
     if (is_named && endpoints->list_size == 1 && strcmp(endpoints->list[0], shell->guess.endpoint) == 0)

@@ -44,7 +44,7 @@ extern const char *const context_options[CONTEXT_OPTIONS];
 
 struct context {
     const char *name;
-    const char *values[CONTEXT_OPTIONS]; /* NULL: the default */
+    const char *values[CONTEXT_OPTIONS]; /* the value of each option; NULL means the option's default */
 };
 
 /* Whether the context has endpoints, or a domain for DNS discovery. */
@@ -73,12 +73,12 @@ struct error *contexts_not_found(const struct contexts *contexts, const char *na
  * the current context, or else the local member. Returns SHELL_OK, or an exit code after printing the
  * error. */
 int context_apply(struct shell *shell, const struct invocation *line) __attribute__((warn_unused_result));
-/* Prevents passwords and tokens from reaching an untrusted local process when endpoints are discovered, on this host
- * or in the member list. Credentials go to endpoints that the user named; any other local socket must belong to one
- * of host_trusted_users.
+/* Keeps passwords and tokens away from untrusted local processes when an endpoint was discovered, on this
+ * host or in the member list, instead of being named by the user. Credentials may go to endpoints that the
+ * user named; any other local socket must belong to one of host_trusted_users.
  *
- * Fails if the discovered endpoint is untrusted, and sets options->recipients for later connections. One-shot
- * commands that etcd also has are guarded only with --local. */
+ * Fails if the discovered endpoint is untrusted, and sets options->recipients for later connections. A
+ * one-shot command that the original etcdctl also has is guarded only with --local. */
 int context_guard(struct shell *shell, const struct invocation *line, struct client_options *options)
     __attribute__((warn_unused_result));
 

@@ -12,7 +12,8 @@ struct search {
     struct denial found;
 };
 
-/* `note` ends the reason. */
+/* Records a denial if the user lacks `right` on the range, unless one is already recorded. `note` is appended
+ * to the denial's reason. */
 static void need(struct search *search, enum grant_rights right, ProtobufCBinaryData first,
                  ProtobufCBinaryData range_end, const char *note)
 {
@@ -57,7 +58,7 @@ static void check(struct search *search, const void *request)
         const Etcdserverpb__DeleteRangeRequest *deletion = request;
         need_write(search, deletion->key, deletion->range_end, deletion->prev_kv);
     } else if (kind == &etcdserverpb__request_op__descriptor) {
-        /* All kinds of operation share one pointer. */
+        /* The kinds of operation are pointers in one union, so request_range stands for any of them. */
         const Etcdserverpb__RequestOp *operation = request;
         if (operation->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET)
             check(search, operation->request_range);

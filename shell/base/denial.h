@@ -13,9 +13,10 @@ struct denial {
     const char *remedy; /* the commands with which root can allow these keys; or NULL */
 };
 
-/* Of the first keys that are denied. `access` may be NULL, and the request may be any message. */
+/* Explains the first range of keys in `request` for which the user lacks a permission. `access` may be NULL,
+ * and the request may be any message. */
 struct denial denial_of(const struct access *access, const ProtobufCMessage *request, struct arena *arena);
-/* The same for a watch, with `end` as in a RangeRequest. */
+/* Like denial_of, for a watch on `key` up to `end`, which has the meaning of a RangeRequest's range_end. */
 struct denial denial_of_watch(const struct access *access, struct bytes key, struct bytes end,
                               struct arena *arena);
 /* The reason and the remedy as one sentence; NULL if there is no reason. */

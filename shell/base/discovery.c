@@ -5,7 +5,7 @@
 static void add(struct arena *arena, const char *scheme, const struct dns_servers *servers,
                 struct discovery *found)
 {
-    /* The final dot of a full name is kept, as etcdctl does. */
+    /* Keep the trailing dot of a fully qualified host name, as the original etcdctl does. */
     for (size_t i = 0; i < servers->count; i++)
         found->endpoints[found->count++] =
             arena_printf(arena, "%s://%s:%u", scheme, servers->items[i].target, servers->items[i].port);

@@ -7,11 +7,11 @@
 struct endpoint_list {
     const char *const *items;
     size_t count;
-    const uint64_t *member_ids; /* of the members that advertise them; NULL: they were typed */
+    const uint64_t *member_ids; /* for each endpoint, the member that advertises it; NULL without --cluster */
 };
 
-/* Returns the endpoints as typed or, with --cluster, all client URLs of the member list, which opens the
- * client. SHELL_OK, or an exit code after the error was printed. The memory is in the shell's arena. */
+/* Lists the endpoints as typed or, with --cluster, connects and lists the client URLs of all members. The
+ * list is in the shell's arena. Returns SHELL_OK, or an exit code after printing the error. */
 int endpoints_read(struct shell *shell, const struct invocation *line, struct endpoint_list *list)
     __attribute__((warn_unused_result));
 

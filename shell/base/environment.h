@@ -1,4 +1,4 @@
-/* environment: the ETCDCTL_ variables as values of flags. */
+/* environment: sets flags from the ETCDCTL_ environment variables. */
 #ifndef SHELL_BASE_ENVIRONMENT_H
 #define SHELL_BASE_ENVIRONMENT_H
 

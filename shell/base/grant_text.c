@@ -36,7 +36,8 @@ static void write_command(struct buf *out, const char *command, const struct byt
     }
 }
 
-/* `rights` is NULL for a command that takes none. */
+/* Returns the command `role VERB-permission` for `grant`. `rights` is NULL for revoke, which has no such
+ * argument. */
 static const char *permission_command(const char *verb, const struct grant *grant, const char *rights,
                                       struct arena *arena)
 {

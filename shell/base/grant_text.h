@@ -1,4 +1,5 @@
-/* grant_text: writes a permission (client/grants.h) for people, and as a command. */
+/* grant_text: formats a permission (client/grants.h) as a description, or as the command that grants or
+ * revokes it. */
 #ifndef SHELL_BASE_GRANT_TEXT_H
 #define SHELL_BASE_GRANT_TEXT_H
 
@@ -6,12 +7,12 @@
 
 /* Names the keys of a range: `"k"`, `prefix "/app/"`, `"a" up to "c"`, `from "a"` or `all keys`. */
 const char *grant_text_keys(struct bytes key, struct bytes end, struct arena *arena);
-/* Returns the `role grant-permission` for it, in the shell's language. */
+/* Returns the `role grant-permission` command that adds `grant`, quoted for the interactive shell. */
 const char *grant_text_granting(const struct grant *grant, struct arena *arena);
-/* Returns the `role revoke-permission`. */
+/* Returns the `role revoke-permission` command that removes `grant`. */
 const char *grant_text_revoking(const struct grant *grant, struct arena *arena);
-/* Returns the commands that give a user the missing grant of an answer. A user without a role gets a new one, with
- * the user's name. */
+/* Returns the commands that give `user` the permission that grants_check found `missing`. If the user has no
+ * role, the commands create one with the user's name. */
 const char *grant_text_remedy(const char *user, struct grant missing, struct arena *arena);
 
 #endif

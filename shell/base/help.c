@@ -16,7 +16,7 @@ static const struct topic {
     const char *title;
     struct {
         const char *command, *summary;
-    } elsewhere[3]; /* jobs of this topic that are no command of the program */
+    } elsewhere[3]; /* related commands of other programs or the shell, also listed under this topic */
 } topics[COMMAND_TOPICS] = {
     [TOPIC_KEYS] = {"Read and write keys", {{"ls", "In the shell: lists keys like a directory"}}},
     [TOPIC_TROUBLE] = {"Find out what is wrong", {{"etcdtop", "Shows the cluster live, on a full screen"}}},
@@ -56,7 +56,7 @@ static const char *synopsis(const struct command_path *path, struct arena *arena
     return arena_printf(arena, "%s%s%s", names, names[0] != 0 && usage[0] != 0 ? " " : "", usage);
 }
 
-/* A group's mark holds for all its commands. */
+/* Whether the command, or the group that contains it, needs cetcd members and does not work with etcd. */
 static bool needs_ours(const struct command_path *path)
 {
     unsigned properties = 0;
@@ -81,7 +81,8 @@ static void write_row(struct page *page, const struct command_path *path, const 
     page->has_marks |= needs_ours(path);
 }
 
-/* Lists what a top-level command has on a topic. The commands of a group that have no topic share one row. */
+/* Writes the rows that a top-level command and its subcommands have under `topic`. Subcommands without a
+ * topic of their own share one row. */
 static void write_rows_on(struct page *page, const struct command_path *path, enum command_topic topic)
 {
     const struct command *command = command_of(path);
@@ -110,7 +111,7 @@ static void write_topic(struct page *page, const struct command *root, enum comm
     for (const struct command *const *child = root->children; *child != NULL; child++)
         write_rows_on(page, &(struct command_path){{root, *child}, 2}, number);
 
-    if (out->size == without_rows) { /* a topic of the other program */
+    if (out->size == without_rows) { /* drop the heading: this program has no commands on the topic */
         out->size = start;
         return;
     }

@@ -7,36 +7,39 @@
 
 /* The commands that every program has. */
 extern const struct command command_version, command_completion, command_help;
-/* The headings of command_global_flags. The first group is also on the program's page. */
+/* The groups, with their headings, into which the help divides command_global_flags. The options of the first
+ * group also appear on the program's main help page. */
 extern const struct help_text_group command_global_groups[];
 
-/* The help page of the last command in `path`. That of a program lists its commands by job. */
+/* Writes the help page of the last command in `path`. The page of a program itself lists its commands by
+ * topic. */
 void help_page(struct help_text help, const struct command_path *path, bool is_in_shell, struct arena *arena);
 /* Only the global options, as `etcdctl options` prints them. */
 void help_global_options(struct buf *out, struct arena *arena);
-/* The usage line and the flags, which follow a mistake in etcdutl or in an operation of a transaction. */
+/* Writes the usage line and the flags. They are shown after a usage error in etcdutl or in an operation of a
+ * transaction. */
 void help_usage(struct buf *out, const struct command_path *path, struct arena *arena);
-/* The output of `version` and `--version`. Scripts read the two lines of `version`, which are etcd's, so only
- * `--version` adds our own release. */
+/* Returns the output of `version`, or with `with_release` that of `--version`. Only `--version` adds a line
+ * with cetcd's release, because scripts expect etcd's two lines from `version`. */
 const char *help_version(const struct command *root, bool with_release, struct arena *arena);
-/* The row of `--version` among the flags of a root. */
+/* The entry for `--version` in the flag table of a program's root command. */
 #define HELP_VERSION_FLAG                                                                                    \
     {                                                                                                        \
         "version", 0, FLAG_BOOL, "false", "print the version and the release", NULL                          \
     }
-/* The parts of a manual page that are not in the table, in man(7) markup. */
+/* A section of a manual page that is not generated from the command table, in man(7) markup. */
 struct help_section {
     const char *title; /* NULL ends a list */
     const char *text;
 };
 struct help_manual {
     const struct command *root;
-    const char *title;       /* text after the name, on one line */
-    const char *synopsis;    /* text after the name */
-    const char *description; /* continues the sentence that begins with the name */
+    const char *title; /* the one-line summary after the program's name in the NAME section */
+    const char *synopsis; /* what follows the program's name in the SYNOPSIS section */
+    const char *description; /* the DESCRIPTION section, without its first word, the program's name */
     const struct help_section *sections;
 };
-/* For etcdctl. */
+/* The texts of etcdctl's manual page. */
 extern const struct help_manual command_manual;
 const char *help_man_page(const struct help_manual *manual, struct arena *arena);
 /* Writes a completion script for bash, zsh or fish. Returns false for other shells. */

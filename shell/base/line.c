@@ -20,7 +20,7 @@ struct reader {
     bool in_parentheses;   /* inside ( ), where ")" ends a word */
     bool in_quotes;        /* the parentheses are quoted, as in NAME="$(COMMAND)" */
     enum line_form form;
-    bool keeps_backslashes; /* outside quotes, they are text */
+    bool keeps_backslashes; /* a backslash outside quotes is ordinary text, not an escape */
 };
 
 static bool is_blank(int byte)
@@ -389,7 +389,8 @@ static enum line_outcome read_comparison(struct reader *reader, struct line_part
                      : outcome;
 }
 
-/* What begins a comment behind a complete item, in etcd's form. Tutorials use both. */
+/* Whether a trailing comment starts here, in etcd's form of a transaction. Both # and // are accepted,
+ * because tutorials use both. */
 static bool at_remark(const struct reader *reader)
 {
     return peek(reader, 0) == '#' ||
@@ -402,7 +403,8 @@ static bool ends_operation(const struct reader *reader, const struct line_statem
     if (reader->form == LINE_STATEMENTS) return peek(reader, 0) == ';' || at_any_keyword(reader);
     if (!at_remark(reader) || item->words.count < 2) return false;
     if (word_string(&item->words, 0)[0] == 'p') return item->words.count >= 3;
-    return reader->form != LINE_BLOCKS_OF_FILE && peek(reader, 0) != '#'; /* or else it ends the range */
+    /* otherwise the # or // is the range_end argument of a get or del */
+    return reader->form != LINE_BLOCKS_OF_FILE && peek(reader, 0) != '#';
 }
 
 static enum line_outcome read_operation(struct reader *reader, struct line_part *part, struct buf *word)
@@ -759,7 +761,7 @@ static bool is_plain(struct bytes word)
     for (size_t i = 0; i < word.size; i++) {
         uint8_t byte = word.data[i];
         if (byte <= ' ' || byte == 0x7f || strchr(special, byte) != NULL) return false;
-        /* A backslash is only escaped if the next character could be taken as part of an escape. */
+        /* A backslash needs quoting only at the end of the word, or before a byte that it would escape. */
         if (byte == '\\' && (i + 1 == word.size || is_escapable(word.data[i + 1]))) return false;
     }
     return true;
@@ -773,7 +775,7 @@ void line_quote_word(struct buf *out, struct bytes word, char quote)
     }
     struct buf quoted = {0};
     text_go_quote(&quoted, word);
-    /* readline closes the quote that is already open. */
+    /* If the user has typed the opening quote, leave out both quotes: readline adds the closing one. */
     size_t cut = quote == '"' ? 1 : 0;
     buf_append(out, quoted.data + cut, quoted.size - 2 * cut);
     buf_deinit(&quoted);

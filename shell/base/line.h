@@ -95,9 +95,15 @@ enum line_outcome line_parse_at(struct bytes text, size_t at, struct arena *aren
 
 enum line_form {
     LINE_STATEMENTS,
-    LINE_BLOCKS, /* etcd's form of a transaction. An operation has its own line, so operators and keywords are text */
-    LINE_BLOCKS_OF_FILE, /* the same, and as for etcd, so are a backslash outside quotes and a quote inside a word */
-    LINE_BLOCKS_OF_ONE_SHOT, /* the words of a file, the comments of typed text, and a backslash is text in a comparison, too */
+    /* etcd's three-block form of a transaction. Each operation has its own line, so operators and keywords
+     * are ordinary text */
+    LINE_BLOCKS,
+    /* LINE_BLOCKS read from a file: as in etcd, a backslash outside quotes and a quote inside a word are
+     * ordinary text too */
+    LINE_BLOCKS_OF_FILE,
+    /* LINE_BLOCKS read by a one-shot command: words are split as in LINE_BLOCKS_OF_FILE, comments are
+     * recognized as in LINE_BLOCKS, and a backslash is ordinary text even in a comparison */
+    LINE_BLOCKS_OF_ONE_SHOT,
 };
 
 /* Parses the comparison or operation at offset *at, whose words may span lines, and adds it to `part`. Moves *at to the

@@ -1,6 +1,7 @@
 #include "shell/base/long_call.h"
 
-/* In a session, an option from its start does not count as changed, but differs from the default. */
+/* Whether the user has set --command-timeout. A value given at the start of an interactive session is not
+ * marked as changed on later lines, so also compare it with the default. */
 static bool has_given_timeout(const struct shell *shell, const struct invocation *line)
 {
     return flag_changed(&line->flags, "command-timeout") || shell->command_timeout != 5 * SECOND;
@@ -17,7 +18,8 @@ struct client_error *long_call(struct shell *shell, const struct invocation *lin
     if (has_given_timeout(shell, line))
         return shell_call(shell, rpc, request, SHELL_BOUNDED, endpoint, response);
 
-    /* The member list needs neither a quorum nor the database. A refusal is an answer, too. */
+    /* Check that the member is alive by asking for the member list, which needs neither a quorum nor the
+     * database. Even an error from the server shows that it is alive. */
     const struct client_call_options options = {.endpoint = endpoint,
                                                 .deadline = client_deadline_after(shell->command_timeout)};
     struct client_error *error =

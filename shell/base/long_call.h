@@ -8,12 +8,13 @@
 #include "base/duration.h"
 #include "shell/base/shell.h"
 
-/* The limit if the user has given none. Only a member that hangs should reach it. */
+/* The timeout of a long call without --command-timeout. Only a member that hangs should reach it. */
 #define LONG_CALL_LIMIT (15 * MINUTE)
 
 /* The timeout that the user has given, or else LONG_CALL_LIMIT. */
 int64_t long_call_limit(const struct shell *shell, const struct invocation *line);
-/* Like shell_call. */
+/* Like shell_call, but unless the user has given a timeout, first checks that the member answers within the
+ * default timeout, and then allows the call LONG_CALL_LIMIT. */
 struct client_error *long_call(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                                const ProtobufCMessage *request, const char *endpoint, void *response)
     __attribute__((warn_unused_result));

@@ -10,7 +10,8 @@
 
 #define PROBE_TIMEOUT (2 * SECOND)
 
-/* A longer hexadecimal word is taken for an id without asking. Docker's host names have this length. */
+/* A hexadecimal word longer than this counts as a member id, without reading the member list. Up to this
+ * length it may also be a member's name: Docker's host names have 12 hexadecimal digits. */
 enum { HEX_NAME_MAX = 12 };
 
 struct client_error *members_call(struct shell *shell, const char *endpoint,

@@ -17,7 +17,8 @@ struct client_error *members_call(struct shell *shell, const char *endpoint,
 /* Connects and reads the member list into the shell's arena. Returns NULL after printing an error. */
 const Etcdserverpb__MemberListResponse *members_read(struct shell *shell, const struct invocation *line,
                                                      int *status);
-/* Returns the list as `endpoint` (NULL: any) has it, which needs no quorum; NULL after any error. */
+/* Returns the member list from the local state of `endpoint` (NULL: any), which needs no quorum. Returns NULL
+ * after any error. */
 const Etcdserverpb__MemberListResponse *members_try_list(struct shell *shell, const char *endpoint);
 
 /* Returns the member with this id, or NULL. `list` may be NULL. */
@@ -27,9 +28,9 @@ const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListRespon
 size_t members_match(const Etcdserverpb__MemberListResponse *list, const char *word, bool may_be_id,
                      const Etcdserverpb__Member **found);
 
-/* Returns the member's name as a word for a shell, or its id if it has not started. */
+/* Returns the member's name, quoted for a shell, or its id if it has not started yet. */
 const char *members_title(struct shell *shell, const Etcdserverpb__Member *member);
-/* Returns the titles of all members, for a message. */
+/* Returns members_title of every member as one list, for use in a message. */
 const char *members_titles(struct shell *shell, const Etcdserverpb__MemberListResponse *list);
 /* Returns the member's peer URLs, comma separated. */
 const char *members_peer_urls(struct shell *shell, const Etcdserverpb__Member *member);
@@ -41,11 +42,12 @@ const char *members_endpoint(struct shell *shell, const Etcdserverpb__Member *me
 /* Asks `endpoint` (NULL: any) who leads. Returns the leader's endpoint, or `endpoint` if it cannot be reached. */
 const char *members_leader_endpoint(struct shell *shell, const char *endpoint);
 
-/* Whether the command must report mistakes as etcd's does: it is one-shot, and lacks --by-name. */
+/* Whether errors must be worded like those of the original etcdctl: true for a one-shot command without
+ * --by-name. */
 bool members_follow_etcd(const struct shell *shell, const struct invocation *line);
-/* Finds the member whose id, name or peer URL is the line's first word. An id that no member has is left for
- * the server to refuse. For any other word, etcd's error is that of parsing an id, between `before` and `after`.
- * Returns SHELL_OK, or an exit code after printing the error. */
+/* Finds the member whose id, name or peer URL is the command's first argument. An unknown id is passed on,
+ * for the server to refuse. Where an unknown name must give etcd's error, that error is `before`, the failure
+ * to parse an id, and `after`. Returns SHELL_OK, or an exit code after printing the error. */
 int members_find(struct shell *shell, const struct invocation *line, const char *before, const char *after,
                  uint64_t *id) __attribute__((warn_unused_result));
 

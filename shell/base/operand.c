@@ -5,9 +5,10 @@
 
 #include <sys/stat.h>
 
-/* ---- A prefix ---- */
+/* ---- Converting the spellings of a key prefix ---- */
 
-/* Whether the words already make a whole line, in which `--prefix=1` sets the switch. */
+/* Whether `words` already parse as a complete command, with all its arguments. Then `--prefix=1` sets the
+ * boolean flag, and does not name the key "1". */
 static bool is_whole(const struct invocation *line, const struct words *words)
 {
     struct flag_set flags;
@@ -19,8 +20,8 @@ static bool is_whole(const struct invocation *line, const struct words *words)
     return is_parsed && operands.count > 0 && operands.count >= command_words_least(line->command);
 }
 
-/* Returns KEY if the word is --prefix=KEY, or else nothing. An empty KEY thus stays a mistake: it may come from an
- * unset variable, and would mean all keys. */
+/* Returns KEY if the word is --prefix=KEY, and otherwise an empty string. So a bare --prefix= is not
+ * converted and stays an error: it may come from an unset variable, and would mean all keys. */
 static struct bytes joined_prefix(struct bytes word)
 {
     const struct bytes option = BYTES_LITERAL("--prefix=");
@@ -32,7 +33,8 @@ static bool is_operand(struct bytes word)
     return word.size > 0 && word.data[0] != '-';
 }
 
-/* Each of these two converts the words that begin at `index`, and returns how many it has used. */
+/* as_switch and as_target convert the words at `index`, append the result to `out`, and return how many words
+ * they consumed. as_switch turns --prefix=KEY into --prefix KEY; as_target turns both into prefix:KEY. */
 static size_t as_switch(const struct words *words, size_t index, struct words *out, struct arena *arena)
 {
     struct bytes key = joined_prefix(words->items[index]);
@@ -72,16 +74,18 @@ struct words operand_prepare(const struct invocation *line, const struct words *
     return prepared;
 }
 
-/* ---- A source ---- */
+/* ---- Converting the spellings of a data source ---- */
 
-/* The paths in a flag that is a list. The flag parser has split it at every comma, also within a file's name. */
+/* Returns the paths in a list flag. The list is joined and split again, because the flag parser has split it
+ * at every comma, even inside a file name. */
 static struct path_list paths_in(const struct flag_value *value, struct arena *arena)
 {
     const char *list = arena_join(arena, (const char *const *)value->list, value->list_size, ",");
     return path_list_split(fs_real(), list, arena);
 }
 
-/* Forgets a flag whose value has been moved, so that the line names its source once (command_text.h). */
+/* Resets a flag whose value has been moved elsewhere, so that the command line names its source only once
+ * when it is turned back into text (command_text.h). */
 static void forget(struct flag_value *value)
 {
     value->string = value->flag->initial;
@@ -89,8 +93,8 @@ static void forget(struct flag_value *value)
     value->changed = false;
 }
 
-/* Makes words of the values of a flag, if the line has it. A flag that is no list has a meaning of its own, as
- * `log --from INDEX` has, so it only takes the place of a missing word. */
+/* Turns the values of `flag`, if it was given, into positional arguments. A plain string flag can also have
+ * another meaning, as in `log --from INDEX`, so it is moved only if the command has no argument yet. */
 static void move_to_words(struct invocation *line, const char *flag)
 {
     struct arena *arena = line->flags.arena;
@@ -106,7 +110,7 @@ static void move_to_words(struct invocation *line, const char *flag)
     forget(value);
 }
 
-/* If the line lacks the flag, the last word that names a directory becomes its value. */
+/* If `flag` was not given, makes the last positional argument that names a directory its value. */
 static void move_to_flag(struct invocation *line, const char *flag)
 {
     struct words *words = &line->words;
@@ -119,7 +123,9 @@ static void move_to_flag(struct invocation *line, const char *flag)
     }
 }
 
-/* Beside --data-dir, etcd ignores further words. In any other spelling, each could be the directory to change. */
+/* Moves a directory given with --from or as an argument to --data-dir. Returns an error message if it is
+ * ambiguous which directory the command should change. Extra arguments next to an explicit --data-dir are
+ * ignored, as in etcd. */
 static const char *settle_data_directory(struct invocation *line)
 {
     const char *const mistake = "name only one data directory";

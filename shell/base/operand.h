@@ -1,10 +1,12 @@
-/* operand: lets all commands take a prefix and a source in the same ways. members.h does the same for naming a member.
+/* operand: lets every command accept the same spellings of a key prefix, and of a source of stored data. members.h
+ * does the same for naming a member.
  *
  *     a prefix    --prefix /app/    --prefix=/app/
  *     a source    PATH              --from PATH       also --data-dir PATH, unless that could name the output
  *
- * A command's row says which spelling its code reads (enum command_operand), and its flags include the others.
- * command_read converts those, so that no command, script check or dry run has to know of them. */
+ * Each command's code reads only one spelling, which its struct command declares (enum command_operand), and its flags
+ * include the other spellings. command_read converts those, so that no command, script check or dry run has to know
+ * of them. */
 #ifndef SHELL_BASE_OPERAND_H
 #define SHELL_BASE_OPERAND_H
 
@@ -15,9 +17,11 @@
 #define SOURCE_FLAG(name) {name, 0, FLAG_STRINGS, "", "Another way to name the source", NULL}
 /* clang-format on */
 
-/* Returns the words to parse, with the prefix in the command's spelling. `line` has its command and flags. */
+/* Before flags are parsed: returns `words` with any --prefix rewritten to the spelling that the command
+ * reads. The command and the flag set in `line` must already be set. */
 struct words operand_prepare(const struct invocation *line, const struct words *words);
-/* After parsing, moves the operand to where the command reads it. Returns a mistake, or NULL. */
+/* After parsing, moves the operand to the argument or flag from which the command reads it. Returns a usage
+ * error message, or NULL. */
 const char *operand_normalize(struct invocation *line);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include <sys/types.h>
 
-/* For a program that runs in the background: it has its own output, and Ctrl-C does not reach it. */
+/* The output and the process id of a program that runs in the background, where Ctrl-C does not reach it. */
 struct program_place {
     int output;           /* file descriptor for standard output and error */
     _Atomic(int) process; /* the id of the process and of its group while it runs; else 0 */
@@ -19,8 +19,10 @@ struct program_place {
  * no such file or directory", `exec: "x": executable file not found in $PATH`. */
 int program_run(const struct words *words, char **environment, const char *const *variables,
                 struct program_place *place, struct buf *reason);
-/* Only starts the file, and returns 0 or an errno. Without `input` (-1) it reads nothing, and without `output` it
- * writes where we do. With `output` it gets its own process group, and with both also loses the terminal. */
+/* Starts the program `file` without waiting for it. Returns 0 or an errno. `input` and `output` are file
+ * descriptors. With input -1 the child reads nothing, and with output -1 it inherits this process's output.
+ * Given `output`, the child gets its own process group; given both, it also loses the controlling
+ * terminal. */
 int program_start(pid_t *child, const char *file, char **arguments, char **environment, int input,
                   int output);
 /* Whether the program exists. */

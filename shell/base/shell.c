@@ -103,7 +103,7 @@ static int run_group(struct shell *shell, const struct invocation *line)
     return shell_fail(shell, SHELL_FAILED, "%s", arena_take_text(shell->arena, &advice));
 }
 
-/* The commands that etcdctl has in etcd, too. */
+/* Whether the original etcdctl also has the command `path`. */
 static bool is_of_etcd(const char *path)
 {
     return word_is_listed(
@@ -118,7 +118,7 @@ static const char *describe_arguments(const struct invocation *line, struct aren
                         command_words_most(line->command) > 0 ? line->command->usage : "only options");
 }
 
-/* The words are not quoted: they may be the rest of a secret value. */
+/* The warning does not repeat the ignored words, because they may be the rest of a secret value. */
 void shell_warn_of_surplus(struct shell *shell, const struct invocation *line, size_t count)
 {
     if (count == 0) return;
@@ -164,7 +164,7 @@ static int run_words(struct shell *shell, const struct words *words)
     return shell_invoke(shell, &line);
 }
 
-/* A member answers Status without a quorum. */
+/* Uses the Status call, because a member answers it even without a quorum. */
 void shell_explain_timeout(struct shell *shell, struct blocking_client *client)
 {
     if (!shell->has_timed_out || client == NULL) return;
@@ -195,7 +195,8 @@ int shell_run(struct shell *shell, const struct words *words)
 {
     arena_reset(shell->arena);
     shell->denied = NULL;
-    /* An interrupt before the only command is meant for it. */
+    /* Clear an earlier interrupt, except in a one-shot process, where it can only be meant for this
+     * command. */
     if (shell->streams.manner != SHELL_ONE_SHOT) shell->interrupted = 0;
     shell->input_ended = false;
     buf_clear(&shell->input);
@@ -214,7 +215,8 @@ static void write_sink(const struct shell_sink *sink, struct bytes bytes)
     if (bytes.size > 0) sink->write(sink->context, bytes);
 }
 
-/* etcd's one-shot commands print stored bytes as they are. All else stays text on a terminal. */
+/* Writes to the output, and returns 0 or an errno. On a terminal, a one-shot command escapes control
+ * characters, unless it is one of etcd's commands and must print stored bytes unchanged. */
 static int write_shown(struct shell *shell, struct bytes bytes)
 {
     struct buf visible = {0};
@@ -228,8 +230,8 @@ static int write_shown(struct shell *shell, struct bytes bytes)
     return failure;
 }
 
-/* etcd's commands succeed whatever becomes of their output, and scripts rely on their exit status. So a loss
- * is only told. In a session, the owner of the output sees its failures. */
+/* Writes to the output. A failed write causes only a warning, because etcd's commands succeed even then, and
+ * scripts rely on their exit status. In a session, the frontend that owns the output handles its failures. */
 static void write_output(struct shell *shell, struct bytes bytes)
 {
     const struct shell_streams *streams = &shell->streams;
@@ -286,8 +288,8 @@ void shell_print_error(struct shell *shell, const char *format, ...)
     va_end(arguments);
 }
 
-/* Rewrites `strconv.ParseInt: parsing "x": invalid syntax`, which one-shot commands print like Go's client,
- * as `"x" is no number`. */
+/* Copies an error text, and rewords Go's `strconv.ParseInt: parsing "x": invalid syntax` as `"x" is not a
+ * valid number`. One-shot commands keep Go's wording. */
 static void write_in_words(struct buf *out, struct bytes text)
 {
     static const char begins[] = "strconv.Parse", parsing[] = ": parsing ", wrong[] = ": invalid syntax",
@@ -312,7 +314,7 @@ static void write_in_words(struct buf *out, struct bytes text)
     buf_append(out, stop, (size_t)(end - stop));
 }
 
-/* It goes by the text, because commands wrap the server's errors in many ways. */
+/* Recognizes the server's error by searching the text, because commands wrap errors in many ways. */
 void shell_explain_refusal(struct shell *shell, const char *text)
 {
     if (shell->streams.manner == SHELL_ONE_SHOT) return;
@@ -386,7 +388,7 @@ void shell_show_steps(struct shell *shell, const struct shell_steps *steps)
 
 void shell_hint(struct shell *shell, const char *hint)
 {
-    /* There is a line for progress only if the error stream is a terminal. */
+    /* progress.write is set only if the error stream is a terminal, so it serves as the test for one. */
     if (shell->streams.manner == SHELL_ONE_SHOT && shell->streams.progress.write == NULL)
         shell_log(shell, LOG_WARN, hint, NULL, 0);
     else
@@ -395,7 +397,7 @@ void shell_hint(struct shell *shell, const char *hint)
 
 static void note_timeout(struct shell *shell, const struct client_error *error)
 {
-    /* With a cause, no member was reached. */
+    /* An error with a cause means that no member was reached at all, which is not counted as a timeout. */
     if (error != NULL && error->cause == NULL &&
         (error->code == GRPC_DEADLINE_EXCEEDED || error->code == GRPC_UNAVAILABLE))
         shell->has_timed_out = true;
@@ -455,7 +457,8 @@ struct client_error *shell_send(struct shell *shell, enum client_rpc rpc, const 
     assert(shell->client != NULL && "shell_open comes first");
     struct client_call_options options = {.endpoint = endpoint};
     if (patience == SHELL_BOUNDED) options.deadline = client_deadline_after(shell->command_timeout);
-    /* In a session, the allowance may have gone to the commands before this one. */
+    /* In a session, retry a rate-limited call until the timeout, because earlier commands may have used up
+     * the client's allowance. */
     for (int64_t end = client_now() + shell->command_timeout;;) {
         struct client_error *error =
             blocking_call(shell->client, rpc, request, &options, shell->arena, response);
@@ -572,7 +575,7 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
         return;
     }
 
-    /* The question must not go to the program or file that receives the output. */
+    /* In the interactive shell, prompt on the error stream, because the output may go to a pipe or a file. */
     bool converses = shell->streams.manner == SHELL_INTERACTIVE;
     struct termios before;
     int descriptor = shell->streams.in.descriptor;
@@ -580,10 +583,10 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
     if (hidden) {
         struct termios silent = before;
         silent.c_lflag &= ~(tcflag_t)ECHO;
-        /* In the interactive shell, what was typed or pasted ahead is no answer. */
+        /* In the interactive shell, discard what was typed or pasted before the prompt. */
         tcsetattr(descriptor, converses ? TCSAFLUSH : TCSANOW, &silent);
     }
-    /* Only now, so that not even the quickest answer is echoed. */
+    /* Print the prompt only after echo is off, so that not even the quickest answer is echoed. */
     write_sink(converses ? &shell->streams.err : &shell->streams.out, bytes_from_string(prompt));
     struct buf line = {0};
     shell_read_line(shell, &line);
@@ -601,8 +604,8 @@ bool shell_ask_terminal(void *context, const char *question)
     struct shell *shell = context;
     struct buf answer = {0};
     if (shell->interrupted) return false;
-    tcflush(shell->streams.in.descriptor, TCIFLUSH); /* what was typed ahead is no answer */
-    /* The error stream may go elsewhere. */
+    tcflush(shell->streams.in.descriptor, TCIFLUSH); /* discard what was typed before the question */
+    /* Ask on /dev/tty, because the error stream may be redirected. */
     int terminal = open("/dev/tty", O_WRONLY | O_CLOEXEC);
     struct buf visible = {0};
     escape_text(&visible, bytes_from_string(question));
@@ -650,7 +653,8 @@ bool shell_sleep(struct shell *shell, int64_t nanoseconds)
 void shell_log(struct shell *shell, enum log_level level, const char *message, const struct log_field *fields,
                size_t field_count)
 {
-    /* In the interactive shell, the user sees what happens anyway. */
+    /* Drop info messages in the interactive shell, where the user sees what happens anyway, and all messages
+     * while an editor has the terminal. */
     if ((shell->streams.manner == SHELL_INTERACTIVE && level == LOG_INFO) || shell->is_drawing) return;
     struct buf line = {0};
     json_open(&line, NULL, '{');
@@ -689,7 +693,8 @@ static void write_descriptor(void *context, struct bytes bytes)
     (void)write_descriptor_checked(context, bytes);
 }
 
-/* Errors quote servers and files. */
+/* Writes to the error stream. Escapes control characters on a terminal, because error messages quote text
+ * from servers and files. */
 static void write_error(void *context, struct bytes bytes)
 {
     struct buf visible = {0};

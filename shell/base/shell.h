@@ -54,12 +54,12 @@ struct shell_source {
     int descriptor; /* used to turn off the terminal's echo and for poll(); -1: none */
 };
 
-/* Where a command with steps stands. All is borrowed. */
+/* The progress of a command that works in several steps. All pointers are borrowed. */
 struct shell_steps {
     const char *const *titles; /* in the imperative, such as "add a learner" */
     size_t count, current;     /* the steps before the current one are done */
     const char *detail;        /* what the current step waits for, or what the user has to do; or NULL */
-    const char *settings;      /* lines that the user needs for that, ready to be pasted; or NULL */
+    const char *settings; /* settings that the user needs for the current step, as lines to paste; or NULL */
 };
 
 /* How the shell is being used. */
@@ -79,8 +79,8 @@ struct shell_streams {
     struct shell_sink out;
     struct shell_sink err;
     struct shell_sink failure; /* takes the place of `err` for errors, unless write is NULL */
-    /* Gets one line of plain text, which replaces the last one; an empty line erases it. It may be called from another
-     * thread. write is NULL if there is no place for such a line. */
+    /* Receives the progress line as plain text. Each line replaces the previous one, and an empty line erases
+     * it. It may be called from another thread. write is NULL if progress cannot be shown. */
     struct shell_sink progress;
     /* Gets the steps of a command whenever they change. The command also prints them, so `show` may be NULL. */
     struct {
@@ -95,21 +95,23 @@ struct shell_streams {
     /* Asks for a text. *answer holds what the user starts from. Returns false if the user cancels. NULL: such texts are
      * read from `in`. */
     bool (*ask)(void *context, enum shell_question kind, const char *prompt, struct buf *answer);
-    /* Lets the user write the transaction of this line, as the three blocks of standard input. Returns SHELL_OK if it
-     * is to be sent. May be NULL. */
+    /* Lets the user edit the transaction for the txn command `line`. `text` has the three-block form that txn
+     * reads from standard input. Returns SHELL_OK if the transaction is to be sent. May be NULL. */
     int (*edit_transaction)(void *context, const struct invocation *line, struct buf *text);
-    /* Runs a line of /bin/sh on the terminal, and returns whether it succeeded. NULL: the process has the terminal. */
+    /* Runs an editor's command line with /bin/sh on the terminal, and returns whether it succeeded. NULL if
+     * the terminal need not be handed over, so that commands can start the editor themselves. */
     bool (*run_editor)(void *context, const char *line);
     void *context;
     enum shell_mode manner;
-    bool follows_context; /* the owner moves the session to the cluster that `context use` names */
+    /* after `context use`, the frontend reconnects the session to that context's cluster */
+    bool follows_context;
     bool is_captured;     /* the output becomes a variable, so get and lease grant print their bare result */
     struct output_style style; /* the initial style of each command; its options select the format */
 };
 
 /* A password that was entered in this session. */
 struct shell_login {
-    const char *context, *user, *password; /* it is not sent to the cluster of another context */
+    const char *context, *user, *password; /* the password is sent only to the cluster of this context */
     struct shell_login *next;
 };
 
@@ -125,17 +127,19 @@ typedef struct client_error *shell_call_fn(struct shell *shell, enum client_rpc 
 
 /* How the cluster was found, if no option named it (context.h). */
 struct shell_found {
-    const char *note;     /* one line for the user; NULL: it was not looked for, or nothing was found */
-    const char *option;   /* with which another command finds it: "--local"; or NULL */
-    const char *context;  /* its name, or NULL */
-    const char *obstacle; /* the note, if something is missing; else NULL */
+    const char *note; /* tells the user which cluster was chosen; NULL if none was sought or found */
+    const char *option; /* the option that selects the same cluster, such as "--local"; or NULL */
+    const char *context; /* the name of the context that was applied, or NULL */
+    /* same as `note` if something needed to access the local member is missing; else NULL */
+    const char *obstacle;
 };
 
-/* The endpoint that was last taken from this host or by default. It lasts for the session. */
+/* The last endpoint that the user did not name: that of a member found on this host, or the default. It is
+ * remembered for the whole session. */
 struct shell_guess {
-    char endpoint[512]; /* "": the host was not looked at */
-    uid_t stranger;     /* the untrusted user whose process has named it; 0: none */
-    bool is_found;      /* a local process has named both it and its CA */
+    char endpoint[512]; /* empty if no endpoint has been guessed */
+    uid_t stranger; /* the untrusted user whose process advertised the endpoint; 0 if none */
+    bool is_found; /* the endpoint and its CA were both taken from a local process */
 };
 
 /* The state of a shell, for the functions below and for commands. */
@@ -146,7 +150,7 @@ struct shell {
     struct buf input;    /* read from streams.in, but not yet used */
     bool input_ended;
     bool is_input_too_large; /* the last read has stopped at the limit */
-    bool has_read_secret;    /* the owner of the shell resets it */
+    bool has_read_secret; /* a password was read from the input; the frontend clears this flag */
     bool has_lost_output;    /* writing the output has failed, and that was reported */
 
     bool is_prepared;              /* options and style are set for the current command */
@@ -154,37 +158,46 @@ struct shell {
     struct shell_found found;
     struct shell_guess guess;
     struct blocking_client *client; /* opened when the command asks for it */
-    struct source *source;          /* the stored data that it reads; NULL: a cluster */
+    /* the snapshot or other stored data that `client` reads; NULL for a live cluster */
+    struct source *source;
     const char *wal_directory;      /* --wal-dir, for shell_open_stored; may be NULL */
-    bool client_is_own;             /* it is not the session's client */
+    bool client_is_own; /* `client` was opened for this command alone, and is not the session's */
     struct output_style style;
-    bool is_of_etcd;     /* etcd has the command, too */
-    bool has_reported;   /* its result is printed whole, so that a failure is a finding, as that of diff */
+    bool is_of_etcd; /* the original etcdctl also has the current command */
+    /* the command has printed its whole result, so a nonzero exit code reports a finding, as diff's does, and
+     * not an error */
+    bool has_reported;
     bool showed_nothing; /* the last shell_show printed nothing */
     int64_t command_timeout;
-    const struct flag_value *own_endpoints; /* if the command's line has --endpoints; else NULL */
+    /* the --endpoints flag, if given on this command's own line; else NULL */
+    const struct flag_value *own_endpoints;
     bool has_timed_out;                     /* a call of this command got no answer, or found no leader */
-    const ProtobufCMessage *denied;         /* its last call, if the user lacks a permission for that */
+    /* the request of the last call, if it got "permission denied"; else NULL */
+    const ProtobufCMessage *denied;
     bool comparisons_failed;                /* the command was a transaction that took its second branch */
     struct endpoint_hashes hashes;          /* the result of the last `endpoint hashkv` */
 
     struct undo_journal *journal; /* shell/transfer/undo_journal.h, or NULL */
     struct dry_run *dry_run;      /* shell/transfer/dry_run.h, or NULL */
-    shell_call_fn *call;          /* with which one of these makes the calls of commands; NULL: shell_send */
+    /* lets the undo journal or a dry run intercept the calls of commands; NULL means shell_send */
+    shell_call_fn *call;
 
-    struct blocking_client *session; /* or NULL */
+    /* the client that all commands of a session share; NULL without a session */
+    struct blocking_client *session;
     struct source *session_source;
     struct arena *session_arena;
     struct flag_set session_flags;
     struct client_options
-        session_options;        /* with the endpoints that were given, whatever shell_route has chosen */
+        /* keeps the endpoints that the user gave, even after shell_route has chosen others */
+        session_options;
     bool needs_contact;         /* shell_reconnect fails unless a member answers */
     struct shell_login *logins; /* memory in session_arena */
-    const struct shell_keyring *keyrings; /* too; see value_options.h */
+    const struct shell_keyring *keyrings; /* also in session_arena; see value_options.h */
 
     struct blocking_client *volatile interruptible;
     volatile sig_atomic_t interrupted;
-    /* A command that cleans up has nothing to clean up yet, so a signal may end a one-shot process. */
+    /* Set while the command connects. There is nothing to clean up yet, so a signal may end a one-shot
+     * process at once, even if the command normally cleans up. */
     volatile sig_atomic_t is_connecting;
     _Atomic(bool) is_drawing; /* an editor has the terminal, so lines of the log are dropped */
 };
@@ -200,11 +213,12 @@ int shell_connect(struct shell *shell, const struct words *words);
 /* Opens the session's client again with the session's options, changed by those in `words`. If that fails,
  * the present client stays open. */
 int shell_reconnect(struct shell *shell, const struct words *words);
-/* Begins a session with what shell_prepare has found in another shell, which must outlive this one. It waits for
- * nothing and does not log in: shell_route does. */
+/* Starts a session with the options that shell_prepare has resolved in the shell `prepared`, which must
+ * outlive `shell`. Does not block or log in; shell_route does that later. */
 int shell_inherit(struct shell *shell, const struct shell *prepared, const struct flag_set *flags);
-/* Logs in anew at these members of the session's cluster, separated by commas, and sends the commands there. They
- * are trusted no more than before, and shell_reconnect starts from the endpoints that were given. */
+/* Sends the session's commands to `endpoints`, a comma-separated list of members of the same cluster, and
+ * logs in there again. These endpoints do not gain the trust of endpoints that the user named, and
+ * shell_reconnect still starts from the user's endpoints. */
 int shell_route(struct shell *shell, const char *endpoints);
 /* Changes one global option of the session ("write-out"). Returns false with the reason if the value is
  * invalid. */
@@ -221,7 +235,7 @@ struct shell_streams shell_standard_streams(void);
  * format. Does nothing if the client is already open. SHELL_OK, or an exit code after the error was
  * printed. */
 int shell_open(struct shell *shell, const struct invocation *line) __attribute__((warn_unused_result));
-/* The same, but a one-shot command also reaches members that wait for a quorum. */
+/* Like shell_open, but a one-shot command also reaches members that are still waiting for a quorum. */
 int shell_open_early(struct shell *shell, const struct invocation *line) __attribute__((warn_unused_result));
 /* Whether the flags ask for another connection than that of the session. */
 bool shell_needs_own_client(const struct shell *shell, const struct flag_set *flags);
@@ -231,8 +245,8 @@ int shell_prepare(struct shell *shell, const struct invocation *line) __attribut
 /* Makes another client, which the caller frees. SHELL_OK, or an exit code after the error was printed. */
 int shell_dial(struct shell *shell, const struct client_options *options, struct blocking_client **client)
     __attribute__((warn_unused_result));
-/* Opens a snapshot or a stopped member's directory, prints what the reader should know about it, and makes the options
- * for shell_dial. Call source_close after freeing the client. */
+/* Opens a snapshot or a stopped member's directory, prints any notes about it for the user, and fills
+ * `options` for shell_dial. Call source_close after freeing the client. */
 struct error *shell_open_stored(struct shell *shell, const char *path, struct source **source,
                                 struct client_options *options) __attribute__((warn_unused_result));
 
@@ -241,9 +255,10 @@ struct error *shell_open_stored(struct shell *shell, const char *path, struct so
 struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
                                 enum shell_patience patience, const char *endpoint, void *response)
     __attribute__((warn_unused_result));
-/* The same, but bypasses the undo journal and a dry run. */
+/* Like shell_call, but bypasses the undo journal and a dry run. */
 shell_call_fn shell_send;
-/* All that most commands do: makes the call, then prints the error (exit 1) or the response. */
+/* The whole work of a simple command: connects, makes the call, and prints the response, or the error (exit
+ * code 1). */
 int shell_call_and_show(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                         const ProtobufCMessage *request, enum shell_patience patience,
                         const struct presentation *presentation, const void *detail);
@@ -252,28 +267,32 @@ int shell_call_and_show(struct shell *shell, const struct invocation *line, enum
 int shell_fail(struct shell *shell, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Prints a remark in parentheses on the error stream if a user is present. */
 void shell_note(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Tells a frontend that draws a list of steps where the command stands. It prints nothing. */
+/* Reports the command's progress to a frontend that draws a list of steps. Prints nothing. */
 void shell_show_steps(struct shell *shell, const struct shell_steps *steps);
 /* Like shell_fail, followed by the error's text. Frees the error. */
 int shell_fail_call(struct shell *shell, int code, struct client_error *error);
 int shell_fail_error(struct shell *shell, int code, struct error *error);
 /* Returns SHELL_OK if `error` is NULL. Otherwise prints and frees the error, and returns `code`. */
 int shell_status_of(struct shell *shell, int code, struct error *error);
-/* Says what to do about the server's error in the text, if that is known. shell_fail does it by itself. */
+/* Prints a hint if `text` contains a server error with a known remedy. shell_fail calls this
+ * automatically. */
 void shell_explain_refusal(struct shell *shell, const char *text);
-/* Keeps the outcome of a call for shell_explain_denial. shell_call and bulk_call do it by themselves. */
+/* Remembers `request` for shell_explain_denial if `error` is "permission denied". shell_call and bulk_call
+ * call this automatically. */
 void shell_note_denial(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
                        const struct client_error *error);
-/* If the command's last call was denied, says once for which keys. A user who is present also learns the grant that
- * is missing, and shell_fail does it for them by itself. */
+/* If the command's last call got "permission denied", prints once which keys were denied. In the interactive
+ * shell, it also prints the command that grants the permission, and shell_fail calls it automatically. */
 void shell_explain_denial(struct shell *shell);
-/* After has_timed_out: says so if the member has no leader. */
+/* If has_timed_out is set, asks the member for its status, and prints a hint if it has no leader. */
 void shell_explain_timeout(struct shell *shell, struct blocking_client *client);
-/* Checks a parsed line against its command's row, and runs it. Both etcdctl and etcdutl start every command here. */
+/* Checks the arguments of a parsed line against the command's table entry, and runs the command. Both etcdctl
+ * and etcdutl start every command here. */
 int shell_invoke(struct shell *shell, const struct invocation *line);
 /* Warns that the last `count` words of the line, if any, have no effect. */
 void shell_warn_of_surplus(struct shell *shell, const struct invocation *line, size_t count);
-/* Adds an explanation to an error. Where a program may read etcd's texts, it is a line of the log. */
+/* Prints a hint that explains an error. A one-shot command whose error stream is not a terminal prints it as
+ * a JSON log line, because a program may be parsing etcd's messages there. */
 void shell_hint(struct shell *shell, const char *hint);
 /* For a command that does not connect: sets the output format from the options. Returns a shell status. */
 int shell_set_format(struct shell *shell, const struct flag_set *flags);
@@ -285,8 +304,8 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
 int shell_show_help(struct shell *shell, const struct command_path *path);
 void shell_print(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void shell_print_bytes(struct shell *shell, struct bytes bytes);
-/* For output whose loss must make the command fail. Commands that etcd has ignore such a loss, as they do
- * there. */
+/* Prints output, and returns an error if writing fails. Commands that the original etcdctl also has do not
+ * use this: as there, a failed write does not make them fail. */
 struct error *shell_print_checked(struct shell *shell, struct bytes bytes)
     __attribute__((warn_unused_result));
 void shell_print_error(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -301,7 +320,8 @@ bool shell_read_all(struct shell *shell, struct buf *content);
 /* Reads one line with its "\n". Returns false if the input ended first, or the line has more than 64 MiB; *line
  * then holds what came before. */
 bool shell_read_line(struct shell *shell, struct buf *line);
-/* Like shell_fail, after one of those two has returned false. Prints `message` unless the limit was the reason. */
+/* Like shell_fail, for use after shell_read_all or shell_read_line has returned false. Prints `message`, or
+ * its own message if the input exceeded the size limit. */
 int shell_fail_input(struct shell *shell, int status, const char *message);
 /* Prints the prompt, reads one line without echo and removes blanks around it. */
 void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secret);
@@ -309,9 +329,10 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
 /* Asks whether to continue. Returns true if there is nobody to ask. A command that was declined fails, so
  * that what follows && does not run. */
 bool shell_confirm(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The `confirm` of a one-shot command. Its context is the shell. */
+/* The streams.confirm callback of a one-shot command: asks on the terminal. `context` is the shell. */
 bool shell_ask_terminal(void *context, const char *question);
-/* A one-shot command has nobody to ask, unless it calls this and runs on a terminal. */
+/* Makes shell_confirm ask the user, if input and output are a terminal. Otherwise one-shot commands never
+ * ask. */
 void shell_confirm_on_terminal(struct shell *shell);
 /* Returns false if interrupted. */
 bool shell_sleep(struct shell *shell, int64_t nanoseconds);

@@ -16,7 +16,8 @@
 
 enum { PAGE_KEYS = 10000 };
 
-/* A refusal waits this long for the count of differing keys, or as long as for one call if that is less. */
+/* The longest time spent on counting the differing keys for the error message. A shorter call timeout takes
+ * precedence. */
 #define COUNTING_MAX (30 * SECOND)
 
 /* ---- counting the keys that differ ---- */
@@ -111,12 +112,13 @@ static void write_differences(const struct time_choice *choice, struct buf *out)
         buf_append_string(out, "Their keys could not be compared:");
 }
 
-/* ---- the command line ---- */
+/* ---- suggesting a command line for each bound ---- */
 
 void time_choice_write_command(struct shell *shell, const struct invocation *line, const char *time_flag,
                                struct time_option option, struct buf *out)
 {
-    /* The environment, a context and the command itself have changed the flags of `line` by now. */
+    /* Parse the typed words again, because the environment, a context and the command itself have changed the
+     * flags of `line` by now. */
     struct invocation offer;
     const struct command *root = line->route.steps[0];
     enum command_outcome outcome = command_read(root, &line->typed, NULL, shell->arena, &offer);
@@ -125,15 +127,16 @@ void time_choice_write_command(struct shell *shell, const struct invocation *lin
     bool is_set = flag_set_assign(&offer.flags, flag_find(&offer.flags, option.flag), option.value, NULL);
     assert(is_set);
 
-    /* A root without a name stands for lines that a command reads from its input. */
+    /* Write the command for bash only in one-shot mode. A root command without a name parses lines that
+     * another command reads from its input, and those are not for bash. */
     bool is_for_bash = shell->streams.manner == SHELL_ONE_SHOT && root->name[0] != 0;
     buf_append_string(out, "\n    ");
     command_text_append(out, &offer, is_for_bash ? COMMAND_FOR_BASH : COMMAND_FOR_SESSION);
 }
 
-/* ---- the text ---- */
+/* ---- the text of the error ---- */
 
-/* Whether only files were asked. */
+/* Whether all sources of the answer are files, and none is a live cluster. */
 static bool is_stored(const struct time_choice *choice)
 {
     for (size_t i = 0; i < choice->source_count; i++)

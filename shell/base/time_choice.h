@@ -17,23 +17,23 @@ struct time_keys {
 struct time_choice {
     struct time_answer answer;
     int64_t now;
-    const char *time_flag; /* "at" */
-    /* What replaces that flag for the lower and the upper bound: "rev" and "7". */
+    const char *time_flag; /* the flag that gave the time, such as "at" */
+    /* For the lower and the upper bound, the option to offer instead of time_flag, such as "rev" with "7". */
     struct time_option {
         const char *flag, *value;
     } options[2];
     struct time_keys keys;
-    /* Where the answer is from. There are none if it is from files that cannot be opened again. */
+    /* The clusters or files that gave the answer. Empty if it came from files that cannot be opened again. */
     const struct times_source *sources;
     size_t source_count;
 };
 
-/* Whether the time has no answer because it has not come yet. */
+/* Whether the requested time has no revision because it lies in the future. */
 bool time_choice_is_future(const struct time_answer *answer, int64_t now);
 /* Appends, on a new line, the user's command with `option` in place of the flag `time_flag`. */
 void time_choice_write_command(struct shell *shell, const struct invocation *line, const char *time_flag,
                                struct time_option option, struct buf *out);
-/* Returns ERROR_NOT_FOUND with a text of several lines. */
+/* Builds the error that offers the choice: ERROR_NOT_FOUND, with a text of several lines. */
 struct error *time_choice_refuse(struct shell *shell, const struct invocation *line,
                                  const struct time_choice *choice)
     __attribute__((returns_nonnull, warn_unused_result));

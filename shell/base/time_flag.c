@@ -74,8 +74,9 @@ struct error *time_flag_resolve(struct shell *shell, const struct invocation *li
     return time_choice_refuse(shell, line, &choice);
 }
 
-/* Whether a refusal has the exit code of a bad argument. Scripts rely on these codes: an archive has it for a time of a
- * wrong clock, and a member and its directory have it for a time in the future. */
+/* Whether a failure to resolve the time exits with SHELL_BAD_ARGUMENTS. Scripts rely on these codes. With an
+ * archive, that is the case if a clock was wrong around that time; with a member or its directory, if the
+ * time is in the future. */
 static bool blames_argument(const struct shell *shell, const struct blocking_client *client,
                             const struct times_found *found)
 {

@@ -11,7 +11,7 @@
     {                                                                                                        \
         name, 0, FLAG_STRING, "", help ": 10m, 14:32 or 2026-01-02T14:32:05Z", NULL                          \
     }
-/* Where a cluster is asked for the time. */
+/* AT_FLAG for commands that ask a live cluster for the revision at that time. */
 #define CLUSTER_AT_FLAG(name, help) AT_FLAG(name, help " (needs cetcd members)")
 
 /* Reads the time flag and the revision flag. At most one may be given; a missing flag yields 0. *time is in
@@ -25,17 +25,17 @@ int time_flag_read(struct shell *shell, const struct invocation *line, const cha
 int time_flag_span(struct shell *shell, const struct invocation *line, const char *flag, int64_t *time,
                    int64_t *end) __attribute__((warn_unused_result));
 
-/* How a command takes a time, and a revision in its place. */
+/* The names of a command's time flag, and of the revision flag that can be given instead. */
 struct time_flags {
     const char *time, *revision;
-    int64_t offset; /* is added to the revision of the time */
+    int64_t offset; /* added to the revision found; 1 for a watch, which starts after it */
     struct time_keys keys;
 };
 
 struct time_keys time_keys_of_prefix(struct bytes prefix, struct arena *arena);
 
-/* Asks the sources for the revision at the time in the flag, as times_resolve does. Unless the answer in *found is exact,
- * returns the refusal of time_choice.h. */
+/* Asks the sources for the revision at the time in the flag, as times_resolve does. If the answer in *found
+ * is not exact, returns the error from time_choice_refuse. */
 struct error *time_flag_resolve(struct shell *shell, const struct invocation *line,
                                 const struct times_source *sources, size_t count, struct time_flags flags,
                                 struct times_found *found) __attribute__((warn_unused_result));
@@ -51,7 +51,8 @@ int time_flag_revision(struct shell *shell, const struct invocation *line, struc
 int time_flag_start_revision(struct shell *shell, const struct invocation *line,
                              struct blocking_client *client, struct time_keys keys, int64_t *revision)
     __attribute__((warn_unused_result));
-/* Whether --since or --until is empty. It warns if that was typed, since an unset variable is the usual cause. */
+/* Whether the time flag `flag`, such as --since or --until, is empty. Warns if an empty value was given
+ * explicitly, since an unset variable is the usual cause. */
 bool time_flag_sets_no_bound(struct shell *shell, const struct invocation *line, const char *flag);
 
 #endif

@@ -119,7 +119,8 @@ const char *typo_in_word(struct bytes word, const struct flag_set *flags, struct
 const char *typo_in_range_end(struct bytes key, struct bytes word, const struct flag_set *flags,
                               struct arena *arena)
 {
-    /* An end that resembles the key is intended, as in `prefix1 prefix5` or `order order0`. */
+    /* Accept a range end that matches the key up to its last byte, as in `prefix1 prefix5` or `order
+     * order0`. */
     if (word.size > 2 && bytes_starts_with(key, bytes_of(word.data, word.size - 1))) return NULL;
     static const char *const comments[] = {"#", "//", "/*", "(", "%", "<"};
     const char *option = option_like(word, flags, word.size >= 5 ? 1 : 0, arena), *likely = NULL;
@@ -154,7 +155,8 @@ const char *typo_in_deletion_end(struct bytes key, struct bytes word)
                "commands.";
     uint8_t start = key.data[0], end = word.data[0];
     struct character first = character_at(word, 0);
-    /* A single character is a range end, as in "/app/ 0". After a key such as /count, it is more likely a value. */
+    /* A single character is a plausible range end, as in "/app/ 0". But after a full path such as /count, it
+     * is more likely a value typed by mistake. */
     bool is_bound = word.size == 1 && (start != '/' || key.data[key.size - 1] == '/');
     if (start == end || is_bound) return NULL;
     bool is_other_kind = start < 0x80 && (ispunct(start) || (first.size > 1 && word.size > first.size));

@@ -15,7 +15,8 @@ const char *typo_in_whitespace(struct bytes word, struct arena *arena);
 /* Finds typographic dashes and quotes, and invisible characters, in a word that is not a value. `flags` are the
  * command's, or NULL. */
 const char *typo_in_word(struct bytes word, const struct flag_set *flags, struct arena *arena);
-/* A value may be any text, so this finds only an option with a typographic dash. */
+/* Checks a word that is a value. Values may be any text, so this finds only an option typed with a
+ * typographic dash. */
 const char *typo_in_value(struct bytes word, const struct flag_set *flags, struct arena *arena);
 /* Finds an option or a comment that would be taken as the end of the range starting at `key`. */
 const char *typo_in_range_end(struct bytes key, struct bytes word, const struct flag_set *flags,

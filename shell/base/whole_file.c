@@ -13,7 +13,8 @@
 
 #define WHOLE_MAX ((uint64_t)16 << 30)
 
-/* So large that the allocator returns each piece to the system when it is freed. */
+/* The size of the pieces in which a text is read. It is large enough for the allocator to return each freed
+ * piece to the system. */
 enum { PIECE_SIZE = 32 << 20 };
 enum { CHECKED_SIZE = 1 << 20 };
 
@@ -31,7 +32,8 @@ uint64_t whole_file_size_max(void)
     return memory / 2 < WHOLE_MAX ? memory / 2 : WHOLE_MAX;
 }
 
-/* A text that is being read. It is kept in pieces, so that neither its growth nor its last copy doubles the memory. */
+/* A text that is being read. It is kept in pieces, so that neither growing it nor the final copy into the
+ * arena needs twice its size in memory. */
 struct whole {
     struct buf *pieces;
     size_t count;
@@ -48,7 +50,7 @@ static void append(struct whole *whole, struct bytes text)
     whole->size += text.size;
 }
 
-/* Frees the pieces. Unless `to` is NULL, it gets their content. */
+/* Copies the pieces to `to`, unless that is NULL, and frees them. */
 static void drain(struct whole *whole, uint8_t *to)
 {
     for (size_t i = 0; i < whole->count; i++) {
@@ -58,7 +60,8 @@ static void drain(struct whole *whole, uint8_t *to)
     free(whole->pieces);
 }
 
-/* Returns the least size of the text that the file has yet to give. That of a pipe is unknown, so it is 0. */
+/* Returns a lower bound on the bytes of text that remain to be read from the file. Returns 0 for a pipe,
+ * whose size is unknown. */
 static uint64_t least_to_come(const struct text_file *file)
 {
     struct stat status;
@@ -87,7 +90,7 @@ static struct error *check_breaks(const struct text_file *file, struct bytes lin
     return error_new(ERROR_INVALID, "the lines of %s end in a bare CR: save it with LF or CRLF", file->name);
 }
 
-/* Like text_file_read_line, but takes all complete lines that have been read. */
+/* Like text_file_read_line, but returns all complete lines that are already in the buffer. */
 static struct error *read_lines(struct text_file *file, struct bytes *lines)
 {
     TRY(text_file_read_line(file, lines));

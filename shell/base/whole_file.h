@@ -6,10 +6,12 @@
 #include "base/arena.h"
 #include "base/error.h"
 
-/* The limit for a text and what is parsed from it: 16 GiB, or half of the memory that the process may use if that is less.
- * The other half is for arrays while they grow, and for the command's work. */
+/* Returns the most bytes that a text and what is parsed from it may take: 16 GiB, or half of the memory that
+ * the process may use if that is less. The other half is left for growing arrays, and for the command's
+ * work. */
 uint64_t whole_file_size_max(void);
-/* Returns the error for a file that exceeds the limit. `what` is its name, or says more: "FILE with its records". */
+/* Returns the error for a file that exceeds `limit`. `what` is the subject of the message: the file's name,
+ * or a phrase such as "FILE with its records". */
 struct error *whole_file_refuse(const char *what, uint64_t limit)
     __attribute__((returns_nonnull, warn_unused_result));
 

@@ -35,7 +35,8 @@ const Cetcdpb__Authority *ca_rotation_find(const Cetcdpb__Trust *trust, uint64_t
     return NULL;
 }
 
-/* Counts through both ports of all members. */
+/* Returns the trust report of port number `index`, counting the client and the peer port of each member in
+ * turn. */
 static const Cetcdpb__Trust *port_at(const struct ca_rotation *rotation, size_t index)
 {
     return rotation->members[index / CA_SIDES].sides[index % CA_SIDES];
@@ -95,7 +96,8 @@ static const Cetcdpb__Authority *newest_issuing(const struct ca_rotation *rotati
     return newest;
 }
 
-/* 0: it has left all CA files, and nothing has taken its place. */
+/* Returns the id of the CA that replaces `authority`, or its own id if it stays. Returns 0 if it has been
+ * removed from all CA files and no CA has taken its place. */
 static uint64_t successor_of(const struct ca_rotation *rotation, const Cetcdpb__Authority *authority)
 {
     if (is_listed(rotation->kept, authority)) return authority->id;
@@ -110,7 +112,8 @@ bool ca_rotation_is_old(const struct ca_rotation *rotation, const Cetcdpb__Autho
     return successor_of(rotation, authority) != authority->id;
 }
 
-/* Of two CAs with the same date, the one that comes later in a file is the newer. */
+/* Returns the newest top-level CA for `side`, or NULL. Of two CAs with the same start date, the one that
+ * comes later in a CA file counts as newer. */
 static const Cetcdpb__Authority *newest_of(const struct ca_rotation *rotation, enum ca_side side)
 {
     const Cetcdpb__Authority *newest = NULL;
@@ -132,7 +135,8 @@ static const Cetcdpb__Authority *newest_of(const struct ca_rotation *rotation, e
     return newest;
 }
 
-/* Whether a member that trusts these CAs would refuse a certificate that is in use at `other`, which may be itself. */
+/* Whether the port with the CAs in `trust` would refuse a certificate that is in use at the port `other`. The
+ * two may be the same port. */
 static bool refuses(const Cetcdpb__Trust *trust, const Cetcdpb__Trust *other, enum ca_side side)
 {
     for (size_t i = 0; side == CA_PEER && i < other->n_signers; i++) {
@@ -165,12 +169,12 @@ static bool is_in_any_file(const struct ca_rotation *rotation, uint64_t id)
     return false;
 }
 
-/* What a port needs for one of its CAs. */
+/* Returns the step that a port still needs for `authority`, one of the CAs that it trusts. */
 static enum ca_step need_for(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
                              const Cetcdpb__Authority *authority)
 {
     uint64_t successor = successor_of(rotation, authority);
-    /* An issuing CA that comes with its certificates need not be in any file. */
+    /* An issuing CA that is sent along in the certificate chain need not be in any CA file. */
     bool is_only_sent = authority->is_not_in_file && !ca_rotation_is_leaving(authority);
     bool belongs_in_file =
         authority->root == 0 ? successor != 0 : !is_only_sent && is_in_any_file(rotation, successor);
@@ -180,7 +184,8 @@ static enum ca_step need_for(const struct ca_rotation *rotation, const Cetcdpb__
     return authority->is_not_in_file ? CA_NONE : CA_DROP;
 }
 
-/* Whether a member of an earlier release may use an issuing CA that is being replaced. */
+/* Whether the port may be using an issuing CA that is being replaced, unnoticed because its member runs an
+ * earlier release, which does not report issuing CAs. */
 static bool hides_old_issuing(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust)
 {
     for (size_t i = 0; !trust->reports_issuing && i < rotation->count * CA_SIDES; i++)

@@ -76,7 +76,8 @@ static void print_client_storage(struct print_target *target, const void *respon
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ID", ">LIVE", ">HISTORY", ">KEYS", ">STORED/s", "CLIENT");
-    /* Earlier releases count neither stored bytes nor this gauge, which includes our own connection. */
+    /* Earlier releases do not measure stored bytes. Recognize them by the gauge MEASURE_OPEN, which they lack
+     * too, and which otherwise counts at least this command's own connection. */
     bool is_measured = measure_of(list->load, MEASURE_OPEN) > 0;
     for (size_t i = 0; i < list->n_clients; i++) {
         add(&table, list->clients[i]->id);

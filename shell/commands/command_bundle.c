@@ -15,14 +15,15 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LOG_LIMIT = 32 * 1024 * 1024 }; /* bytes of log for each member on this host */
+/* the most bytes of log that are packed for each member on this host */
+enum { LOG_LIMIT = 32 * 1024 * 1024 };
 
 struct bundle {
     struct tar *tar;
     struct arena *arena;
-    const char *page; /* name of the file for the page that is being requested */
-    int64_t now;      /* seconds since 1970 */
-    int64_t since;    /* nanoseconds since 1970 */
+    const char *page; /* the file name in the bundle for the HTTP page being fetched */
+    int64_t now; /* the modification time of the packed files, in seconds since 1970 */
+    int64_t since; /* where the packed history begins (--since), in nanoseconds since 1970 */
 };
 
 /* Replaces special characters by "_", so that any member name is safe as a directory name. */
@@ -58,7 +59,8 @@ static void pack(struct examination *examination, const struct report_program *p
     static const char *const pages[][2] = {{"/metrics", "metrics.txt"},
                                            {"/version", "version.json"},
                                            {"/health", "health.json"},
-                                           {"/debug/vars", "vars.json"}}; /* includes the command line */
+                                           /* /debug/vars includes the member's command line */
+                                           {"/debug/vars", "vars.json"}};
     const struct model *model = examine_model(examination);
     struct buf text = {0};
     report_text(model, program, &text);

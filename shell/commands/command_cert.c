@@ -140,7 +140,8 @@ static void print_text(struct print_target *target, const void *response)
         for (size_t k = 0; k < trust->n_authorities; k++)
             if (ca_rotation_is_old(rotation, trust->authorities[k]))
                 print_clients(target->out, member->name, trust->authorities[k], arena);
-        /* The clients of an old root have been listed. */
+        /* List the clients of old issuing CAs too, unless the loop above has listed them under an old
+         * root. */
         for (size_t k = 0; k < trust->n_issuing; k++) {
             const Cetcdpb__Authority *issuing = trust->issuing[k],
                                      *root = ca_rotation_find(trust, issuing->root);
@@ -172,7 +173,7 @@ static void print_json(struct print_target *target, const void *response)
         json_add_string(out, "needs", steps[member->needs[i % CA_SIDES]].name);
         json_key(out, "trust");
         print_message_json(target, member->sides[i % CA_SIDES]);
-        out->size--; /* its newline */
+        out->size--; /* remove the newline that print_message_json added */
         json_close(out, '}');
     }
     json_close(out, ']');
