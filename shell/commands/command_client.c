@@ -1,4 +1,5 @@
-/* client list, get, requests, locks, kill and revoke-leases, and slowlog: who uses the cluster. */
+/* The commands that show who uses the cluster, and stop a client: client list, get, requests, locks, kill and
+ * revoke-leases, and slowlog. */
 #include "accounting/measure.h"
 #include "accounting/summary.h"
 #include "base/arena_text.h"
@@ -32,7 +33,7 @@ enum { ASKED_LEAST = 1000 };
             "connects admission pages live history keys stored conns"                                        \
     }
 
-/* ---- asking ---- */
+/* ---- querying the members ---- */
 
 static const char too_old[] =
     "this server does not track its clients: it is upstream etcd, or an earlier release";
@@ -81,7 +82,7 @@ static int needs_words(struct shell *shell, const struct invocation *line, size_
                                  : arena_printf(shell->arena, "one argument: %s", line->command->usage));
 }
 
-/* ---- lists ---- */
+/* ---- client list, requests, get and locks ---- */
 
 struct order {
     enum measure_id by; /* the measure to sort by; MEASURES: the overall load */
@@ -315,9 +316,11 @@ static int run_kill(struct shell *shell, const struct invocation *line)
 
 struct leak {
     struct shell *shell;
-    const char *leader;      /* its endpoint */
-    int64_t least_idle;      /* seconds */
-    bool may_begin_renewing; /* the client is still there, and the operator has not said how long it waits */
+    const char *leader; /* the leader's endpoint */
+    int64_t least_idle; /* --idle, in seconds: a lease that has been idle for less is kept */
+    /* The client is still connected and --idle was not given, so a lease that it has never renewed may yet
+     * be. */
+    bool may_begin_renewing;
     int64_t *leases;
     size_t count;
     uint64_t keys, renewed, undecided, young;
@@ -353,7 +356,8 @@ static int find_leader(struct leak *leak, const struct broadcast *members)
     return fail_without_leader(leak->shell);
 }
 
-/* Clients renew a lease after a third or a half of its TTL. */
+/* Decides whether a lease is leaked, and adds it to leak->leases or counts it as kept. Clients renew a lease
+ * after a third or a half of its TTL, so it is overdue after three quarters. */
 static void judge_lease(struct leak *leak, const Cetcdpb__LeaseState *lease)
 {
     if (lease->ttl == 0) return;
@@ -370,7 +374,7 @@ static void judge_lease(struct leak *leak, const Cetcdpb__LeaseState *lease)
     }
 }
 
-/* Removes from the list what is not leaked. */
+/* Asks the leader about each lease in leak->leases, and keeps only the leaked ones in that list. */
 static int keep_leaked(struct leak *leak)
 {
     size_t candidates = leak->count;
@@ -388,10 +392,11 @@ static int keep_leaked(struct leak *leak)
 
 struct revocations {
     size_t done;
-    struct client_error *error; /* the first */
+    struct client_error *error; /* the first error, or NULL */
 };
 
-/* Takes over the error. A lease may have expired meanwhile. */
+/* Counts the result of one revocation, and takes ownership of `error`. "Lease not found" is ignored, because
+ * the lease may have expired meanwhile. */
 static void count_revocation(struct revocations *revoked, struct client_error *error)
 {
     revoked->done += error == NULL;
@@ -401,7 +406,8 @@ static void count_revocation(struct revocations *revoked, struct client_error *e
         client_error_free(error);
 }
 
-/* Revokes them all at once, unless an undo journal or a dry run must see each call. */
+/* Revokes the leases of the batch concurrently, or one by one if an undo journal or a dry run must see each
+ * call. */
 static void revoke_batch(const struct leak *batch, struct revocations *revoked)
 {
     struct shell *shell = batch->shell;
@@ -433,7 +439,8 @@ static void revoke_batch(const struct leak *batch, struct revocations *revoked)
     blocking_inbox_free(inbox);
 }
 
-/* Each batch is judged again, since its leases may have been renewed after the preview. */
+/* Revokes the leaked leases in batches. Each batch is checked again first, since its leases may have been
+ * renewed after the preview. */
 static int revoke_leaked(const struct leak *leak, const struct invocation *line)
 {
     enum { BATCH = 50 };
@@ -528,7 +535,7 @@ static int run_slow_log(struct shell *shell, const struct invocation *line)
     return show(shell, &present_slow_log, sum, &broadcast);
 }
 
-/* ---- the table ---- */
+/* ---- flags and command definitions ---- */
 
 static const struct flag list_flags[] = {
     SORT_FLAG,

@@ -1,5 +1,5 @@
-/* config show, set and reset. Every member is asked whether it would take a change. Then one makes it, and it is
- * brought to the others like a rule. */
+/* config show, set and reset. For a change, every member is first asked whether it would accept it. Then one
+ * member makes the change, which is copied to the other members in the same way as a traffic rule. */
 #include "api/message.h"
 #include "base/arena_text.h"
 #include "base/array.h"
@@ -19,7 +19,8 @@
 
 enum { WIDE_CELL = 48 };
 
-/* Accepts the name of a flag or of its variable. */
+/* Returns a setting's canonical name. `typed` may be spelled as a flag (--log-level) or as an environment
+ * variable (ETCD_LOG_LEVEL). */
 static char *setting_name(struct bytes typed, struct arena *arena)
 {
     char *name = arena_string(arena, typed);
@@ -27,7 +28,7 @@ static char *setting_name(struct bytes typed, struct arena *arena)
     return name + (string_starts_with(name, "etcd-") ? strlen("etcd-") : strspn(name, "-"));
 }
 
-/* ---- showing ---- */
+/* ---- config show ---- */
 
 struct columns {
     const char **names;
@@ -49,7 +50,8 @@ static void add_column(struct columns *columns, const char *name, void *response
     columns->responses[at] = response;
 }
 
-/* A member that cannot list its settings still has its quota among its metrics. */
+/* For a member that cannot list its settings, builds a response with just its quota, read from its
+ * metrics. */
 static Cetcdpb__RulesResponse *observe(struct shell *shell, const char *endpoint)
 {
     Cetcdpb__RulesResponse *response =
@@ -69,7 +71,8 @@ static Cetcdpb__RulesResponse *observe(struct shell *shell, const char *endpoint
     return response;
 }
 
-/* Also warns of the members that fall short. */
+/* Returns one table column for each member, sorted by name. Warns about members that report a problem, do not
+ * answer, or do not support overrides. */
 static struct columns columns_of(struct shell *shell, const struct broadcast *members)
 {
     struct columns columns = {0};
@@ -145,7 +148,7 @@ static void print_settings_json(struct print_target *target, const void *respons
     json_close_line(target->out, ']');
 }
 
-/* The words are parts of names, and may end in "=VALUE". */
+/* Whether one of `words` is a part of the setting's `name`. An "=VALUE" at the end of a word is ignored. */
 static bool is_named(const char *name, const struct words *words, struct arena *arena)
 {
     for (size_t i = 0; i < words->count; i++) {
@@ -191,7 +194,7 @@ static int run_show(struct shell *shell, const struct invocation *line)
     return status;
 }
 
-/* ---- changing ---- */
+/* ---- config set and reset ---- */
 
 static struct error *read_changes(const struct invocation *line, struct arena *arena,
                                   Cetcdpb__SettingSetRequest *request)
@@ -223,14 +226,15 @@ static int fail_at(struct shell *shell, const char *member, const char *what, st
                       arena_escape_line(shell->arena, client_error_take_text(error, shell->arena)));
 }
 
-/* A negative quota means none, and so comes out as larger than any other. */
+/* Returns the member's quota, or 0 if it lists none. A negative quota means unlimited, and strtoull turns it
+ * into a value larger than any real quota. */
 static uint64_t quota_in(const Cetcdpb__RulesResponse *response)
 {
     const Cetcdpb__SettingStatus *quota = setting_find(response, QUOTA);
     return quota == NULL ? 0 : strtoull(quota->value, NULL, 10);
 }
 
-/* SIZE_MAX: unknown. */
+/* Returns how many members have started, or SIZE_MAX if the member list is unknown. */
 static size_t started_members(const struct broadcast *members)
 {
     size_t count = 0;
@@ -240,8 +244,9 @@ static size_t started_members(const struct broadcast *members)
     return count;
 }
 
-/* One member whose database exceeds its quota stops all writes. So a quota may fall only at a moment when every member
- * has compared it with its database: neither by expiry, nor when a member returns. */
+/* Refuses a change that could lower the quota unchecked. A single member whose database exceeds its quota
+ * stops all writes, so a quota may be lowered only while every member can compare it with its database: not
+ * later by expiry, nor when an absent member returns. */
 static int guard_quota(struct shell *shell, const struct broadcast *members,
                        const Cetcdpb__SettingSetRequest *request, bool may_fall)
 {
@@ -268,7 +273,8 @@ static int guard_quota(struct shell *shell, const struct broadcast *members,
     return SHELL_OK;
 }
 
-/* Leaves the settings that would result in the members' responses. */
+/* Asks every member whether it would accept the change. Afterwards, members->responses hold the settings that
+ * would result. */
 static int dry_run(struct shell *shell, struct broadcast *members, const Cetcdpb__SettingSetRequest *request)
 {
     Cetcdpb__SettingListRequest trial = CETCDPB__SETTING_LIST_REQUEST__INIT;
@@ -319,8 +325,9 @@ static bool has_settings(const Cetcdpb__RulesResponse *response, const Cetcdpb__
     return true;
 }
 
-/* Brings a change to another member. It is made again only if it is provisional, and so cannot be carried, or if
- * that member has an override that the origin did not get. */
+/* Passes the change from member `origin` to member `to`, by merging the origin's overrides. Repeats the
+ * request at `to` only if the change is provisional and so cannot be merged, or if `to` has an override that
+ * the origin did not receive. */
 static void spread(struct shell *shell, struct broadcast *members, size_t origin, size_t to,
                    const Cetcdpb__SettingSetRequest *request, const Cetcdpb__RulesResponse *predicted)
 {
@@ -349,7 +356,8 @@ static int run_change(struct shell *shell, const struct invocation *line)
         return show(shell, &members, &line->words, false);
     }
 
-    /* A change replaces only the overrides that its member has seen. */
+    /* First merge all members' overrides into the origin, because a change replaces only the overrides that
+     * its member has seen. */
     size_t origin = rule_choose_origin(&members);
     const Cetcdpb__RulesResponse **predicted = arena_alloc(shell->arena, members.count * sizeof(void *));
     for (size_t i = 0; i < members.count; i++) predicted[i] = response_at(&members, i);
@@ -362,7 +370,7 @@ static int run_change(struct shell *shell, const struct invocation *line)
 
     rule_wait_until_saved(shell, &members);
     for (size_t i = 0; i < members.count; i++) {
-        /* If the call fails, the dry run's settings must not pass for real. */
+        /* Drop the dry run's settings, so that they are not shown as real if the call below fails. */
         ((Cetcdpb__RulesResponse *)members.responses[i])->n_settings = 0;
         client_error_free(rule_ask_one(shell, &members, i, CLIENT_SETTING_LIST, EMPTY_REQUEST));
         if (response_at(&members, i)->is_provisional)
@@ -372,7 +380,7 @@ static int run_change(struct shell *shell, const struct invocation *line)
     return show(shell, &members, &line->words, false);
 }
 
-/* ---- the table ---- */
+/* ---- flags and command definitions ---- */
 
 static const struct flag show_flags[] = {
     {"all", 0, FLAG_BOOL, "false", "also show the settings that have their default everywhere", NULL},

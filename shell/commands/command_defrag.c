@@ -12,13 +12,14 @@
 #include <inttypes.h>
 
 #define PROBE_PAUSE (250 * MILLISECOND)
-#define QUIET_WAIT  SECOND /* a shorter wait is not worth a line */
+#define QUIET_WAIT  SECOND /* a shorter wait for a blocked member is not reported */
 
 struct target {
     const struct defrag_probe_member *at;
-    uint64_t member_id; /* of the member that is meant; 0: whichever answers there */
+    uint64_t member_id; /* the member expected at this endpoint; 0 accepts any */
 
-    const Etcdserverpb__StatusResponse *done; /* of the member that was defragmented there; or NULL */
+    /* the status of the member that was defragmented at this endpoint; NULL until then */
+    const Etcdserverpb__StatusResponse *done;
     int64_t took;
 };
 
@@ -27,11 +28,11 @@ struct defrag {
     const struct invocation *line;
     struct defrag_probe *defrag_probe;
     struct target *targets; /* those before `current` are done */
-    const char **titles;    /* of the steps, one for each target */
+    const char **titles; /* for each target, its title in the list of steps */
     size_t count, current;
 };
 
-/* ---- Steps ---- */
+/* ---- Waiting for blocked members, and defragmenting one target ---- */
 
 static void show_steps(const struct defrag *defrag, const char *detail)
 {
@@ -39,7 +40,8 @@ static void show_steps(const struct defrag *defrag, const char *detail)
                      &(struct shell_steps){defrag->titles, defrag->count, defrag->current, .detail = detail});
 }
 
-/* Waits while `awaited` is the first blocked member, at most until `end`. Returns the one that is blocked then. */
+/* Waits while `awaited` is the first blocked member, at most until `end`. Returns the member that is blocked
+ * afterwards, or NULL. */
 static const struct defrag_probe_member *wait_for(struct defrag *defrag,
                                                   const struct defrag_probe_member *awaited, int64_t end)
 {
@@ -49,7 +51,8 @@ static const struct defrag_probe_member *wait_for(struct defrag *defrag,
     return blocked;
 }
 
-/* Waits until no member is blocked, for as long as a call may take. Returns NULL then, or else why the wait has ended. */
+/* Waits until no member is blocked, at most for long_call_limit. Returns NULL on success, or else a message
+ * that says why the wait was given up. */
 static const char *wait_for_all(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
@@ -57,7 +60,8 @@ static const char *wait_for_all(struct defrag *defrag)
     show_steps(defrag, "checking that no member is blocked");
     const struct defrag_probe_member *blocked = defrag_probe_find_blocked(defrag->defrag_probe);
 
-    /* The limit starts only now, since a member that is down may have used it up in the first round. */
+    /* Start the time limit only after the first probe, which a member that is down could have used up
+     * entirely. */
     int64_t end = client_now() + long_call_limit(shell, defrag->line);
     if (blocked != NULL) blocked = wait_for(defrag, blocked, min_int64(end, quiet_end));
     while (blocked != NULL && client_now() < end && !shell->interrupted) {
@@ -79,7 +83,8 @@ static const char *wait_for_all(struct defrag *defrag)
                                           blocked->endpoint);
 }
 
-/* Makes the best of the remaining targets the current one. The leader may have changed since the last step. */
+/* Moves the remaining target that should go first, judged by its latest state, to position `current`. This is
+ * decided anew at each step, because the leader may have changed. */
 static void choose_next(struct defrag *defrag)
 {
     struct target *targets = defrag->targets;
@@ -97,7 +102,8 @@ static void choose_next(struct defrag *defrag)
     defrag->titles[defrag->current] = title;
 }
 
-/* Defragments the current target, unless its member has been done at another endpoint. Returns NULL, or the error. */
+/* Defragments the current target, unless the same member was already defragmented through another endpoint.
+ * Returns NULL, or an error message. */
 static const char *defragment(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
@@ -169,7 +175,8 @@ static void set_targets(struct defrag *defrag, struct endpoint_list endpoints)
     }
 }
 
-/* The member list is read through the quorum, which times out at a member that an earlier run has left blocked. */
+/* Waits until none of the endpoints that the user gave is blocked. This precedes reading the member list,
+ * because that linearizable read times out at a member that an earlier defrag has left blocked. */
 static int wait_for_given(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;

@@ -49,7 +49,7 @@ static bool on_progress(void *context, uint64_t done, uint64_t total)
     return diagnosis->shell->interrupted == 0;
 }
 
-/* ---- From files ---- */
+/* ---- Diagnosing from logs, bundles and data directories ---- */
 
 /* Reports the verdict stored in each bundle. Returns whether all of them say that the cluster was healthy. */
 static bool report_bundles(struct diagnosis *diagnosis, json_t *list)
@@ -126,7 +126,7 @@ static int diagnose_files(struct diagnosis *diagnosis, const struct words *words
                : SHELL_FAILED;
 }
 
-/* ---- From a cluster ---- */
+/* ---- Diagnosing a live cluster ---- */
 
 static void find_member_line(void *context, const struct log_line *line)
 {
@@ -171,7 +171,8 @@ static void report_cluster(struct diagnosis *diagnosis, struct inspection *inspe
     struct buf *out = &diagnosis->out;
     if (diagnosis->is_json) {
         json_t *root = report_json_object(model);
-        json_object_set_new(root, "earlier", json_null()); /* scripts may still read it */
+        /* always null; kept because scripts may still read this field */
+        json_object_set_new(root, "earlier", json_null());
         if (timeline != NULL) json_object_set_new(root, "timeline", timeline_report_json(timeline));
         report_json_write(root, out);
         return;
@@ -236,7 +237,7 @@ static int run_diagnose(struct shell *shell, const struct invocation *line)
     if (flag_changed(&line->flags, "explain")) return explain(shell, flag_string(&line->flags, "explain"));
     struct words files = line->words;
     int status = files.count > 0 ? shell_set_format(shell, &line->flags) : shell_prepare(shell, line);
-    /* The session or the environment may have a file in place of the cluster. */
+    /* If the session or the environment names a file instead of a cluster, diagnose that file. */
     if (status == SHELL_OK && files.count == 0 && shell->options.dial_file != NULL)
         words_add(&files, shell->arena, bytes_from_string(endpoint_file(shell->options.endpoints[0])));
 

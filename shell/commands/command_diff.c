@@ -41,7 +41,7 @@ enum { DIFFERENCES = 1, TROUBLE = 2 };
 struct comparison {
     struct shell *shell;
     struct bytes prefixes[2];
-    const char *logs[2]; /* the separate log of each side, or "" */
+    const char *logs[2]; /* each side's separate WAL directory (--wal-dir, --to-wal-dir), or "" */
     bool keys_only, is_json;
     uint64_t removed, added, changed;
 };
@@ -224,7 +224,8 @@ static int finish(struct comparison *comparison, struct error *error)
     return all == 0 ? SHELL_OK : DIFFERENCES;
 }
 
-/* --from replaces the cluster on both sides. If nothing else tells the sides apart, it names only the first. */
+/* --from normally replaces the cluster on both sides of the diff. If no other flag or argument makes the
+ * sides differ, treat it as --from-file instead, so that the file is compared with the cluster. */
 static void use_from_as_first(const struct invocation *line)
 {
     static const char *const sides[] = {"rev",       "at",      "to-rev",      "to-at",

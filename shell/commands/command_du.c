@@ -135,7 +135,8 @@ static struct client_error *ask_member(struct shell *shell, const struct invocat
     probe.serializable = request->serializable;
     struct client_error *error = shell_call(shell, CLIENT_RANGE, &probe.base, SHELL_BOUNDED, NULL, NULL);
     if (error != NULL && !api_error_is_of_rule(error->known)) return error;
-    client_error_free(error); /* an administrator may measure what a rule keeps from being read */
+    /* go on despite a traffic rule: an administrator may measure keys that the rule blocks */
+    client_error_free(error);
     enum shell_patience patience =
         flag_changed(&line->flags, "command-timeout") ? SHELL_BOUNDED : SHELL_PATIENT;
     return shell_call(shell, CLIENT_USAGE, &request->base, patience, NULL, response);

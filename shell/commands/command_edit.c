@@ -71,15 +71,15 @@ static const struct format *format_of(const struct record *record, struct arena 
     return form == VALUE_YAML && check_yaml(record->value, arena) == NULL ? &yaml : &plain;
 }
 
-/* ---- The file ---- */
+/* ---- The temporary file and the editor ---- */
 
 struct edit {
     struct shell *shell;
     const struct record *before; /* NULL: the key is new */
     struct record after;
     const struct format *format;
-    char *path;     /* NULL: there is no file yet */
-    bool is_denied; /* the user lacks a permission, so no other value would be stored either */
+    char *path; /* the temporary file; NULL until it is created */
+    bool is_denied; /* the user lacks a permission, so retrying with another value is pointless */
 };
 
 static int fail_call(struct edit *edit, struct error *error)
@@ -119,7 +119,7 @@ static struct error *read_file(struct edit *edit, const char *path)
     while (!feof(file) && !ferror(file)) text.size += fread(buf_reserve(&text, CHUNK), 1, CHUNK, file);
     struct error *error = ferror(file) ? error_system(errno, "read %s", path) : NULL;
     fclose(file);
-    /* Editors add a final newline that the value may not have had. */
+    /* Remove the final newline that editors add, unless the old value ended in one. */
     if (bytes_ends_with(buf_bytes(&text), BYTES_LITERAL("\n")) &&
         !bytes_ends_with(old_value(edit), BYTES_LITERAL("\n")))
         text.size--;
@@ -155,7 +155,7 @@ static struct error *run_editor(struct edit *edit)
                      editor_of(edit->shell));
 }
 
-/* ---- The dialogue ---- */
+/* ---- Confirming and storing the edited value ---- */
 
 static bool is_changed(const struct edit *edit)
 {
@@ -227,7 +227,7 @@ static int store_value(struct edit *edit)
     const struct plan_change *change = plan_add(&plan, edit->after.key, edit->before, &edit->after);
     const struct record *now = NULL;
 
-    /* If the key is gone, its lease may have expired. */
+    /* If the key has been deleted meanwhile, its lease may have expired, so check the lease first. */
     struct error *error = edit->before == NULL ? plan_check_leases(&plan) : NULL;
     if (error == NULL) error = plan_apply(&plan);
     if (error == NULL && change->state == PLAN_CONFLICT) error = read_key(edit, &now);
@@ -297,7 +297,7 @@ static int edit_in_editor(struct edit *edit, const struct invocation *line)
     return shell_fail_error(edit->shell, SHELL_FAILED, error);
 }
 
-/* ---- A value that was typed elsewhere ---- */
+/* ---- Storing a value from --value, without an editor ---- */
 
 /* Fails if the key has changed since revision `opened`, which the user was editing. */
 static int check_revision(struct edit *edit, int64_t opened)
@@ -316,8 +316,8 @@ static int check_revision(struct edit *edit, int64_t opened)
     return report_conflict(edit, now);
 }
 
-/* Lets the user edit the value again after a failure. Returns false if the user cancels or cannot be asked,
- * or if that cannot help. */
+/* Lets the user edit the value again after a failure. Returns false if the user cancels, cannot be asked, or
+ * lacks the permission anyway. */
 static bool ask_again(struct edit *edit)
 {
     struct shell *shell = edit->shell;

@@ -25,9 +25,10 @@ static const struct flag export_flags[] = {
 
 struct target {
     struct shell *shell;
-    int descriptor; /* -1: the shell's output */
+    int descriptor; /* the --output file; -1 means the shell's output */
     struct buf text;
-    struct key_reader_origin origin; /* its revision is fixed by the first read */
+    /* where the keys are read; the first read fixes the revision for all later ones */
+    struct key_reader_origin origin;
     uint64_t count;
 };
 

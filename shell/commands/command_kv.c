@@ -80,7 +80,8 @@ static int put_with_lease(struct shell *shell, const struct invocation *line,
     request->lease = revoke.id = ((const Etcdserverpb__LeaseGrantResponse *)response)->id;
     error = shell_call(shell, CLIENT_PUT, &request->base, SHELL_BOUNDED, NULL, &response);
     if (error == NULL) return shell_show(shell, &present_put, response, NULL);
-    /* If the put may have been made, the end of the lease would delete the key. */
+    /* Revoke the new lease only if the put has certainly failed. If it may have been applied, revoking would
+     * delete the key. */
     if (!bulk_is_uncertain(error) && !error->local)
         client_error_free(
             shell_call(shell, CLIENT_LEASE_REVOKE, &revoke.base, SHELL_BOUNDED, NULL, &response));
@@ -94,7 +95,8 @@ static int run_put(struct shell *shell, const struct invocation *line)
     Etcdserverpb__PutRequest request;
     struct buf input = {0}, reason = {0};
     int status = kv_put_wants_input(line) ? read_value(shell, line, &input) : SHELL_OK;
-    /* etcdctl takes empty input for none. After `< FILE`, it is the value. */
+    /* As in etcd, empty standard input counts as a missing value. But from `< FILE` or a prompt, it is an
+     * empty value, so pass it as an argument. */
     struct invocation completed = *line;
     if (kv_put_wants_input(line) && input.size == 0 &&
         (shell->streams.in.descriptor > STDIN_FILENO || shell->streams.ask != NULL))
@@ -152,7 +154,7 @@ static int64_t count_keys(struct shell *shell, ProtobufCBinaryData key, Protobuf
     return error != NULL ? -1 : ((const Etcdserverpb__RangeResponse *)response)->count;
 }
 
-/* Mentions that nothing was found, and what was probably meant. */
+/* Tells the user that a get found nothing, and suggests --prefix if that was probably meant. */
 static void note_nothing(struct shell *shell, const Etcdserverpb__RangeRequest *request)
 {
     const char *key = shown_key(shell, request->key);
@@ -177,7 +179,7 @@ static void note_nothing(struct shell *shell, const Etcdserverpb__RangeRequest *
         shell_note(shell, "no key %s", key);
 }
 
-/* etcdctl prints the count in only one of its formats. */
+/* Prints the count in the simple format. The original etcdctl prints it only with -w fields. */
 static int show_count(struct shell *shell, const ProtobufCMessage *response)
 {
     shell_print(shell, "%lld\n", (long long)((const Etcdserverpb__RangeResponse *)response)->count);
@@ -193,7 +195,8 @@ static const char *check_get(const struct invocation *line)
                : NULL;
 }
 
-/* One value without a line break, or for a variable also a key or the count. */
+/* Prints a single value without a trailing newline, for --raw or for capture in a variable. With --keys-only
+ * or --count-only, which only a capture allows, prints the key or the count instead. */
 static int show_raw(struct shell *shell, const Etcdserverpb__RangeRequest *request,
                     const Etcdserverpb__RangeResponse *range)
 {
@@ -215,7 +218,8 @@ static int show_raw(struct shell *shell, const Etcdserverpb__RangeRequest *reque
     return error == NULL ? SHELL_OK : shell_fail_error(shell, SHELL_FAILED, error);
 }
 
-/* Nobody reads a million keys on a terminal, and finding them all would burden the members. */
+/* The default --limit of get on a terminal. Nobody reads a million keys there, and finding them all would
+ * burden the members. */
 enum { KEYS_ON_TERMINAL = 1000 };
 
 static int run_get(struct shell *shell, const struct invocation *typed)
@@ -246,7 +250,7 @@ static int run_get(struct shell *shell, const struct invocation *typed)
         return show_raw(shell, &request, (const Etcdserverpb__RangeResponse *)response);
     enum output_format format = shell->style.format;
     if (!etcds && request.count_only && format == OUTPUT_SIMPLE) return show_count(shell, response);
-    /* etcdctl checks this only after the request. */
+    /* Like the original etcdctl, check this only after the request has been made. */
     if (flag_bool(&line->flags, "count-only") && format != OUTPUT_FIELDS)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--count-only is only for `--write-out=fields`");
     shell->style.value_only = flag_bool(&line->flags, "print-value-only");
@@ -284,7 +288,8 @@ const struct command command_get = {
 
 /* ---- del ---- */
 
-/* A prefix is no folder: /tmp also matches /tmpl/a. */
+/* Lists the different names that `prefix` matches, if there are several, because users may mistake a prefix
+ * for a folder: /tmp also matches /tmpl/a. */
 static void note_what_a_prefix_matches(struct shell *shell, struct bytes prefix)
 {
     enum { SHOWN_MAX = 8 };
@@ -327,7 +332,7 @@ bool command_confirm_deletion(struct shell *shell, const Etcdserverpb__DeleteRan
                          to_the_end ? "the end" : shown_key(shell, request->range_end), when);
 }
 
-/* Mentions what was probably meant. */
+/* After a del that deleted nothing, suggests --prefix if that was probably meant. */
 static void note_nothing_deleted(struct shell *shell, const Etcdserverpb__DeleteRangeRequest *request)
 {
     struct bytes key = message_bytes(request->key);

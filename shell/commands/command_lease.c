@@ -25,7 +25,7 @@ static int fail_to(struct shell *shell, const char *what, struct client_error *e
                       client_error_take_text(error, shell->arena));
 }
 
-/* Reads seconds. In the shell's own language, "90s" and "1h" are valid, too. */
+/* Parses a TTL in seconds. Except in one-shot commands, durations such as "90s" and "1h" are valid too. */
 static bool read_ttl(const struct shell *shell, const char *text, int64_t *ttl, struct buf *reason)
 {
     struct buf why = {0};
@@ -112,7 +112,8 @@ static int run_time_to_live(struct shell *shell, const struct invocation *line)
                       &(struct lease_detail){.lease = request.id, .keys = request.keys});
 }
 
-/* Each lease takes a call, so only the first ones are looked at, and for no longer than a command may take. */
+/* Prints the leases with their TTLs and keys. That takes one call per lease, so it looks up at most
+ * LOOKED_AT_MAX leases, and stops after the command timeout. */
 static int show_leases(struct shell *shell, const Etcdserverpb__LeaseLeasesResponse *list)
 {
     enum { LOOKED_AT_MAX = 1000 };
@@ -168,7 +169,7 @@ static int keep_alive_once(struct shell *shell, int64_t lease)
     return shell_show(shell, &present_lease_keep_alive, response, NULL);
 }
 
-/* The stream has ended because the lease expired or because of an error. */
+/* Reports the end of the keep-alive stream, which means that the lease has expired or an error occurred. */
 static int keep_alive_ended(struct shell *shell, int64_t lease, struct blocking_event *event)
 {
     if (event->error != NULL && !client_error_is(event->error, API_ERROR_LEASE_NOT_FOUND)) {

@@ -10,7 +10,7 @@
 
 #include <strings.h>
 
-/* ---- URLs ---- */
+/* ---- Checking peer URLs ---- */
 
 /* Whether `authority` is HOST:PORT, by the rules of Go's SplitHostPort. */
 static bool has_host_and_port(struct bytes authority)
@@ -74,7 +74,8 @@ int member_read_peer_urls(struct shell *shell, const char *text, struct member_p
     return status == SHELL_OK ? check_peer_urls(shell, urls) : status;
 }
 
-/* For etcd's commands, which report their mistakes in this order. */
+/* Reads --peer-urls and connects, for member add and update. The URLs are validated only after connecting, so
+ * that errors come in the same order as from the original etcdctl. */
 static int open_with_peer_urls(struct shell *shell, const struct invocation *line,
                                struct member_peer_urls *urls)
 {
@@ -156,7 +157,7 @@ static int run_add(struct shell *shell, const struct invocation *line)
                                &present_member_add, &detail);
 }
 
-/* ---- The others take a member's id or name ---- */
+/* ---- remove, update and promote, which take a member's id or name ---- */
 
 static int read_id(struct shell *shell, const struct invocation *line, uint64_t *id)
 {
@@ -169,7 +170,8 @@ static const struct flag named_flags[] = {
     {0},
 };
 
-/* Whether the member answers within a moment. *leader is set to the one that it knows. */
+/* Whether the member answers a Status call within a second. If so, sets *leader to the id of the leader that
+ * it knows. */
 static bool answers(struct shell *shell, const Etcdserverpb__Member *member, uint64_t *leader)
 {
     if (member->n_clienturls == 0) return false;
@@ -232,7 +234,8 @@ static const struct flag update_flags[] = {
     {0},
 };
 
-/* Only the interactive shell asks. Scripts run at terminals, too, and would wait for ever. */
+/* Warns about peer URLs that look wrong, and returns whether to go on. Only the interactive shell asks the
+ * user: a script may run on a terminal too, and would wait forever. */
 static bool confirm_update(struct shell *shell, uint64_t id, const struct member_peer_urls *urls)
 {
     const Etcdserverpb__MemberListResponse *list = members_try_list(shell, NULL);
@@ -270,7 +273,8 @@ static int run_promote(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
 
-    /* A follower can pass a token on to the leader, but not a certificate. */
+    /* With a client certificate, call the leader directly. A follower can forward the caller's token to the
+     * leader, but not a certificate. */
     const char *certificate = shell->options.tls.certificate_file;
     const char *endpoint =
         certificate != NULL && certificate[0] != 0 ? members_leader_endpoint(shell, NULL) : NULL;

@@ -29,7 +29,8 @@
 /* How long to retry a refused membership change. The server counts a peer as healthy only after it has been
  * connected for 5 s. */
 #define RETRY_DURATION (20 * SECOND)
-/* A member that runs reports to the others every second. */
+/* A running member sends the other members a report every second. After this long without a sign of life, it
+ * counts as lost. */
 #define REPORT_OVERDUE (3 * SECOND)
 /* How long to wait for a leader that can tell whether a member works. */
 #define LEADER_PATIENCE (8 * SECOND)
@@ -52,22 +53,24 @@ struct replacement {
     const struct job *job;
     struct shell *shell;
     const struct invocation *line;
-    const char *word;        /* as typed: a name or an id */
+    const char *word; /* the command's argument as typed: a member's name or id */
     const char *name;        /* the name of the new member */
-    const char *peer_urls;   /* comma separated; "": not known yet */
-    const char *client_urls; /* the old member's; "" if unknown */
+    const char *peer_urls; /* the new member's peer URLs, comma separated; "" while unknown */
+    const char *client_urls; /* the old member's client URLs; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
     const char *endpoint;              /* a working voter, which gets the requests */
-    bool needs_subject;                /* check_quorum found no quorum of all voters without its subject */
+    /* Set by check_quorum and check_storing: the cluster has no quorum without the member that they leave
+     * out. */
+    bool needs_subject;
     struct write_probe_member *others; /* the voters that check_quorum has looked at */
     size_t other_count;
-    struct member_peer_urls urls;    /* those of --peer-urls */
+    struct member_peer_urls urls; /* the URLs given in --peer-urls */
     const Etcdserverpb__Member *old; /* the member to remove, or NULL */
-    uint64_t id;                     /* of the new member; 0: not added yet */
+    uint64_t id; /* the new member's id; 0 until it has been added */
     const char *certificates;        /* the folder of `etcdutl cert`, or "" */
     enum joining_form form;
-    const char *place; /* where this host has its member's settings, or "" */
-    enum step step;    /* the current one */
+    const char *place; /* where the member on this host keeps its settings, shown as a hint; or "" */
+    enum step step; /* the current step */
 };
 
 static const char *quoted(struct shell *shell, const char *text)
@@ -132,7 +135,8 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                       answering, others, silent);
 }
 
-/* Follows check_quorum before a working voter is given up: of the others, only those count that can store an entry. */
+/* Checks that a majority of the other voters can store a test entry, which a voter with a hung disk cannot.
+ * Call it after check_quorum, before removing a working voter. */
 static int check_storing(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
@@ -154,7 +158,8 @@ static int check_storing(struct replacement *replacement)
 
 enum condition { CONDITION_UNKNOWN, CONDITION_WORKS, CONDITION_LOST };
 
-/* What the leader's reports say of a member. Only a sign of life from the last `waited` nanoseconds proves that it works. */
+/* Judges member `id` from the leader's response. The member counts as working only if the leader has heard
+ * from it within the last `waited` nanoseconds. */
 static enum condition condition_in(const Cetcdpb__ConditionsResponse *response, uint64_t id, int64_t waited)
 {
     const Cetcdpb__Link *link = NULL;
@@ -167,7 +172,8 @@ static enum condition condition_in(const Cetcdpb__ConditionsResponse *response, 
         if (!report->is_serving || report->is_stopping || report->last_words[0] != 0) return CONDITION_LOST;
         if (report->is_fenced || report->fitness != CETCDPB__REPORT__FITNESS__FIT) return CONDITION_LOST;
         silence = report->age * MILLISECOND;
-    } else if (link != NULL) { /* etcd sends no reports */
+    /* an upstream etcd member sends no reports, so judge by the leader's link to it */
+    } else if (link != NULL) {
         if (link->dial_error[0] != 0 && link->send_error[0] != 0) return CONDITION_LOST;
         silence = link->silence * MILLISECOND;
     } else {
@@ -195,14 +201,16 @@ static enum condition ask_leader(struct replacement *replacement, uint64_t id, i
     error = shell_call(shell, CLIENT_CONDITIONS, &request.base, SHELL_BOUNDED, endpoint, &response);
     if (error == NULL) return condition_in(response, id, waited);
 
-    /* etcd has no such call, so there the member's silence has to do. */
+    /* An upstream etcd leader lacks this call. Then the member counts as lost, since it has not answered this
+     * client. */
     bool is_etcd = error->code == GRPC_UNIMPLEMENTED;
     client_error_free(error);
     return is_etcd ? CONDITION_LOST : CONDITION_UNKNOWN;
 }
 
-/* Whether the member serves clients. A broken link may hide it from this host or from any follower, but it cannot
- * serve without the leader. So only the leader can tell that it is lost. */
+/* Finds out whether the member works or is lost. If it does not answer here, the leader decides: a broken
+ * link may hide the member from this host or from a follower, but it cannot serve clients without the
+ * leader. */
 static enum condition condition_of(struct replacement *replacement, const Etcdserverpb__Member *member)
 {
     if (members_endpoint(replacement->shell, member) != NULL) return CONDITION_WORKS;
@@ -262,14 +270,15 @@ static size_t position_of(const struct job *job, enum step step)
     return position;
 }
 
-/* Returns "2/4". */
+/* Returns the step's position for display, such as "2/4". */
 static const char *number_of(const struct replacement *replacement, enum step step)
 {
     return arena_printf(replacement->shell->arena, "%zu/%zu", position_of(replacement->job, step) + 1,
                         replacement->job->step_count);
 }
 
-/* Makes this the current step. See struct shell_steps for the texts. */
+/* Makes `step` the current step, and shows the list of steps. `detail` and `settings` are as in struct
+ * shell_steps. */
 static void show_step(struct replacement *replacement, enum step step, const char *detail,
                       const char *settings)
 {
@@ -393,8 +402,9 @@ static int remove_old(struct replacement *replacement, const char *number)
     return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, NULL);
 }
 
-/* Checks that the old member may go, and asks the user. It goes first, unless it can keep voting until the new one
- * does. One that is down only raises the quorum. */
+/* Checks that the old member may be removed, and asks the user. Sets *goes_first if it is to be removed
+ * before the new member joins. Only a live member that is being moved keeps voting until then; a member that
+ * is down would just raise the quorum. */
 static int confirm_removal(struct replacement *replacement, bool *goes_first)
 {
     struct shell *shell = replacement->shell;
@@ -421,8 +431,9 @@ static int confirm_removal(struct replacement *replacement, bool *goes_first)
     return *goes_first ? SHELL_OK : SHELL_FAILED;
 }
 
-/* A member that is removed while it runs cannot finish its clients' requests, but one that is stopped does. With
- * --no-wait, *may_remove may be false. */
+/* Asks the user to stop the old member, and waits until it is down, unless the quorum needs it. A member that
+ * is stopped finishes its clients' requests, while one that is removed as it runs cannot. With --no-wait,
+ * *may_remove may be false. */
 static int wait_for_stop(struct replacement *replacement, bool *may_remove)
 {
     struct shell *shell = replacement->shell;
@@ -465,7 +476,8 @@ static int retire(struct replacement *replacement)
     status = wait_for_stop(replacement, &may_remove);
     if (!may_remove) return status;
 
-    /* etcd would hold an election if its leader were removed. That is all that a failure costs. */
+    /* If the old member leads, move the leadership first, because removing etcd's leader causes an election.
+     * Ignore errors: a failure costs only that election. */
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
     const char *old = replacement->needs_subject ? members_endpoint(shell, replacement->old) : NULL;
     const Etcdserverpb__StatusResponse *state =
@@ -501,7 +513,8 @@ static const char *initial_cluster(const struct replacement *replacement)
     struct buf members = {0};
     for (size_t i = 0; i < replacement->list->n_members; i++) {
         const Etcdserverpb__Member *member = replacement->list->members[i];
-        /* Entries with one name would be one member. Only the URLs of the others matter. */
+        /* Use the id as the name of a member that has none, or has the new member's name: entries with the
+         * same name would count as one member. For the other members, only the URLs matter. */
         bool is_distinct = member->name[0] != 0 && strcmp(member->name, replacement->name) != 0;
         const char *name = member->id == replacement->id ? replacement->name
                            : is_distinct                 ? member->name
@@ -557,7 +570,8 @@ static void print_settings(struct replacement *replacement)
                 "    start it with these options, and its usual ones for directories, client URLs, listening "
                 "and TLS:\n\n",
                 number_of(replacement, STEP_START), preparation);
-    /* Scripts read the flags from the output of `member replace`. */
+    /* For `member replace`, print the settings as flags whatever form was chosen, because scripts parse
+     * them. */
     if (is_replaced && replacement->form != JOINING_FLAGS)
         shell_print(shell, "%s\n    The same, for its configuration:\n\n",
                     joining_write(&settings, JOINING_FLAGS, shell->arena));
@@ -580,7 +594,8 @@ static int wait_for_start(struct replacement *replacement, bool *has_started)
         const Etcdserverpb__Member *learner = members_with_id(replacement->list, replacement->id);
         if (learner == NULL) return shell_fail(shell, SHELL_FAILED, "someone has removed the new member");
         *has_started = learner->name[0] != 0;
-        /* The script would soon be out of date, and holds a key. */
+        /* Delete the setup script once the member has started: it contains a private key, and would soon be
+         * out of date. */
         if (*has_started && has_script) (void)unlink(script_path(replacement));
         if (*has_started) return SHELL_OK;
 
@@ -615,7 +630,8 @@ static int proceed(struct replacement *replacement)
     int status = replacement->old != NULL ? confirm_removal(replacement, &old_goes_first) : SHELL_OK;
     if (status != SHELL_OK) return status;
 
-    /* A step that is shown looks begun, so none is shown before the user has agreed. */
+    /* Show the steps only now that the user has agreed, because a step that is shown looks as if it had
+     * begun. */
     bool is_removal_step = old_goes_first && replacement->job == &replacing;
     show_step(replacement,
               is_removal_step        ? STEP_REMOVE
@@ -669,7 +685,8 @@ static int plan_replacement(struct replacement *replacement)
     return SHELL_OK;
 }
 
-/* For grow and move. The URLs tell the new member from the old one, which has the same name. */
+/* Finds the old and the new member for grow and move. Both can have the same name, so the peer URLs tell them
+ * apart. */
 static int plan_addition(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
@@ -720,7 +737,8 @@ static int check_urls(struct replacement *replacement)
         !member_warn_of_urls(shell, urls, replacement->list, leaving))
         return SHELL_OK;
 
-    /* What looks wrong from here and now may work, and scripts rely on `member replace` to go on. */
+    /* For `member replace`, doubtful URLs are not an error: they may work from other hosts or later, and
+     * scripts rely on the command to continue. */
     if (replacement->job == &replacing)
         return shell_confirm(shell, "Use it anyway?") ? SHELL_OK : SHELL_FAILED;
     return shell_fail(shell, SHELL_FAILED, "nothing was changed; if the URL is right, add --skip-url-check");
@@ -748,7 +766,7 @@ static int choose_form(struct replacement *replacement)
     return SHELL_OK;
 }
 
-/* The new member needs the name of one that was given by id or URL. */
+/* If the old member was given by id or URL, looks up its name, which the new member takes over. */
 static int find_name(struct replacement *replacement)
 {
     const Etcdserverpb__Member *member;

@@ -19,7 +19,8 @@ static const char *const answers[] = {[MODEL_NOT_KNOWN] = "unknown", [MODEL_YES]
 /* The result of one examination, in the shell's arena. */
 struct outcome {
     struct tolerance_answer answer;
-    struct words stopped, remaining; /* names */
+    /* the names of the members to stop, and of the voters left to count on */
+    struct words stopped, remaining;
 };
 
 static struct words names_of(const struct model *model, uint64_t members, struct arena *arena)
@@ -39,7 +40,8 @@ static const char *listed(struct words names, struct arena *arena)
     return arena_escape_line(arena, text);
 }
 
-/* Like members_match, for the members of a model. */
+/* Returns the bit set (facts_bit) of the model's members that `word` names by id, name or peer URL, like
+ * members_match. */
 static uint64_t find_in_model(const struct model *model, const char *word)
 {
     uint64_t id = 0, named = 0;
@@ -86,7 +88,8 @@ static void add_sentence(struct words *list, struct arena *arena, const char *se
     words_add(list, arena, bytes_from_string(arena_strdup(arena, sentence)));
 }
 
-/* Turns a yes into a no while another member has the turn, and into "unknown" if the reservation cannot be read. */
+/* Checks the reservation (stop_turn.h), and with --reserve makes one. Changes a yes to no while another
+ * member holds the reservation, and to "unknown" if it cannot be read or written. */
 static void check_turn(const struct flag_set *flags, struct stop_turn turn, struct tolerance_answer *answer,
                        struct arena *arena)
 {
@@ -109,7 +112,7 @@ static void check_turn(const struct flag_set *flags, struct stop_turn turn, stru
     error_free(error);
 }
 
-/* Returns those of the `tested` members that store a new entry. */
+/* Returns the bit set of those `tested` members that succeed in storing a test entry. */
 static uint64_t find_storing(struct bulk_client bulk, const struct model *model, uint64_t tested,
                              struct arena *arena)
 {
@@ -130,8 +133,8 @@ static uint64_t find_storing(struct bulk_client bulk, const struct model *model,
     return storing;
 }
 
-/* Checks a yes for what watching does not show: the disks of the remaining voters, and then the reservation. Returns a
- * shell status. */
+/* Verifies a yes with the checks that passive observation cannot make: that the remaining voters can write to
+ * their disks, and then that no other member holds the reservation. Returns a shell status. */
 static int confirm(struct shell *shell, const struct flag_set *flags, const struct model *model,
                    uint64_t stopped, struct tolerance_answer *answer)
 {

@@ -44,9 +44,10 @@ struct revert {
     struct bytes key, range_end;
     int64_t revision; /* the revision to restore; 0: the newest one in --from */
     struct records old;
-    struct words missed; /* the keys that were deleted shortly before their namespace */
+    struct words missed; /* keys deleted shortly before the namespace, which are therefore not restored */
     int64_t missed_revision;
-    size_t changed, moved, added; /* keys left alone: with another value, another lease, or new */
+    /* counts of keys left alone, because they have another value, have another lease, or are new */
+    size_t changed, moved, added;
 };
 
 /* ---- Checking that --from shares the cluster's history ---- */
@@ -103,15 +104,15 @@ static struct error *check_history(const struct revert *revert, struct bulk_clie
                      (long long)revert->revision, advice);
 }
 
-/* ---- The keys as they were ---- */
+/* ---- Reading the keys' earlier state ---- */
 
 static struct time_flags flags_of(const struct revert *revert)
 {
     return (struct time_flags){"at", "rev", .keys = {revert->key, revert->range_end}};
 }
 
-/* Turns --at into the revision. Files may not know the time, as a snapshot never does, so the cluster is a second source.
- * *asks_cluster says that it was needed. */
+/* Resolves --at to revert->revision. The files of --from may not know the time (a snapshot never does), so
+ * the cluster is asked next. *asks_cluster is set if that was necessary. */
 static struct error *find_revision(struct revert *revert, struct bulk_client bulk, bool *asks_cluster)
 {
     struct shell *shell = revert->plan.shell;
@@ -125,8 +126,8 @@ static struct error *find_revision(struct revert *revert, struct bulk_client bul
     return NULL;
 }
 
-/* The cluster has named a revision that the files cannot give. If that is because they have a gap there, returns their
- * choice in place of `error`. */
+/* Improves `error` when the cluster resolved --at to a revision that the files of --from lack. If the files
+ * have a gap at that time, returns an error that offers their nearest states instead. */
 static struct error *offer_stored(const struct revert *revert, struct bulk_client bulk, struct error *error)
 {
     const struct times_source files = {bulk.client, bulk.timeout};
@@ -191,7 +192,8 @@ static struct error *read_stored(struct revert *revert, const char *path)
     return error == NULL ? NULL : error_wrap(error, "%s", path);
 }
 
-/* After a moment at which the keys were not found: names the revision before their last deletion, if that is recent. */
+/* Called when the keys did not exist at the requested time. If they were deleted recently, suggests the
+ * revision just before their last deletion. */
 static struct error *suggest_revision(const struct revert *revert)
 {
     struct shell *shell = revert->plan.shell;
@@ -204,14 +206,14 @@ static struct error *suggest_revision(const struct revert *revert)
     int64_t from = max_int64(1, response->header->revision - SEARCHED_REVISIONS), deleted = 0;
     TRY(keys_last_deletion(plan_client(shell), revert->key, revert->range_end, from, &deleted));
     if (deleted == 0) return NULL;
-    request.revision = deleted - 1; /* which may have been compacted */
+    request.revision = deleted - 1; /* the read below checks that this revision has not been compacted */
     TRY(bulk_error(bulk_range(plan_client(shell), &request, shell->arena, &response)));
     shell_print_error(shell, "To undo the last deletion there, use --rev=%lld\n",
                       (long long)request.revision);
     return NULL;
 }
 
-/* ---- The plan ---- */
+/* ---- Building and applying the plan ---- */
 
 /* Filters the changes that would restore only a key's old lease. They stay in the plan only with --overwrite,
  * and only if that lease still exists. If it has ended, the key's owner has probably taken a new lease, and a
