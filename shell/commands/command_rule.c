@@ -1,5 +1,5 @@
-/* rule block, throttle, cap, list and remove. A change is made at one member, and then brought to the others, so it
- * also reaches those that are cut off from each other. */
+/* rule block, throttle, cap, list and remove. A change is made at one member, and this command then copies it
+ * to the other members, so that it also reaches members that are cut off from each other. */
 #include "shell/commands/command_rule.h"
 #include "api/message.h"
 #include "base/arena_text.h"
@@ -37,7 +37,8 @@ int rule_ask_members(struct shell *shell, const struct invocation *line, enum cl
                       broadcast_explain(&members->failures[0], too_old));
 }
 
-/* Replaces the member's response, unless the call fails. */
+/* Sends the request to one member. On success, the response replaces that member's entry in
+ * members->responses. */
 struct client_error *rule_ask_one(struct shell *shell, struct broadcast *members, size_t member,
                                   enum client_rpc rpc, const ProtobufCMessage *request)
 {
@@ -48,7 +49,7 @@ struct client_error *rule_ask_one(struct shell *shell, struct broadcast *members
     return error;
 }
 
-/* ---- naming the members that fall short ---- */
+/* ---- warning about members that did not answer, have a problem, or have not saved a change ---- */
 
 void rule_warn(struct shell *shell, const char *member, const char *what, const char *why)
 {
@@ -102,7 +103,7 @@ void rule_wait_until_saved(struct shell *shell, struct broadcast *members)
     }
 }
 
-/* ---- changing ---- */
+/* ---- making a change at all members ---- */
 
 size_t rule_choose_origin(const struct broadcast *members)
 {
@@ -117,7 +118,7 @@ struct change {
     enum client_rpc rpc;
     const ProtobufCMessage *request;
     const char *name;
-    const Cetcdpb__Rule *rule; /* NULL: it is removed */
+    const Cetcdpb__Rule *rule; /* the rule to set; NULL to remove the rule `name` */
 };
 
 static bool has_change(const struct broadcast *members, size_t member, const struct change *change)
@@ -127,9 +128,10 @@ static bool has_change(const struct broadcast *members, size_t member, const str
     return found != NULL && rule_is_same(found->rule, change->rule);
 }
 
-/* `made` is the response of the last member that has made the change, or NULL. Carrying its edit over is better than
- * making another one, which a later removal might not see. But a provisional edit is not among the registers, and a
- * member may have a rule of this name that the others lack. */
+/* Brings the change to one member. *made is the response of the last member that made the change, or NULL.
+ * Merging that member's edit is preferred to making a second edit, which a later removal might not see. The
+ * request is repeated only if the merge cannot do the job: a provisional edit is not in the registers, and
+ * this member may have a rule of the same name that the others lack. */
 static struct client_error *change_member(struct shell *shell, struct broadcast *members, size_t member,
                                           const struct change *change, const Cetcdpb__RulesResponse **made)
 {
@@ -140,7 +142,8 @@ static struct client_error *change_member(struct shell *shell, struct broadcast 
         if (error != NULL) return error;
     }
     bool is_carried = *made != NULL && !(*made)->is_provisional;
-    bool is_first_set = !is_carried && change->rule != NULL; /* the same rule again gets a new expiry */
+    /* Send the request even if the member already has the same rule, so that the rule gets a new expiry. */
+    bool is_first_set = !is_carried && change->rule != NULL;
     if (!is_first_set && has_change(members, member, change)) return NULL;
 
     struct client_error *error = rule_ask_one(shell, members, member, change->rpc, change->request);
@@ -149,7 +152,7 @@ static struct client_error *change_member(struct shell *shell, struct broadcast 
     return error;
 }
 
-/* Succeeds if any member has made the change, because that one passes it on. */
+/* Makes the change at all members. Succeeds if at least one has made it, because that member passes it on. */
 static int change_members(struct shell *shell, struct broadcast *members, const struct change *change)
 {
     const Cetcdpb__RulesResponse *made = NULL;
@@ -267,7 +270,7 @@ static int run_list(struct shell *shell, const struct invocation *line)
     return status == SHELL_OK && members.failure_count > 0 ? SHELL_FAILED : status;
 }
 
-/* ---- the table ---- */
+/* ---- flags and command definitions ---- */
 
 /* clang-format off */
 #define SET_FLAGS \

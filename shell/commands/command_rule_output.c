@@ -54,9 +54,10 @@ static void write_amount(struct buf *out, enum rule_measure measure, uint64_t am
         buf_printf(out, "%" PRIu64 " %.*s", amount, (int)strlen(plural) - (amount == 1), plural);
 }
 
-/* ---- the list ---- */
+/* ---- rule list ---- */
 
-/* Adds up the counts of the members that have this very rule, and names the others. */
+/* Combines the members' statuses of the rule in `first`. Adds up the counts of the members that have an
+ * identical rule, and lists the other members in missing_at. */
 static Cetcdpb__RuleStatus *sum_up(const struct broadcast *members, const Cetcdpb__RuleStatus *first)
 {
     Cetcdpb__RuleStatus *sum = (void *)message_copy(&first->base, members->arena);
@@ -148,9 +149,9 @@ int rule_show_list(struct shell *shell, const struct broadcast *members, const c
     return shell_show(shell, &presentation, &list, NULL);
 }
 
-/* ---- the preview ---- */
+/* ---- previewing which clients a rule would affect ---- */
 
-/* Members escape the texts in a list of clients. */
+/* Undoes the Go-style escaping that members apply to the texts in a client list. */
 static struct bytes unescape(const char *text, struct arena *arena)
 {
     struct buf plain = {0};
@@ -160,7 +161,8 @@ static struct bytes unescape(const char *text, struct arena *arena)
 
 enum hit { HIT_NO, HIT_PERHAPS, HIT_YES };
 
-/* Requests are known only by the first levels of their keys, which do not decide about a longer prefix. */
+/* Whether the client's requests use keys with `prefix`. Members record only the first levels of a key, so for
+ * a longer prefix the answer can be HIT_PERHAPS. */
 static enum hit uses_prefix(const Cetcdpb__Client *client, struct bytes prefix, struct arena *arena)
 {
     enum hit hit = HIT_NO;
@@ -177,8 +179,8 @@ static enum hit uses_prefix(const Cetcdpb__Client *client, struct bytes prefix, 
 struct preview {
     struct shell *shell;
     const struct broadcast *members;
-    size_t details;  /* clients that were asked for by their id */
-    bool is_partial; /* more clients may be hit */
+    size_t details; /* how many clients have been queried individually, by id */
+    bool is_partial; /* the rule may affect more clients than were found */
 };
 
 static Cetcdpb__ClientListResponse *list_clients(struct preview *preview, const char *id)
@@ -194,7 +196,8 @@ static Cetcdpb__ClientListResponse *list_clients(struct preview *preview, const 
                                                 preview->members->endpoints[i], &list);
         if (error == NULL) ARRAY_ADD_IN(shell->arena, lists, count, list);
         preview->is_partial |= error != NULL || (*id == '\0' && list->clients_left_out > 0);
-        if (error != NULL) preview->details = DETAILS_MAX; /* the rule must not wait for many timeouts */
+        /* stop querying single clients, so that many timeouts do not delay the rule */
+        if (error != NULL) preview->details = DETAILS_MAX;
         client_error_free(error);
     }
     return summary_of_clients(lists, count, shell->arena);
@@ -211,7 +214,8 @@ static enum hit hit_of(struct preview *preview, const Cetcdpb__Rule *rule, const
     enum hit hit = prefix.size == 0 ? HIT_YES : uses_prefix(client, prefix, arena);
     if (hit == HIT_YES || client->n_requests < SHORT_LIST) return hit;
 
-    /* The list has only its heaviest kinds of request. */
+    /* The overall list has only the client's heaviest kinds of request, so query this client for all of
+     * them. */
     if (preview->details++ >= DETAILS_MAX) {
         preview->is_partial = true;
         return hit;
@@ -238,7 +242,8 @@ static void write_stored(struct buf *out, const struct preview *preview, const C
     client_error_free(error);
 }
 
-/* With authentication, at least this command's own connection has a user. AuthStatus would need a quorum. */
+/* Whether authentication seems to be off, because no connected client has a user. With authentication, at
+ * least this command's own connection has one. AuthStatus is not used, because it needs a quorum. */
 static bool lacks_authentication(const Cetcdpb__ClientListResponse *list)
 {
     for (size_t i = 0; i < list->n_clients; i++)

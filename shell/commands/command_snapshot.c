@@ -22,7 +22,8 @@ enum {
     SECTOR_SIZE = 512,
 };
 
-/* After so long without data, the command says what it waits for: the first time, and from then on. */
+/* How long the stream may be silent before the command logs what it is waiting for: SILENCE_FIRST until the
+ * first warning, and SILENCE_AGAIN between further ones. */
 #define SILENCE_FIRST (3 * SECOND)
 #define SILENCE_AGAIN (30 * SECOND)
 
@@ -30,7 +31,7 @@ struct download {
     struct output_file file;
     uint64_t size;               /* bytes received so far */
     bool is_output;              /* the file is the standard output */
-    EVP_MD_CTX *digest;          /* of everything except the last CHECKSUM_SIZE bytes */
+    EVP_MD_CTX *digest; /* SHA-256 of everything except the last CHECKSUM_SIZE bytes */
     uint8_t tail[CHECKSUM_SIZE]; /* the last bytes received so far */
     size_t tail_size;
     char *version; /* the server's version from the first message; NULL: it reports none */
@@ -50,7 +51,8 @@ static void digest_chunk(struct download *download, struct bytes chunk)
     download->tail_size = all - due;
 }
 
-/* The disk may be that of a member. */
+/* Fails if the target's disk has no room for `size` bytes. A member may use the same disk, so it must not
+ * fill up. */
 static struct error *require_space(const struct download *download, uint64_t size)
 {
     if (download->file.part == NULL) return NULL;
@@ -84,7 +86,8 @@ static struct error *check_download(struct download *download)
     return NULL;
 }
 
-/* The stream waits for a connection without a word. A short call to the same member ends with the reason. */
+/* Logs why no data arrives. The stream waits for a connection without reporting errors, so make a short
+ * Status call to the same member to learn the reason. */
 static void explain_silence(struct shell *shell, const struct download *download, const char *endpoint)
 {
     const struct client_call_options options = {.deadline = client_deadline_after(SECOND),
@@ -103,7 +106,8 @@ static void explain_silence(struct shell *shell, const struct download *download
     client_error_free(error);
 }
 
-/* Returns false after an interrupt. */
+/* Waits for the next event of the stream, and logs a warning during long silences. Returns false after an
+ * interrupt. */
 static bool next_event(struct shell *shell, const struct download *download, const char *endpoint,
                        struct blocking_inbox *inbox, struct blocking_event *event)
 {
@@ -151,7 +155,7 @@ static int save(struct shell *shell, const char *path, const struct client_call_
     struct error *error = output_file_open(&download->file, path, OUTPUT_FILE_PRIVATE | OUTPUT_FILE_OF_NAME);
     if (error != NULL && error->system == 0) return fail(shell, error);
     if (error != NULL) {
-        /* etcd names its temporary file. */
+        /* Word the error like etcd, which names its temporary file PATH.part. */
         const char *part = error->system == EISDIR ? path : arena_printf(shell->arena, "%s.part", path);
         const char *why = strerror(error->system);
         error_free(error);
@@ -257,7 +261,7 @@ static const struct command snapshot_save = {
     .takes = {WORD_FILE},
     .properties = COMMAND_ONLY_READS | COMMAND_TAKES_LONG};
 
-/* ---- what has moved to etcdutl ---- */
+/* ---- deprecated subcommands, which have moved to etcdutl ---- */
 
 static int run_status(struct shell *shell, const struct invocation *line)
 {

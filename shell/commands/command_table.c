@@ -60,7 +60,7 @@ const struct help_text_group command_global_groups[] = {
     {0},
 };
 
-/* Within a topic, the help keeps this order. */
+/* The help lists the commands of each topic in this order. */
 static const struct command *const root_children[] = {
     &command_get,         &command_put,         &command_del,       &command_txn,
     &command_lease,       &command_lock,        &command_du,        &command_compaction,

@@ -21,7 +21,8 @@ static const struct flag txn_flags[] = {
     {0},
 };
 
-/* A limit for the memory of one transaction. The servers' own limits are much lower. */
+/* The most items in one block, which bounds a transaction's memory. The servers' own limits are much
+ * lower. */
 enum { TXN_ITEMS_MAX = 100000 };
 
 struct pointers {
@@ -133,7 +134,7 @@ static bool confirm_deletions(struct shell *shell, const struct pointers *block,
     return true;
 }
 
-/* ---- Which comparisons have failed ---- */
+/* ---- Explaining the result of a transaction ---- */
 
 struct failure {
     struct shell *shell;
@@ -171,7 +172,8 @@ static bool has_written(const Etcdserverpb__TxnResponse *response)
     return false;
 }
 
-/* The server does not say which have failed. So the keys are read at the revision that the comparisons have seen. */
+/* Prints the transaction's revision, and which comparisons failed. The server does not report that, so read
+ * the keys at the revision that the comparisons saw. */
 static void explain_result(struct shell *shell, const Etcdserverpb__TxnRequest *request,
                            const Etcdserverpb__TxnResponse *response)
 {
@@ -188,7 +190,8 @@ static void explain_result(struct shell *shell, const Etcdserverpb__TxnRequest *
                                    &(struct failure){shell, request->compare}));
 }
 
-/* A one-shot command neither asks nor remembers. */
+/* For each prefix that the transaction deleted, prints the revert command that restores it. This is for
+ * one-shot commands, which neither ask for confirmation nor keep an undo journal. */
 static void tell_way_back(struct shell *shell, const Etcdserverpb__TxnRequest *request,
                           const Etcdserverpb__TxnResponse *response)
 {
@@ -224,7 +227,7 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     if (edits) status = shell->streams.edit_transaction(shell->streams.context, line, &shell->input);
     if (status == SHELL_OK) status = read_transaction(&transaction, prompts && !edits);
     if (status != SHELL_OK) return status;
-    /* The editor has asked already. */
+    /* Confirm range deletions, unless the transaction editor has already done so. */
     if (!edits && !(confirm_deletions(shell, &transaction.success,
                                       transaction.compares.count > 0 ? " if the comparisons hold" : "") &&
                     confirm_deletions(shell, &transaction.failure, " if the comparisons fail")))

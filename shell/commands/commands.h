@@ -7,7 +7,8 @@
 
 /* command_kv.c */
 extern const struct command command_put, command_get, command_del, command_compaction;
-/* Before a range is deleted, shows its size and asks. `when` ends the question. */
+/* Before a range is deleted, shows how many keys it has, and asks the user. Returns whether to go on. `when`
+ * is appended to the question, such as " if the comparisons hold". */
 bool command_confirm_deletion(struct shell *shell, const Etcdserverpb__DeleteRangeRequest *request,
                               const char *when);
 /* command_txn.c, command_watch.c, command_lease.c */

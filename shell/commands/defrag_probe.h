@@ -1,24 +1,26 @@
 /* defrag_probe: finds out whether a member is blocked by a defragmentation.
  *
- * The original etcd serves nobody while it defragments, and it goes on when the call has ended early: by a timeout, a
- * proxy or Ctrl-C. So the end of a call proves nothing, and the members are probed instead. A member that is blocked
- * still gives its member list, but not its status, which needs the database.
+ * The original etcd serves no requests while it defragments, and it continues even if the call is ended early
+ * by a timeout, a proxy or Ctrl-C. So the end of a call proves nothing, and the members are probed instead. A
+ * blocked member still answers MemberList, but not Status, which needs the database.
  *
- * The probes cover the added endpoints and all members that these list. They run side by side and need no quorum. A
- * member that cannot be reached or refuses them is not blocked. No probe waits longer than --command-timeout. */
+ * The probes cover the endpoints given to defrag_probe_add, and all members in their member lists. They run
+ * in parallel and need no quorum. A member that cannot be reached, or refuses the probe, does not count as
+ * blocked. No probe waits longer than --command-timeout. */
 #ifndef SHELL_COMMANDS_DEFRAG_PROBE_H
 #define SHELL_COMMANDS_DEFRAG_PROBE_H
 
 #include "shell/base/shell.h"
 
-/* In the order in which members are defragmented. Those that are down come last, so that they hold up nobody. */
+/* The states, in the order in which members are defragmented. Members that are down come after the working
+ * ones, so that their timeouts do not delay those. */
 enum defrag_probe_state { DEFRAG_PROBE_SERVES, DEFRAG_PROBE_LEADS, DEFRAG_PROBE_DOWN, DEFRAG_PROBE_BLOCKED };
 
 /* What the last probe of an endpoint has shown. It is valid, and kept up to date, until defrag_probe_free. */
 struct defrag_probe_member {
     const char *endpoint;
     enum defrag_probe_state state;
-    const Etcdserverpb__StatusResponse *status; /* NULL: it gave none */
+    const Etcdserverpb__StatusResponse *status; /* NULL if the endpoint did not return its status */
 };
 
 struct defrag_probe;
@@ -31,7 +33,8 @@ void defrag_probe_free(struct defrag_probe *defrag_probe);
 const struct defrag_probe_member *defrag_probe_add(struct defrag_probe *defrag_probe, const char *endpoint);
 /* Probes the members through the shell's open client. Returns the first one that is blocked, or NULL. */
 const struct defrag_probe_member *defrag_probe_find_blocked(struct defrag_probe *defrag_probe);
-/* Tells that a call to defragment the added endpoint has ended. It counts as blocked until a probe shows otherwise. */
+/* Records that a Defragment call to this endpoint has ended. The endpoint then counts as blocked until a
+ * probe shows otherwise. */
 void defrag_probe_note_call(struct defrag_probe *defrag_probe, const char *endpoint, bool has_succeeded);
 
 /* Whether both are statuses of one member. Either may be NULL. */

@@ -16,7 +16,8 @@ struct inspection {
     struct report_program program;
 };
 
-/* The etcdctl command and connection options for the commands that we suggest. Passwords are left out. */
+/* Returns the etcdctl command and connection options with which suggested commands begin. Passwords are left
+ * out. */
 struct report_program inspection_program(struct shell *shell, const struct invocation *line);
 /* Returns an exit code. Call inspection_close only after SHELL_OK. */
 int inspection_open(struct inspection *inspection, struct shell *shell, const struct invocation *line);

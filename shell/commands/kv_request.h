@@ -12,8 +12,9 @@
 
 extern const struct flag kv_put_flags[], kv_get_flags[], kv_del_flags[];
 
-/* In the shell's own language: refuses words of put, get and del that etcdctl ignores or explains with an outdated text.
- * Returns NULL, or what is wrong. */
+/* Checks the arguments of put, get and del more strictly, for the interactive shell and scripts. Refuses
+ * arguments that the original etcdctl ignores, or rejects with an outdated message. Returns NULL, or what is
+ * wrong. */
 const char *kv_check_words(const struct invocation *line);
 /* Reads seconds, or a time such as 90s or 1h. */
 bool kv_parse_ttl(const char *text, int64_t *seconds);
@@ -25,7 +26,8 @@ int kv_put_request(const struct invocation *line, struct bytes input, Etcdserver
                    struct buf *reason);
 int kv_get_request(const struct invocation *line, struct arena *arena, Etcdserverpb__RangeRequest *request,
                    struct buf *reason);
-/* *warns: the range was given as two keys without --range, which often means that two keys were intended. */
+/* Sets *warns if the range was given as two keys without --range, which often means that the user meant to
+ * delete two keys. */
 int kv_del_request(const struct invocation *line, struct arena *arena,
                    Etcdserverpb__DeleteRangeRequest *request, bool *warns, struct buf *reason);
 

@@ -7,9 +7,9 @@
 enum { LOAD_ERRORS_MAX = 16 };
 
 struct load_plan {
-    const char *prefix; /* for all keys */
-    uint64_t puts;      /* total number */
-    uint64_t rate;      /* per second; 0: as fast as possible */
+    const char *prefix; /* the prefix of all keys */
+    uint64_t puts; /* the total number of puts */
+    uint64_t rate; /* puts per second; 0: as fast as possible */
     size_t clients;     /* number of connections, each with one put at a time */
     size_t key_size;    /* random bytes after the prefix */
     size_t value_size;
@@ -24,8 +24,9 @@ struct load_error {
 struct load_result {
     uint64_t answered; /* successful puts */
     double seconds;
-    double slowest, deviation;                 /* for one put, in seconds */
-    struct load_error errors[LOAD_ERRORS_MAX]; /* by text; the last entry counts those that do not fit */
+    double slowest, deviation; /* the maximum and the standard deviation of a put's latency, in seconds */
+    /* counts by error text; the last entry counts the texts that do not fit */
+    struct load_error errors[LOAD_ERRORS_MAX];
     size_t error_count;
 };
 

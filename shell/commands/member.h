@@ -14,11 +14,12 @@ struct member_peer_urls {
 
 /* Splits and checks --peer-urls. Returns SHELL_OK, or an exit code after printing the error. */
 int member_read_peer_urls(struct shell *shell, const char *text, struct member_peer_urls *urls);
-/* Prints a warning for each new URL that looks wrong from here, and returns whether there was one. The URLs take the
- * place of those of `owner`, which may be NULL. */
+/* Prints a warning for each new peer URL that looks wrong when checked from this host, and returns whether
+ * there was any. `owner` is the member whose URLs they replace, or NULL. */
 bool member_warn_of_urls(struct shell *shell, const struct member_peer_urls *urls,
                          const Etcdserverpb__MemberListResponse *list, const Etcdserverpb__Member *owner);
-/* Fails if a member that reports its CAs could not connect with a new one. */
+/* Fails if an existing member and the new one (`joiner`) would not trust each other's certificates. Members
+ * that do not report their CAs are not checked. */
 struct error *member_check_trust(struct shell *shell, const struct trust *joiner)
     __attribute__((warn_unused_result));
 

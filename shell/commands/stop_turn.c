@@ -12,8 +12,8 @@
 
 #define TO_CALL_OFF "If that is called off, run `etcdctl del " STOP_TURN_KEY "`"
 
-/* When the process that runs now was started; NAN: unknown. Members pass on each other's reports, so one endpoint is
- * enough for ours. */
+/* Returns when the member's current process was started, or NAN if unknown. cetcd members relay each other's
+ * reports, so one reachable endpoint is enough to learn this for all of them. */
 static double start_of(const struct model_member *member)
 {
     if (member->has_metrics && member->start_count > 0) return member->starts[0];
@@ -26,7 +26,8 @@ static double restart_after(const struct model *model, size_t index)
     const struct model_member *member = model->members[index];
     if (!isnan(start_of(member))) return ceil(start_of(member));
 
-    /* Silence alone does not tell a member that is down from one that is cut off, and will return as it was. */
+    /* Count the member as down only if it also refuses connections. A member that is merely silent may be cut
+     * off, and come back without a restart. */
     bool is_down =
         facts_own(model->facts, index, F_DEAD) != NULL && facts_own(model->facts, index, F_REFUSES) != NULL;
     if (!is_down) return NAN;
@@ -110,7 +111,8 @@ static struct error *reserve(const struct stop_turn *turn, int64_t mod_revision,
     return done->succeeded ? NULL : error_new(ERROR_LOCKED, "another host has just reserved the turn");
 }
 
-/* A reservation has a lease. So a caller who may not read the key can still know that there is none. */
+/* Whether the cluster has no leases at all. Every reservation has a lease, so this tells a caller who may not
+ * read the key that there is no reservation. */
 static bool has_no_leases(const struct stop_turn *turn, struct arena *arena)
 {
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;

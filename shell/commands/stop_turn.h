@@ -1,11 +1,12 @@
-/* stop_turn: lets one host at a time stop its members.
+/* stop_turn: a cluster-wide reservation, the "turn", that lets only one host at a time stop its members.
  *
- * The reservation is an ordinary key with a lease, so that it works on etcd, too. It is read and written through the
- * quorum, so it does not matter which endpoints the hosts use. Its value has a line for each member: the id, and when
- * its process was started. That is 0 if it is known to be down, and "nan" if it is unknown.
+ * The reservation is an ordinary key with a lease, so that it also works with upstream etcd. It is read and
+ * written through the quorum, so it does not matter which endpoints the hosts use. Its value has a line for
+ * each member to stop: the id, and the start time of its process. That time is 0 if the member is known to be
+ * down, and "nan" if it is unknown.
  *
- * Nobody has to release it: it no longer counts once all these members are known to serve from a newer process, or have
- * left the cluster. Without that knowledge, only the lease ends it. */
+ * The reservation need not be released: it is over once all these members are known to serve from a newer
+ * process, or have left the cluster. If that cannot be determined, it ends only with the lease. */
 #ifndef SHELL_COMMANDS_STOP_TURN_H
 #define SHELL_COMMANDS_STOP_TURN_H
 
@@ -19,21 +20,24 @@ struct stop_turn {
     const struct model *model;
     uint64_t stopped,
         sound; /* sets of the model's members: those to stop, and those that are caught up and fit */
-    int64_t reserve_for; /* nanoseconds; 0: only look */
+    int64_t reserve_for; /* how long to reserve the turn, in nanoseconds; 0 only checks for a reservation */
 };
 
-/* ERROR_LOCKED: another member has the turn. Any other error: that is unknown, or the reservation has failed. */
+/* Checks that no other member has the turn, and reserves it if reserve_for is set. Returns ERROR_LOCKED if
+ * another member has it. Any other error means that the reservation could not be read or written. */
 struct error *stop_turn_acquire(const struct stop_turn *turn, struct arena *arena)
     __attribute__((warn_unused_result));
 
-/* ---- its decisions, which do no I/O ---- */
+/* ---- the decisions behind stop_turn_acquire, without I/O ---- */
 
 /* The value that reserves the turn for the members to stop. */
 struct bytes stop_turn_value(const struct stop_turn *turn, struct arena *arena);
-/* ERROR_LOCKED unless the reservation with this value is over, or only for members to stop. */
+/* Checks an existing reservation with this value. Returns ERROR_LOCKED unless it is over, or covers only
+ * members in turn->stopped. */
 struct error *stop_turn_check(const struct stop_turn *turn, struct bytes value, struct arena *arena)
     __attribute__((warn_unused_result));
-/* The members to stop whose restart could not be recognized. */
+/* Returns the set of members to stop whose start time is unknown, so that their restart could not be
+ * recognized. */
 uint64_t stop_turn_untraceable(const struct stop_turn *turn);
 
 #endif

@@ -8,7 +8,7 @@
 #include <float.h>
 #include <stdlib.h>
 
-/* Longer values are not judged by eye. */
+/* Nobody compares longer values by eye, so they are not checked for surprising results. */
 enum { READ_VALUE_MAX = 4096 };
 
 struct access_range txn_caution_keys(const Etcdserverpb__Compare *compare,
@@ -39,7 +39,8 @@ static const char *as_read(struct bytes value, struct arena *arena)
     return text;
 }
 
-/* Fails if two different numbers could be read as the same. */
+/* Parses a decimal number. Fails if it has too many digits for a long double, since two different numbers
+ * could then compare equal. */
 static bool read_number(const char *text, long double *number)
 {
     char *end;

@@ -1,6 +1,7 @@
-/* txn_caution: explains what the server does with a line of a transaction but never says: why it refuses the line, or
- * why a comparison comes out otherwise than it reads. The editor shows this before sending, and the txn command
- * afterwards. A line is a comparison or an operation; the other argument is NULL. There is no I/O here. */
+/* txn_caution: explains two things that the server never reports about a line of a transaction: why it
+ * refuses the line, and why a comparison has another result than a person would expect. The editor shows this
+ * before sending, and the txn command afterwards. A line is passed as either `compare` or `operation`, with
+ * the other one NULL. There is no I/O here. */
 #ifndef SHELL_COMMANDS_TXN_CAUTION_H
 #define SHELL_COMMANDS_TXN_CAUTION_H
 
@@ -14,7 +15,8 @@ struct access_range txn_caution_keys(const Etcdserverpb__Compare *compare,
  * NULL. */
 const char *txn_caution_denial(const struct access *access, const Etcdserverpb__Compare *compare,
                                const Etcdserverpb__RequestOp *operation, struct arena *arena);
-/* Returns why a reader would expect the opposite result for this record (NULL: no such key), or NULL. */
+/* If a person would expect the opposite result from comparing `record` (NULL for a missing key), returns an
+ * explanation. Otherwise returns NULL. */
 const char *txn_caution_unexpected_result(const Etcdserverpb__Compare *compare, const struct record *record);
 
 #endif

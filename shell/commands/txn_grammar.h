@@ -24,15 +24,16 @@ struct bytes txn_trim(struct bytes line);
 int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, size_t *used,
                       struct buf *reason);
 
-/* For the four words of a comparison (base/line.h). Returns NULL, or what is wrong with the word at *wrong. */
+/* Checks the four words of a comparison (base/line.h). Returns NULL, or an error message, with the index of
+ * the faulty word in *wrong. */
 const char *txn_check_comparison(const struct words *words, struct arena *arena, size_t *wrong);
-/* The name must be valid. */
+/* Returns the comparison target with this name, such as "mod" or "value". The name must be valid. */
 Etcdserverpb__Compare__CompareTarget txn_target_named(struct bytes name);
 struct words txn_comparison_words(const Etcdserverpb__Compare *compare, struct arena *arena);
 
 /* What `txn -i` prints before each part. */
 extern const char *const txn_prompts[LINE_PARTS];
-/* Whether a line that was copied from a manual is that prompt, perhaps as a comment. */
+/* Whether `line` is the prompt for `part`, perhaps written as a comment, as in text copied from a manual. */
 bool txn_is_prompt(struct bytes line, enum line_part_name part);
 
 /* Splits a line into words: "..." with Go's escapes, '...' without escapes, or anything else up to the next
@@ -40,10 +41,10 @@ bool txn_is_prompt(struct bytes line, enum line_part_name part);
 bool txn_split_words(struct bytes line, struct arena *arena, struct words *words);
 
 struct txn_operation {
-    struct words words; /* all of them, with the command's name and the options */
+    struct words words; /* all words of the line, including the command's name and the options */
     struct invocation line;
-    /* What etcd ignores: */
-    size_t surplus; /* words at the end */
+    /* Likely mistakes that etcd ignores: */
+    size_t surplus; /* the number of extra words at the end */
     bool has_stray_quote;
     bool warns; /* see kv_del_request */
 };

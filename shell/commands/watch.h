@@ -33,7 +33,8 @@ void watch_request_deinit(struct watch_request *request);
  * printed. */
 int watch_handle(struct shell *shell, struct watch_request *request, const struct blocking_event *event);
 
-/* If `error` ended the watch for lack of a permission, names that to a user who is present. */
+/* If `error` ended the watch for lack of a permission, tells an interactive user which permission is
+ * missing. */
 void watch_explain_denial(struct shell *shell, struct blocking_client *client,
                           const struct watch_request *request, const struct client_error *error);
 

@@ -3,22 +3,24 @@
 #include "base/duration.h"
 
 #define PAUSE (100 * MILLISECOND)
-/* A member measures once a second and reports once a second, so a new report may hold figures of that age. */
+/* How often a member takes its measurements and sends its report. Even a new report may hold figures of this
+ * age. */
 #define REPORT_INTERVAL SECOND
-/* Where no index proves it: the time after which a member is taken to have received an entry. */
+/* How long after its commit a member is assumed to have received an entry, if the log indexes are not
+ * known. */
 #define ARRIVAL_TIME SECOND
 
-/* A member answers once it has applied the entry. The original etcd may do that while it still writes the entry, but
- * it takes up no later one until that write has finished. */
+/* The test needs two entries. A member answers once it has applied an entry, which the original etcd may do
+ * while it is still writing that entry. But it handles no later entry until that write has finished. */
 enum { ENTRIES_NEEDED = 2 };
 
 static const Etcdserverpb__AlarmRequest list_alarms = ETCDSERVERPB__ALARM_REQUEST__INIT;
 
-/* ---- Members that can be asked ---- */
+/* ---- Testing reachable members directly ---- */
 
 struct trial {
     struct write_probe_member *member;
-    struct client_call_options options; /* for the current entry */
+    struct client_call_options options; /* the endpoint, and the deadline for the current entry */
     int applied;
 };
 
@@ -27,7 +29,8 @@ static void propose(struct blocking_inbox *inbox, struct trial *trial)
     blocking_post(inbox, CLIENT_ALARM, &list_alarms.base, &trial->options, trial);
 }
 
-/* Counts an entry, unless a balancer has led the request to another member. etcd 3.4 does not say who answers. */
+/* Counts an applied entry, unless a load balancer has sent the request to another member. An answer without a
+ * member id, as from etcd 3.4, is counted. */
 static void count_answer(struct trial *trial, const Etcdserverpb__AlarmResponse *response, int64_t timeout)
 {
     uint64_t answerer = response->header != NULL ? response->header->member_id : 0;
@@ -73,13 +76,14 @@ static void test_directly(struct bulk_client bulk, struct write_probe_member *me
     blocking_inbox_free(inbox);
 }
 
-/* ---- Members that are only heard of ---- */
+/* ---- Testing unreachable members through their relayed reports ---- */
 
 bool write_probe_is_confirmed(const Cetcdpb__Report *report, uint64_t index, int64_t elapsed)
 {
     if (index != 0 && report->stored_index != 0) return report->stored_index >= index;
 
-    /* A log that hangs has been waiting at least since the entry arrived. */
+    /* A hung log write would have been pending at least since the entry arrived. So a much shorter log_wait,
+     * measured late enough, shows that the entry was stored. */
     int64_t measured_after = elapsed - report->age * MILLISECOND - REPORT_INTERVAL;
     return measured_after >= ARRIVAL_TIME && report->log_wait * MILLISECOND < measured_after / 2;
 }

@@ -12,19 +12,21 @@
 
 struct write_probe_member {
     uint64_t id;
-    const char *endpoint; /* NULL: it cannot be asked, but the others may pass on its reports */
-    bool is_tested;       /* otherwise it only serves to learn about the others */
-    bool stores;          /* the result; false also if it is unknown */
+    /* NULL if unreachable; the member is then judged by its reports, which others relay */
+    const char *endpoint;
+    bool is_tested; /* if false, the member is only asked for the reports of the tested ones */
+    bool stores; /* the result: the member has stored a test entry; false if that is unknown */
 };
 
-/* Tests the members at the same time, and sets `stores`. One that hangs costs the client's timeout, and those without
- * an endpoint up to three seconds. */
+/* Tests the members in parallel, and sets `stores`. A member that hangs delays this by the client's timeout,
+ * and members without an endpoint by up to three seconds. */
 void write_probe_run(struct bulk_client bulk, struct write_probe_member *members, size_t count,
                      struct arena *arena);
 
-/* Whether a report shows that its member has stored an entry. The report was asked for `elapsed` nanoseconds after the
- * entry was committed. If both the entry's `index` (0: unknown) and the member's are known, they decide. Otherwise
- * it is inferred from how long the member's log has been waiting. No I/O. */
+/* Whether `report` shows that its member has stored the test entry. The report was requested `elapsed`
+ * nanoseconds after the entry was committed. If both the entry's `index` (0: unknown) and the member's stored
+ * index are known, they are compared. Otherwise the answer is inferred from how long the member's log write
+ * has been pending. No I/O. */
 bool write_probe_is_confirmed(const Cetcdpb__Report *report, uint64_t index, int64_t elapsed);
 
 #endif

@@ -39,7 +39,7 @@ static struct error *read_key(const char *path, EVP_PKEY **key)
                : error_new(ERROR_INVALID, "%s has no unencrypted private key in PEM format", path);
 }
 
-/* Frees the text. */
+/* Writes the PEM text in `text` to `path`, or fails if `is_encoded` is false. Frees `text`. */
 static struct error *write_pem(const char *path, unsigned flags, BIO *text, bool is_encoded)
 {
     char *data = NULL;
@@ -56,7 +56,7 @@ static struct error *write_key(const char *path, unsigned flags, const EVP_PKEY 
     return write_pem(path, flags, text, PEM_write_bio_PrivateKey(text, key, NULL, NULL, 0, NULL, NULL) == 1);
 }
 
-/* Adds the issuer, which may be NULL, if it is an intermediate CA. */
+/* Writes the certificate as PEM, followed by `issuer` (may be NULL) if that is an intermediate CA. */
 static struct error *write_certificate(const char *path, const X509 *certificate, X509 *issuer)
 {
     BIO *text = BIO_new(BIO_s_mem());
@@ -106,7 +106,8 @@ static struct error *make_authority(struct cert_folder *folder, const char *path
         .days = AUTHORITY_DAYS,
         .key = authority->key,
     };
-    /* `cert status` knows the new CA by its date, so it must not look older than the present one. */
+    /* Never date the new CA before the current one, because `cert status` recognizes the new CA by its start
+     * date. */
     if (folder->current.certificate != NULL)
         order.since = MAX(order.since, certificate_seconds(X509_get0_notBefore(folder->current.certificate)));
 
@@ -117,7 +118,7 @@ static struct error *make_authority(struct cert_folder *folder, const char *path
 
 /* ---- opening ---- */
 
-/* Skips an entry of the folder that is no holder. */
+/* Adds the certificate in the subdirectory `name` to folder->issued. Skips an entry that has no tls.crt. */
 static struct error *read_issued(struct cert_folder *folder, const char *name)
 {
     const char *path = PATH(folder, "%s/tls.crt", name);
@@ -188,7 +189,7 @@ void cert_folder_close(struct cert_folder *folder)
     if (folder->lock >= 0) close(folder->lock);
 }
 
-/* ---- holders ---- */
+/* ---- issuing certificates to holders (members and clients) ---- */
 
 const struct cert_issued *cert_folder_find(const struct cert_folder *folder, const char *name)
 {
@@ -197,7 +198,7 @@ const struct cert_issued *cert_folder_find(const struct cert_folder *folder, con
     return NULL;
 }
 
-/* Updates the holder's files that are copies of others. */
+/* Refreshes the holder's derived files: its copy of ca.crt and, for a member, install.sh. */
 static struct error *hand_out(struct cert_folder *folder, const struct cert_holder *holder)
 {
     TRY(write_trusted(folder, PATH(folder, "%s/ca.crt", holder->name)));

@@ -19,38 +19,40 @@
 struct cert_issued {
     struct cert_holder holder;
     const char *common_name; /* NULL: it has none */
-    bool is_current;         /* the current CA has signed it */
+    bool is_current; /* the certificate is signed by the current CA */
 };
 
-/* Set the first four fields, and zero the others. */
+/* An open certificate folder. Before cert_folder_open, set the first four fields, and zero the others. */
 struct cert_folder {
     struct arena *arena;
     const char *path;
-    int days;               /* for which holders' new certificates are valid */
-    bool omits_common_name; /* in the certificates of new clients */
+    int days; /* how many days the holders' new certificates are valid */
+    bool omits_common_name; /* leave the common name out of the certificates of new clients */
 
-    int64_t shortened_to; /* the CA's end, if a new certificate ends with it; otherwise 0 */
+    /* the CA's expiry time, if it cut a new certificate's validity short; otherwise 0 */
+    int64_t shortened_to;
     int lock;
     STACK_OF(X509) * trusted;
     struct cert_authority {
-        EVP_PKEY *key;     /* NULL: its file does not exist */
-        X509 *certificate; /* borrowed from `trusted`; NULL: it is not there */
+        EVP_PKEY *key; /* NULL if the key file does not exist */
+        X509 *certificate; /* borrowed from `trusted`; NULL if ca.crt has no certificate for `key` */
     } current, next, old;
     struct cert_issued *issued;
     size_t issued_count;
 };
 
-/* Locks and reads the folder. `creates`: it must be new or empty, and gets a CA. Close it even after an error. */
+/* Locks and reads the folder. With `creates`, the folder must be new or empty, and a CA is created in it.
+ * Call cert_folder_close even after an error. */
 struct error *cert_folder_open(struct cert_folder *folder, bool creates) __attribute__((warn_unused_result));
 void cert_folder_close(struct cert_folder *folder);
 
-/* NULL: nobody of this name has a certificate. */
+/* Returns the certificate issued to the holder `name`, or NULL. */
 const struct cert_issued *cert_folder_find(const struct cert_folder *folder, const char *name);
 /* Makes or replaces a holder's certificate, for exactly these hosts. */
 struct error *cert_folder_issue(struct cert_folder *folder, const struct cert_holder *holder,
                                 bool wants_new_key) __attribute__((warn_unused_result));
 
-/* The steps of a rotation. Each refuses to run out of turn. */
+/* The three steps of a CA rotation, in order. Each fails if it is called out of order. */
 struct error *cert_folder_trust(struct cert_folder *folder) __attribute__((warn_unused_result));
 struct error *cert_folder_reissue(struct cert_folder *folder) __attribute__((warn_unused_result));
 struct error *cert_folder_drop(struct cert_folder *folder) __attribute__((warn_unused_result));

@@ -23,14 +23,14 @@
 
 enum { COMMON_NAME_MAX = 64, DNS_NAME_MAX = 253, HOSTS_MAX = 100, CLIENT_PORT = 2379, PEER_PORT = 2380 };
 
-/* ---- holders ---- */
+/* ---- parsing and checking holders (members and clients) ---- */
 
 static bool has_only(const char *text, const char *letters)
 {
     return text[strspn(text, letters)] == '\0';
 }
 
-/* These two return what is wrong, or NULL. */
+/* check_name and check_host return an error message, or NULL. */
 static const char *check_name(const char *name, bool is_member, struct arena *arena)
 {
     if (*name == '\0' || strlen(name) > COMMON_NAME_MAX) return "a name has 1 to 64 bytes";
@@ -108,14 +108,15 @@ struct error *cert_holder_parse(const char *word, struct arena *arena, struct ce
     return NULL;
 }
 
-/* ---- environments ---- */
+/* ---- the environment files etcd.env and etcdctl.env ---- */
 
 static const char *url_of(const char *host, int port, struct arena *arena)
 {
     return arena_printf(arena, strchr(host, ':') != NULL ? "https://[%s]:%d" : "https://%s:%d", host, port);
 }
 
-/* Lists the members' URLs; those for peers with their names. */
+/* Returns the members' URLs with this port, comma separated. Peer URLs are written as NAME=URL, for
+ * --initial-cluster. */
 static const char *urls_of(const struct cert_holder *holders, size_t count, int port, struct arena *arena)
 {
     struct buf list = {0};
@@ -142,7 +143,8 @@ static void write_urls(struct buf *out, const char *host, struct arena *arena)
 static void write_member(struct buf *out, const struct cert_holder *member, const char *cluster,
                          struct arena *arena)
 {
-    /* The unit's default directory may hold the lone member that a package starts when it is installed. */
+    /* Give the member its own data directory, because the systemd unit's default one may hold the
+     * single-member cluster that the package started at installation. */
     buf_printf(out, "ETCD_NAME=%s\nETCD_DATA_DIR=/var/lib/etcd/%s.etcd\n", member->name, member->name);
     write_urls(out, member->hosts[0], arena);
     if (*cluster != '\0') buf_printf(out, "ETCD_INITIAL_CLUSTER=%s\n", cluster);
@@ -272,7 +274,7 @@ static const char installer_commands[] =
     "put tls.crt etcd \"$certificate\"\n"
     "}\n";
 
-/* Plain single quotes, because dash has no $'...'. */
+/* Appends the shell assignment name='value'. It uses plain single quotes, because dash has no $'...'. */
 static void write_variable(struct buf *script, const char *name, struct bytes value)
 {
     buf_printf(script, "%s='", name);
@@ -295,7 +297,7 @@ static struct error *write_script(const char *target, const char *folder, const 
                  {"key", "tls.key", false}};
     struct buf script = {0};
     struct error *error = NULL;
-    /* The braces keep a script that was cut off on its way from doing anything. */
+    /* Wrap the script in braces, so that it does nothing if it is truncated in transit. */
     buf_append_string(&script, "# Made by etcdutl cert. Run it as root on the member's host. It contains the "
                                "member's key.\n{\nset -eu\n");
     write_variable(&script, "name", bytes_from_string(member));

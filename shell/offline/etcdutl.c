@@ -41,7 +41,7 @@ static const struct command root = {
     .children = root_children,
 };
 
-/* ---- what commands share: the rest is in etcdutl_common.c ---- */
+/* ---- helpers for all commands; more are in etcdutl_common.c ---- */
 
 int etcdutl_misuse(struct shell *shell, const struct invocation *line, const char *format, ...)
 {

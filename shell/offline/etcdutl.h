@@ -30,15 +30,16 @@ int etcdutl_misuse(struct shell *shell, const struct invocation *line, const cha
 int etcdutl_require(struct shell *shell, const struct invocation *line, const char *const *flags);
 /* Like shell_set_format, for commands that have only the formats simple and json. */
 int etcdutl_set_text_format(struct shell *shell, const struct invocation *line);
-/* NULL, or ERROR_NOT_FOUND with the text of stat(2) in Go's form. */
+/* Checks that `path` exists. Returns NULL, or ERROR_NOT_FOUND with the error of stat(2) worded as in Go. */
 struct error *etcdutl_stat(const char *path) __attribute__((warn_unused_result));
 
-/* Waits up to --timeout while a server has the files open, and says so. */
+/* The state of waiting, for up to --timeout, while a server has the files locked. The user is told about the
+ * wait. */
 struct etcdutl_lock_wait {
     struct shell *shell;
     const char *path;
     const char *advice;     /* appended to the message about waiting */
-    int64_t began, timeout; /* 0: no limit */
+    int64_t began, timeout; /* a timeout of 0 means no limit */
     bool told;
 };
 
@@ -47,7 +48,7 @@ struct etcdutl_lock_wait etcdutl_lock_wait_of(struct shell *shell, const struct 
 /* Returns whether to try again after *error. Frees the error if so. */
 bool etcdutl_wait_for_lock(struct etcdutl_lock_wait *patience, struct error **error);
 
-/* For applying the entries of a log (rescue/rescue.h). */
+/* Returns the node configuration with which offline commands apply the entries of a log (rescue/rescue.h). */
 struct node_config etcdutl_node_config(void);
 
 /* Changes the owner of root's files at and below `path` to the owner of `like`, because a server that runs as another
