@@ -25,8 +25,8 @@
 
 enum { EXIT_TOO_OLD = 2 };
 
-/* The doubts that do not fail a snapshot command. The keys are still exactly the intended ones, so scripts
- * expect success. */
+/* The warnings about an archive (archive_doubt) that do not make a snapshot command fail. In these cases the
+ * keys are still exactly the intended ones, so scripts expect success. */
 enum { ACCEPTED_FOR_SCRIPTS = ARCHIVE_DOUBT_REST | ARCHIVE_DOUBT_GIVEN_UP | ARCHIVE_DOUBT_STRAY };
 
 /* The flag parser has split --from at every comma. The parts are joined again, since a directory's name may have commas. */
@@ -96,15 +96,15 @@ struct restoring {
     struct steps steps;
     unsigned accepted;   /* the kinds of archive_doubt that do not stop the restore */
     int64_t began;       /* the wall time at which the restore began */
-    size_t first_word;   /* the first argument that names files */
+    size_t first_word; /* the index of the first argument that names a source */
     const char *scratch; /* a temporary folder, or NULL */
-    /* These two are set only for `snapshot restore`. */
+    /* `input` and `options` are set only for `snapshot restore`. */
     struct stored_input *input;
     struct restore_options *options;
 };
 
-/* Also turns progress on, unless --progress was given. etcd lacks these commands, so no script expects its output
- * from them. */
+/* Initializes `restoring`, and turns the progress line on unless --progress was given. That is safe because
+ * etcd lacks these commands, so no script expects etcd's output from them. */
 static void restoring_init(struct restoring *restoring, struct shell *shell, const struct invocation *line,
                            struct archive_place place, unsigned accepted)
 {
@@ -139,7 +139,7 @@ int etcdutl_read_target(struct shell *shell, const struct invocation *line, cons
     return SHELL_OK;
 }
 
-/* Offers the user's own command with the point, if it takes one. */
+/* Appends the user's own command line with --point set to `point`, if the command has that flag. */
 static void offer_point(void *context, struct archive_point point, struct buf *text)
 {
     const struct restoring *restoring = context;
@@ -253,8 +253,9 @@ static int try_restore(struct shell *shell, struct restoring *restoring)
     return SHELL_OK;
 }
 
-/* Refuses a --bump-revision that would reuse revisions in the archive. The exception is a member that is
- * restored after the others have started, since the higher revisions are theirs. */
+/* Refuses a --bump-revision so small that revisions in the archive would be used again. The exception is a
+ * member that is restored after the other members have started, since the higher revisions then come from the
+ * restored cluster itself. */
 static struct error *check_bump_is_enough(const struct restoring *restoring)
 {
     const struct flag_set *flags = &restoring->steps.line->flags;
@@ -273,8 +274,8 @@ static struct error *check_bump_is_enough(const struct restoring *restoring)
                      restored->extent.revision, lead + bump);
 }
 
-/* Opens the input, unless that was done. By now the new directory is marked as unfinished, so no member starts there
- * while a slow pipe is read. */
+/* The make_database callback of member_restore. Opens the input here, if it is not open yet: by now the new
+ * directory is marked as unfinished, so no member can start in it while a slow pipe is read. */
 static struct error *make_members_database(void *context, const char *path)
 {
     struct restoring *restoring = context;
@@ -293,7 +294,8 @@ static struct error *make_members_database(void *context, const char *path)
     return check_bump_is_enough(restoring);
 }
 
-/* Whether the command is as in etcd: it names one file or pipe, and no state in it. */
+/* Whether the command uses only what etcd's `snapshot restore` has: one file or pipe, and no flag that
+ * selects a state. */
 static bool is_plain_restore(const struct invocation *line)
 {
     static const char *const ours[] = {"from", "at", "rev", "point", "dry-run"};
@@ -368,7 +370,8 @@ static int run_keep(struct shell *shell, const struct invocation *line)
     int status = etcdutl_read_target(shell, line, NULL, &restoring.restore.target);
     if (status != SHELL_OK) return status;
     restoring.first_word = 1;
-    restoring.accepted |= ARCHIVE_DOUBT_RIVAL; /* keeping one state loses no other */
+    /* accept competing histories: keeping one state discards no other */
+    restoring.accepted |= ARCHIVE_DOUBT_RIVAL;
 
     const char *directory = restoring.restore.place.directories[0];
     struct named_point point = {.name = word_string(&line->words, 0)};
@@ -461,8 +464,8 @@ const struct command etcdutl_snapshot_release = {
 struct verdict {
     const struct archive_restored *restored; /* NULL: nothing could be restored */
     int64_t age;
-    bool is_file_age;      /* no member has recorded a time */
-    const char *complaint; /* NULL: all is well */
+    bool is_file_age; /* `age` comes from the file's date, because no member has recorded a time */
+    const char *complaint; /* why the verification fails; NULL if it succeeds */
     int status;
 };
 
@@ -641,7 +644,8 @@ static void report_json(struct print_target *target, const void *response)
 static const struct presentation present_report = {
     .by_format = {[OUTPUT_SIMPLE] = report_simple, [OUTPUT_JSON] = report_json}};
 
-/* Whether the archive has several histories. Intact files are not enough then, and a trial restore lists the choices. */
+/* Whether the archive has competing histories. Then intact files do not prove that a restore would succeed,
+ * so verify runs a trial restore, whose error lists the choices. */
 static bool has_rivals(const struct restoring *restoring)
 {
     struct archive_restored newest;

@@ -1,4 +1,5 @@
-/* etcdutl_archive: what `snapshot restore` and `snapshot verify` do with a continuous archive, and its named points. */
+/* etcdutl_archive: the parts of `snapshot restore` and `snapshot verify` that handle a continuous backup
+ * archive, and the commands for its named restore points. */
 #ifndef SHELL_OFFLINE_ETCDUTL_ARCHIVE_H
 #define SHELL_OFFLINE_ETCDUTL_ARCHIVE_H
 
@@ -22,18 +23,20 @@ extern const struct command etcdutl_snapshot_keep, etcdutl_snapshot_release;
 
 /* Returns the directories given with --from, and as arguments from `first_word` on. */
 struct archive_place etcdutl_place(struct shell *shell, const struct invocation *line, size_t first_word);
-/* Opens all of them. Returns SHELL_OK, or the exit code after the error was printed. */
+/* Opens the files or directories given with --from and as arguments. `wal` is a separate WAL directory, or
+ * "". Returns SHELL_OK, or the exit code after printing the error. */
 int etcdutl_open(struct stored_input *input, const struct invocation *line, const char *wal);
-/* Reads --at, --rev and --point, which need backups; `opened` may be NULL. Returns SHELL_OK, or the exit code after the error was printed. */
+/* Reads --at, --rev and --point into *target. Refuses them if `opened` (may be NULL) is not a backup archive.
+ * Returns SHELL_OK, or the exit code after printing the error. */
 int etcdutl_read_target(struct shell *shell, const struct invocation *line, const struct opened *opened,
                         struct archive_target *target);
-/* Makes a durable database from the input, and shows its progress. */
+/* Restores the input's state at `target` into a durable database file at `path`, and shows the progress. */
 struct error *etcdutl_make_database(const struct stored_input *input, const struct invocation *line,
                                     struct archive_target target, const char *path,
                                     struct archive_restored *restored) __attribute__((warn_unused_result));
 
-/* Opens and restores what the command names, which it sets as the source in `options`. Prints the result or error, and returns
- * the exit code. */
+/* Opens the source that the command line names, enters it in `options`, and restores a data directory from
+ * it. Prints the result or error, and returns the exit code. */
 int etcdutl_restore_input(struct stored_input *input, const struct invocation *line,
                           struct restore_options *options);
 

@@ -166,7 +166,8 @@ static struct time_answer resolve_in_member(struct shell *shell, const struct op
     return answer;
 }
 
-/* Finds the database to hash. If there is a time, backups are restored to it, and other files give its revision. */
+/* Finds the database file to hash, and sets *path. Given a `time`, a backup archive is restored to that time;
+ * for any other source, *revision is set to the revision at that time. */
 static struct error *find_state(struct stored_input *input, const struct invocation *line, int64_t time,
                                 int64_t *revision, const char **path)
 {

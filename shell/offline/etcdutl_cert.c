@@ -71,7 +71,8 @@ static const char *directory_of(const struct job *job, const struct cert_holder 
                             arena_printf(job->shell->arena, "%s/%s", job->folder.path, holder->name));
 }
 
-/* Members may share a host, such as a load balancer's, but none may take another's for its URLs. */
+/* Fails if the holder's first host, which is used in its URLs, belongs to an existing member. Members may
+ * share their other hosts, such as a load balancer's. */
 static struct error *check_address(const struct job *job, const struct cert_holder *holder)
 {
     for (size_t i = 0; holder->host_count > 0 && i < job->folder.issued_count; i++) {
@@ -122,7 +123,8 @@ static struct error *check_renewal(const struct job *job, const struct cert_hold
     return check_address(job, holder);
 }
 
-/* The running member may still be reached at a host that was not named, so that goes only on request. */
+/* Renews one holder's certificate. Hosts that the command line does not name are kept unless --drop-hosts is
+ * given, because clients may still reach the running member there. */
 static struct error *renew_one(struct job *job, struct cert_holder *holder)
 {
     struct arena *arena = job->shell->arena;

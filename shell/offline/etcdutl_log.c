@@ -29,8 +29,8 @@ static const struct flag log_flags[] = {
 /* A log entry, decoded for printing. */
 struct decoded {
     const char *kind;
-    const char *user; /* "": none */
-    struct buf json;  /* its fields, as an object */
+    const char *user; /* the user who made the request, or "" */
+    struct buf json; /* the request's fields, as a JSON object */
 };
 
 /* ---- hiding secrets and values ---- */
@@ -64,7 +64,7 @@ static void hide(ProtobufCMessage *message, bool shows_values, struct arena *are
     }
 }
 
-/* ---- the kinds of entries ---- */
+/* ---- decoding each kind of entry ---- */
 
 static void decode_member_change(struct bytes data, struct decoded *decoded)
 {

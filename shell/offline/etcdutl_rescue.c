@@ -38,14 +38,14 @@ enum {
         "progress", 0, FLAG_BOOL, "true", "On a terminal, show progress", NULL                               \
     }
 
-/* ---- the sources ---- */
+/* ---- opening the sources: data directories, snapshots and archives ---- */
 
 struct sources {
     struct shell *shell;
     const struct invocation *line;
     struct rescue_source **items;
     struct stored_input input;
-    bool has_separate_log; /* the first source has one */
+    bool has_separate_log; /* the first source keeps its WAL in a separate directory */
     size_t count;
     const char *folder;  /* a temporary folder; NULL if it could not be made, which rarely matters */
     const char *scratch; /* the path of a database in that folder */
@@ -80,12 +80,12 @@ static struct error *open_source(struct sources *sources, size_t position)
         archive_describe_passed(&(*source)->passed,
                                 arena_printf(sources->shell->arena, "the backups in %s", word),
                                 "they lie in a data directory; name them to have them read");
-    (*source)->path = word; /* advice repeats it, and must find the same files */
+    (*source)->path = word; /* keep the path as typed, so that suggested commands find the same files */
     shell_print_error(sources->shell, "%s", buf_string(&(*source)->passed));
     return NULL;
 }
 
-/* Call close_sources after an error, too. */
+/* Opens all sources on the command line. Call close_sources afterwards, even after an error. */
 static struct error *open_sources(struct sources *sources, struct shell *shell, const struct invocation *line)
 {
     size_t count = line->words.count;
@@ -109,7 +109,7 @@ static void close_sources(struct sources *sources)
     if (sources->folder != NULL) error_free(fs_remove_tree(fs_real(), sources->folder));
 }
 
-/* The directory whose log is furthest; NULL if none has a log. */
+/* Returns the source with the most up-to-date log, or NULL if none has a log. */
 static const struct rescue_source *furthest_of(const struct sources *sources)
 {
     const struct rescue_source *furthest = NULL;
@@ -156,11 +156,12 @@ static void say_result(struct buf *out, const char *subject, const struct rescue
 
 struct finding {
     struct rescue_outcome outcome;
-    const char *failure; /* why there is no outcome, or NULL */
+    const char *failure; /* why the trial rescue gave no outcome, or NULL */
     enum rescue_verdict verdict;
-    bool depends_on_cache; /* see rescue_check_device */
-    bool needs_donor;      /* it can start, but serves only with a database from its leader */
-    const struct rescue_source *better_copy; /* another directory of the same member, or NULL */
+    /* the files are intact only in the page cache, not on disk; see rescue_check_device */
+    bool depends_on_cache;
+    bool needs_donor; /* the member can start, but must get a database from its leader before it serves */
+    const struct rescue_source *better_copy; /* a better directory of the same member, or NULL */
 };
 
 struct examination {
@@ -183,7 +184,8 @@ static struct error *try_rescue(const struct examination *examination, struct re
     if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
     if (error != NULL) finding->failure = arena_strdup(arena, error->text);
     error_free(error);
-    /* A member that waits to be healed has nothing to rescue, and needs nothing to start. */
+    /* A member that is waiting to be healed by its leader needs no data of its own to start, so a failed
+     * trial rescue does not count against it. */
     bool needs_data = count > 1 || !sources[0]->must_heal;
     finding->verdict =
         finding->failure != NULL && needs_data ? RESCUE_NEEDED : rescue_judge(sources[0], &finding->outcome);
@@ -232,7 +234,8 @@ static bool asks_for_database(const struct rescue_source *source)
     return source->has_diverged || (!source->has_usable_database && !source->hides_damage);
 }
 
-/* Whether some voter of the cluster of `source` has sound files, or was not examined. */
+/* Whether another database may be available for `source`: some voter of its cluster has sound files, or was
+ * not examined. */
 static bool may_have_donor(const struct examination *examination, const struct rescue_source *source)
 {
     for (size_t k = 0; k < source->voters; k++) {
@@ -367,12 +370,13 @@ static void say_replace_command(struct buf *out, const struct rescue_source *sou
     buf_append_string(out, "    # with --local on another member's host\n");
 }
 
-/* Counts of the voters that the most up-to-date directory lists. Learners, former members and second copies are left out. */
+/* Counts of voters, taken from the member list of the most up-to-date directory. Learners, former members and
+ * duplicate directories of a member are left out. */
 struct votes {
-    size_t all; /* 0: unknown */
+    size_t all; /* the number of voters; 0 if unknown */
     size_t starting, broken;
-    size_t healing; /* starting voters that must catch up before they vote */
-    size_t unfit;   /* starting voters that need a donor */
+    size_t healing; /* voters that can start, but must catch up before they vote */
+    size_t unfit; /* voters that can start, but need a database from their leader */
 };
 
 static struct votes count_votes(const struct examination *examination)
@@ -473,7 +477,7 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
             can_start(&examination->findings[i]) && examination->findings[i].verdict == RESCUE_REPAIRABLE;
     }
 
-    /* Members that must heal need a quorum of the others, or all voters running. */
+    /* Members that must heal do not count toward the quorum, unless all voters can start. */
     size_t voting = votes.starting == votes.all ? votes.all : votes.starting - votes.healing;
     bool has_quorum = votes.all == 0 ? starting > 0 : voting > votes.all / 2 && votes.starting > votes.unfit;
     bool may_live = votes.all == 0 || votes.all > votes.broken + votes.all / 2;
@@ -773,15 +777,16 @@ static void say_next_steps(struct buf *out, const struct rescuing *rescuing)
 
     struct arena *arena = rescuing->sources.shell->arena;
     const char *wal = restore->wal_directory;
-    if (wal[0] == 0 && rescuing->sources.has_separate_log) /* the usual options name the old log */
+    /* override --wal-dir, or the usual options would name the old log */
+    if (wal[0] == 0 && rescuing->sources.has_separate_log)
         wal = arena_printf(arena, "%s/member/wal", restore->data_directory);
     buf_printf(out, "    --data-dir %s", arena_shell_word(arena, restore->data_directory));
     if (wal[0] != 0) buf_printf(out, " --wal-dir %s", arena_shell_word(arena, wal));
     buf_append_byte(out, '\n');
 }
 
-/* Writes the report, and gives the new files to the old directory's owner, as whom the new member will
- * run. */
+/* Writes the report, and changes the owner of the new files to that of the old directory, because the new
+ * member will run as that user. */
 static struct error *finish_directory(const struct rescuing *rescuing, struct arena *arena)
 {
     const struct restore_options *restore = &rescuing->restore;

@@ -30,7 +30,7 @@
 
 #define NEWEST "newest."
 
-/* Written as [newest.]POINT.REVISION.CHECK. */
+/* What all hosts must agree on. Its text form, for --plan, is [newest.]POINT.REVISION.CHECK. */
 struct plan {
     bool is_newest; /* the newest state was requested, so no host may have a later one */
     struct archive_point point;
@@ -52,7 +52,7 @@ struct job {
     struct stored_members backup;
     const char *list;
     struct cluster_initial members;
-    const struct cluster_initial_member *own; /* NULL only in a dry run */
+    const struct cluster_initial_member *own; /* this host's member; NULL only in a dry run */
     const char *answering;                    /* a line for each member that still accepts connections */
 };
 
@@ -160,8 +160,8 @@ static struct error *check_plan(const struct job *job)
                      has_backups(job) ? TEXT(" and with --point %s", point_text(job->plan.point).text) : "");
 }
 
-/* Whether `revision` is newer than the restored state. Only the first host counts revisions that followed a restore:
- * later hosts may see those of members that have already started. */
+/* Whether `revision` is newer than the restored state. On later hosts, a revision at least REVISION_STEP
+ * ahead does not count: it follows a restore, and may come from members that have already started. */
 static bool is_later(const struct job *job, int64_t revision)
 {
     return revision > job->state.revision &&
@@ -238,8 +238,8 @@ static struct error *find_own_member(struct job *job)
             "changed, %s",
             site->name, site->origin[0] != '\0' ? TEXT(" (from %s)", site->origin) : "", job->list, remedy);
 
-    /* Refuse a mismatch with the configured peer URLs, unless --members is given. The configuration may be
-     * out of date, since it matters only at the first start. */
+    /* Refuse a backup whose peer URLs differ from the configured ones, unless --members is given. In that
+     * case trust --members: the configured URLs matter only at the first start, and may be out of date. */
     if (site->peer_urls[0] != '\0' && !restore_member_is_at(own, site->peer_urls) &&
         option(job, "members")[0] == '\0')
         return error_new(ERROR_INVALID,
@@ -249,7 +249,7 @@ static struct error *find_own_member(struct job *job)
     return NULL;
 }
 
-/* ---- what is printed ---- */
+/* ---- printing the plan and the next steps ---- */
 
 static void show_plan(const struct job *job)
 {
@@ -354,7 +354,7 @@ static void show_next_steps(const struct job *job)
     buf_deinit(&out);
 }
 
-/* ---- the steps ---- */
+/* ---- running the restore ---- */
 
 static struct error *decide(struct job *job, const char *folder)
 {
@@ -476,7 +476,7 @@ static int run_restore(struct shell *shell, const struct invocation *line)
 
     struct error *error = restore_site_find(&job.site, option(&job, "name"), option(&job, "data-dir"),
                                             option(&job, "wal-dir"), shell->arena);
-    if (job.is_dry_run && job.site.data[0] == '\0') { /* a backup can be looked at on any host */
+    if (job.is_dry_run && job.site.data[0] == '\0') { /* allow a dry run on a host without a member */
         error_free(error);
         error = NULL;
     }

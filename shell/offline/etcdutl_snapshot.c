@@ -103,7 +103,8 @@ static void verify_simple(struct print_target *target, const void *response)
 static const struct presentation present_verified = {
     {verify_simple, status_fields, status_json, NULL, status_row}};
 
-/* As in etcd, a file comes alone. */
+/* Whether the command has a wrong number of arguments. As in etcd, a snapshot file must be the only one;
+ * several directories, or --from, are accepted. */
 static bool has_wrong_count(const struct invocation *line)
 {
     struct stat status;
@@ -225,7 +226,8 @@ static int check_bump(struct shell *shell, uint64_t amount, bool mark)
     return SHELL_OK;
 }
 
-/* An empty volume has been prepared for the user that the member runs as. */
+/* Changes the owner of the new files to that of their directory, since an empty volume is prepared for the
+ * user that the member runs as. */
 static struct error *give_to_volume_owners(const struct restore_options *options)
 {
     TRY(etcdutl_chown_like(options->data_directory, options->data_directory));

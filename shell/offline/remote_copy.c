@@ -30,7 +30,7 @@ struct copy {
     size_t count;
 };
 
-/* What a directory had shipped before the fetch began. */
+/* The names of the files that one backup directory had shipped before the fetch began. */
 struct shipped {
     const char **names;
     size_t count;
@@ -56,7 +56,8 @@ static int relay_output(pid_t process, int pipe)
     for (;;) {
         if (poll(&(struct pollfd){pipe, POLLIN, 0}, 1, PAUSE_MILLISECONDS) <= 0) {
             if (isatty(STDERR_FILENO)) show_masked(&line);
-            if (waitpid(process, &status, WNOHANG) != 0) break; /* a child of it may keep the pipe open */
+            /* stop once the command has exited, even if a child of it keeps the pipe open */
+            if (waitpid(process, &status, WNOHANG) != 0) break;
             continue;
         }
         ssize_t size = read(pipe, part, sizeof(part));
@@ -196,7 +197,7 @@ static struct error *fetch(struct copy *copy, char *const *words, const char *fo
     return copy->count > 0 ? NULL : error_new(ERROR_NOT_FOUND, "the command put no backups into {dir}");
 }
 
-/* ---- the result ---- */
+/* ---- recording and printing the result of the test ---- */
 
 static struct error *note_result(const char *original, int64_t result, struct arena *arena)
 {

@@ -1,5 +1,5 @@
-/* rescue_report: what doctor and rescue have found, as text for people and as JSON. Texts may hold any bytes of
- * paths and names; keys are quoted. */
+/* rescue_report: formats what doctor and rescue have found, as text for people and as JSON. Keys are quoted,
+ * but paths and names are not escaped, so the text may contain any bytes. */
 #ifndef SHELL_OFFLINE_RESCUE_REPORT_H
 #define SHELL_OFFLINE_RESCUE_REPORT_H
 
@@ -16,7 +16,7 @@ void rescue_report_losses(struct buf *out, const struct rescue_outcome *outcome,
 void rescue_report_paragraph(struct buf *out, const char *indent, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* These return new references. */
+/* The two JSON functions return new references. */
 json_t *rescue_report_source_json(const struct rescue_source *source);
 json_t *rescue_report_outcome_json(const struct rescue_outcome *outcome);
 /* Returns a JSON string, with invalid UTF-8 replaced by U+FFFD. Returns JSON null for NULL. */
