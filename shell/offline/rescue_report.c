@@ -52,7 +52,7 @@ void rescue_report_paragraph(struct buf *out, const char *indent, const char *fo
     buf_deinit(&text);
 }
 
-/* ---- sources ---- */
+/* ---- the sources and the condition of their files ---- */
 
 static void report_identity(struct buf *out, const struct rescue_source *source)
 {
@@ -126,7 +126,8 @@ static void report_loss(struct buf *out, const struct rescue_loss *loss)
     buf_deinit(&last);
 }
 
-/* Reports the keys from `first` on that have the same doubt, and returns their number. */
+/* Reports the run of keys, starting at index `first`, that are uncertain for the same reason. Lists at most
+ * `most` of them, and returns the length of the run. */
 static size_t report_keys(struct buf *out, const struct rescue_outcome *outcome, size_t first, size_t most)
 {
     const struct rescue_key *keys = outcome->keys.items + first;

@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-/* ---- reading ---- */
+/* ---- reading the members of a database ---- */
 
 /* Returns the member's name, or its id if the name is empty, is a duplicate or would break the list's syntax.
  * That is harmless, because a member publishes its real name when it starts. */
@@ -59,9 +59,9 @@ struct error *restore_members_read(const char *database, struct arena *arena, st
     return error;
 }
 
-/* ---- comparing ---- */
+/* ---- comparing lists of members ---- */
 
-/* An empty or invalid list has no members. */
+/* Parses a list of members. An empty or invalid list gives no members. */
 static struct cluster_initial parsed(const char *list)
 {
     struct cluster_initial members = {0};
@@ -135,7 +135,7 @@ struct error *restore_members_check(const struct stored_members *backup, const c
     return error;
 }
 
-/* ---- single members ---- */
+/* ---- finding and probing single members ---- */
 
 bool restore_member_is_at(const struct cluster_initial_member *member, const char *peer_urls)
 {

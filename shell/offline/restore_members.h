@@ -1,8 +1,8 @@
-/* restore_members: who belongs to a restored cluster.
+/* restore_members: determines the members of a restored cluster.
  *
- * A list of members is a text like that of --initial-cluster. Members are compared by their peer URLs: their ids change
- * with a restore, and the database of etcd 3.5 may lack their names. Texts lie in the arena.
- */
+ * A list of members is a string in the format of --initial-cluster. Members are compared by their peer URLs,
+ * because their ids change with a restore, and the database of etcd 3.5 may lack their names. Returned
+ * strings are allocated in the arena. */
 #ifndef SHELL_OFFLINE_RESTORE_MEMBERS_H
 #define SHELL_OFFLINE_RESTORE_MEMBERS_H
 
@@ -26,8 +26,9 @@ struct error *restore_members_read(const char *database, struct arena *arena, st
 #define RESTORE_MEMBERS_FOREIGN                                                                              \
     "the backup is of another cluster than this host's data: no member has the same id"
 
-/* Checks that the members of a backup are beyond doubt. `former` is the list in this host's data directory and
- * `configured` its --initial-cluster; either may be "". The error offers the lists to choose from. */
+/* Checks that it is unambiguous which members to restore. `former` is the list in this host's data directory
+ * and `configured` its --initial-cluster; either may be "". If they conflict with the backup, the error
+ * offers the lists to choose from. */
 struct error *restore_members_check(const struct stored_members *backup, const char *former,
                                     const char *configured, bool is_foreign)
     __attribute__((warn_unused_result));

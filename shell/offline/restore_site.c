@@ -356,7 +356,8 @@ static struct error *record(const struct restore_site *site, int64_t revision,
 {
     struct restore_marker restore = {.revision = revision};
     add_ids(&restore, backup->ids, backup->count);
-    /* If a foreign backup was restored by mistake, the backups of this host's cluster must not expire. */
+    /* List this host's former members as replaced only if the backup is of the same cluster. Otherwise,
+     * restoring a foreign backup by mistake would let the backups of this host's cluster expire. */
     if (!restore_site_is_foreign(site, backup)) add_own_ids(site, &restore);
 
     struct member member = {.wal_options.fs = fs_real()};
@@ -379,7 +380,8 @@ struct error *restore_site_install(struct restore_site *site, int64_t revision,
     TRY(record(site, revision, backup));
     TRY(give_away(site, site->data, site->created[0], site->new_data));
     if (has_wal) TRY(give_away(site, site->wal, site->created[1], site->new_wal));
-    TRY(restore_site_check_stopped(site)); /* its supervisor may have started it meanwhile */
+    /* check again: a supervisor may have restarted the member meanwhile */
+    TRY(restore_site_check_stopped(site));
 
     const char *unfinished = TEXT("%s/" DATADIR_UNFINISHED, site->data);
     TRY(datadir_make_folder(fs_real(), unfinished));

@@ -25,15 +25,15 @@ struct restore_site {
     const char *name, *data, *wal, *backups;
     const char *peer_urls, *initial_cluster;
     const char *stop, *start; /* the shell commands that stop and start the member */
-    const char *own_restore;  /* INSTALLER_RESTORE */
+    const char *own_restore; /* the distribution's own restore command, if it has one (INSTALLER_RESTORE) */
     bool is_running;
     uid_t owner;
     gid_t group;
 
     /* Read from the member's files, including those that an earlier restore has set aside. */
     struct stored_members members;
-    struct restore_marker past; /* the restore that made the present files */
-    int64_t revision;           /* the highest revision in any of them; 0: unreadable */
+    struct restore_marker past; /* the record of the restore that created the current files */
+    int64_t revision; /* the highest revision in the current and the set-aside files; 0 if unreadable */
     int64_t current;            /* the revision of the files in use */
     bool is_unused;             /* the member has not run since it was restored */
 
@@ -41,8 +41,8 @@ struct restore_site {
     const char *scratch;            /* a folder for the caller, on the volume of the data */
     const char *new_data, *new_wal; /* where the caller makes the new member */
     const char *aside;              /* where the old files are; "": there were none */
-    const char *created[2];         /* private */
-    int lock;                       /* private */
+    const char *created[2]; /* private: the outermost folders created for `data` and `wal` */
+    int lock; /* private: the descriptor that locks `data` */
 };
 
 /* Finds this host's member, without changing anything. `name`, `data` and `wal` are the command's options, or "". They
@@ -56,13 +56,15 @@ bool restore_site_is_foreign(const struct restore_site *site, const struct store
 
 /* Fails if the member is running. The error includes the command that stops it. */
 struct error *restore_site_check_stopped(const struct restore_site *site) __attribute__((warn_unused_result));
-/* Makes the folders for the new files, and keeps other restores out. */
+/* Creates the folders for the new files, and locks the data directory against other restores. */
 struct error *restore_site_prepare(struct restore_site *site) __attribute__((warn_unused_result));
-/* Sets the old files aside, and durably puts the new ones in their place, for the member's user. Records the revision at
- * which the cluster goes on, and that it replaces the members of the backup and of the old files (member/marker_files.h). */
+/* Sets the old files aside, and durably moves the new ones into their place, owned by the member's user.
+ * Writes a marker (member/marker_files.h) with the `revision` at which the cluster continues, and the ids of
+ * the members that it replaces: those of the backup and of the old files. */
 struct error *restore_site_install(struct restore_site *site, int64_t revision,
                                    const struct stored_members *backup) __attribute__((warn_unused_result));
-/* Removes what restore_site_prepare has made and is not needed. Call it after an error, too. */
+/* Removes the temporary and unused folders that restore_site_prepare has created. Call it after an error,
+ * too. */
 void restore_site_clean(struct restore_site *site);
 
 #endif

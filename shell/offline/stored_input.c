@@ -49,7 +49,8 @@ struct error *stored_input_open_word(struct stored_input *input, const struct in
     return stored_input_open(input, &word, 1, flag_string(&line->flags, "wal-dir"));
 }
 
-/* Sets *warning to "" if the database has all that the cluster had. */
+/* Saves the state of the opened data directory as a database at `path`. Sets *warning to what may be missing
+ * from it, or to "" if it has all that the cluster had. */
 static struct error *save_member(const struct stored_input *input, const char *path, const char **warning)
 {
     struct buf text = {0};
@@ -125,9 +126,10 @@ int stored_input_fail(const struct stored_input *input, struct error *error)
     return SHELL_FAILED;
 }
 
-/* ---- a time without an exact answer ---- */
+/* ---- the error for a time that matches no exact revision ---- */
 
-/* Returns the option that selects a bound: its revision, unless a restore of that would ask for a point. */
+/* Returns the option to suggest for one bound of the time: --rev, or --point if the revision alone is
+ * ambiguous in the archive. */
 static struct time_option option_of(struct shell *shell, const struct invocation *line,
                                     const struct archive_place *place, struct archive_point point)
 {
@@ -171,7 +173,8 @@ struct error *stored_input_refuse_time(struct shell *shell, const struct invocat
     blocking_free(files.client);
     source_close(source);
 
-    /* For a time that the backups do not cover, their account lists what they have. */
+    /* If the backups do not cover the time at all, also keep the archive's own error, which lists what they
+     * do have. */
     if (error == NULL || answer->doubt == TIME_NOT_DATED || answer->doubt == TIME_WRONG_CLOCK) {
         error_free(error);
         return refusal;

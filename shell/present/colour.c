@@ -113,7 +113,7 @@ static enum colour colour_of_scalar(const yaml_token_t *token)
 
 void coloured_paint_yaml(struct coloured *coloured, size_t start)
 {
-    enum { DEPTH_MAX = 64 }; /* libyaml takes quadratic time in the depth of brackets */
+    enum { DEPTH_MAX = 64 }; /* stop at this nesting depth, because libyaml's time is quadratic in it */
     struct bytes text = buf_bytes(&coloured->text);
     yaml_parser_t parser;
     if (start == text.size || !yaml_parser_initialize(&parser)) return;
@@ -153,7 +153,8 @@ void colour_write(struct buf *out, const struct coloured *coloured, bool has_col
         [COLOUR_STRING] = "32", [COLOUR_NUMBER] = "35",   [COLOUR_GOOD] = "32",
         [COLOUR_BAD] = "31",    [COLOUR_DANGER] = "1;31", [COLOUR_MISTAKE] = "4;31",
     };
-    /* More terminals support grey than the "faint" attribute. */
+    /* Draw dim text in grey where possible, because more terminals support that than the "faint"
+     * attribute. */
     const char *terminal = getenv("TERM");
     bool has_grey = terminal != NULL && strstr(terminal, "256color") != NULL;
     for (size_t at = 0, end = 0; at < coloured->text.size; at = end) {

@@ -10,7 +10,7 @@ struct difference_line {
 };
 
 struct difference {
-    struct difference_line *lines; /* the caller frees them */
+    struct difference_line *lines; /* the caller frees this array */
     size_t count;
 };
 

@@ -7,7 +7,7 @@
 /* For Etcdserverpb__AuthStatusResponse, without detail. */
 extern const struct presentation present_auth_status;
 
-/* The names that belong to a response. */
+/* The user, role and keys that the command was about, which its response does not contain. */
 struct auth_detail {
     const char *user;
     const char *role;

@@ -9,9 +9,9 @@ extern const struct presentation present_member_list;
 
 struct member_detail {
     uint64_t id;
-    const char *change;    /* such as "removed from" */
-    const char *name;      /* for a new member */
-    const char *peer_urls; /* as typed */
+    const char *change; /* the verb for the message, such as "removed from" */
+    const char *name; /* the name of an added member */
+    const char *peer_urls; /* an added member's --peer-urls, as typed */
 };
 /* For Etcdserverpb__MemberAddResponse, MemberRemoveResponse, MemberUpdateResponse and MemberPromoteResponse.
  * detail: struct member_detail. */
@@ -49,7 +49,8 @@ struct endpoint_healths {
     const struct endpoint_health *items;
     size_t count;
 };
-/* In the simple format, the command itself prints the lines, because they go to two streams. */
+/* The simple format prints only the healthy endpoints. The command itself prints the others, because they go
+ * to the error stream. */
 extern const struct presentation present_endpoint_health;
 
 /* For Etcdserverpb__AlarmResponse, without detail. */

@@ -4,7 +4,7 @@
 
 #include "shell/present/printer.h"
 
-/* The detail for all lease commands. */
+/* The print_target.detail of all lease commands. */
 struct lease_detail {
     int64_t lease;
     bool keys; /* timetolive --keys */

@@ -36,7 +36,7 @@ static struct bytes whole_path(const struct report *report, struct bytes path)
     return arena_take_bytes(report->arena, &whole);
 }
 
-/* ---- for people ---- */
+/* ---- the text format ---- */
 
 enum { SIZE_COLUMN = 8 };
 
@@ -112,7 +112,7 @@ static void usage_simple(struct print_target *target, const void *response)
     arena_free(report.arena);
 }
 
-/* ---- for programs ---- */
+/* ---- the JSON format ---- */
 
 /* Adds the known numbers to the open JSON object, and closes it. */
 static void print_numbers_json(struct buf *out, const struct report *report, const struct usage *usage)

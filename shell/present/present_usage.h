@@ -6,7 +6,7 @@
 
 struct usage_detail {
     struct bytes prefix;
-    uint64_t least; /* bytes that a directory needs for a row of its own */
+    uint64_t least; /* the minimum size in bytes for a prefix to get its own row */
     size_t rows;    /* the row limit; further prefixes are summed in one row */
     bool knows_history, knows_growth;
 };

@@ -18,7 +18,8 @@ enum output_format {
     OUTPUT_PROTOBUF,
     OUTPUT_TABLE,
     OUTPUT_FORMAT_COUNT,
-    /* A table in the interactive shell, for responses that have none in etcdctl. */
+    /* Not a format that users select: the interactive shell's table for responses that have no table format
+     * in the original etcdctl. */
     OUTPUT_TABLE_FOR_PEOPLE = OUTPUT_FORMAT_COUNT,
 };
 
@@ -33,14 +34,16 @@ struct output_style {
     bool readable;   /* json: text as text, and base64 only for other bytes */
     bool decodes;    /* --decode */
     struct value_options values;
-    /* One-shot commands on a terminal: names of users, roles and members are any bytes (print_name). */
+    /* Escape control characters in the names of users, roles and members (print_name), which may contain any
+     * bytes. Set for one-shot commands on a terminal. */
     bool escapes_names;
-    /* Never set for one-shot commands, whose output is etcd's, on a terminal as well. */
+    /* The following fields are never set for one-shot commands, whose output matches etcd's even on a
+     * terminal. */
     bool for_people;  /* replaces a format that a command does not support by a similar one */
     bool on_terminal; /* decodes values, and masks Secrets in every format */
     bool key_only;    /* get --keys-only: no empty line for the value */
     bool expanded;    /* prints tables record by record */
-    /* width of the terminal; wider tables are turned or printed record by record. 0: no limit */
+    /* The terminal's width; 0 means no limit. Wider tables are transposed, or printed record by record. */
     size_t columns;
 };
 
@@ -69,7 +72,7 @@ struct presentation {
     print_fn *by_format[OUTPUT_TABLE_FOR_PEOPLE + 1]; /* NULL: not supported */
 };
 
-/* ---- Parts ---- */
+/* ---- Building blocks for presentations ---- */
 
 /* Print the message in the form of Go's encoding/json, and as protobuf. Most presentations use them. */
 print_fn print_message_json;
@@ -82,11 +85,11 @@ size_t print_text_width(struct bytes text);
 /* Appends a name that a server has sent: as escape_text does if the style asks for it, else unchanged. */
 void print_name(struct print_target *target, const char *name);
 
-/* "key\nvalue\n". */
+/* Prints a key and its value in the simple format: "key\nvalue\n". */
 void print_kv_simple(struct print_target *target, const Mvccpb__KeyValue *kv);
 void print_kv_fields(struct print_target *target, const char *prefix, const Mvccpb__KeyValue *kv);
 void print_header_fields(struct print_target *target, const Etcdserverpb__ResponseHeader *header);
-/* `"Name" : ` + value. */
+/* Each print_field function prints one line of the fields format: `"Name" : value`. */
 void print_field_int(struct print_target *target, const char *name, int64_t value);
 void print_field_uint(struct print_target *target, const char *name, uint64_t value);
 void print_field_bool(struct print_target *target, const char *name, bool value);

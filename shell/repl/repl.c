@@ -27,13 +27,15 @@ static const char *continuation_prompt(char open)
 
 static void remember(struct repl *repl, struct buf *text)
 {
-    /* A blank line at the end may belong to a transaction. */
+    /* Drop the final newline, unless the text ends in a blank line, which may end a block of a
+     * transaction. */
     if (text->size < 2 || text->data[text->size - 2] != '\n') text->size--;
     repl_remember(repl, buf_string(text));
 }
 
-/* The pasted start of a transaction goes to the editor, where the user can finish it. Returns false if the first
- * line does not open the editor; else that line becomes the script. */
+/* Hands an unfinished pasted transaction to the editor, where the user can complete it. The script is reduced
+ * to its first line, which opens the editor, and the rest goes to repl->pasted. Returns false if the first
+ * line is not a complete statement. */
 static bool pass_to_editor(struct repl *repl, struct arena *arena, struct script *script)
 {
     struct bytes text = script->text;
@@ -76,13 +78,15 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
     repl->has_missed_cluster = false;
     int status = outcome == LINE_COMPLETE ? repl_run_typed(repl, &script, has_paste)
                                           : repl_refuse(repl, &script, NULL);
-    /* A transaction from the editor takes the place of the line that opened it. */
+    /* Add the text to the history, unless it only opened the transaction editor, which has added its own
+     * entry. */
     if (!(repl->has_edited && script.count == 1)) remember(repl, text);
     repl->has_edited = false;
     buf_clear(&repl->pasted);
-    /* The terminal has printed ^C and is still on that line. */
+    /* Start a new line, because the terminal has echoed ^C without one. */
     if (repl_was_interrupted(repl)) repl_write_err(repl, BYTES_LITERAL("\n"));
-    /* More of the paste may have come meanwhile, or one may have gone to the question for a password. */
+    /* After a failure, discard pending input. It may be the rest of the paste, or of a paste whose first line
+     * went to a password prompt. */
     if (status != SHELL_OK && (has_paste || repl->shell->has_read_secret)) repl_drop_input(repl);
     repl->shell->has_read_secret = false;
     return true;
@@ -105,7 +109,7 @@ static void converse(struct repl *repl)
 static int run(struct repl *repl, const struct words *words, const struct repl_file *file)
 {
     struct shell_streams before = repl->shell->streams;
-    /* Set before connecting, because the client's messages depend on it. */
+    /* Set the mode before connecting, because the client's messages depend on it. */
     repl->shell->streams.manner = repl->has_terminal ? SHELL_INTERACTIVE : SHELL_SCRIPTED;
     int status = shell_connect(repl->shell, words);
     if (status != SHELL_OK) return status;

@@ -14,7 +14,7 @@ struct bash_line {
     const struct invocation *invocation;
     unsigned properties;
     struct arena *arena;
-    struct buf unset; /* options of env, for the variables that would conflict with a flag */
+    struct buf unset; /* the -u options for env(1), which unset variables that would conflict with a flag */
     struct buf words;
 };
 
@@ -45,7 +45,8 @@ static void add_flag(struct bash_line *line, const struct flag_set *flags, const
         buf_printf(&line->unset, " -u %s", variable);
 }
 
-/* Whether the line needs this option of the session. A context stands for all that says where to connect. */
+/* Whether the bash line must repeat the session's option `name`. If the session has a context, --context
+ * replaces the other connection options. */
 static bool needs_option(const struct bash_line *line, const char *name)
 {
     const struct flag_set *own = &line->invocation->flags;
@@ -80,7 +81,7 @@ static const char *positional_word(const struct bash_line *line, size_t index)
     const struct command *command = line->invocation->command;
     const char *word = arena_string(line->arena, command_text_word(line->invocation, index, line->arena));
     int64_t seconds;
-    /* Only a session takes units. */
+    /* Convert a TTL such as 1h to seconds, because one-shot commands do not accept units. */
     if (index < COMMAND_WORDS_MAX && command->takes[index] == WORD_TTL && kv_parse_ttl(word, &seconds))
         return arena_printf(line->arena, "%" PRId64, seconds);
     return word;
@@ -147,7 +148,8 @@ static bool can_be_written(const struct bash_line *line, struct bytes input)
     for (size_t i = 0; i < invocation->words.count; i++)
         if (has_zero_byte(invocation->words.items[i])) return false;
 
-    /* A surplus word may be a password in the wrong place. */
+    /* Refuse a command that takes secrets and has extra arguments: one of them may be a misplaced
+     * password. */
     bool may_leak = (line->properties & COMMAND_TAKES_SECRETS) != 0 &&
                     invocation->words.count > command_words_most(invocation->command);
     return !may_leak && !has_zero_byte(input) && (line->properties & COMMAND_NEEDS_JOURNAL) == 0;

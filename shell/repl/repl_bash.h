@@ -7,8 +7,9 @@
 #include "shell/base/line.h"
 #include "shell/base/shell.h"
 
-/* Appends the statement, whose variables have been replaced, with the options of the shell's session and with `input`
- * on its standard input. Returns false, and appends nothing, if bash cannot do the same. */
+/* Appends the bash line for `statement`, whose variables must already be expanded. The line includes the
+ * session's options, and pipes `input` to the command. Returns false, and appends nothing, if bash has no
+ * equivalent. */
 bool repl_bash_append(struct buf *out, const struct shell *shell, const struct line_statement *statement,
                       struct bytes input);
 

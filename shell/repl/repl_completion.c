@@ -101,7 +101,7 @@ static enum word_kind offer(struct completions *completions, const struct words 
     return WORD_TEXT;
 }
 
-/* ---- To and from readline ---- */
+/* ---- Converting words to and from readline ---- */
 
 /* The partial word without quotes and escapes. */
 static struct bytes decode(const char *text, char quote, struct arena *arena)
@@ -117,7 +117,8 @@ static struct bytes decode(const char *text, char quote, struct arena *arena)
     return decoded;
 }
 
-/* The word as it must be typed. If it can continue, its quote stays open. */
+/* Returns the word, quoted as it must be typed. If `goes_on`, the word may be continued, so its closing quote
+ * is left out. */
 static char *encode(struct bytes word, char quote, bool goes_on)
 {
     struct buf text = {0};
@@ -139,7 +140,8 @@ static char *shown(struct bytes word)
     return copy;
 }
 
-/* [0] is inserted; the others are listed. */
+/* Builds readline's array of matches: element 0 is the text to insert, and the other elements are the
+ * candidates to list. */
 static char **matches_of(const struct completions *completions, char quote)
 {
     if (completions->count == 0) return NULL;
@@ -182,7 +184,7 @@ static char **complete(const char *text, int start, int end)
     return matches;
 }
 
-/* ---- In `txn if ... end`, where words do not end at spaces alone ---- */
+/* ---- Completion inside `txn if ... end`, where words also end at parentheses and operators ---- */
 
 static void complete_item(enum line_part_name part, size_t start)
 {
@@ -235,7 +237,7 @@ void repl_completion_install(struct repl *repl)
     rl_ignore_completion_duplicates = 1;
     /* One Tab lists the candidates. The user's inputrc can override this. */
     rl_variable_bind("show-all-if-ambiguous", "on");
-    /* The list never exceeds a screen, so readline need not ask. */
+    /* Turn off readline's paging and its question before long lists: the list never exceeds a screen. */
     rl_variable_bind("page-completions", "off");
     rl_completion_query_items = 0;
 }

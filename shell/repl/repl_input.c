@@ -199,7 +199,8 @@ static bool is_slow_paste(void)
 static bool begins_unmarked_paste(void)
 {
     uint8_t first = input.queue.data[0];
-    /* A Tab must not complete anything in the first line of a paste. */
+    /* Treat a Tab in what may be the first line of a paste as text, so that it does not trigger
+     * completion. */
     bool is_tab_in_line = first == '\t' && input.queue.data[input.queue.size - 1] == '\r';
     bool may_go_on = is_tab_in_line || input.has_unmarked_paste || is_slow_paste() ||
                      (first == '\r' && is_faster_than_typing());
@@ -274,7 +275,7 @@ void repl_input_feed(void)
     }
 }
 
-/* ---- Key by key ---- */
+/* ---- Reading key by key, for the transaction editor ---- */
 
 static const struct {
     const char *sequence;

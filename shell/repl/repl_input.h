@@ -20,7 +20,7 @@ void repl_input_begin_line(void);
 bool repl_input_is_waiting(void);
 /* Gives readline the next key, or a whole paste. Call it if bytes are waiting, or the terminal is readable. */
 void repl_input_feed(void);
-/* Whether the present or last line has pasted text. */
+/* Whether the line being read, or else the last one, contains pasted text. */
 bool repl_input_has_paste(void);
 
 /* Whether the next key ends the line. */

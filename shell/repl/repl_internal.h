@@ -18,7 +18,7 @@
 enum {
     REPL_WATCHES_MAX = 64,
     REPL_HISTORY_LINES = 2000,
-    REPL_SCRIPTS_MAX = 16, /* depth of files that run other files */
+    REPL_SCRIPTS_MAX = 16, /* how deeply script files may be nested with \i */
 };
 
 /* The longest time that Tab may take. */
@@ -26,14 +26,15 @@ enum {
 
 /* The destination of the running command's output. */
 struct repl_output {
-    FILE *file;                 /* for > or |; NULL: the terminal */
-    const char *path;           /* for >; borrowed from the statement */
-    bool is_own;                /* opened by this statement, which closes it */
+    FILE *file; /* the file after >, or the pipe after |; NULL for the terminal */
+    const char *path; /* the path after >; borrowed from the statement */
+    bool is_own; /* `file` was opened by this statement, which must close it */
     bool is_program;            /* the file is the input of a program */
     volatile int pipe;          /* descriptor of the pipe to that program, for the signal handler; else 0 */
     struct repl_filter *filter; /* that program, if the frontend takes its output; else NULL */
-    struct repl_pager *pager;   /* takes what goes to the terminal; or NULL */
-    struct output_file replacement; /* has `file` if that takes the place of another at the end */
+    struct repl_pager *pager; /* receives the text that goes to the terminal; or NULL */
+    /* the temporary file behind `file`, if that replaces `path` atomically at the end */
+    struct output_file replacement;
     int failure;                    /* errno of the write that failed; EPIPE if the reader has ended */
 };
 
@@ -49,16 +50,17 @@ struct repl {
     struct shell *shell;
     const struct repl_frontend *frontend;
     struct repl_line line;        /* the line that repl_enter is running, or zeros */
-    bool has_logged;              /* the frontend has got a statement of that line */
+    bool has_logged; /* a statement of `line` has been passed to frontend->log_statement */
     struct buf route;             /* the endpoints that the client now uses */
-    struct repl_connection first; /* once the session has left it; before that, flags.values is NULL */
-    _Atomic(pid_t) filter_group;  /* the processes of the innermost filter; 0: none */
+    /* the session's first connection, saved when it switches; until then, flags.values is NULL */
+    struct repl_connection first;
+    _Atomic(pid_t) filter_group; /* the process group of the innermost program after |; 0 if none */
 
     _Atomic(int) interrupted;
     /* A signal may arrive on any thread at any time. The pipe wakes the thread that waits for input. */
     int interrupt_pipe[2];
 
-    struct arena *arena; /* for the whole run */
+    struct arena *arena; /* lives as long as the session */
     bool has_terminal;   /* false: only a file of commands is run */
     bool utf8;
     char *history_file; /* or NULL */
@@ -66,11 +68,12 @@ struct repl {
 
     struct buf prompt;
     struct repl_names *names;
-    int64_t prompt_time;    /* time of the last update; 0: it must be updated */
-    bool is_out_of_contact; /* no member answered then */
+    int64_t prompt_time; /* when `prompt` was last updated; 0 forces an update */
+    bool is_out_of_contact; /* no member answered at the last update of the prompt */
 
     const char *next_context; /* named by `context use`, but not connected to yet; or NULL */
-    bool has_missed_cluster;  /* a change of cluster has failed, so what follows is not meant for this one */
+    /* switching to another cluster has failed, so the following statements must not run on the current one */
+    bool has_missed_cluster;
 
     bool timing;
     bool pager;
@@ -80,21 +83,21 @@ struct repl {
     struct buf last_line; /* the last line that ran commands, for \watch */
     bool repeats;         /* \watch is running */
     struct repl_output output;
-    int input;          /* descriptor of the file after `<`, or STDIN_FILENO; -1: `given` */
+    int input; /* descriptor of the file after `<`, or STDIN_FILENO; -1 to read from `given` */
     struct bytes given; /* lines of the script that the running command has not read yet */
-    size_t depth;       /* number of files that are being run */
-    bool is_dry;        /* what is typed or pasted only shows what it would change */
+    size_t depth; /* how many script files are running, nested in each other */
+    bool is_dry; /* \dry-run is on: typed and pasted commands only show what they would change */
     struct variables variables;
 
     const char *prefill;   /* initial text of the next line */
-    struct buf *statement; /* while one is typed: its earlier lines; else NULL */
+    struct buf *statement; /* the earlier lines of the multi-line statement being typed; else NULL */
     /* For the editor of transactions: */
-    struct buf pasted;             /* the lines that came with the word txn */
-    const struct line_part *parts; /* of `txn --edit if ... end`, or NULL */
-    bool has_edited;               /* and has put its transaction into the history */
+    struct buf pasted; /* the lines that were pasted after the word txn */
+    const struct line_part *parts; /* the transaction given in `txn --edit if ... end`, or NULL */
+    bool has_edited; /* the editor has run, and has added its transaction to the history */
 
     struct blocking_inbox *inbox; /* for the background watches; created with the first one */
-    struct repl_watches *watches; /* repl_watch.c */
+    struct repl_watches *watches; /* the background watches; see repl_watch.c */
 };
 
 /* ---- repl_terminal.c ---- */
@@ -114,12 +117,12 @@ enum repl_answer repl_read_text(struct repl *repl, const char *prompt, const cha
 #define REPL_DROPPED "typed-ahead or pasted input was ignored"
 /* Drops what was typed or pasted ahead, and says so. */
 void repl_drop_input(struct repl *repl);
-/* Returns an answer that was typed after the question appeared, without blanks around it; "no" after Ctrl-C and Ctrl-D.
- * `line` holds it. */
+/* Asks a question, and returns the answer without surrounding blanks; `line` holds its memory. Text that was
+ * typed ahead or pasted is not accepted. Returns "no" after Ctrl-C or Ctrl-D. */
 const char *repl_ask(struct repl *repl, const char *prompt, struct buf *line);
 bool repl_is_yes(const char *answer);
 void repl_remember(struct repl *repl, const char *line);
-/* Writes the prompt of a question, which names the members that it is about. */
+/* Writes the prompt for a question, preceded by the members that the command goes to. */
 void repl_write_question(const struct repl *repl, const char *question, struct buf *prompt);
 /* See shell_streams.confirm. */
 bool repl_confirm(void *context, const char *question);
@@ -128,49 +131,50 @@ bool repl_confirm(void *context, const char *question);
 /* Points the shell's streams at the session and its frontend. */
 void repl_redirect_streams(struct repl *repl);
 void repl_deinit(struct repl *repl);
-/* Connects to the route of repl->line, if there is one. */
+/* Connects to the endpoints in repl->line.route, if it is set and they are not in use yet. */
 int repl_follow_route(struct repl *repl);
 
-/* Returns false with errno. */
+/* Creates the pipe that signals interrupts. On failure, returns false with errno set. */
 bool repl_interrupts_open(struct repl *repl);
 void repl_interrupts_close(struct repl *repl);
 bool repl_was_interrupted(const struct repl *repl);
-/* Is readable after Ctrl-C. */
+/* Returns a descriptor that becomes readable after Ctrl-C. */
 int repl_interrupt_descriptor(const struct repl *repl);
-/* Returns false after Ctrl-C. */
+/* Sleeps. Returns false after Ctrl-C. */
 bool repl_pause(const struct repl *repl, int64_t nanoseconds);
-/* 0 if there is no terminal. */
+/* The terminal's size. Without a terminal, it is 0 columns and 24 rows. */
 size_t repl_columns(void);
 size_t repl_rows(void);
 
 /* ---- repl_files.c ---- */
 
-/* Replaces ~ in the names of files; in keys and values it is text. Returns a name that stands for the terminal, or NULL.
- * `command` may be NULL. */
+/* Expands ~ in the statement's file names, but not in keys and values. Returns a file name that refers to the
+ * terminal, or NULL if there is none. `command` may be NULL. */
 const char *repl_find_files(struct line_statement *statement, const struct command *command,
                             struct arena *arena);
 
 /* ---- repl_filter.c ---- */
 
-/* Starts a line of /bin/sh, and sets the filter and the file of repl->output. */
+/* Starts `program` with /bin/sh, and sets repl->output.filter, and repl->output.file to the program's
+ * input. */
 struct error *repl_filter_open(struct repl *repl, const char *program, bool is_endless)
     __attribute__((warn_unused_result));
-/* Closes these, and returns what pclose would. */
+/* Closes the filter's input and waits for the program. Returns its wait status, as pclose does. */
 int repl_filter_close(struct repl *repl);
 
 /* ---- repl_run.c. The results are exit codes ---- */
 
-/* script_parse with what the session knows. */
+/* Calls script_parse with the session's variables, logins and backslash commands. */
 enum line_outcome repl_parse(struct repl *repl, struct bytes text, bool is_typed, struct arena *arena,
                              struct script *script);
-/* Prints the script's mistake. `name` is that of its file; NULL: it comes from the terminal. */
+/* Prints the script's error. `name` is the script's file, or NULL for terminal input. */
 int repl_refuse(struct repl *repl, const struct script *script, const char *name);
 int repl_run_typed(struct repl *repl, const struct script *script, bool is_pasted);
-/* Whether it is `txn --edit`. */
+/* Whether the statement is `txn --edit`. */
 bool repl_wants_editor(const struct line_statement *statement, struct arena *arena);
 /* Parses and runs a line as if it had been typed. */
 int repl_run_text(struct repl *repl, struct bytes text);
-/* Runs a line with a title (repl_session.h). */
+/* Runs a command that a frontend has generated, that is, a repl_line with a title (repl_session.h). */
 int repl_run_generated(struct repl *repl, const struct repl_line *line);
 int repl_source(struct repl *repl, const struct repl_file *file);
 /* See shell_source.read. */
@@ -180,17 +184,18 @@ long repl_read_input(void *context, void *at, size_t size);
 
 enum repl_pace {
     REPL_ENDS,
-    REPL_RUNS_OTHERS, /* \i: each of its statements has an output of its own */
+    REPL_RUNS_OTHERS, /* \i, whose statements each open their own output */
     REPL_ENDLESS,
 };
 
-/* Opens the output of the statement and sets the matching style. A statement that was started by another one
- * (\\i, \\watch) without its own redirection uses that one's output, which is saved in *outer. Returns false
- * after the error was printed. */
+/* Opens the output of the statement and sets the matching style. The previous output is saved in *outer. A
+ * statement that \i or \watch has started keeps using that output, unless it has its own redirection. Returns
+ * false after printing an error. */
 bool repl_output_open(struct repl *repl, const struct line_statement *statement, enum repl_pace pace,
                       struct repl_output *outer);
-/* Takes the exit code of the command and returns that of the statement, which also fails if its output could
- * not be written or its program failed. The file after > is replaced only if the output `is_whole`. */
+/* Closes the statement's output. `status` is the command's exit code; the result is the statement's, which
+ * also fails if the output could not be written or the program after | failed. The file after > is replaced
+ * only if the output `is_whole`. */
 int repl_output_close(struct repl *repl, const struct repl_output *outer, int status, bool is_whole);
 /* See shell_streams.write_checked. */
 int repl_write_checked(void *context, struct bytes bytes);
@@ -200,9 +205,9 @@ void repl_write_failure(void *context, struct bytes bytes);
 /* See shell_streams.progress and shell_streams.steps. */
 void repl_show_progress(void *context, struct bytes line);
 void repl_show_steps(void *context, const struct shell_steps *steps);
-/* Prints to the present output. */
+/* Prints to the current output, which may be redirected. */
 void repl_print(struct repl *repl, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Prints to the user, wherever the output goes. */
+/* Prints a message for the user on the error stream, which is never redirected. */
 void repl_say(struct repl *repl, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Prints "Error: ..." and returns SHELL_FAILED. */
 int repl_fail(struct repl *repl, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -214,9 +219,9 @@ int repl_fail_call(struct repl *repl, struct client_error *error);
 void repl_greet(struct repl *repl);
 /* The current prompt. Asks the cluster unless that was done a moment ago. */
 const char *repl_prompt(struct repl *repl);
-/* Writes where the running command goes. */
+/* Writes the members or endpoints that the running command is sent to. */
 void repl_write_target(const struct repl *repl, struct buf *out);
-/* Also forgets the members' names. */
+/* Frees the prompt, and forgets the members' names. */
 void repl_prompt_deinit(struct repl *repl);
 
 /* ---- repl_watch.c ---- */
@@ -224,7 +229,7 @@ void repl_prompt_deinit(struct repl *repl);
 /* Starts the watch of a line that ends in `&`. */
 int repl_watch_start(struct repl *repl, const struct words *words, const char *text);
 int repl_watch_stop(struct repl *repl, unsigned number);
-/* Tells the user about each watch, unless `reason` is NULL. */
+/* Stops all background watches. Unless `reason` is NULL, prints it for each one. */
 void repl_watch_stop_all(struct repl *repl, const char *reason);
 void repl_watch_list(struct repl *repl);
 /* Stores the descriptors that become readable when there is output, and returns their number. */
@@ -233,7 +238,7 @@ size_t repl_watch_descriptors(struct repl *repl, int *descriptors, size_t room);
  * output. */
 bool repl_watch_show(struct repl *repl, void (*prepare)(void));
 
-/* ---- The others ---- */
+/* ---- repl_txn.c, repl_meta.c, repl_keys.c, repl_names.c and helpers ---- */
 
 /* Edits a transaction; see shell_streams.edit_transaction. */
 int repl_edit_transaction(void *context, const struct invocation *line, struct buf *text);
@@ -242,11 +247,11 @@ int repl_edit_transaction(void *context, const struct invocation *line, struct b
 int repl_meta(struct repl *repl, const struct words *words);
 /* Connects to repl->next_context, if there is one. */
 int repl_follow_context(struct repl *repl);
-/* Connects again with options that the session had earlier, if it has left them. */
+/* Reconnects with the session's `earlier` options, unless they are still in use. */
 int repl_return_to(struct repl *repl, struct repl_connection earlier);
 /* See script_context.check_own. */
 const char *repl_meta_check(const struct words *words, struct arena *arena);
-/* The command of the table for which this is another name, or NULL. */
+/* Returns the etcdctl command for which the backslash command `name` is an alias, or NULL. */
 const struct command *repl_meta_command(const char *name);
 int repl_show_history(struct repl *repl, const struct words *words);
 /* Lists the keys below a prefix, one path segment deep. */
@@ -256,20 +261,22 @@ const char *repl_list_prefix(const struct words *words, struct bytes *prefix);
 
 /* Adds the existing names of this kind. If the cluster does not answer in time, there are none. */
 void repl_add_names(struct repl *repl, struct completions *completions, enum word_kind kind);
-/* Adds matching keys, within a time limit. */
+/* Adds the keys that match the typed text. `patience` limits the time in nanoseconds; with 0, only
+ * --command-timeout limits each call. */
 struct client_error *repl_add_keys(struct repl *repl, struct completions *completions, int64_t patience)
     __attribute__((warn_unused_result));
-/* What the user may read, as of a few seconds ago. */
+/* Returns the user's permissions, which may be cached for a few seconds. */
 const struct access *repl_access(struct repl *repl);
 /* Installs readline's completion. */
 void repl_completion_install(struct repl *repl);
 
-/* Makes one call for the shell itself, limited by --command-timeout or, if it is not 0, by `patience`. */
+/* Makes one call on the session's client for the shell's own needs. Its timeout is `patience` nanoseconds, or
+ * --command-timeout if that is 0. */
 struct client_error *repl_call(struct repl *repl, enum client_rpc rpc, const ProtobufCMessage *request,
                                int64_t patience, struct arena *arena, void *response)
     __attribute__((warn_unused_result));
 
-/* Writes "1,204,391". */
+/* Writes a number with thousands separators, such as "1,204,391". */
 void repl_format_number(struct buf *out, int64_t number);
 /* Writes the value on one line: unchanged if it is printable, else quoted; cut off at `width` columns. */
 void repl_format_value(struct repl *repl, struct buf *out, struct bytes value, size_t width);

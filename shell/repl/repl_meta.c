@@ -16,7 +16,7 @@
 
 static int help(struct repl *repl, const struct words *words);
 
-/* ---- Switches ---- */
+/* ---- Settings: \timing, \pager, \secrets, \dry-run, \x and \format ---- */
 
 static int toggle(struct repl *repl, const char *name, bool *value, const struct words *words)
 {
@@ -84,9 +84,9 @@ static int set_format(struct repl *repl, const struct words *words)
     return SHELL_OK;
 }
 
-/* ---- Where commands go, and as whom ---- */
+/* ---- Changing the cluster or the user: \connect, \endpoints and \login ---- */
 
-/* 0 if there is no answer. */
+/* Returns the id of the session's cluster, or 0 if no member answers. */
 static uint64_t ask_cluster_id(struct repl *repl)
 {
     Etcdserverpb__StatusResponse *response = NULL;
@@ -96,7 +96,8 @@ static uint64_t ask_cluster_id(struct repl *repl)
     return id;
 }
 
-/* Takes repl->next_context along. Endpoints and user stay if they are NULL. */
+/* Reconnects the session, switching to repl->next_context if that is set. A NULL `endpoints` or `user` keeps
+ * the current one. */
 static int reconnect(struct repl *repl, const char *endpoints, const char *user)
 {
     struct shell *shell = repl->shell;
@@ -113,7 +114,8 @@ static int reconnect(struct repl *repl, const char *endpoints, const char *user)
     bool has_plan = shell->dry_run != NULL && dry_run_has_changes(shell->dry_run);
     uint64_t cluster = has_plan ? ask_cluster_id(repl) : 0;
     const struct repl_connection before = {shell->session_flags, shell->session_options};
-    /* A password that was typed for one cluster is not sent to another. A file has counted on those that are known. */
+    /* Forget the entered passwords, so that one cluster's password is not sent to another. Keep them inside a
+     * script file, which was checked on the assumption that they are known. */
     if (repl->depth == 0 && (repl->next_context != NULL || repl->frontend->on_switch != NULL))
         shell->logins = NULL;
     int status = shell_reconnect(shell, &options);
@@ -125,7 +127,7 @@ static int reconnect(struct repl *repl, const char *endpoints, const char *user)
     repl->line.route = repl->line.refusal = NULL;
     buf_clear(&repl->route);
 
-    /* Each cluster has a plan of its own. */
+    /* A dry run keeps a separate plan for each cluster, so finish this one and begin another. */
     if (has_plan && ask_cluster_id(repl) != cluster) {
         dry_run_end(shell);
         repl_print(repl, "then on %s:\n", blocking_endpoint(shell->session, 0));
@@ -142,13 +144,15 @@ static void print_connection(struct repl *repl, void (*print)(struct repl *repl,
           options->user != NULL ? " as " : "", options->user != NULL ? options->user : "");
 }
 
-/* Takes the status of a change of cluster or user, and returns it. A dry run comes back by itself. */
+/* Announces a switch of cluster or user to the user and the frontend, if `status` says that it succeeded.
+ * Returns `status`. A dry run announces nothing, because it switches back at its end. */
 static int tell_face(struct repl *repl, int status)
 {
     if (status != SHELL_OK || repl->frontend->on_switch == NULL || repl->shell->dry_run != NULL)
         return status;
 
-    /* Two clusters may have the same ID, so the journal's own check is not enough. */
+    /* Clear the undo journal. Its own check of the cluster id is not enough, because two clusters may have
+     * the same id. */
     undo_journal_forget(repl->shell->journal);
     print_connection(repl, repl_say);
     repl->frontend->on_switch(repl->frontend->context);
@@ -179,13 +183,13 @@ int repl_return_to(struct repl *repl, struct repl_connection earlier)
     repl->next_context = NULL;
     if (repl->shell->session_flags.values == earlier.flags.values) return SHELL_OK;
 
-    /* If there is no way back, the frontend must show where the session has stayed. */
+    /* If switching back fails, tell the frontend which cluster the session has stayed on. */
     int status = reconnect_from(repl, earlier, NULL);
     if (status != SHELL_OK) tell_face(repl, SHELL_OK);
     return status;
 }
 
-/* A user who is there is asked for the password again. */
+/* Returns to the session's first connection. Outside a script file, the password is asked for again. */
 static int return_to_first(struct repl *repl)
 {
     const char *user = repl->depth == 0 ? repl->first.options.user : NULL;
@@ -210,7 +214,7 @@ static int connect_to(struct repl *repl, const struct words *words)
     if (strcmp(name, "-") == 0) {
         status = tell_face(repl, return_to_first(repl));
     } else if (names_endpoints(repl, name)) {
-        /* Unlike \endpoints, this does not take the password along. */
+        /* Unlike \endpoints, drop the user, so that the password is not sent to these endpoints. */
         status = tell_face(repl, reconnect(repl, name, ""));
     } else {
         if (name[0] != 0) repl->next_context = name;
@@ -244,7 +248,8 @@ static int login(struct repl *repl, const struct words *words)
         return SHELL_OK;
     }
 
-    /* The route has another member in place of the given ones, if none of these answers. */
+    /* Log in at the endpoints of the line's route, which names another member if none of the given endpoints
+     * answers. */
     struct repl_connection routed = {repl->shell->session_flags, repl->shell->session_options};
     struct flag_value endpoints = *flag_find(&routed.flags, "endpoints");
     endpoints.changed = false;
@@ -256,7 +261,7 @@ static int login(struct repl *repl, const struct words *words)
     return tell_face(repl, reconnect_from(repl, routed, word_string(words, 1)));
 }
 
-/* ---- Again and again ---- */
+/* ---- \watch: repeating the last command ---- */
 
 static int watch(struct repl *repl, const struct words *words)
 {
@@ -290,7 +295,7 @@ static int watch(struct repl *repl, const struct words *words)
     return status;
 }
 
-/* ---- Others ---- */
+/* ---- The other backslash commands, and their table ---- */
 
 static int run_file(struct repl *repl, const struct words *words)
 {
@@ -327,7 +332,7 @@ static int run_command(struct repl *repl, const struct words *words)
     struct arena *arena = arena_new();
     struct words renamed = {0};
     words_add(&renamed, arena, bytes_from_string(repl_meta_command(word_string(words, 0))->name));
-    /* A key may begin with a dash. */
+    /* Insert "--" before a key, since it may begin with a dash. */
     if (repl_meta_argument_kind(word_string(words, 0)) == WORD_KEY)
         words_add(&renamed, arena, BYTES_LITERAL("--"));
     for (size_t i = 1; i < words->count; i++) words_add(&renamed, arena, words->items[i]);
@@ -373,7 +378,7 @@ static const struct meta {
     int (*run)(struct repl *repl, const struct words *words);
     enum word_kind takes;
     const char *choices;
-    const struct command *command; /* of the table, for which this is another name */
+    const struct command *command; /* the etcdctl command for which this is an alias, or NULL */
 } metas[] = {
     {"\\?", "", "this list; help lists etcdctl's commands", help, WORD_TEXT, NULL, NULL},
     {"\\ls", "[PREFIX]", "list keys one path segment deep (also ls)", repl_list, WORD_KEY, NULL, NULL},
@@ -433,7 +438,8 @@ static const struct meta *find(const char *name, size_t *matches)
         if (strcmp(aliases[i][0], name) == 0) name = aliases[i][1];
     const struct meta *found = NULL;
     *matches = 0;
-    /* psql's \d must not end a dry run. */
+    /* Do not treat another program's command as an abbreviation: psql's \d would match \dry-run and end a dry
+     * run. */
     if (name[0] != '\\' || advice_on_foreign_command(bytes_from_string(name)) != NULL) return NULL;
     for (size_t i = 0; i < METAS; i++) {
         if (strcmp(metas[i].name, name) == 0) {
@@ -491,7 +497,8 @@ static const char *check_set(const struct words *words)
     return is_option ? "this would not change the connection; \\endpoints and \\login do" : NULL;
 }
 
-/* No own command has more than one argument, besides \set and --dry-run. */
+/* Checks the arguments of a backslash command, and returns an error message or NULL. Except for \set, each
+ * takes at most one argument, not counting --dry-run. */
 static const char *check_arguments(const struct meta *meta, const struct words *words, struct arena *arena)
 {
     size_t count = words->count - 1;
@@ -550,7 +557,7 @@ const char *repl_meta_check(const struct words *words, struct arena *arena)
 int repl_meta(struct repl *repl, const struct words *words)
 {
     struct arena *arena = arena_new();
-    /* Variables have been replaced since the script was checked. */
+    /* Check again, because variables have been expanded since the script was checked. */
     const char *mistake = repl_meta_check(words, arena);
     size_t matches;
     const struct meta *meta = find(word_string(words, 0), &matches);

@@ -67,7 +67,8 @@ void repl_show_progress(void *context, struct bytes line)
 void repl_show_steps(void *context, const struct shell_steps *steps)
 {
     struct repl *repl = context;
-    /* The user follows such a command while it runs, and a pager would hide how it goes on. */
+    /* Bypass the pager: the user follows a command with steps while it runs, and a pager would hide its
+     * progress. */
     repl_pager_bypass(repl->output.pager);
     if (repl->frontend->show_steps != NULL) repl->frontend->show_steps(repl->frontend->context, steps);
 }
@@ -138,7 +139,7 @@ int repl_fail_call(struct repl *repl, struct client_error *error)
     return SHELL_FAILED;
 }
 
-/* ---- Opening ---- */
+/* ---- Opening a statement's output ---- */
 
 /* Opens the file or program that the statement is redirected to. A file is replaced atomically, except after >> or
  * for an endless command such as watch. */
@@ -205,7 +206,7 @@ bool repl_output_open(struct repl *repl, const struct line_statement *statement,
     return true;
 }
 
-/* ---- Closing ---- */
+/* ---- Closing a statement's output ---- */
 
 static void close_file(struct repl *repl, bool is_whole)
 {

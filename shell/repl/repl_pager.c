@@ -20,7 +20,7 @@ struct repl_pager {
     pthread_cond_t changed;
     struct coloured held;
     int64_t held_until;
-    FILE *input; /* of the program; NULL: it does not run */
+    FILE *input; /* the pipe to the pager program; NULL if that is not running */
     bool has_colours, shows_progress, is_bypassed, is_closing;
 };
 
@@ -48,7 +48,7 @@ bool repl_pager_write(FILE *file, struct coloured *text, bool has_colours)
     return is_written;
 }
 
-/* ---- The program. These are called with the mutex held. ---- */
+/* ---- Running the pager program. These functions are called with the mutex held. ---- */
 
 /* The number of rows that the text takes on the terminal. */
 static size_t rows_of(struct bytes text, size_t columns)
@@ -84,7 +84,7 @@ static bool shows_colours(const char *program)
 static void start_program(struct repl_pager *pager)
 {
     pager->has_colours = colour_is_wanted(STDOUT_FILENO) && shows_colours(pager->program);
-    /* The same options as git's: a short text stays on the screen. */
+    /* Default to the same options for less as git does, so that a short text stays on the screen. */
     char *line =
         mem_printf("export LESS=\"${LESS-FRX}\"; %s", pager->has_colours ? "less -R" : pager->program);
     pager->input = popen(line, "we"); /* NOLINT(cert-env33-c): the user's own pager */
@@ -98,7 +98,8 @@ static void draw_progress(struct repl_pager *pager, struct bytes line)
     pager->shows_progress = line.size > 0;
 }
 
-/* A failed write is no error: the user may leave the pager before the end. */
+/* Writes the buffered text to the pager or the terminal. Write errors are ignored, because the user may quit
+ * the pager before the end. */
 static void show_held(struct repl_pager *pager, bool may_page)
 {
     if (pager->held.text.size == 0) return;
@@ -118,7 +119,7 @@ static void end_program(struct repl_pager *pager)
     pager->input = NULL;
 }
 
-/* ---- Holding ---- */
+/* ---- Buffering the output ---- */
 
 static void *show_when_due(void *context)
 {

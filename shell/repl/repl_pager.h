@@ -1,8 +1,10 @@
-/* repl_pager: shows the output of one command on the terminal, through $PAGER if it is longer than the screen.
+/* repl_pager: shows the output of one command on the terminal, through $PAGER if it is longer than the
+ * screen.
  *
- * To learn the length, text is held back, but only for a moment: a command may print and then wait. A thread
- * shows what has been held for that long. If that is more than a screenful, it starts the pager, which then gets all
- * further text as well. Any thread may call these functions, until repl_pager_close. */
+ * To learn its length, the output is buffered, but only briefly, because a command may print and then wait.
+ * When that time is up, a thread shows the buffered text. If it is more than a screenful, the thread starts
+ * the pager, which then gets all further text as well. Any thread may call these functions, until
+ * repl_pager_close. */
 #ifndef SHELL_REPL_REPL_PAGER_H
 #define SHELL_REPL_REPL_PAGER_H
 
@@ -12,15 +14,16 @@
 
 struct repl_pager;
 
-/* Returns NULL if there is no pager, or no thread left. */
+/* Returns NULL if no pager program exists, or the thread cannot be started. */
 struct repl_pager *repl_pager_open(void) __attribute__((warn_unused_result));
 /* Shows the rest, and waits until the user has left the pager. Accepts NULL. */
 void repl_pager_close(struct repl_pager *pager);
 
 void repl_pager_add(struct repl_pager *pager, enum colour colour, struct bytes text);
-/* Shows what is held, and frees the terminal, because a question follows. Accepts NULL. */
+/* Shows the buffered text and ends the pager program, so that the terminal is free for a question. Accepts
+ * NULL. */
 void repl_pager_release(struct repl_pager *pager);
-/* The same, and later text goes straight to the terminal. Accepts NULL. */
+/* Like repl_pager_release, and later text goes straight to the terminal. Accepts NULL. */
 void repl_pager_bypass(struct repl_pager *pager);
 /* Draws the line of progress (shell_streams.progress), unless the pager has the terminal. */
 void repl_pager_show_progress(struct repl_pager *pager, struct bytes line);

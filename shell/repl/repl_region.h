@@ -7,7 +7,8 @@
 
 struct repl_region_row;
 
-/* Zero-initialised: nothing is drawn, and the cursor is at the start of a row. */
+/* The rows that are currently drawn. A zeroed struct means that nothing is drawn, and the cursor is at the
+ * start of a row. */
 struct repl_region {
     struct arena *arena;
     struct repl_region_row *rows;

@@ -41,7 +41,7 @@ static const char *const too_deep = "files are nested too deeply";
 static const char *const links[] = {
     [LINE_ALWAYS] = "; ", [LINE_AFTER_SUCCESS] = " && ", [LINE_AFTER_FAILURE] = " || "};
 
-/* ---- Reading ---- */
+/* ---- Reading, parsing and checking a script ---- */
 
 static bool is_named(const struct line_statement *statement, const char *name)
 {
@@ -135,7 +135,7 @@ bool repl_may_write(const struct line_statement *statement, struct arena *arena)
     struct words words = statement->words;
     if (script_is_own(&words)) {
         const struct command *command = command_in(&words, arena);
-        /* The only option of \undo is --dry-run. */
+        /* \undo with an argument only reads, because its only option is --dry-run. */
         return command != NULL && !(command == &command_undo && words.count > 1);
     }
 
@@ -398,7 +398,8 @@ bool repl_wants_editor(const struct line_statement *statement, struct arena *are
            flag_bool(&line.flags, "edit");
 }
 
-/* Leaves out what only repeats the line, what comes from a file, and what is not really done. */
+/* Passes the statement to the frontend's log, as a line for bash. Skips repetitions by \watch, statements
+ * from a script file, and dry runs. */
 static void log_statement(struct repl *repl, const struct line_statement *statement, struct bytes input)
 {
     const struct repl_frontend *frontend = repl->frontend;
@@ -478,7 +479,7 @@ static int run_on_cluster(struct run *run, struct line_statement *statement, str
         return status;
     }
     if (session_effect.needs_session) status = repl_follow_route(repl);
-    /* A command forgets an interrupt that has come before it, such as during the login. */
+    /* Check for an earlier interrupt here, such as one during the login, because shell_run would clear it. */
     if (status == SHELL_OK && repl_was_interrupted(repl)) status = ENDED_BY_INTERRUPT;
     if (status == SHELL_OK) status = run_expanded(run, statement, answers, input, arena);
     if (status == SHELL_OK && session_effect.context != NULL) {
@@ -715,7 +716,8 @@ int repl_source(struct repl *repl, const struct repl_file *file)
 
 /* ---- Running a line in another session ---- */
 
-/* What a line is like. That of several statements is the highest of theirs. */
+/* What a line does, for deciding whether another session may run it. A line with several statements has the
+ * highest of their values. */
 enum line_nature { NATURE_READS, NATURE_TAKES_LONG, NATURE_NEEDS_SESSION };
 
 static enum line_nature nature_of_command(const struct words *words, struct arena *arena)
@@ -770,7 +772,7 @@ void repl_copy_state(struct repl *from, struct repl *to, const struct repl_line 
     to->timing = from->timing;
     to->expanded = from->expanded;
 
-    /* A later \watch repeats this line, wherever it has run. */
+    /* Also record the line in the original session, so that a later \watch there repeats it. */
     struct arena *arena = arena_new();
     struct script script;
     if (line->title == NULL && repl_parse_ahead(line->text, arena, &script) == LINE_COMPLETE)

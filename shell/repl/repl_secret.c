@@ -6,7 +6,7 @@
 
 #include <ctype.h>
 
-/* ---- What the parser finds ---- */
+/* ---- Finding commands that take a password, with the parser ---- */
 
 /* What the parser makes of a line, from harmless to certainly secret. */
 enum verdict { UNDERSTOOD, UNKNOWN, TAKES_SECRET };
@@ -47,7 +47,8 @@ static bool meta_asks_secret(const struct words *words)
 {
     const char *name = repl_meta_full_name(word_string(words, 0));
     if (strcmp(name, "\\login") == 0) return words->count > 1 && lacks_password(words->items[1]);
-    /* A context may have a user. Endpoints have a colon. */
+    /* \connect may prompt if it names a context, since that can have a user. An argument with a colon is an
+     * endpoint instead. */
     return strcmp(name, "\\connect") == 0 &&
            (words->count < 2 || bytes_find_byte(words->items[1], ':') == NULL);
 }
@@ -80,7 +81,7 @@ bool repl_asks_secret(const char *line)
     return asks;
 }
 
-/* ---- What the words suggest ---- */
+/* ---- Scanning the words for signs of a password, regardless of syntax ---- */
 
 #define SEPARATORS " \t\r\n;|&<>()=`#"
 
@@ -143,7 +144,7 @@ static bool has_suspicious_words(char *flat, bool is_understood)
         bool is_user = resembles(word, "user", 2);
         if (after_user < 0 && is_user) after_user = 0;
         if (after_login < 0 && resembles(word, "login", is_understood ? 4 : 2)) after_login = 0;
-        /* Other programs have useradd NAME PASSWORD and AUTH NAME PASSWORD. */
+        /* Also catch other programs' syntax, such as useradd NAME PASSWORD and AUTH NAME PASSWORD. */
         if (after_account < 0 &&
             (is_user || strcmp(word, "auth") == 0 ||
              (word[0] != '/' && strchr(word, ':') == NULL && strstr(word, "user") != NULL)))
@@ -190,7 +191,7 @@ const char *repl_without_secret(const char *line, struct arena *arena)
     return arena_printf(arena, "%s%s" SECRET_MASK, name, name[0] != 0 ? " " : "");
 }
 
-/* ---- A password alone ---- */
+/* ---- Recognizing a password that was typed on its own ---- */
 
 static bool may_begin_command(struct bytes word)
 {
@@ -206,7 +207,8 @@ bool repl_is_stray(const char *line)
     struct bytes word = bytes_before(first_line, ' ');
     if (word.size == 0 || command_child(&command_root, word) != NULL) return false;
     bool is_alone = word.size == first_line.size;
-    /* The padding of base64 makes a password read as an assignment. */
+    /* A lone word that ends in = parses as an assignment, but is more likely a base64 password with
+     * padding. */
     if (is_alone && word.data[word.size - 1] == '=') return true;
 
     struct arena *arena = arena_new();
@@ -216,7 +218,7 @@ bool repl_is_stray(const char *line)
     return is_unknown && (is_alone || !may_begin_command(word));
 }
 
-/* ---- Variables ---- */
+/* ---- Following a password through variables ---- */
 
 static bool uses(const char *text, const char *variable)
 {

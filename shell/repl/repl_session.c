@@ -29,7 +29,7 @@ void repl_interrupt(struct repl *repl)
     int before = errno;
     repl->interrupted = 1;
     ssize_t written = write(repl->interrupt_pipe[1], "", 1);
-    (void)written; /* a full pipe wakes the thread, too */
+    (void)written; /* if the pipe is full, the waiting thread is woken anyway */
 
     pid_t group = repl->filter_group;
     if (group != 0) kill(-group, SIGKILL);

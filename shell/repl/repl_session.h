@@ -22,11 +22,12 @@ struct repl_frontend {
      * statement or piped program can read from the terminal. NULL: the session uses the standard streams. */
     void (*write)(void *context, struct bytes text);
 
-    /* These get what shell_streams.progress and shell_streams.steps get. */
+    /* These receive the command's progress and steps; see shell_streams.progress and shell_streams.steps. */
     void (*show_progress)(void *context, struct bytes line);
     void (*show_steps)(void *context, const struct shell_steps *steps);
 
-    /* Gets each statement before it runs, in the words of bash (repl_bash.h). Put together, the texts are one line. */
+    /* Receives each statement before it runs, rewritten for bash (repl_bash.h). The texts for one input line,
+     * concatenated, form one bash line. */
     void (*log_statement)(void *context, struct bytes text);
 
     /* These interact with the user; struct shell_streams documents them. */
@@ -59,7 +60,7 @@ struct repl_line {
     size_t columns;     /* output width; 0: plain output for a program, and no confirmations */
     bool is_read_only;
     const char *route;   /* the endpoints to use; see shell_route */
-    const char *refusal; /* why there is no route; or NULL. Statements that need no cluster still run */
+    const char *refusal; /* why no endpoint can be used, or NULL. Statements that need no cluster still run */
 };
 
 struct repl_outcome {
@@ -80,7 +81,7 @@ void repl_copy_state(struct repl *from, struct repl *to, const struct repl_line 
 void repl_interrupt(struct repl *repl);
 void repl_forget_interrupt(struct repl *repl);
 
-/* ---- Without a session ---- */
+/* ---- Functions that need no session ---- */
 
 /* Parses a typed line without running it. Unknown variables are accepted, since they may be set by then. */
 enum line_outcome repl_parse_ahead(const char *text, struct arena *arena, struct script *script);

@@ -95,7 +95,7 @@ static void on_line(char *line)
 {
     finished_line = line;
     line_is_finished = true;
-    /* Otherwise readline would immediately print its prompt again. */
+    /* Remove the handler, or readline would immediately print its prompt again. */
     rl_callback_handler_remove();
 }
 
@@ -199,7 +199,7 @@ static void wait_for_input(struct repl *repl)
 static enum repl_answer abandon_line(void)
 {
     repl_input_drop();
-    /* Printed before readline returns to the start of the line. */
+    /* Print ^C now, before readline moves the cursor to the start of the line. */
     fputs("^C", stdout);
     fflush(stdout);
     rl_free_line_state();
@@ -378,7 +378,7 @@ static void save_history(struct repl *repl)
 static void make_readline_use_utf8(void)
 {
     utf8_locale_export();
-    /* readline sets these itself only if the host has the locale. */
+    /* Enable 8-bit input and output, which readline does by itself only if the host has the locale. */
     rl_variable_bind("input-meta", "on");
     rl_variable_bind("output-meta", "on");
     rl_variable_bind("convert-meta", "off");

@@ -1,6 +1,7 @@
-/* The editor of transactions (shell/txn/editor.h) on a terminal, for the shell and for `etcdctl txn -i`. readline edits
- * the line under the cursor, but draws nothing. The shell asks before it sends; a one-shot command sends at etcd's
- * keystroke. */
+/* The transaction editor (shell/txn/editor.h) on a terminal, for the shell and for `etcdctl txn -i`. readline
+ * edits the line under the cursor, but draws nothing. The shell asks for confirmation before it sends the
+ * transaction. A one-shot command sends it at the same keystroke as etcd does: the Enter that ends the third
+ * part. */
 #include "shell/repl/repl_internal.h"
 
 #include "client/access_query.h"
@@ -22,13 +23,13 @@
 #include <readline/readline.h>
 
 #define REFRESH_INTERVAL (2 * SECOND)
-/* Answers that come within this time share one frame. */
+/* Responses that arrive within this time are drawn in a single frame. */
 #define FRAME_INTERVAL (30 * MILLISECOND)
 
 enum {
     PASTE_GAP_MILLISECONDS =
-        60,                    /* input that follows Enter so soon was not typed after a look at the screen */
-    TYPING_MILLISECONDS = 100, /* keys are read when typing has paused for so long */
+        60, /* input that follows Enter this soon was pasted or typed without looking at the screen */
+    TYPING_MILLISECONDS = 100, /* the cluster's keys are read once typing has paused for this long */
 };
 
 enum outcome { FORM_OPEN, FORM_SENT, FORM_DROPPED, FORM_AT_END_OF_INPUT };
@@ -43,9 +44,9 @@ struct form {
     int64_t refreshed;
 };
 
-/* ---- Reading keys ---- */
+/* ---- Reading the keys that the editor shows from the cluster ---- */
 
-/* Returns whether an answer is awaited. */
+/* Sends the next read that the editor wants, if any. Returns whether a response is outstanding. */
 static bool ask_for_keys(struct form *form)
 {
     struct txn_read read;
@@ -59,7 +60,7 @@ static bool ask_for_keys(struct form *form)
     return form->editor.reads != TXN_READS_NOTHING;
 }
 
-/* Returns false if nothing has come up to the deadline. */
+/* Passes one response to the editor. Returns false if none has arrived by the deadline. */
 static bool await_response(struct form *form, int64_t deadline)
 {
     struct blocking_event event;
@@ -85,7 +86,7 @@ static void wait_for_keys(struct form *form, int64_t patience)
 static struct txn_layout lay_out(struct form *form)
 {
     size_t columns = repl_columns() > 0 ? repl_columns() : 80;
-    /* Terminals disagree about what happens in the last column. */
+    /* Leave the last column unused, because terminals differ in how they wrap there. */
     struct txn_layout layout = {.columns = columns - 1,
                                 .is_ascii = !form->repl->utf8,
                                 .headings = txn_prompts};
@@ -137,14 +138,15 @@ static void add_help(const struct form *form, struct txn_layout *layout, struct 
     add_row(layout, text);
 }
 
-/* Whether the next Enter sends, or answers the question. */
+/* Whether the next Enter sends the transaction, or answers the confirmation question. */
 static bool is_last_stop(const struct form *form)
 {
     const struct txn_editor *editor = &form->editor;
     return form->asks ? txn_editor_is_at_end(editor) : editor->at.part == LINE_ELSE && editor->line.size == 0;
 }
 
-/* Unless it `stays`, the rows are left on the terminal as they are, without the help. */
+/* Draws the editor. If `stays` is false, the editor is closing: its rows are drawn a last time, without the
+ * help, and left on the terminal. */
 static void draw(struct form *form, bool stays)
 {
     struct txn_layout layout = lay_out(form);
@@ -161,7 +163,7 @@ static void draw(struct form *form, bool stays)
     txn_layout_clear(&layout);
 }
 
-/* ---- Keys ---- */
+/* ---- Handling keystrokes ---- */
 
 static void notify(struct form *form, const char *notice)
 {
@@ -192,7 +194,7 @@ static void answer(struct form *form, const char *word)
         notify(form, "y sends it, n discards it, e or Up lets you change it");
 }
 
-/* What has been typed ahead was meant for another screen than the one that is shown now. */
+/* Discards input that was typed ahead, because it was meant for an earlier screen than the one now shown. */
 static void drop_typing_ahead(struct form *form)
 {
     if (repl_input_follows(PASTE_GAP_MILLISECONDS) && repl_input_drop() &&
@@ -202,7 +204,8 @@ static void drop_typing_ahead(struct form *form)
 
 static void arrive_at_end(struct form *form)
 {
-    /* The terminal has not marked a paste, and a surplus blank line seems to have ended it early. */
+    /* If more text follows a transaction without success operations, it is probably an unmarked paste that an
+     * extra blank line has ended early. Do not send it. */
     if (!form->asks && form->editor.draft.counts[LINE_THEN] == 0 && repl_input_text_follows(0) &&
         repl_input_drop()) {
         txn_editor_clear(&form->editor);
@@ -215,7 +218,7 @@ static void arrive_at_end(struct form *form)
         return;
     }
     txn_editor_refresh(&form->editor, true);
-    wait_for_keys(form, SECOND); /* later answers change the summary above the question */
+    wait_for_keys(form, SECOND); /* responses that come later update the summary above the question */
     drop_typing_ahead(form);
 }
 
@@ -245,7 +248,8 @@ static void enter(struct form *form)
     }
 }
 
-/* Without a question, it stops where Enter sends, so that the summary is seen first. */
+/* Handles the key that finishes the transaction. A one-shot command asks no question, so it stops on the line
+ * where Enter sends, which lets the user see the summary first. */
 static void finish(struct form *form)
 {
     if (!txn_editor_finish(&form->editor)) return;
@@ -297,17 +301,19 @@ static void obey(struct form *form, enum repl_key key, struct bytes pasted)
     }
 }
 
-/* ---- On a terminal whose cursor can move ---- */
+/* ---- Editing in place, on a terminal whose cursor can move ---- */
 
 static volatile sig_atomic_t is_to_stop, has_lost_line;
 
-/* The signal also ends the wait for keys, so that the rows are drawn for the new size. */
+/* Handles SIGTSTP and SIGWINCH. Either signal also interrupts the wait for input, so after a resize the rows
+ * are redrawn for the new size. */
 static void on_signal(int number)
 {
     if (number == SIGTSTP) is_to_stop = 1;
 }
 
-/* A binding of the user's has ended the line without Enter. readline then begins an empty one. */
+/* Called if one of the user's key bindings accepts the line without Enter. readline then starts an empty
+ * line, so the editor's text must be put back. */
 static void on_line(char *line)
 {
     has_lost_line = 1;
@@ -350,7 +356,7 @@ static void wait_for_news(struct form *form)
     if (completes) give_line(form);
 }
 
-/* After Ctrl-Z, the user's shell gets the terminal as it was. */
+/* Suspends the process after Ctrl-Z, with the terminal restored for the user's shell until it resumes. */
 static void suspend(struct form *form)
 {
     struct sigaction ours;
@@ -365,7 +371,8 @@ static void suspend(struct form *form)
 
 static void converse(struct form *form)
 {
-    /* A long paste comes in pieces. Waiting for the next one as long as a frame takes keeps it from being drawn for each. */
+    /* How long the last frame took to draw. Wait that long for more input before drawing, so that a long
+     * paste, which arrives in pieces, is not redrawn for each piece. */
     int frame_milliseconds = 0;
     give_line(form);
     draw(form, true);
@@ -390,10 +397,12 @@ static void edit_in_place(struct form *form)
 {
     const struct sigaction action = {.sa_handler = on_signal};
     struct sigaction resize_before, stop_before;
-    /* The lines of the shell's history are no lines of a transaction. */
+    /* Hide the shell's history from readline while editing, because its entries are not lines of a
+     * transaction. */
     HISTORY_STATE *history = history_get_history_state();
     history_set_history_state(&(HISTORY_STATE){0});
-    rl_initialize(); /* which would not look at the terminal's abilities with another function for drawing */
+    /* must come first: with a custom redisplay function, it skips the terminal's capabilities */
+    rl_initialize();
     rl_redisplay_function = draw_nothing;
     rl_callback_handler_install("", on_line);
     sigaction(SIGWINCH, &action, &resize_before);
@@ -405,13 +414,14 @@ static void edit_in_place(struct form *form)
     rl_callback_sigcleanup();
     rl_callback_handler_remove();
     rl_redisplay_function = rl_redisplay;
-    /* Only now, so that none of readline's codes stands between the last newline and the result. */
+    /* Draw the final frame only now, so that no escape codes from readline come between the last newline and
+     * the result. */
     draw(form, false);
     history_set_history_state(history);
     free(history);
 }
 
-/* ---- On one that only prints ---- */
+/* ---- Editing line by line, on a terminal that cannot move its cursor ---- */
 
 static void print_rows(struct form *form)
 {
@@ -487,8 +497,9 @@ static void write_option(struct buf *out, const struct flag_value *value)
     buf_deinit(&word);
 }
 
-/* The entry opens the editor again if the transaction was not sent, and so may be half written, or if it was that of a
- * one-shot command, whose cluster may not be that of the shell that recalls it. */
+/* Adds the transaction to the history. The entry reopens the editor, instead of running at once, in two
+ * cases: if the transaction was not sent and may be unfinished, or if it comes from a one-shot command, whose
+ * cluster may differ from that of the shell that recalls it. */
 static void remember(struct form *form, const struct invocation *line)
 {
     if (txn_draft_is_empty(&form->editor.draft)) return;
@@ -554,7 +565,7 @@ int repl_edit_one_transaction(void *context, const struct invocation *line, stru
     bool was_interrupted = repl_was_interrupted(&repl);
     if (was_interrupted) (void)repl_input_drop();
     repl_terminal_close(&repl);
-    /* These two end as etcd's etcdctl does. */
+    /* Exit like the original etcdctl: by SIGINT after Ctrl-C, and with "EOF" if the input ended. */
     if (was_interrupted) raise(SIGINT);
     return outcome == FORM_SENT && !was_interrupted ? SHELL_OK
                                                     : shell_fail(repl.shell, SHELL_BAD_INPUT, "EOF");

@@ -29,8 +29,8 @@
 enum { VALUE_WIDTH = 60 };
 
 struct repl_watch {
-    int64_t asked_at; /* for the times of events */
-    bool is_fresh;    /* those had only just happened */
+    int64_t asked_at; /* when a member was last asked for the times of events */
+    bool is_fresh; /* at that time, the events were less than a second old */
     unsigned number;  /* 0: unused */
     struct arena *arena;
     struct watch_request request;
@@ -44,7 +44,7 @@ struct repl_watch {
     struct blocking_inbox *inbox;
     char **environment;
     struct program_place place;
-    int output;      /* the writing end of the pipe */
+    int output; /* the reading end of the pipe with the command's output */
     struct buf line; /* an incomplete line of output */
 };
 
@@ -68,7 +68,8 @@ void repl_format_value(struct repl *repl, struct buf *out, struct bytes value, s
 {
     struct buf quoted = {0};
     text_go_quote(&quoted, value);
-    /* Quotes are only needed if something was escaped, and quotes themselves do not count. */
+    /* Show printable text without quotes, even if it contains quote characters. Quote only a value that is
+     * empty, is not UTF-8, or has control characters. */
     bool plain = text_is_utf8(value);
     for (size_t i = 0; i < value.size && plain; i++) plain = value.data[i] >= ' ' && value.data[i] != 0x7f;
     struct bytes shown = plain && value.size > 0 ? value : buf_bytes(&quoted);
@@ -104,7 +105,7 @@ static void forget(struct repl_watch *watch)
 {
     if (watch->has_thread) {
         watch->stops = true;
-        /* The pipe is closed first. Otherwise the command might wait for a reader. */
+        /* Close the pipe first, or the command might block on writing to it. */
         close(watch->output);
         int process = watch->place.process;
         if (process != 0) kill(-process, SIGTERM);
@@ -118,14 +119,14 @@ static void forget(struct repl_watch *watch)
     watch->has_thread = false;
 }
 
-/* ---- With a command ---- */
+/* ---- Watches that run a command for each event ---- */
 
 static void tell(int descriptor, const char *text)
 {
     struct buf line = {0};
     buf_printf(&line, "%s\n", text);
     ssize_t written = write(descriptor, line.data, line.size);
-    (void)written; /* the watch is being removed, so nobody reads the output */
+    (void)written; /* this fails only if the watch is being removed, when nobody reads the output */
     buf_deinit(&line);
 }
 
@@ -147,7 +148,7 @@ static void *run_commands(void *context)
     for (bool goes_on = true; goes_on;) {
         struct blocking_event event;
         if (blocking_next(watch->inbox, 0, &event) != BLOCKING_EVENT) {
-            /* Ctrl-C belongs to the command in the foreground. */
+            /* Ignore the interrupt and keep watching: Ctrl-C is meant for the command in the foreground. */
             nanosleep(&(struct timespec){.tv_nsec = 20 * MILLISECOND}, NULL);
             continue;
         }
@@ -290,7 +291,7 @@ void repl_watch_list(struct repl *repl)
     if (!any) repl_print(repl, "no watches\n");
 }
 
-/* ---- Showing what has come ---- */
+/* ---- Printing the events and command output that have arrived ---- */
 
 size_t repl_watch_descriptors(struct repl *repl, int *descriptors, size_t room)
 {
@@ -328,8 +329,9 @@ static void show_event(struct repl *repl, const struct repl_watch *watch, const 
     buf_deinit(&line);
 }
 
-/* Events may have waited for a command to end, or come from the past, so a member is asked for their times.
- * For a second after that, it is not asked again if they were fresh, or if it did not know. */
+/* Prints a response's events with their times. The times come from a member, because events may be
+ * historical, or may have waited while a command ran. To save calls, the member is not asked again for a
+ * second if the events were fresh, or if it did not know their times. */
 static void show_response(struct repl *repl, struct repl_watch *watch,
                           const Etcdserverpb__WatchResponse *response, struct arena *arena)
 {

@@ -20,10 +20,11 @@
 enum { SCRIPT_SIZE_MAX = 256 * 1024 * 1024 };
 
 struct script_statement {
-    struct line_statement line; /* the first word is the command's name, also after "$ etcdctl" */
+    /* its first word is the command's name; a leading "$ etcdctl" has been removed */
+    struct line_statement line;
     size_t number;              /* the line number */
     bool begins_line;
-    const char *needs;    /* the file after <, or that of an import; or NULL */
+    const char *needs; /* the file that the statement reads: that after <, or that of an import; or NULL */
     struct bytes answers; /* the following lines that answer its password prompts */
 };
 
@@ -36,11 +37,11 @@ struct script {
     struct bytes text; /* the source, with CRLF converted to LF */
     struct script_statement *statements;
     size_t count;
-    bool is_one_line; /* continuation lines do not count */
+    bool is_one_line; /* the text is a single line, not counting continuation lines */
 
     struct script_message *warnings;
     size_t warning_count;
-    struct script_message mistake; /* set after LINE_MISTAKE and LINE_OPEN */
+    struct script_message mistake; /* the error, set after LINE_MISTAKE and LINE_OPEN */
     int status;                    /* the exit code for the mistake */
     char open;                     /* what is unclosed; see struct line */
     /* The only error is that the text starts with a `txn` and ends before its three blocks do. */
