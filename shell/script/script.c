@@ -102,7 +102,7 @@ static void normalize(struct line_statement *statement, struct arena *arena)
             lower_name(&statement->parts[part].items[i].words, arena);
 }
 
-/* ---- Passwords ---- */
+/* ---- Answering password prompts from the lines of a script file ---- */
 
 /* Whether logging in as NAME or NAME:PASSWORD prompts for a password. A session prompts once per user. */
 static bool asks_to_log_in(struct script_parser *parser, const char *user, bool has_password)
@@ -345,7 +345,7 @@ void script_explain(struct buf *out, const struct script *script, const char *na
     buf_printf(out, "\n    %*s\n", (int)column, "^");
 }
 
-/* ---- Variables ---- */
+/* ---- Expanding variables before a statement runs ---- */
 
 /* Expands the variables in a statement's words. Returns NULL, or an error message if a variable is unset, is
  * empty (which could widen a prefix), or would turn its word into an option. */

@@ -19,7 +19,7 @@ struct check {
     struct script_parser *parser;
     const struct line_statement *statement;
     struct words words;     /* the words, with the known variables expanded */
-    bool has_unknown_value; /* a variable gets its value only when the script runs */
+    bool has_unknown_value; /* a word uses a variable whose value is known only when the script runs */
     bool in_transaction;
     struct invocation line;
 };
@@ -268,7 +268,8 @@ static bool check_range_end(struct check *check, size_t end)
     if (likely == NULL && is_typed_bare && line->flags.separated.count == line->words.count - end)
         likely = "a comment starts with # and a space, not with --.";
 
-    /* Quotes normally turn off the typo check. But a put that was edited into a del may still have its quoted value. */
+    /* Quotes normally turn off the typo check. But still check JSON or a word with spaces: it may be the
+     * value of a put that was edited into a del. */
     bool is_as_typed = bytes_equal(word, check->statement->words.items[index]);
     bool may_be_value = is_as_typed && (is_json(check, index) || bytes_find_byte(word, ' ') != NULL);
     /* If the key may contain an unknown variable, rely only on its leading slash. */
@@ -283,7 +284,8 @@ static bool check_range_end(struct check *check, size_t end)
                                likely, deletes ? "add --range" : "quote the word"));
 }
 
-/* Warns of a key that ends in a slash, without --prefix. get and del give that hint themselves if they find nothing. */
+/* Warns of a key that ends in a slash but lacks --prefix, since the user probably means the keys below it.
+ * get and del are exempt, because they give that hint themselves if they find nothing. */
 static void warn_of_folder(const struct check *check)
 {
     const struct invocation *line = &check->line;
@@ -316,7 +318,7 @@ static bool check_typos(struct check *check)
     return end == 0 || (check_switches(check) && check_range_end(check, end));
 }
 
-/* ---- The number of words, and the request ---- */
+/* ---- Checking the arguments, and the request that they make ---- */
 
 /* Refuses a value of --write-out or --format that is not among the option's choices. */
 static bool check_choices(const struct check *check)
@@ -491,8 +493,8 @@ void script_write_item(struct buf *out, enum line_part_name part, const struct w
     }
 }
 
-/* Whether text follows a closing ' in the editor. A script may join words that way, as sh does, but here it is a
- * misplaced paste. */
+/* Whether text directly follows the word's closing single quote, in the transaction editor. A script may join
+ * words that way, as sh does, but in the editor it indicates a paste at the wrong position. */
 static bool is_joined(const struct check *check, size_t index)
 {
     struct bytes text = check->parser->script->text;

@@ -1,4 +1,5 @@
-/* script_internal: what the files of the parser share. Functions return false after a mistake. */
+/* script_internal: declarations that the files of the script parser share. Functions return false after
+ * recording an error in script->mistake. */
 #ifndef SHELL_SCRIPT_SCRIPT_INTERNAL_H
 #define SHELL_SCRIPT_SCRIPT_INTERNAL_H
 
@@ -11,9 +12,9 @@ struct script_parser {
     struct arena *scratch;      /* reset for each statement */
     size_t at;                  /* the start of the next line */
     struct variables variables; /* the session's variables, and those set so far */
-    bool includes;              /* an earlier \i may set unknown variables */
+    bool includes; /* unknown variables are accepted, because an earlier \i may have set them */
     bool asks;                  /* the statement before this one will ask the terminal for a password */
-    enum line_form form;        /* of the blocks of a transaction */
+    enum line_form form; /* the syntax in which a transaction's blocks are parsed */
     bool is_editor;             /* the text is one line from the transaction editor */
     struct words users;         /* users whose passwords have been given */
 };
@@ -22,15 +23,15 @@ struct script_parser {
 
 bool script_refuse(struct script_parser *parser, int status, size_t at, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* Takes the next line, without white space around it. Returns false at the end. */
+/* Reads the next line into *line, without surrounding white space. Returns false at the end of the text. */
 bool script_next_line(struct script_parser *parser, struct bytes *line);
 
 /* ---- script_txn.c ---- */
 
-/* Adds the comparison or operation on this line of the script. */
+/* Parses the comparison or operation that starts on `line` of the script, and adds it to `part`. */
 bool script_read_item(struct script_parser *parser, struct bytes line, enum line_part_name name,
                       struct line_part *part);
-/* Reads the three blocks that follow. */
+/* Reads the three blocks of lines that follow a `txn` into statement->parts. */
 bool script_read_blocks(struct script_parser *parser, struct line_statement *statement);
 
 /* ---- script_check.c ---- */

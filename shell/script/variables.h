@@ -13,12 +13,12 @@
 struct variable {
     char *name;
     struct buf value;
-    bool is_set; /* false: a script is going to set it, or its command has failed */
+    bool is_set; /* false if a script has yet to set it, or the command that sets it has failed */
     UT_hash_handle hh;
 };
 
 struct variables {
-    struct variable *first; /* in the order of their creation, through hh.next */
+    struct variable *first; /* the hash table; hh.next lists the variables in the order of their creation */
 };
 
 void variables_deinit(struct variables *variables);
@@ -32,7 +32,7 @@ void variables_copy(struct variables *variables, const struct variables *from);
 struct expansion {
     size_t count;         /* the number of references to declared variables */
     struct bytes unknown; /* an undeclared name, left unexpanded */
-    struct bytes unset;   /* a variable without a value, expanded to 0 */
+    struct bytes unset; /* a declared variable without a value; "0" stands in for it */
     struct bytes empty;
 };
 

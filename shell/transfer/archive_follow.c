@@ -25,13 +25,14 @@ struct follower {
     struct arena *arena; /* for responses */
     struct blocking_inbox *inbox;
     struct archive_health health;
-    struct series_memory_file memory_file; /* its path is NULL if the user has no home directory */
+    /* remembers the archive's series between runs; path is NULL without a home directory */
+    struct series_memory_file memory_file;
     struct shipper *shipper;
     pthread_mutex_t mutex;
-    struct buf shipping_log; /* lines from the shipper's thread */
+    struct buf shipping_log; /* log lines from the shipper's thread, for the main thread to print */
 };
 
-/* ---- calls ---- */
+/* ---- the calls that client_archive makes to the cluster ---- */
 
 /* Converts a client error, which may be NULL, and frees it. */
 static struct error *error_of(struct client_error *failure)
@@ -223,7 +224,8 @@ static const char *plain_path(const char *path, struct arena *arena)
     return arena_take_text(arena, &plain);
 }
 
-/* Each backup directory has a file in the user's state directory, named by a hash of its path. */
+/* Returns the file that remembers the series of this backup directory between runs. It is in the user's state
+ * directory, and named by a hash of the backup directory's path. */
 static struct series_memory_file find_memory_file(const char *directory, struct arena *arena)
 {
     const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
@@ -237,7 +239,8 @@ static struct series_memory_file find_memory_file(const char *directory, struct 
                                        .directory = path};
 }
 
-/* A failure costs only the warning about a series that is lost before the next start. */
+/* Saves the state of the series for the next run. Errors are ignored: without the file, the next start merely
+ * cannot warn if the series has been lost. */
 static void remember(void *context, const struct series_memory *memory)
 {
     const struct series_memory_file *file = &((struct follower *)context)->memory_file;

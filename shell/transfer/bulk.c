@@ -121,7 +121,7 @@ struct client_error *bulk_range(struct bulk_client bulk, Etcdserverpb__RangeRequ
     return bulk_call(bulk, CLIENT_RANGE_STREAM, &request->base, arena, response);
 }
 
-/* ---- Single keys ---- */
+/* ---- Looking up a list of keys in batches ---- */
 
 /* Reads the keys in one call. found[i] stays NULL if keys[i] does not exist. */
 static struct client_error *read_keys(struct bulk_client bulk, const struct bytes *keys, size_t count,
@@ -156,7 +156,8 @@ struct client_error *bulk_look_up(struct bulk_client bulk, const struct bytes *k
         arena_reset(arena);
         error = read_keys(bulk, keys + at, size, revision, arena, kvs);
         bool shrinks = bulk_is_too_large(error) && size > 1;
-        /* Retry here, because the client does not know that this transaction is read-only. */
+        /* Retry with a smaller batch if it was too large. Also retry if the member was unavailable, which the
+         * client library does not do, because it cannot know that this transaction is read-only. */
         if (shrinks || (error != NULL && error->code == GRPC_UNAVAILABLE && ++attempts < LOOKUP_ATTEMPTS)) {
             client_error_free(error);
             if (shrinks) most = size / 2;

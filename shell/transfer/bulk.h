@@ -15,7 +15,7 @@ struct shell;
 struct bulk_client {
     struct blocking_client *client;
     int64_t timeout;     /* for each call, in nanoseconds */
-    struct shell *shell; /* learns of denied calls, if `client` is its own; or NULL */
+    struct shell *shell; /* if `client` belongs to this shell, it is told of denied calls; may be NULL */
 };
 
 /* Makes a call, and retries while it is rate-limited. `response` points to a pointer of the response's type. */

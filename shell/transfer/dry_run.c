@@ -13,7 +13,7 @@
 
 struct touched_key {
     struct bytes key;
-    const struct record *stored, *now; /* in the cluster and in the dry run; NULL: no such key */
+    const struct record *stored, *now; /* the key's state in the cluster and in the dry run; NULL if absent */
     UT_hash_handle hh;
 };
 
@@ -33,7 +33,7 @@ struct dry_run {
     bool is_single_command; /* the dry run covers one command, not a script */
 };
 
-/* ---- The keys ---- */
+/* ---- The simulated state of keys and leases ---- */
 
 static struct touched_key *find(const struct dry_run *dry_run, struct bytes key)
 {

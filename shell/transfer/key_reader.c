@@ -80,7 +80,7 @@ static struct error *find_ttl(struct key_reader *reader, int64_t lease, int64_t 
             bulk_call(reader->origin.bulk, CLIENT_LEASE_TIME_TO_LIVE, &request.base, arena, &response);
         known = arena_zalloc(reader->arena, sizeof(*known));
         known->lease = lease;
-        /* The lease may have ended since the revision that is being read. */
+        /* Leave the TTL at 0 if the lease has ended since the revision that is being read. */
         if (error == NULL && response->ttl >= 0) known->ttl = response->grantedttl;
         arena_free(arena);
         HASH_ADD(hh, reader->leases, lease, sizeof(known->lease), known);

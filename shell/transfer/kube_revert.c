@@ -1,4 +1,5 @@
-/* Decides which objects return, says what is unsafe about that, and checks the outcome. */
+/* Decides which Kubernetes objects to restore, warns about the hazards of doing so, and checks the
+ * outcome. */
 #include "shell/transfer/kube_revert.h"
 
 #include "base/array.h"
@@ -9,7 +10,7 @@
 #define EACH_ITEM(item, set)                                                                                 \
     for (struct kube_revert_item *item = (set).items; item != (set).items + (set).count; item++)
 
-/* ---- The objects ---- */
+/* ---- Indexing and finding objects ---- */
 
 struct kube_revert_name {
     struct bytes name; /* must be first, for compare_keys */
@@ -101,7 +102,8 @@ void kube_revert_read_past(struct kube_revert *kube, struct bulk_client source, 
 {
     kube->past = items_of(kube, old);
     EACH_ITEM (item, kube->past) {
-        /* Only Events have leases. They would outlive them, and never expire. */
+        /* Skip objects with a lease. Only Events have one, and they would be restored without it and never
+         * expire. */
         if (!is_inside(kube, &item->object) || item->record.lease != 0) continue;
         /* If the history ends too early, the object stays terminating, which is reported as a hazard. */
         error_free(kube_revert_rewind(kube, source, item, &(int64_t){0}));
@@ -114,7 +116,8 @@ void kube_revert_read_past(struct kube_revert *kube, struct bulk_client source, 
     }
 }
 
-/* What still exists outside the namespace is never written. Kubernetes binds a volume to its old claim by itself. */
+/* Decides whether to write an object that belongs to the namespace. An object outside the namespace that
+ * still exists, such as a volume, is never written: Kubernetes binds a volume to its old claim by itself. */
 static void choose(struct kube_revert *kube, struct kube_revert_item *item)
 {
     const struct kube_revert_item *present = item->present;
@@ -209,7 +212,8 @@ static void check_returning(const struct kube_revert *kube, struct kube_revert_i
     note(space, RECREATED, !bytes_equal(space->present->object.uid, space->object.uid));
 }
 
-/* Checks an address or a volume that still exists, if its Service or claim returns. */
+/* Checks an IP address or a volume that still exists, if the Service or claim that held it is restored. Notes
+ * a hazard if it now has another holder, or if the volume is about to be deleted. */
 static void check_binding(const struct kube_revert *kube, struct kube_revert_item *item)
 {
     const struct object *then = &item->object, *now = &item->present->object;
@@ -242,7 +246,8 @@ static void show_hazard(struct kube_revert *kube, enum hazard hazard)
 
 /* ---- The plan ---- */
 
-/* Whether the object would name storage that is gone, or take what is now another's, or has an owner that would. */
+/* Whether the object must not be restored: it would refer to storage that is gone, or it or its owner would
+ * take an address or volume that now belongs to another object. */
 static bool is_left_out(const struct kube_revert *kube, const struct kube_revert_item *item)
 {
     for (size_t i = 0; i < item->object.owners.count; i++) {
@@ -263,7 +268,8 @@ static void plan_namespace(struct kube_revert *kube)
             words_add(&addresses, arena, result->object.addresses.items[i]);
     }
 
-    /* All namespaces share the bitmaps, so the present ones are amended. */
+    /* Reserve the restored addresses and node ports in the current allocation bitmaps. The old bitmaps cannot
+     * be restored, because all namespaces share them. */
     EACH_ITEM (item, kube->present) {
         if (item->object.kind != OBJECT_RANGE_ALLOCATION) continue;
         struct record *amended = record_copy(&item->record, arena);
@@ -303,7 +309,7 @@ void kube_revert_plan(struct kube_revert *kube, const struct records *now)
     if (kube->plan->count > 0) kube_revert_order(kube);
 }
 
-/* ---- Afterwards ---- */
+/* ---- Verifying that the restored objects survive ---- */
 
 /* Says what has become of an object that `change` has restored; NULL if it is still there. */
 static const char *fate_of(const struct kube_revert *kube, const struct plan_change *change)

@@ -37,9 +37,9 @@ struct error *kube_revert_rewind(const struct kube_revert *kube, struct bulk_cli
     return NULL;
 }
 
-/* An archive can be read at revisions that no watch reaches. Searches backwards from `absent` for the last revision
- * with the key, and returns 0 if it finds none. The steps grow slowly, so that millions of revisions take some
- * thousand reads. After a step too far, it goes on by halves. */
+/* Searches backwards from revision `absent` for the last revision that has the key, and returns 0 if it finds
+ * none. This is for archives, which can be read at revisions that no watch reaches. The steps grow slowly, so
+ * that millions of revisions take a few thousand reads. After overshooting, it continues by bisection. */
 static int64_t search(const struct kube_revert *kube, struct bulk_client source, struct bytes key,
                       int64_t absent)
 {
@@ -60,7 +60,7 @@ static int64_t search(const struct kube_revert *kube, struct bulk_client source,
     return found;
 }
 
-/* Sets *revision to the last one at which the deleted Namespace had its key; 0 if there is none. */
+/* Sets *revision to the last revision at which the deleted Namespace's key existed; 0 if there is none. */
 static struct error *find_last(const struct kube_revert *kube, struct bulk_client source, struct bytes key,
                                int64_t *revision)
 {
@@ -112,9 +112,10 @@ struct error *kube_revert_find_revision(const struct kube_revert *kube, struct b
     return kube_revert_rewind(kube, source, &item, revision);
 }
 
-/* ---- Deletions just before the namespace's ---- */
+/* ---- Objects that were deleted shortly before the namespace ---- */
 
-/* "Shortly before" is within both limits. The original etcd does not know the times. */
+/* A deletion counts as shortly before the namespace's if it is within both of these limits. With the original
+ * etcd, which records no times, only the limit on revisions applies. */
 enum { MISSED_REVISIONS = 10000 };
 #define MISSED_TIME (10 * MINUTE)
 

@@ -1,12 +1,14 @@
 /* Orders a plan so that running controllers do the least harm.
  *
- * A dependent without its owner is deleted, and an owner without its dependents gets new ones. One transaction does
- * not prevent either: controllers learn of each resource through a watch of its own, and the garbage collector
- * remembers that the old UIDs were deleted.
+ * Kubernetes deletes a dependent whose owner is missing, and creates new dependents for an owner that lacks
+ * them. Writing both in one transaction prevents neither: controllers learn of each resource through a
+ * separate watch, and the garbage collector remembers that the old UIDs were deleted.
  *
- * But nothing can be created in a missing namespace. So its objects return in stages, owners first, with a pause in
- * which the watches catch up, and the Namespace comes last. Objects without that shield return by families, each in
- * one transaction if it fits. Small families go first, as they hold what workloads use: claims, Secrets, ConfigMaps. */
+ * But nothing can be created in a missing namespace, which shields its objects from the controllers. So they
+ * are restored in stages, owners first, with a pause between stages for the watches to catch up, and the
+ * Namespace comes last. Objects without that shield are restored by families (an owner with its dependents),
+ * each in one transaction if it fits. Small families go first, since they hold what workloads use: claims,
+ * Secrets, ConfigMaps. */
 #include "shell/transfer/kube_revert.h"
 
 #include "base/number.h"
@@ -15,26 +17,26 @@
 #include <stdlib.h>
 
 enum {
-    STAGE_DEEPEST = 8, /* limits the pauses: deeper dependents share it */
+    STAGE_DEEPEST = 8, /* deeper dependents share this stage, which limits the number of pauses */
     STAGE_LATE, /* objects with unknown owners, and EndpointSlices, which are dropped without their Pods */
     STAGE_NAMESPACE,
     PAUSES_PER_SETTLE = 5,
     UNPLACED = INT32_MAX,
 };
 
-/* The place of a change in the order. */
+/* One change of the plan, with the values that determine its position in the order. */
 struct turn {
     struct plan_change change;
-    const struct kube_revert_item *item; /* NULL unless an object returns */
+    const struct kube_revert_item *item; /* the object that the change brings back; NULL for other changes */
     int64_t stage;
-    int64_t depth;       /* greater than that of its owners, or UNPLACED */
+    int64_t depth; /* greater than the depth of its owners; UNPLACED until it is known */
     struct turn *family; /* a union-find forest of owners and dependents in the same stage */
-    int64_t weight;      /* at the root of a family: its size */
+    int64_t weight; /* in a family's root: the family's size, by which families are sorted */
 };
 
 struct order {
     const struct kube_revert *kube;
-    struct turn **by_item; /* for each object of the past; NULL unless it returns */
+    struct turn **by_item; /* indexed like kube->past.items; NULL for objects that are not brought back */
 };
 
 static struct turn *family_of(struct turn *turn)
@@ -50,12 +52,14 @@ static struct turn *owner_of(const struct order *order, const struct turn *turn,
     return owner == NULL ? NULL : order->by_item[owner - past->items];
 }
 
-/* Places an object after its owners. Returns false if one of them has no place yet. */
+/* Sets the stage and depth of an object, so that it follows its owners. Returns false if an owner has not
+ * been placed yet. */
 static bool place(const struct order *order, struct turn *turn)
 {
     const struct object *object = &turn->item->object;
     bool is_shielded = kube_revert_restores_namespace_of(order->kube, turn->item);
-    /* An API server deletes an old IPAddress at once if it has not yet seen its Service. */
+    /* An IPAddress also waits for a later stage than its owner, because an API server deletes an old
+     * IPAddress at once if it has not yet seen its Service. */
     bool waits = is_shielded || object->kind == OBJECT_IP_ADDRESS;
     int64_t stage = object->kind == OBJECT_NAMESPACE ? STAGE_NAMESPACE : 0, depth = 0;
     if (is_shielded && (object->is_unreadable || object->kind == OBJECT_ENDPOINT_SLICE)) stage = STAGE_LATE;
@@ -114,9 +118,11 @@ void kube_revert_order(const struct kube_revert *kube)
         order.by_item[item - kube->past.items] = turn;
         turn->item = item;
         turn->stage =
-            STAGE_NAMESPACE; /* objects that own each other are never placed, and stay here together */
-        if (item->object.is_unreadable) turn->weight += (int64_t)plan->count; /* any family may own it */
-        turn->change.yields = item->object.kind == OBJECT_IP_ADDRESS; /* the API server may be faster */
+            STAGE_NAMESPACE; /* the default, kept by objects that own each other and so are never placed */
+        /* sort it last: any family may own it */
+        if (item->object.is_unreadable) turn->weight += (int64_t)plan->count;
+        /* the API server may recreate it first */
+        turn->change.yields = item->object.kind == OBJECT_IP_ADDRESS;
     }
 
     for (bool has_placed = true; has_placed;) {
