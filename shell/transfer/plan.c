@@ -1,4 +1,4 @@
-/* Making and showing a plan. plan_apply.c applies it. */
+/* Builds a plan, which is a list of changes to keys, and shows it to the user. plan_apply.c applies it. */
 #include "shell/transfer/plan.h"
 
 #include "base/array.h"
@@ -34,7 +34,7 @@ bool plan_is_same(const struct record *a, const struct record *b)
     return bytes_equal(a->value, b->value) && a->lease == b->lease;
 }
 
-/* ---- Reading ---- */
+/* ---- Reading the current state of keys and leases ---- */
 
 struct error *plan_read(struct shell *shell, struct bytes key, struct bytes range_end,
                         struct records *records)
@@ -95,7 +95,7 @@ struct error *plan_check_leases(struct plan *plan)
     return NULL;
 }
 
-/* ---- Showing ---- */
+/* ---- Counting and printing the changes ---- */
 
 static bool counts_as(const struct plan_change *change, enum plan_state state)
 {

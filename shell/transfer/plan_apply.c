@@ -1,4 +1,5 @@
-/* Applies a plan, batch by batch. */
+/* Applies a plan's changes in batches. Each batch is a transaction that is guarded by the revisions of its
+ * keys. */
 #include "shell/transfer/plan.h"
 
 #include "api/message.h"
@@ -12,7 +13,8 @@
 
 enum {
     BATCH_BYTES = 1024 * 1024, /* etcd refuses requests of more than 1.5 MiB */
-    CHANGE_OVERHEAD = 64,      /* tags, lengths, revision and lease of one compare and one put */
+    /* estimated bytes for the tags, lengths, revision and lease of one compare and one put */
+    CHANGE_OVERHEAD = 64,
     /* A larger plan is not even tried as one transaction. */
     ATOMIC_OPERATIONS_MAX = 10000,
     ATOMIC_BYTES_MAX = 16 * 1024 * 1024,
@@ -30,12 +32,13 @@ struct run {
     struct blocking_client *own_client; /* a client without a send limit, opened on demand */
     struct arena *arena;                /* reset for each attempt */
     size_t operations_max, bytes_max;
-    bool splits_groups; /* ignore with_next in the first group, which the server refuses as a whole */
+    /* the server refused the first group of changes joined by with_next as too large, so split that group */
+    bool splits_groups;
     uint64_t cluster;
 
-    size_t at; /* no change before this one is pending */
+    size_t at; /* index into plan->changes; no earlier change is pending */
     struct plan_change **batch;
-    size_t count, bytes; /* the size of the batch */
+    size_t count, bytes; /* the number of changes in the batch, and their estimated size */
     int attempts;
     bool is_uncertain; /* the answer to an earlier attempt was lost */
     bool stops;
@@ -51,7 +54,7 @@ static int64_t revision_of(const struct record *state)
 
 /* ---- Leases ---- */
 
-/* Grants the lease unless it exists, and keeps it alive. */
+/* Grants the record's lease unless it already exists, and keeps it alive while the plan is applied. */
 static struct client_error *hold_lease(struct run *run, const struct record *record)
 {
     struct held_lease *held;
@@ -91,7 +94,7 @@ static struct error *check_renewals(struct run *run)
     return NULL;
 }
 
-/* ---- One attempt ---- */
+/* ---- Choosing and sending one batch ---- */
 
 static size_t size_of(const struct plan_change *change)
 {
@@ -166,7 +169,7 @@ static struct client_error *send_batch(struct run *run, bool *succeeded)
     return error;
 }
 
-/* ---- After an attempt that failed ---- */
+/* ---- Handling conflicts, lost answers and oversized batches ---- */
 
 static void resolve_conflict(void *context, size_t index, const struct record *now)
 {
@@ -221,7 +224,8 @@ static struct client_error *put_alone(struct run *run)
     return error;
 }
 
-/* If the client's own send limit refused the request, reconnects without it: the server may accept more. */
+/* If the client's own send limit refused the request, reconnects without that limit, because the server may
+ * accept more. Returns true if it has reconnected. */
 static bool lift_own_limit(struct run *run, const struct client_error *error)
 {
     struct shell *shell = run->plan->shell;
@@ -309,7 +313,7 @@ static struct error *apply_all(struct run *run)
     }
     for (choose_batch(run); run->count > 0 && !run->stops; choose_batch(run)) {
         int64_t pause = run->batch[0]->pause;
-        run->batch[0]->pause = 0; /* a second attempt need not wait */
+        run->batch[0]->pause = 0; /* a retry of this batch does not pause again */
         if (pause > 0) bulk_pause(run->bulk, pause);
         if (plan->shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
         progress_set(&plan->progress, run->at, plan->count);

@@ -11,7 +11,7 @@
 
 /* ---- Writing ---- */
 
-/* Whether YAML can contain the text. JSON can contain any text. */
+/* Whether the text is UTF-8 without characters that YAML forbids. JSON has no such forbidden characters. */
 static bool is_yaml_text(struct bytes text)
 {
     while (text.size > 0) {
@@ -25,7 +25,8 @@ static bool is_yaml_text(struct bytes text)
     return true;
 }
 
-/* YAML treats U+2028 and U+2029 as line breaks, and drops the blanks around them even inside quotes. */
+/* Whether the text contains U+2028 or U+2029. YAML treats these as line breaks, and drops the blanks around
+ * them even inside quotes. */
 static bool has_unicode_break(struct bytes text)
 {
     return bytes_find(text, BYTES_LITERAL("\xe2\x80\xa8")) != NULL ||
@@ -63,7 +64,7 @@ static struct buf *begin_field(struct buf *out, const char *name, enum record_fo
     return out;
 }
 
-/* Writes a field as text, or else as NAME_base64. */
+/* Writes a field as text if possible, and otherwise in base64 under the name NAME_base64. */
 static void write_bytes(struct buf *out, const char *name, struct bytes value, enum record_form form)
 {
     if (form == RECORD_JSON) {
@@ -80,7 +81,7 @@ static void write_bytes(struct buf *out, const char *name, struct bytes value, e
         /* Drop the block's final newline, because the caller ends the line. */
         out->size--;
     } else {
-        /* Go's HTML escaping also escapes U+2028 and U+2029. */
+        /* Turn on Go-style HTML escaping if the value has U+2028 or U+2029, because it escapes these too. */
         text_json_quote(out, value, has_unicode_break(value));
     }
 }
@@ -96,7 +97,7 @@ static void write_decoded(struct buf *out, const struct value *value, enum recor
         value_write(value, 0, &text);
         buf_append_byte(out, '\n');
         difference_indent(out, buf_bytes(&text), 4);
-        out->size--; /* the caller ends the line */
+        out->size--; /* drop the final newline, because the caller ends the line */
     } else {
         if (form == RECORD_YAML) buf_append_byte(out, ' ');
         value_write_json(value, out);
@@ -124,7 +125,7 @@ void record_write(struct buf *out, const struct record *record, enum record_form
     buf_append_string(out, form == RECORD_JSON ? "}\n" : "\n");
 }
 
-/* ---- In memory ---- */
+/* ---- Converting, comparing and sorting records ---- */
 
 struct record record_of(const Mvccpb__KeyValue *kv)
 {

@@ -22,11 +22,11 @@
 
 struct record {
     struct bytes key, value;
-    int64_t lease; /* 0: none */
+    int64_t lease; /* the id of the key's lease; 0: none */
     int64_t ttl;   /* granted time of the lease in seconds; 0: unknown */
     int64_t version, create_revision, mod_revision;
-    size_t line_without_value;   /* the record's line number if it has no value; else 0 */
-    const struct value *decoded; /* written instead of `value`; NULL: none */
+    size_t line_without_value; /* if the record in the file has no value field, its line number; else 0 */
+    const struct value *decoded; /* if not NULL, the decoded value, which is written instead of `value` */
 };
 
 enum record_form { RECORD_JSON, RECORD_YAML };
@@ -42,7 +42,8 @@ void record_write(struct buf *out, const struct record *record, enum record_form
 int64_t record_number(const struct record *record, Etcdserverpb__Compare__CompareTarget target);
 /* Whether the comparison holds for a key in this state. NULL: the key does not exist. */
 bool record_satisfies(const struct record *state, const Etcdserverpb__Compare *compare);
-/* The same if the two sides are in this order, as strcmp returns it. */
+/* Whether the comparison's operator holds for two operands whose `order` is negative, zero or positive, as
+ * from strcmp. */
 bool record_order_satisfies(int order, const Etcdserverpb__Compare *compare);
 
 /* Converts a key-value message to a record, which borrows its bytes. */

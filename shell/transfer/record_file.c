@@ -46,7 +46,7 @@ struct draft {
     size_t line;
     unsigned seen; /* a bit for each enum field that was read */
     bool names_base64;
-    bool is_from_get; /* its key and value may still be in base64 */
+    bool is_from_get; /* the record is from `get -w json`, so its key and value may still be in base64 */
     struct bytes lease;
     bool lease_is_number;
 };
@@ -56,7 +56,7 @@ struct reader {
     struct bytes text;
     struct arena *arena;
     struct record_file *file;
-    uint64_t memory_max;       /* for the arena, which has the text and the records */
+    uint64_t memory_max; /* the most bytes for the arena, which holds the text and the records */
     bool is_start;             /* the text is only the first lines of the file */
     bool has_sequence;         /* a YAML sequence has begun */
     size_t line, line_start;   /* the line that is being read, and its offset */
@@ -64,7 +64,8 @@ struct reader {
     size_t get_count;
     enum record_encoding encoding;
     size_t first_line,
-        encoded_count; /* for records not from get: the first one's line, and how many look like base64 */
+        /* among the records that are not from `get`: the first one's line, and how many look like base64 */
+        encoded_count;
 };
 
 static struct error *error_at(const struct reader *reader, size_t line, const char *what)
@@ -115,7 +116,7 @@ static struct error *syntax_error_at(const struct reader *reader, size_t line, c
                     likely != NULL ? arena_printf(reader->arena, "%s (%s)", what, likely) : what);
 }
 
-/* ---- Records ---- */
+/* ---- Validating and storing records ---- */
 
 static bool decode(struct bytes *text, struct arena *arena)
 {
@@ -181,8 +182,8 @@ static bool is_base64(struct bytes text, bool *is_text)
     return good;
 }
 
-/* Whether a plain record seems to be base64, as when jq has reduced the output of get. A key that starts with "/"
- * encodes to "L...". */
+/* Whether a record with only a key and a value seems to be in base64, as when jq has removed the other fields
+ * from the output of `get`. A key that starts with "/" encodes to "L...". */
 static bool looks_encoded(const struct draft *draft)
 {
     bool is_text = false, ignored = false;
@@ -229,7 +230,7 @@ static struct error *finish(struct reader *reader, struct draft *draft)
     return add_record(reader, draft, reader->encoding == RECORD_BASE64 && !draft->names_base64);
 }
 
-/* ---- The output of get ---- */
+/* ---- Detecting the encoding in the output of `get -w json` ---- */
 
 static enum record_encoding detect_encoding(const struct reader *reader)
 {
@@ -303,7 +304,7 @@ static bool is_token(struct bytes token, char sign)
     return token.size == 1 && token.data[0] == (uint8_t)sign;
 }
 
-/* Returns false if the string is not valid Unicode. */
+/* Converts a JSON string token to its unescaped text. Returns false if the string is not valid Unicode. */
 static bool unquote(struct bytes token, struct arena *arena, struct bytes *text)
 {
     *text = bytes_of(token.data + 1, token.size - 2);
@@ -498,7 +499,7 @@ static const char *store_yaml_field(struct reader *reader, struct draft *draft, 
     return store_field(draft, bytes_from_string(name), value, reader->arena);
 }
 
-/* Reads the fields up to the end of the mapping. */
+/* Reads one record: the fields up to the end of the current YAML mapping. */
 static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, size_t line)
 {
     struct draft draft = {.line = line};
@@ -579,7 +580,8 @@ static struct error *read_yaml(struct reader *reader)
     if (yaml_parser_initialize(&parser) != 1) return error_new(ERROR_OTHER, "out of memory");
     yaml_parser_set_input_string(&parser, reader->text.data, reader->text.size);
     struct error *error = read_events(reader, &parser);
-    /* Where the first lines end, a record may only seem to be wrong because it is cut. */
+    /* If only the file's first lines are being checked, ignore an error at their end: the record there may
+     * just be cut off. */
     bool may_be_cut = reader->is_start && parser.mark.line + 1 >= last_line(reader) &&
                       (reader->has_sequence || parser.error != YAML_NO_ERROR);
     yaml_parser_delete(&parser);

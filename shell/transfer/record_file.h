@@ -17,11 +17,12 @@ enum record_encoding { RECORD_DETECT, RECORD_TEXT, RECORD_BASE64 };
 struct record_file {
     struct records records; /* sorted by key; the last record of a duplicate key wins */
     size_t overridden;      /* how many duplicates were dropped */
-    bool is_from_get;       /* the file is output of get, which has no lease TTLs */
-    bool is_partial;        /* get --limit has left out keys */
+    bool is_from_get; /* the file is the output of `get -w json`, which has no lease TTLs */
+    bool is_partial; /* the file is the output of a `get --limit` that left out keys */
 };
 
-/* Reads and parses a file; "-" is standard input. The text and the records share the limit of shell/base/whole_file.h. */
+/* Reads and parses a file; "-" is standard input. The file's text and the parsed records together must fit in
+ * the memory limit of shell/base/whole_file.h. */
 struct error *record_file_read(const char *path, enum record_encoding encoding, struct arena *arena,
                                struct record_file *file) __attribute__((warn_unused_result));
 /* Parses UTF-8 text, from which the records may borrow. `name` appears in errors. */

@@ -20,10 +20,10 @@ struct journal_change {
 struct entry {
     struct arena *arena; /* holds the entry and its records */
     const char *name;
-    const char *no_undo_reason; /* why it cannot be undone, or NULL */
+    const char *no_undo_reason; /* why the command cannot be undone, or NULL */
     bool is_partial;            /* the command also destroyed something that undo cannot bring back */
     uint64_t cluster;
-    const char *context;            /* the session's named context, or "" */
+    const char *context; /* the name of the context (saved cluster settings) that the command ran in, or "" */
     struct journal_change *changes; /* sorted by key */
     size_t count;
     TAILQ_ENTRY(entry) link;
@@ -139,9 +139,9 @@ void undo_journal_add_plan(struct undo_journal *journal, const struct plan *plan
     store_entry(journal, entry, error);
 }
 
-/* ---- Calls ---- */
+/* ---- Recording the writes of RPCs ---- */
 
-/* The writes of one revision. */
+/* Collects the keys that one put, delete or transaction wrote, all at the same revision. */
 struct writes {
     struct entry *entry;
     struct bulk_client bulk;

@@ -16,10 +16,10 @@ void undo_journal_begin(struct shell *shell);
 void undo_journal_end(struct shell *shell);
 /* Drops all entries. */
 void undo_journal_forget(struct undo_journal *journal);
-/* Names the command that runs next. The text is copied. */
+/* Sets the command text that labels the next entry. Call it before the command runs. The text is copied. */
 void undo_journal_name(struct undo_journal *journal, const char *command);
-/* Whether the most recent command made changes, and undo restores what was before them. That is not so after a lease
- * was revoked: its keys would come back without it, and never expire. */
+/* Whether the most recent command made changes that undo can fully reverse. That is not so if it revoked a
+ * lease: the keys would come back without the lease, and never expire. */
 bool undo_journal_has_last_command(const struct undo_journal *journal);
 
 /* Records the changes of a plan that were applied. `cluster` is the cluster's id, or 0 if unknown. */

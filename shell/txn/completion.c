@@ -35,7 +35,8 @@ static bool is_quote(struct bytes text, size_t at)
     return at < text.size && (text.data[at] == '"' || text.data[at] == '\'');
 }
 
-/* The end of the word at `at`; SIZE_MAX if its quote is open. */
+/* Returns the offset after the word that starts at `at`, or SIZE_MAX if its quote is not closed. An unquoted
+ * word ends at any character in `ends`. */
 static size_t word_end(struct bytes text, size_t at, const char *ends)
 {
     if (!is_quote(text, at)) return skip(text, at, ends, false);
@@ -73,7 +74,7 @@ static void want_lease(struct txn_completion *completion, size_t start)
     completion->wants = WANTS_LEASE;
 }
 
-/* ---- What is being typed ---- */
+/* ---- Finding out what kind of word is at the cursor ---- */
 
 /* Prepares to complete a comparison's value. It finds the key by parsing the line with a dummy value. */
 static void want_compared_value(struct txn_completion *completion, size_t start)
@@ -180,7 +181,7 @@ void txn_completion_free(struct txn_completion *completion)
     if (completion != NULL) arena_free(completion->arena);
 }
 
-/* ---- Reading ---- */
+/* ---- Reading candidates from the cluster ---- */
 
 bool txn_completion_wants(struct txn_completion *completion, const struct access *access,
                           struct txn_read *read)
@@ -223,7 +224,7 @@ void txn_completion_handle_response(struct txn_completion *completion, const Pro
         store_record(completion, (const void *)response);
 }
 
-/* ---- The result ---- */
+/* ---- Writing the completed text ---- */
 
 /* Writes the key's current value, or the number that the comparison tests. Returns NULL, or why it cannot. */
 static const char *write_value(const struct txn_completion *completion, struct buf *out)
@@ -270,7 +271,8 @@ static const char *write_name(const struct txn_completion *completion, struct bu
     return completion->found.count == 0 ? "" : NULL;
 }
 
-/* Like write_key. A whole id is followed by what closes it. */
+/* Writes the lease id, completed as far as all candidates agree. A complete id is followed by its closing
+ * quote or, in an operation, by a space. Returns NULL, or why it cannot complete. */
 static const char *write_lease(const struct txn_completion *completion, struct buf *out)
 {
     if (completion->has_failed) return "the leases could not be read";

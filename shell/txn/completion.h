@@ -17,7 +17,8 @@
 struct access;
 struct txn_completion;
 
-/* `before` is the line up to the cursor, and is copied. */
+/* Starts a completion for a line in the transaction's section `part`. `before` is the line up to the cursor,
+ * and is copied. */
 struct txn_completion *txn_completion_new(enum line_part_name part, struct bytes before)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Accepts NULL. */

@@ -14,7 +14,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* ---- One line ---- */
+/* ---- Parsing one line ---- */
 
 static void line_deinit(struct txn_line *line)
 {
@@ -111,12 +111,13 @@ static bool have_same_words(const struct txn_line *a, const struct txn_line *b)
     return true;
 }
 
-/* Returns false, and leaves the line as it is, unless etcd accepts it whole. */
+/* Parses the line as the original etcdctl does, and adds a warning if the shell would read it differently.
+ * Returns false, and leaves the line unchanged, unless etcd's grammar accepts all of it. */
 static bool parse_as_etcd(const struct txn_draft *draft, struct txn_line *line, enum line_part_name part)
 {
     struct txn_line as_etcd = *line, as_shell = *line;
     if (bytes_contains_byte(line->text, '\n') || !make_request(&as_etcd, part, line->text)) return false;
-    if (as_etcd.key.size == 0) return false; /* the member would refuse it */
+    if (as_etcd.key.size == 0) return false; /* the server would refuse an empty key */
 
     parse_as_shell(draft, &as_shell, part);
     *line = as_etcd;
@@ -136,7 +137,7 @@ static void parse(const struct txn_draft *draft, struct txn_line *line, enum lin
     parse_as_shell(draft, line, part);
 }
 
-/* ---- The lists ---- */
+/* ---- Adding, changing and removing lines ---- */
 
 void txn_draft_clear(struct txn_draft *draft)
 {
@@ -201,7 +202,7 @@ void txn_draft_remove(struct txn_draft *draft, struct txn_place place)
     memmove(line, line + 1, (--draft->counts[place.part] - place.line) * sizeof(*line));
 }
 
-/* ---- Mistakes ---- */
+/* ---- Checking for duplicate keys and other mistakes ---- */
 
 static bool first_lines_clash(const struct txn_line *lines, size_t count, Etcdserverpb__RequestOp **room)
 {
@@ -255,7 +256,7 @@ bool txn_draft_find_mistake(const struct txn_draft *draft, struct txn_place *pla
     return false;
 }
 
-/* ---- Other forms ---- */
+/* ---- Converting to and from the txn command's syntax ---- */
 
 void txn_draft_add_parts(struct txn_draft *draft, const struct line_part *parts)
 {

@@ -136,7 +136,8 @@ void txn_editor_add_history(struct txn_editor *editor, struct bytes text)
     if (is_transaction(text)) words_add(&editor->history, editor->arena, text);
 }
 
-/* A lone word that begins no valid line is not worth recalling, and may be a password typed at the wrong prompt. */
+/* Whether a line belongs in the history. A lone word that begins no valid line is not worth recalling, and
+ * may be a password typed at the wrong prompt. */
 static bool is_worth_keeping(const struct txn_line *line)
 {
     struct bytes text = bytes_trim(line->text, WHITE_SPACE);
@@ -158,13 +159,15 @@ void txn_editor_write_entry(struct txn_editor *editor, bool opens_editor, const 
         txn_draft_write_statement(draft, out);
         return;
     }
-    /* Blank lines could not separate the parts, because readline drops them when it reads the history's file. */
+    /* Separate the parts with headings instead of blank lines, which readline drops when it reads the history
+     * file. */
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
         if (part > LINE_IF && draft->counts[part] > 0) buf_printf(out, "%s\n", txn_paste_headings[part]);
         for (size_t i = 0; i < draft->counts[part]; i++) {
             const struct txn_line *line = &draft->lines[part][i];
             if (!is_worth_keeping(line)) continue;
-            /* The shell may recall the entry, and must read the same words. */
+            /* Rewrite a one-shot command's line in the shell's syntax, because the shell may recall the entry
+             * and must parse the same words. */
             if (draft->is_one_shot && line->words.count > 0)
                 txn_text_item(out, part, &line->words, NULL);
             else
@@ -314,8 +317,9 @@ static void split_joined_lines(struct txn_editor *editor)
     move_cursor(editor, below(editor));
 }
 
-/* For etcd, `put k {` is a whole line, so a one-shot command takes it. Only the next line can show that JSON began there:
- * it is no request, but goes on with the value. */
+/* Joins the current line to the one above if it continues a JSON value that began there. In etcd's grammar
+ * `put k {` is a complete line, so a one-shot command has accepted it. Only the next line reveals the JSON,
+ * by being invalid alone but fitting as the rest of the value. */
 static void join_continued_lines(struct txn_editor *editor)
 {
     const struct txn_line *line = line_here(editor);
@@ -351,7 +355,8 @@ bool txn_editor_finish(struct txn_editor *editor)
     return false;
 }
 
-/* A user who keeps pressing Enter has not noticed the open quote, and is led back to it. */
+/* Handles Enter inside an open quote or JSON value by adding a newline. A user who keeps pressing Enter has
+ * not noticed the open quote, so the third Enter removes the added newlines and shows the error. */
 static void continue_line(struct txn_editor *editor, bool more_follows)
 {
     bool is_stuck = !more_follows && bytes_ends_with(buf_bytes(&editor->line), BYTES_LITERAL("\n\n"));
@@ -407,7 +412,7 @@ void txn_editor_down(struct txn_editor *editor)
 
 /* ---- Pasting ---- */
 
-/* Replaces the cursor's line with the items, and leaves the cursor behind them. */
+/* Replaces the cursor's line with the pasted comparisons and operations, and leaves the cursor after them. */
 static void insert_items(struct txn_editor *editor, const struct txn_paste *paste)
 {
     const struct txn_place start = editor->at;

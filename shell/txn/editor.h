@@ -1,11 +1,12 @@
 /* editor: the interactive transaction editor, used in `etcdctl txn -i`, in the shell and in etcdtop.
  *
- * Each part of the draft is followed by an empty line, and the last part by the final prompt, from which the
- * transaction is sent. As in etcd, Enter on the empty line goes on to the next part.
+ * Each part of the draft (if, then, else) is followed by an empty line, and the last part by the final
+ * prompt, from which the transaction is sent. As in etcd, Enter on the empty line goes on to the next part.
  *
- * A frontend edits the line under the cursor with its own line editor. It passes the text to txn_editor_type, calls a
- * function for any other key, and then takes `line` and `cursor` back. It shows txn_layout (layout.h), and reads from
- * the cluster what the editor asks for. There is no I/O here. */
+ * A frontend edits the line under the cursor with its own line editor, and passes the text to
+ * txn_editor_type. For Enter, Tab and the like it calls the matching function below, and then copies `line`
+ * and `cursor` back into its line editor. The frontend also draws the txn_layout (layout.h), and sends the
+ * reads that the editor asks for to the cluster. There is no I/O here. */
 #ifndef SHELL_TXN_EDITOR_H
 #define SHELL_TXN_EDITOR_H
 
@@ -19,7 +20,7 @@ struct txn_completion;
 struct txn_editor {
     struct txn_draft draft;
     struct value_options values;
-    struct txn_place at;         /* the cursor's line; LINE_PARTS: the final prompt */
+    struct txn_place at; /* the cursor's line; `part` is LINE_PARTS at the final prompt */
     enum line_part_name reached; /* the furthest part that the cursor has been in */
     struct buf line;             /* the text of the cursor's line */
     size_t cursor;               /* a byte offset in `line` */
@@ -74,8 +75,8 @@ void txn_editor_down(struct txn_editor *editor);
 /* Saves the draft in the history, and loads an older (step < 0) or newer entry. */
 void txn_editor_recall(struct txn_editor *editor, int step);
 void txn_editor_complete(struct txn_editor *editor);
-/* Pastes lines at the cursor, without reaching the final prompt. They may be `txn if ... end`, or in etcd's form
- * (paste.h). It accepts all of the text, or none. */
+/* Pastes text at the cursor, which never moves on to the final prompt. The text may be `txn if ... end`, or
+ * lines in etcd's form (paste.h). Either all of the text is inserted, or none. */
 void txn_editor_paste(struct txn_editor *editor, struct bytes text);
 
 /* ---- The history. Entries are shell commands, and a draft is saved before it is replaced ---- */

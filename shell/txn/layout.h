@@ -19,7 +19,9 @@ struct txn_layout {
     size_t columns;
     size_t indent; /* columns before each comparison or operation */
     bool is_ascii;
-    bool is_sent; /* show only the lines: what the keys hold now says nothing about the result */
+    /* the transaction has been sent, so omit the previews: the keys' current state says nothing about the
+     * result */
+    bool is_sent;
     const char *const *headings; /* a heading for each of the three parts */
 
     struct txn_row *rows;
@@ -30,7 +32,7 @@ struct txn_layout {
 
 /* Frees the rows. The layout can be filled again. */
 void txn_layout_clear(struct txn_layout *layout);
-/* Adds the parts that the cursor has reached or that have lines. */
+/* Adds rows for each part of the draft (if, then, else) that has lines or that the cursor has reached. */
 void txn_layout_add_draft(struct txn_layout *layout, struct txn_editor *editor);
 /* Adds the frontend's own text, wrapped at spaces. Puts the cursor at offset `cursor`, unless that is SIZE_MAX. */
 void txn_layout_add(struct txn_layout *layout, const struct coloured *text, size_t cursor);

@@ -8,7 +8,7 @@ bool txn_paste_is_command(const struct words *words)
     bool has_txn = false;
     for (size_t i = 0; i < words->count; i++) {
         if (bytes_starts_with(words->items[i], BYTES_LITERAL("--endpoints=$")))
-            continue; /* as in etcd's manual */
+            continue; /* accept --endpoints=$VARIABLE, which the examples in etcd's manual use */
         if (!word_is_listed("$ ETCDCTL_API=3 etcdctl ./etcdctl txn -i --interactive --edit", words->items[i],
                             false))
             return false;
@@ -61,10 +61,12 @@ struct reading {
     struct arena *arena;
     enum line_part_name first;
     enum line_form form;
-    size_t count; /* of items */
+    size_t count; /* the comparisons and operations seen so far */
     bool has_prompt[LINE_PARTS + 1], has_result;
     enum txn_line_kind previous;
-    bool is_in_doubt; /* a paragraph had no items, so it may or may not stand for a part */
+    /* a blank line followed a comment or prompt in an empty `then` part, so it is unclear whether that part
+     * has ended */
+    bool is_in_doubt;
 };
 
 static bool begins_with_comparison(struct bytes line)
@@ -73,7 +75,8 @@ static bool begins_with_comparison(struct bytes line)
     return bytes_starts_with(bytes_skip(line, line_name_size(line)), BYTES_LITERAL("("));
 }
 
-/* Moves *line on to all lines of the item. Returns why it has no place, or NULL. */
+/* Adds the comparison or operation at the start of `text` to the current part, and extends *line to cover all
+ * its lines. Returns NULL, or why it belongs to no part. */
 static const char *parse_item(struct reading *reading, struct bytes text, struct bytes *line)
 {
     struct txn_paste *paste = &reading->paste;

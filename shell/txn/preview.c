@@ -95,7 +95,7 @@ void txn_preview_line(struct coloured *out, const struct txn_line *line, const s
         note_value(out, deletes(line) ? "1 key, was" : "is", keys->record, values);
 }
 
-/* ---- Cautions ---- */
+/* ---- Warnings about lines that will fail or may surprise ---- */
 
 static const char *denial_of(const struct txn_draft *draft, const struct txn_line *line, struct arena *arena)
 {
@@ -159,7 +159,7 @@ const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place 
                : NULL;
 }
 
-/* ---- The summary ---- */
+/* ---- The summary of the whole transaction ---- */
 
 static const char *when_part_runs(const struct txn_draft *draft, enum line_part_name part)
 {
@@ -219,7 +219,7 @@ static void note_deletions(struct coloured *out, const struct txn_draft *draft, 
     }
     if (is_known && count == 0) return;
     const char *when = when_part_runs(draft, part);
-    if (is_known) /* ranges may overlap */
+    if (is_known) /* say "up to" if several deletions may overlap */
         coloured_printf(out, COLOUR_DANGER, "It deletes %s%lld key%s%s. ",
                         lines > 1 && ranges > 0 ? "up to " : "", (long long)count, plural(count), when);
     else

@@ -9,8 +9,9 @@
 /* Writes the note beside a line, such as "✔ holds now" or "37 keys". Writes nothing until its keys have been read. */
 void txn_preview_line(struct coloured *out, const struct txn_line *line, const struct value_options *values,
                       bool is_ascii);
-/* Returns why the server would refuse the line, or would do something else than the line and its note suggest. NULL if
- * there is no such reason. It never keeps a transaction from being sent, since the server decides. */
+/* Returns a warning if the server would refuse the line, or would not do what the line and its preview note
+ * suggest; otherwise NULL. The warning never keeps a transaction from being sent, since the server
+ * decides. */
 const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place place, struct arena *arena);
 /* Summarises the transaction, as in "The comparisons hold now. It deletes 37 keys on success." */
 void txn_preview_draft(struct coloured *out, const struct txn_draft *draft);

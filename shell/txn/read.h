@@ -9,7 +9,8 @@
 struct txn_read {
     enum api_method_id method;
     union {
-        ProtobufCMessage message; /* whichever of the following `method` takes */
+        /* the common header of the requests below; `method` says which one is set */
+        ProtobufCMessage message;
         Etcdserverpb__RangeRequest range;
         Etcdserverpb__LeaseTimeToLiveRequest lease;
         Etcdserverpb__LeaseLeasesRequest leases;

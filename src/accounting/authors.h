@@ -15,10 +15,11 @@ struct authors *authors_new(void) __attribute__((returns_nonnull, warn_unused_re
 /* Accepts NULL. */
 void authors_free(struct authors *authors);
 
-/* Records the author of a revision, and takes a reference to it. A NULL caller means that a lease expired. Revisions
- * must increase, and may have gaps. */
+/* Records `caller` as the author of a revision, and takes a reference to the caller. A NULL caller means that
+ * a lease expired. Revisions must increase, and may have gaps. */
 void authors_add(struct authors *authors, int64_t revision, struct caller *caller);
-/* Records a write that came through another member. The raft log tells only its user. */
+/* Records the author of a write that came through another member. Only the user name is known, from the raft
+ * log. */
 void authors_add_user(struct authors *authors, int64_t revision, struct bytes user);
 
 /* Answers an Authors request. The response header is left to the caller. */

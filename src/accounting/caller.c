@@ -45,7 +45,8 @@ void caller_unref(struct caller *caller)
     if (caller != NULL && --caller->references == 0) free(caller);
 }
 
-/* FNV-1a, folded to 48 bits. All members and releases must agree on it. */
+/* Hashes with FNV-1a, folded to 48 bits. Do not change the hash: all members and releases must compute the
+ * same id. */
 void caller_id(const struct caller *caller, char id[CALLER_ID_SIZE])
 {
     uint64_t hash = UINT64_C(0xcbf29ce484222325);

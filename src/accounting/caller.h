@@ -17,8 +17,8 @@ enum {
 
 struct caller_names {
     struct bytes user, certificate, agent;
-    struct bytes host;    /* "10.0.0.7" */
-    struct bytes address; /* "10.0.0.7:51234" */
+    struct bytes host; /* the IP address, such as "10.0.0.7" */
+    struct bytes address; /* the host with the port, such as "10.0.0.7:51234" */
 };
 
 struct caller {
@@ -57,7 +57,8 @@ void caller_unref(struct caller *caller);
 void caller_id(const struct caller *caller, char id[CALLER_ID_SIZE]);
 Cetcdpb__Caller *caller_to_message(const struct caller *caller, struct arena *arena)
     __attribute__((returns_nonnull));
-/* Escapes arbitrary bytes like Go's %q, without the quotes. proto/clients.proto promises printable strings. */
+/* Escapes arbitrary bytes like Go's %q, without the quotes, because proto/clients.proto promises printable
+ * strings. */
 char *caller_printable(struct bytes text, struct arena *arena) __attribute__((returns_nonnull));
 
 #endif

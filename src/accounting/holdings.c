@@ -9,12 +9,12 @@
 
 enum { SLOTS = 64 * 1024, SIZE_BITS = 27, SHIFT_MAX = 31, GRAIN_LEAST = 64 };
 
-/* An element of a hash table with linear probing. Keys with the same hash are taken for one. */
+/* One live key, in a hash table with linear probing. Keys with the same hash are treated as the same key. */
 struct slot {
-    struct holding *holding; /* NULL: free */
+    struct holding *holding; /* the holding that the key counts in; NULL if the slot is free */
     uint32_t hash;
     uint32_t size : SIZE_BITS;
-    uint32_t shift : 5; /* it stands for 2^shift keys */
+    uint32_t shift : 5; /* the sampling weight: this slot counts as 2^shift keys */
 };
 
 struct holdings {
@@ -24,7 +24,7 @@ struct holdings {
     struct slot slots[SLOTS];
 };
 
-/* ---- holdings ---- */
+/* ---- finding, creating and dropping holdings ---- */
 
 static struct holding *holding_of(struct holdings *holdings, struct holder *holder, struct kind kind)
 {
@@ -47,7 +47,7 @@ static struct holding *holding_of(struct holdings *holdings, struct holder *hold
     return holding;
 }
 
-/* Takes the holding from its holder, and frees it unless slots refer to it. */
+/* Detaches the holding from its holder, and frees it unless slots refer to it. */
 static void drop(struct holdings *holdings, struct holding *holding)
 {
     if (holding->holder != NULL) {
@@ -70,7 +70,7 @@ struct gauges holdings_sum(const struct holder *holder, struct bytes prefix)
     return sum;
 }
 
-/* ---- history ---- */
+/* ---- history: bytes of replaced versions, in spans of revisions ---- */
 
 static void remove_span(struct holding *holding, size_t at)
 {
@@ -111,7 +111,7 @@ void holdings_compact(struct holdings *holdings, int64_t revision)
     }
 }
 
-/* ---- slots ---- */
+/* ---- slots: the sampled hash table of live keys ---- */
 
 static uint32_t hash_of(struct bytes key)
 {
@@ -131,7 +131,7 @@ static struct slot *find(struct holdings *holdings, uint32_t hash)
     return &holdings->slots[at];
 }
 
-/* Adds the slot to its holding's gauges or, with a `sign` of -1, takes it off. */
+/* Adds the slot's keys and bytes to its holding's gauges, or subtracts them if `sign` is -1. */
 static void count_slot(const struct slot *slot, int sign)
 {
     uint64_t keys = (uint64_t)sign << slot->shift;
@@ -139,7 +139,8 @@ static void count_slot(const struct slot *slot, int sign)
     slot->holding->meter.now.of[LOAD_LIVE_BYTES] += keys * slot->size;
 }
 
-/* Later slots move up into the gap, so that no search ends early (Knuth's algorithm 6.4 R). */
+/* Removes the slot from the table. Later slots move up into the gap, so that no search ends early (Knuth's
+ * algorithm 6.4 R). */
 static void free_slot(struct holdings *holdings, struct slot *slot)
 {
     struct slot *slots = holdings->slots;
@@ -157,7 +158,8 @@ static void free_slot(struct holdings *holdings, struct slot *slot)
     slots[gap].holding = NULL;
 }
 
-/* Lowers the slot's chance to what its holding's grain allows. Returns whether it is still in the sample. */
+/* Resamples the slot at the rate that its holding's `grain` now requires, and raises its weight to match.
+ * Returns whether the slot stays in the sample. */
 static bool survives(struct holdings *holdings, struct slot *slot)
 {
     int wanted = MIN(SHIFT_MAX, __builtin_clzll(slot->size | 1) - __builtin_clzll(slot->holding->grain | 1));
@@ -168,7 +170,8 @@ static bool survives(struct holdings *holdings, struct slot *slot)
     return is_drawn;
 }
 
-/* It also frees the slots that a coarser grain leaves out. */
+/* Besides the slots of forgotten holders, this frees those that drop out of the sample after `grain` has
+ * grown. */
 void holdings_sweep(struct holdings *holdings)
 {
     for (struct slot *slot = holdings->slots; slot < holdings->slots + SLOTS; slot++) {

@@ -6,8 +6,8 @@
  * it is compacted. Its size is that of the stored KeyValue.
  *
  * There are slots for HOLDINGS_KEYS_MAX keys. When they run out, the holdings with the most keys keep only a random
- * sample, in which a key that is kept with a chance of 1/n counts n times. Large keys have the better chance. So small
- * holdings stay exact, large ones are a few percent off, and each returns to zero with its last key.
+ * sample, in which a key that is kept with probability 1/n counts n times. Larger keys are more likely to be kept. So
+ * small holdings stay exact, large ones are a few percent off, and each returns to zero with its last key.
  *
  * No clock, no I/O; one thread at a time. */
 #ifndef ACCOUNTING_HOLDINGS_H
@@ -24,12 +24,13 @@ struct holding {
     struct meter meter; /* has the gauges of live bytes, keys and history */
 
     /* The rest is private. */
-    struct holder *holder; /* NULL: it was forgotten, and only slots refer to this holding */
+    /* the owning client; NULL after holdings_forget, when only slots still refer to this holding */
+    struct holder *holder;
     size_t slot_count;
-    uint64_t grain; /* a key of this size or more is sure to get a slot */
+    uint64_t grain; /* the sampling threshold in bytes: a key of at least this size always gets a slot */
     size_t span_count;
     struct history_span {
-        int64_t since; /* the revision that replaced the first of its versions */
+        int64_t since; /* the revision at which the first version in this span became history */
         uint64_t bytes;
     } spans[HOLDING_SPANS];
     LIST_ENTRY(holding) link;
@@ -37,9 +38,10 @@ struct holding {
     uint8_t name[];
 };
 
-/* Zero-initialised means empty. It must not move. */
+/* The holdings of one client. Zero-initialised means empty. The struct must not move, because its holdings
+ * point to it. */
 struct holder {
-    struct holding *holdings; /* a table by prefix */
+    struct holding *holdings; /* a hash table, keyed by prefix */
     struct holding *latest;
 };
 
@@ -49,15 +51,17 @@ void holdings_free(struct holdings *holdings);
 void holdings_clear(struct holdings *holdings);
 /* Empties one holder. Its keys then count for nobody. */
 void holdings_forget(struct holdings *holdings, struct holder *holder);
-/* Frees what forgotten holders have left behind. It visits all slots. */
+/* Frees the slots and holdings that holdings_forget has left behind. This scans all slots. */
 void holdings_sweep(struct holdings *holdings);
 
 /* Turns the key's live version into history. Call it for every overwrite and deletion, whoever has made it. */
 void holdings_replace(struct holdings *holdings, struct bytes key, int64_t revision);
-/* Adds a live version. Returns its holding, which has a shorter prefix if there are too many. */
+/* Counts a new live version of `key` for the holder. Returns the holding that it counts in, which has a
+ * shorter prefix if there are already too many holdings. */
 struct holding *holdings_add(struct holdings *holdings, struct holder *holder, struct bytes key, size_t size)
     __attribute__((returns_nonnull));
-/* Takes off the history up to the revision, and up to an eighth of a holding's history beyond it. */
+/* Subtracts the history that a compaction up to `revision` removes. History is tracked in coarse spans, so up
+ * to an eighth of a holding's history beyond that revision may be subtracted too. */
 void holdings_compact(struct holdings *holdings, int64_t revision);
 /* Sums the gauges of the holdings that lie under the prefix. */
 struct gauges holdings_sum(const struct holder *holder, struct bytes prefix);

@@ -36,7 +36,8 @@ static void parse_network(struct kill_target *target, const char *text, struct a
     char *slash = strchr(host, '/'), *bracket = strchr(host, ']'), *colon = strchr(host, ':');
     const char *port = "";
 
-    if (slash != NULL && slash[1] == '\0') *slash = '\0'; /* drop only a final slash: 10.0.0.0/8 is no host */
+    /* drop only a final slash, so that 10.0.0.0/8 is not read as a host */
+    if (slash != NULL && slash[1] == '\0') *slash = '\0';
     if (*host == '[' && bracket != NULL) {
         *bracket = '\0';
         host++;

@@ -13,7 +13,9 @@
 
 struct kill_target {
     const char *text;          /* the argument without surrounding blanks */
-    struct bytes addresses[2]; /* normalised like caller_names; only localhost has a second one */
+    /* the addresses to match, in the form that caller_names uses; only localhost has two, for IPv4 and
+     * IPv6 */
+    struct bytes addresses[2];
 };
 
 /* Parses what the user typed. The result is allocated in `arena`. */

@@ -1,4 +1,4 @@
-/* ledger: what each client of a member costs.
+/* ledger: accounts for the load that each client puts on a member.
  *
  *     client ─┬─ connections      A client is all connections with the same user, certificate, host and agent.
  *             ├─ request kinds    A connection belongs to the client of its latest request.
@@ -7,9 +7,9 @@
  *             └─ leases
  *
  * Counting a request allocates and hashes nothing, as long as the connection's caller and kind of request stay the
- * same. Memory is bounded, apart from a fixed amount for each open connection and stream. Of the clients that have
- * left, the lighter half is merged into "others" whenever there are LEDGER_ABSENT_MAX, so sums stay exact. Only their
- * stored keys then count for nobody.
+ * same. Memory is bounded, apart from a fixed amount for each open connection and stream. When LEDGER_ABSENT_MAX
+ * clients have disconnected, the half of them with the least load is merged into the pseudo-client "others", so sums
+ * stay exact. Only the keys that these clients stored are no longer attributed to anybody.
  *
  * The ledger reads no clock. Only the node's thread may use it.
  */
@@ -33,7 +33,8 @@ struct watch_stream;
 struct ledger *ledger_new(uint64_t member_id) __attribute__((returns_nonnull, warn_unused_result));
 /* Close all streams and connections first. Accepts NULL. */
 void ledger_free(struct ledger *ledger);
-/* Sets the time for the calls that follow, in nanoseconds. An earlier one is ignored. */
+/* Sets the ledger's current time, in nanoseconds, for the calls that follow. A time in the past is
+ * ignored. */
 void ledger_advance(struct ledger *ledger, int64_t now);
 
 /* ---- connections ---- */
@@ -55,19 +56,22 @@ void ledger_charge(struct ledger_connection *connection, enum cost_measure measu
 
 /* ---- stored keys ---- */
 
-/* Counts the changes of an applied entry. `author` is NULL unless a client of this member has made them. */
+/* Attributes the key changes of an applied entry to their writer. `author` is NULL unless a client of this
+ * member has made them. */
 void ledger_changed(struct ledger *ledger, const struct caller *author, const struct mvcc_change *changes,
                     size_t count);
 void ledger_compacted(struct ledger *ledger, int64_t revision);
-/* Forgets who has stored what. Call it when changes were missed. */
+/* Forgets which client has stored which keys. Call it when ledger_changed has missed some changes. */
 void ledger_forget_keys(struct ledger *ledger);
 
-/* The live keys whose newest version clients have written through this member, and the leases that it granted them. */
+/* What some clients currently hold: the live keys that they last wrote through this member, and the leases
+ * that this member granted them. */
 struct ledger_held {
     uint64_t bytes, keys, leases;
 };
-/* Sums the clients that match, also those that have left. It visits every client. `prefix` may be empty; keys are known
- * only by the prefix of their kind (request_kinds.h), so a longer one finds none. */
+/* Sums what the clients accepted by `matches` hold, including disconnected clients. It visits every client.
+ * Only keys under `prefix` count, which may be empty. Keys are tracked only by the short prefixes of
+ * request_kinds.h, so a longer `prefix` finds none. */
 struct ledger_held ledger_held(const struct ledger *ledger,
                                bool (*matches)(void *context, const struct caller *caller), void *context,
                                struct bytes prefix);
@@ -88,7 +92,8 @@ struct ledger_stream *ledger_stream_open(struct ledger *ledger, struct ledger_co
                                          const struct watch_stream *watches)
     __attribute__((returns_nonnull, warn_unused_result));
 void ledger_stream_close(struct ledger *ledger, struct ledger_stream *stream);
-/* Records a new watcher. The bytes that a stream sends count under the common prefix of all its watchers so far. */
+/* Records a new watcher on the stream. The bytes that a stream sends are attributed to the common prefix of
+ * all its watchers so far. */
 void ledger_stream_watches(struct ledger *ledger, struct ledger_stream *stream, const struct kind *kind);
 void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, size_t bytes);
 /* Counts an error for a watcher that failed after it was created. */

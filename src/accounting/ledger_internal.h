@@ -1,4 +1,5 @@
-/* The structs of the ledger, shared by ledger.c, which counts, and ledger_list.c, which answers questions. */
+/* The structs of the ledger, shared by ledger.c, which counts load, and ledger_list.c, which answers
+ * queries. */
 #ifndef ACCOUNTING_LEDGER_INTERNAL_H
 #define ACCOUNTING_LEDGER_INTERNAL_H
 
@@ -22,14 +23,16 @@ struct ledger_client {
     LIST_HEAD(, ledger_stream) streams;
     LIST_HEAD(, ledger_lease) leases;
     size_t connection_count, lease_count;
-    size_t holders;    /* open connections and streams; 0: the client has left */
+    size_t holders; /* the number of open connections and streams; 0 once the client has disconnected */
     UT_hash_handle hh; /* keyed by caller->client */
 };
 
 struct ledger_connection {
     struct ledger_client *client;
     struct caller *caller;
-    struct kind_row *row; /* caches the last request's row, while `generation` is current; may be NULL */
+    /* the row of the last request's kind, or NULL; valid while `generation` equals
+     * client->kinds.generation */
+    struct kind_row *row;
     uint64_t generation;
     struct meter meter;
     int64_t opened_at;
@@ -42,7 +45,8 @@ struct ledger_connection {
  * thousand streams. */
 struct ledger_stream {
     uint64_t unmetered;                       /* bytes sent, but not yet added to the meters */
-    LIST_ENTRY(ledger_stream) unmetered_link; /* in ledger.unmetered while there are such bytes */
+    /* links the stream into ledger.unmetered while it has unmetered bytes */
+    LIST_ENTRY(ledger_stream) unmetered_link;
     struct ledger_client *client;
     struct ledger_connection *connection;
     const struct watch_stream *watches;
@@ -54,13 +58,14 @@ struct ledger_stream {
 struct ledger {
     uint64_t member_id;
     int64_t now, second;
-    struct ledger_client *clients; /* the first one is `others` */
+    struct ledger_client *clients; /* a hash table of all clients, whose first entry is `others` */
     struct ledger_client *others;
     size_t absent_count, row_count;
     uint64_t forgotten, searches;
     struct ledger_lease *leases;
     struct holdings *holdings;
-    struct ledger_client *latest_writer; /* saves a lookup; may be NULL */
+    /* the client that wrote last, cached to save a lookup; may be NULL */
+    struct ledger_client *latest_writer;
     LIST_HEAD(, ledger_stream) unmetered;
 };
 

@@ -20,7 +20,7 @@ enum {
     ROWS_OF_SUM = 32768,
 };
 
-/* ---- gauges ---- */
+/* ---- reading the gauges of watchers and leases ---- */
 
 static void clear_gauges(struct ledger_client *client)
 {
@@ -63,7 +63,7 @@ size_t ledger_slow_streams(const struct ledger *ledger)
     return count;
 }
 
-/* ---- one client ---- */
+/* ---- building the message for one client ---- */
 
 struct listing {
     const struct ledger *ledger;
@@ -219,7 +219,7 @@ void ledger_list_grantees(const struct ledger *ledger, const int64_t *leases, si
     }
 }
 
-/* ---- all clients ---- */
+/* ---- building the ClientList response ---- */
 
 static void list_clients(struct listing *listing, Cetcdpb__ClientListResponse *response)
 {
@@ -277,7 +277,7 @@ void ledger_list(struct ledger *ledger, const Cetcdpb__ClientListRequest *reques
     response->clients_forgotten = ledger->forgotten;
 }
 
-/* ---- searching ---- */
+/* ---- finding the connections for `client kill` ---- */
 
 Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
                               void (*visit)(void *context, void *owner), void *context, struct arena *arena)
@@ -295,7 +295,8 @@ Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
         LIST_FOREACH (connection, &client->connections, link)
             if (is_meant || kill_target_matches(&wanted, connection->caller->names.address))
                 connection->matched_in = ledger->searches;
-        LIST_FOREACH (stream, &client->streams, link) /* their connections may now belong to another client */
+        /* a stream's connection may since have moved to another client */
+        LIST_FOREACH (stream, &client->streams, link)
             if (is_meant) stream->connection->matched_in = ledger->searches;
     }
 

@@ -35,7 +35,8 @@ struct measure {
     const char *title; /* the column heading, such as "OUT/s" */
     enum measure_unit { MEASURE_COUNT, MEASURE_BYTES, MEASURE_FRACTION } unit;
     bool is_rate;
-    size_t index; /* an enum cost_measure if it is a rate, else an enum load_gauge */
+    /* where the value is in a struct load: an enum cost_measure if `is_rate`, else an enum load_gauge */
+    size_t index;
 };
 
 extern const struct measure measures[MEASURES];

@@ -1,5 +1,6 @@
-/* meter: adds up costs, and knows their recent rate without a timer. It remembers what the total was at the start
- * of the last few seconds in which it was used. Zero-initialised means unused. Times must not decrease. */
+/* meter: adds up costs, and computes their recent rate without a timer. For that it remembers the total at
+ * the start of each of the last few seconds up to its last use. Zero-initialised means unused. Times must not
+ * decrease. */
 #ifndef ACCOUNTING_METER_H
 #define ACCOUNTING_METER_H
 
@@ -8,7 +9,7 @@
 enum { METER_SECONDS = 4 };
 
 struct meter {
-    int64_t second; /* when the meter was last used */
+    int64_t second; /* the second in which the meter was last used */
     struct cost total;
     struct cost at_start[METER_SECONDS]; /* the total when second s began, at s % METER_SECONDS */
     struct gauges now;                   /* current gauges, set by the meter's owner */

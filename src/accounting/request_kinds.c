@@ -24,8 +24,8 @@ static size_t shared_size(struct bytes key, struct bytes end)
     return size + ends_prefix;
 }
 
-/* Returns the size of the key's first `most` slash-terminated levels; 0 if it has none. A leading slash ends no
- * level. */
+/* Returns the size of the key's first slash-terminated levels, up to `most` of them, and sets *levels to
+ * their number. Returns 0 if there are none. A leading slash does not end a level. */
 static size_t size_of_levels(struct bytes key, size_t most, size_t *levels)
 {
     size_t size = 0;
@@ -45,7 +45,7 @@ static size_t size_before_digit(struct bytes key)
     size_t size = 0;
     for (uint64_t word; size + sizeof(word) <= key.size; size += sizeof(word)) {
         memcpy(&word, key.data + size, sizeof(word));
-        word = le64toh(word) ^ ones * '0'; /* a digit is now below 10 */
+        word = le64toh(word) ^ ones * '0'; /* the XOR turns the digits, and only those, into bytes below 10 */
         uint64_t digits = ~(((word & ~high) + ones * (0x80 - 10)) | word) & high;
         if (digits != 0) return size + (size_t)__builtin_ctzll(digits) / 8;
     }

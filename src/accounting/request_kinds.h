@@ -13,8 +13,9 @@
 
 enum { KIND_PREFIX_MAX = 96 };
 
-/* Limits on the rows of request kinds. A client, such as an API server, may have ROWS_OF_ONE. Once all
- * clients together reach ROWS_OF_ALL, that limit drops to ROWS_OF_ONE_AMONG_MANY. */
+/* Limits on the number of rows in the tables of request kinds. One client, such as an API server, may have
+ * ROWS_OF_ONE rows. Once all clients together have ROWS_OF_ALL, that limit drops to
+ * ROWS_OF_ONE_AMONG_MANY. */
 enum { ROWS_OF_ALL = 8192, ROWS_OF_ONE = 1024, ROWS_OF_ONE_AMONG_MANY = 12 };
 
 static inline size_t kinds_limit(size_t rows_of_all)
@@ -28,7 +29,7 @@ struct kind {
     struct bytes prefix;
     /* These flags are not part of a row's identity. A row keeps a flag as long as all its requests had it. */
     bool has_single_keys; /* the request names a key, not a range */
-    bool has_exact_key;   /* the only key is the prefix itself */
+    bool has_exact_key; /* the request names a single key, which equals `prefix` */
 };
 
 /* Returns the kind of a request for this key range (api/keys.h). The prefix points into `key`. If the key has
@@ -36,9 +37,10 @@ struct kind {
 struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end);
 /* Returns the narrowest kind that covers the keys of both. Its prefix points into that of `first`. */
 struct kind kind_of_both(const struct kind *first, const struct kind *second);
-/* Returns the kind with one level less. The prefix must not be empty. */
+/* Returns the kind with the last level of its prefix removed. The prefix must not be empty. */
 struct kind kind_parent(struct kind kind);
-/* Whether a table with `count` rows takes another one with so long a prefix. */
+/* Whether a table with `count` of at most `limit` rows accepts a new row for `kind`. Prefixes with more
+ * levels are refused sooner. */
 bool kind_has_room(const struct kind *kind, size_t count, size_t limit);
 
 /* Like load_weight, but ignores the leases that are held, so that kinds are ranked by their current activity. */
@@ -56,8 +58,8 @@ struct kinds {
     struct kind_row *rows;
     uint64_t generation; /* changes when rows are freed */
     int64_t merged_at;   /* the second in which light rows were last merged */
-    bool has_refused;    /* a prefix was refused since that merge */
-    bool is_approximate; /* a prefix was refused at some time */
+    bool has_refused; /* a new prefix was refused for lack of room since `merged_at` */
+    bool is_approximate; /* a prefix was refused at some time, so its requests count under a shorter one */
 };
 
 void kinds_deinit(struct kinds *kinds);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 struct entry {
-    struct slow_request request; /* without a caller, the entry is free */
+    struct slow_request request; /* the entry is free if request.caller is NULL */
     uint8_t key[CALLER_TEXT_MAX], range_end[CALLER_TEXT_MAX];
 };
 

@@ -1,11 +1,12 @@
 /* slow_log: the slowest requests of the last 15 minutes.
  *
- * It keeps a few for every ten seconds, so a bad minute cannot push out the others, and needs no threshold that
- * fits the machine. The node's time counts twice: a request that has held up the node is kept before the many that
- * have waited for it. Of etcdtop's requests only the node's time counts, or its polling would fill the log whenever a
- * member stalls. Times are nanoseconds of a monotonic clock.
- * Only the node's thread may use it.
- */
+ * The log keeps the few slowest requests of each ten-second period. So one bad minute cannot push out the
+ * other minutes, and no threshold has to be tuned to the machine. In the ranking, time spent in the node
+ * counts twice, so that a request that blocked the node is kept rather than the many that waited for it. For
+ * etcdtop's requests only the time in the node counts, or its polling would fill the log whenever a member
+ * stalls.
+ *
+ * Times are nanoseconds of a monotonic clock. Only the node's thread may use this module. */
 #ifndef ACCOUNTING_SLOW_LOG_H
 #define ACCOUNTING_SLOW_LOG_H
 
@@ -27,7 +28,7 @@ struct slow_request {
     const char *error; /* a static string; NULL if the request succeeded */
     struct slow_step {
         const char *name; /* a static string */
-        int64_t took;     /* 0: the step is not reported */
+        int64_t took; /* the step's duration; if 0, the step is not reported */
     } steps[SLOW_STEPS_MAX];
 };
 
@@ -37,14 +38,15 @@ struct slow_log *slow_log_new(uint64_t member_id) __attribute__((returns_nonnull
 /* Accepts NULL. */
 void slow_log_free(struct slow_log *log);
 
-/* Whether such a request would be kept. It is cheap, so ask before describing the request. */
+/* Whether a request with these times would be kept. This check is cheap, so call it before filling in a
+ * slow_request. */
 bool slow_log_wants(const struct slow_log *log, int64_t ended, int64_t took, int64_t node_time);
 /* Records the request if it is slow enough. The log then copies the keys and takes a reference to
  * request->caller. */
 void slow_log_add(struct slow_log *log, const struct slow_request *request);
 
-/* Answers a SlowLog request, except for the header. `wall` is `now` in nanoseconds since 1970. The client of
- * `left_out`, which may be NULL, is not listed. */
+/* Answers a SlowLog request, except for the header. `wall` is `now` in nanoseconds since 1970. Requests from
+ * the same client as `left_out`, which may be NULL, are omitted. */
 void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *request,
                    const struct caller *left_out, int64_t now, int64_t wall, struct arena *arena,
                    Cetcdpb__SlowLogResponse *response);

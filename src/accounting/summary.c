@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/list.h"
 
-/* ---- adding up ---- */
+/* ---- merging the members' responses ---- */
 
 /* An entry of a list that merges messages with the same name and adds up their loads. */
 struct item {
@@ -58,7 +58,8 @@ static void *list_finish(struct list *list, size_t load_offset, const struct loa
     return messages;
 }
 
-/* Returns both arrays as one, and adds to *count. */
+/* Concatenates two arrays of `size`-byte elements in the arena. `first` has *count elements and `second` has
+ * `more`. Sets *count to the total. */
 static void *joined(const void *first, size_t *count, const void *second, size_t more, size_t size,
                     struct arena *arena)
 {

@@ -10,7 +10,7 @@
 #include "accounting/measure.h"
 #include "base/buf.h"
 
-enum { SUMMARY_LEASE_STATES_MAX = 1000 }; /* in one ClientList response */
+enum { SUMMARY_LEASE_STATES_MAX = 1000 }; /* the most lease states in one ClientList response */
 
 /* Merges ClientList responses. Each list of the result is sorted by descending load_weight. */
 Cetcdpb__ClientListResponse *summary_of_clients(Cetcdpb__ClientListResponse *const *answers, size_t count,
@@ -24,7 +24,8 @@ bool summary_stands_out(const Cetcdpb__Connection *connection, const Cetcdpb__Cl
                         const struct load *all);
 
 #define SUMMARY_NEARLY_ALL 0.9
-/* Returns the longest prefix that has more than this share of the client's load by a measure, or NULL. */
+/* Returns the longest key prefix that accounts for more than `share` (0 to 1) of the client's load by the
+ * measure `id`, or NULL. */
 Cetcdpb__RequestKind *summary_main_prefix(const Cetcdpb__Client *client, enum measure_id id, double share);
 
 /* The user, or else the name in the certificate; may be empty. */
