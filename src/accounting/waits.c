@@ -106,7 +106,7 @@ struct wait_sample wait_sample_of(const struct waits *totals, double started)
     return sample;
 }
 
-/* ---- between two samples ---- */
+/* ---- computing the waits between two samples ---- */
 
 struct interval {
     const double *before, *after;
@@ -233,7 +233,8 @@ enum wait waits_largest(const struct waits *waits)
 
 static const struct {
     const char *title;
-    enum measure_id used_by; /* the client measure that uses up the resource; MEASURES: none */
+    /* the measure that shows how much of the resource a client uses; MEASURES: none */
+    enum measure_id used_by;
 } resources[WAITS] = {
     [WAIT_ADMISSION] = {"admission", MEASURE_ADMISSION},
     [WAIT_PROCESSOR] = {"processor", MEASURE_TIME},

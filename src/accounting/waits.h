@@ -3,8 +3,9 @@
  *     /metrics ─▶ wait_sample ─┐
  *     /metrics ─▶ wait_sample ─┴─▶ waits_between ─▶ waits_largest ─▶ waits_user ◀─ ClientList
  *
- * The unit is seconds of waiting per second, which is also the average number of calls that wait. Our members measure
- * it, for calls that still wait too, and leave out those of etcdtop. For etcd it is estimated. Any thread.
+ * The unit is seconds of waiting per second, which is also the average number of waiting calls. A cetcd member measures
+ * this itself, including calls that are still waiting and excluding those of etcdtop. For an original etcd it is
+ * estimated. Any thread may use this module.
  */
 #ifndef ACCOUNTING_WAITS_H
 #define ACCOUNTING_WAITS_H
@@ -24,17 +25,19 @@ struct wait_sample {
 
 /* Adds one line of /metrics. `line` begins with the metric's name, and includes its labels. */
 void wait_sample_add_metric(struct wait_sample *sample, struct bytes line, double value);
-/* Adds the calls that the same scrape has counted. */
+/* Adds the counts of gRPC calls from the same scrape. */
 void wait_sample_add_calls(struct wait_sample *sample, const struct call_counts *counts);
 
 struct waits {
-    double of[WAITS];   /* seconds per second; 0 where unknown, as for etcd's handshakes and page reads */
+    /* by enum wait, in seconds per second; 0 where unknown, as for etcd's handshakes and page reads */
+    double of[WAITS];
     double calls;       /* completed calls per second */
     double connections; /* new connections per second; 0 with an original etcd */
     enum { WAITS_UNKNOWN, WAITS_ESTIMATED, WAITS_MEASURED } source;
 };
 
-/* Builds a sample without a scrape, from the totals of one of our members since `started`. */
+/* Builds a sample without a scrape, from the totals that a cetcd member has accumulated since its start time
+ * `started`. */
 struct wait_sample wait_sample_of(const struct waits *totals, double started);
 
 /*
@@ -62,9 +65,9 @@ const char *wait_title(enum wait wait) __attribute__((returns_nonnull));
 
 struct wait_user {
     const Cetcdpb__Client *client;    /* NULL: no such client is known */
-    const Cetcdpb__RequestKind *kind; /* the client's requests that contribute most; may be NULL */
+    const Cetcdpb__RequestKind *kind; /* the client's kind of request that contributes most; may be NULL */
     enum measure_id measure;
-    double amount, share; /* the client's measure_of, and its fraction of all clients' total */
+    double amount, share; /* the client's value of `measure`, and its fraction of all clients' total */
 };
 
 /* Returns the client with the highest value of a measure, such as MEASURE_COMPACTIONS. Ignores etcdtop. */

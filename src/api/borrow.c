@@ -55,7 +55,8 @@ ProtobufCMessage *borrow_decode(const ProtobufCMessageDescriptor *descriptor, st
     const ProtobufCFieldDescriptor *known = descriptor->fields;
     struct wire_reader reader = wire_reader_of(canonical);
     for (struct wire_field field; wire_next(&reader, &field);) {
-        while (known->id != field.number) { /* both are sorted by number */
+        /* the descriptor's fields and the encoded ones are both sorted by number */
+        while (known->id != field.number) {
             known++;
             assert(known < descriptor->fields + descriptor->n_fields);
         }

@@ -12,7 +12,8 @@
 #include <protobuf-c/protobuf-c.h>
 
 bool borrow_can_decode(const ProtobufCMessageDescriptor *descriptor);
-/* The result lives in `arena`, and is valid as long as `canonical` is. */
+/* Decodes a canonically encoded request. The result is allocated in `arena` and points into `canonical`,
+ * which must stay valid. */
 ProtobufCMessage *borrow_decode(const ProtobufCMessageDescriptor *descriptor, struct bytes canonical,
                                 struct arena *arena) __attribute__((returns_nonnull));
 

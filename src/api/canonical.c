@@ -104,7 +104,8 @@ static struct error *read_packed(struct input *input, const uint8_t *end, uint64
     return NULL;
 }
 
-/* Goes back to the start of the value that has just been read, and returns its end. */
+/* Rewinds the input to the start of the value that has just been read, to parse its content. Returns the
+ * value's end. */
 static const uint8_t *enter(struct input *input, const struct wire_field *field)
 {
     const uint8_t *end = input->rest.data;
@@ -141,7 +142,7 @@ struct bytes canonical_field(struct bytes message, uint32_t number)
     return value;
 }
 
-/* ---- what a descriptor says ---- */
+/* ---- looking up fields and their properties in a descriptor ---- */
 
 /* Finds a field by number, or returns NULL. The search starts at *hint, the last match, because fields
  * usually arrive in order. */
@@ -203,7 +204,7 @@ static uint64_t narrow(const ProtobufCFieldDescriptor *known, uint64_t value)
     return (uint64_t)(int64_t)(int32_t)value;
 }
 
-/* ---- the check ---- */
+/* ---- checking a message ---- */
 
 struct check {
     const struct canonical_limits *limits;
@@ -280,7 +281,7 @@ static bool may_follow(const ProtobufCFieldDescriptor *previous, const ProtobufC
     return previous->id < known->id && !share_oneof(previous, known);
 }
 
-/* limits->depth bounds the recursion. */
+/* Checks a message and, recursively, those nested in it. limits->depth bounds the recursion. */
 static struct error *check_message(struct check *check, const ProtobufCMessageDescriptor *descriptor,
                                    struct bytes message, unsigned depth)
 {
@@ -367,7 +368,7 @@ struct walk {
     const ProtobufCMessageDescriptor *descriptor;
     struct input input;
     unsigned hint;
-    const ProtobufCFieldDescriptor *known; /* describes `field`; NULL for an unknown field */
+    const ProtobufCFieldDescriptor *known; /* the descriptor of `field`; NULL for an unknown field */
     struct wire_field field;
     const uint8_t *packed_end;
 };

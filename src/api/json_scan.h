@@ -1,8 +1,9 @@
 /* json_scan: the syntax of JSON. It checks a text as it arrives, cuts it into tokens and decodes escapes.
  *
- * What the tokens mean is up to the caller: api/json.h makes messages of them, cluster/json_reader.h the
- * documents of members. No library does this for us, because ids need all 64 bits and clients expect the error
- * texts of Go. Nothing here keeps a pointer to the text or has global state. */
+ * What the tokens mean is up to the caller: api/json.h builds protobuf messages from them, and
+ * cluster/json_reader.h reads the JSON documents that describe members. We use no JSON library, because ids
+ * need all 64 bits and clients expect the error texts of Go. Nothing here keeps a pointer to the text or has
+ * global state. */
 #ifndef API_JSON_SCAN_H
 #define API_JSON_SCAN_H
 
@@ -19,15 +20,15 @@ enum json_scan {
     JSON_SCAN_ERROR, /* invalid JSON: see scanner->reason */
 };
 
-/* Zero-initialised means that a new value begins. */
+/* The state of a scan. A zeroed scanner expects the start of a new value. */
 struct json_scanner {
     uint8_t state;
-    bool at_key;                         /* the string is a key, or the colon after a key is next */
-    uint8_t hex_left;                    /* missing digits of a \u escape */
+    bool at_key; /* the current string is an object key, or a key's colon is next */
+    uint8_t hex_left; /* hex digits still expected in a \u escape */
     unsigned depth;                      /* number of open brackets */
-    const char *word;                    /* missing characters of true, false or null */
-    const char *whole;                   /* the complete word */
-    uint8_t objects[JSON_DEPTH_MAX / 8]; /* one bit per open bracket: it is a brace */
+    const char *word; /* the characters still expected of true, false or null */
+    const char *whole; /* all of the literal that `word` is the rest of */
+    uint8_t objects[JSON_DEPTH_MAX / 8]; /* one bit per open bracket: set for an object, clear for an array */
     char reason[96];
 };
 
@@ -35,8 +36,8 @@ struct json_scanner {
  * JSON_SCAN_VALUE, the next call begins a new value; after JSON_SCAN_ERROR, do not call it again. The scanner
  * does not keep the bytes. */
 enum json_scan json_scan(struct json_scanner *scanner, struct bytes text, size_t *used);
-/* Call this at the end of the input. Returns JSON_SCAN_VALUE if this completes a value, which only a number
- * can need, and JSON_SCAN_MORE if there were only blanks after the last value. */
+/* Call this at the end of the input. Returns JSON_SCAN_VALUE if the input ends a value, which can only be a
+ * number, and JSON_SCAN_MORE if there were only blanks after the last value. */
 enum json_scan json_scan_end(struct json_scanner *scanner);
 
 /* ---- cutting a complete text into tokens ---- */

@@ -69,7 +69,8 @@ const struct api_method *api_method_named(struct bytes name)
 
 const struct api_method *api_method_in_text(const char *text)
 {
-    /* One path can be the beginning of another, as with Range and RangeStream. */
+    /* Prefer the longest match, because one path can be a prefix of another, as with Range and
+     * RangeStream. */
     const struct api_method *longest = NULL;
     for (size_t i = 0; i < API_METHOD_COUNT; i++) {
         if (strstr(text, methods[i].path) == NULL) continue;

@@ -28,16 +28,17 @@ enum api_class {
     API_CLASSES,
 };
 
-/* What several classes have in common, as bits. */
+/* The traits of a class of methods, as bits. classes.def assigns them. */
 enum api_trait {
-    API_OF_APPLICATIONS = 1 << 0, /* applications store or read data with it; the rest is maintenance */
-    API_READS_KEYS = 1 << 1,      /* it may read ranges of keys */
-    API_WRITES_KEYS = 1 << 2,     /* it may put or delete the keys that it names */
-    API_ADDS_KEYS = 1 << 3,       /* it may put them */
+    /* applications use it to store or read data; the other methods are maintenance */
+    API_OF_APPLICATIONS = 1 << 0,
+    API_READS_KEYS = 1 << 1, /* the call may read ranges of keys */
+    API_WRITES_KEYS = 1 << 2, /* the call may put or delete the keys that it names */
+    API_ADDS_KEYS = 1 << 3, /* the call may put the keys that it names */
     API_IS_WRITE = 1 << 4,        /* an everyday change of keys or leases, which goes through the log */
     API_IS_QUICK = 1 << 5,        /* a healthy member answers at once, unless the answer is large */
     API_MAY_TAKE_LONG = 1 << 6,   /* a long call is no sign of trouble */
-    API_QUEUES = 1 << 7,          /* it waits until other clients have had their turn */
+    API_QUEUES = 1 << 7, /* the call waits in a queue behind other clients, for a lock or an election */
     API_IS_ENDLESS = 1 << 8,      /* a stream that lasts until its client ends it */
     API_FOLLOWS_CLUSTER = 1 << 9, /* a stream that would fall silent without a leader */
 };
@@ -50,27 +51,30 @@ enum api_repeat {
     API_REPEAT_ANY_TIME,
 };
 
-/* What a learner answers. It has no vote, and its data may be out of date. */
+/* Which calls of a method a learner answers. A learner has no vote, and its data may be out of date. */
 enum api_learner {
     API_LEARNER_NOTHING,
-    API_LEARNER_SERIALIZABLE, /* requests that accept the member's local data */
+    API_LEARNER_SERIALIZABLE, /* only serializable requests, which accept the member's local data */
     API_LEARNER_ALL,
 };
 
 /* What the audit log records of a successful call. A refused call of any method is recorded as a refusal. */
 enum api_audit {
-    API_AUDIT_REFUSALS, /* nothing: the method is routine, or makes other calls that are audited */
-    API_AUDIT_READ,     /* a read, whatever --audit-log-prefixes says */
-    API_AUDIT_CHANGE,   /* a change, whatever --audit-log-prefixes says */
-    API_AUDIT_KEYS,     /* a change if keys have changed, otherwise a read; the prefixes apply */
-    API_AUDIT_LEASE,    /* a change; with prefixes, only if it deletes one of their keys */
-    API_AUDIT_ACTION,   /* a change, unless the request's field 1 is 0, which marks a query */
+    /* only refusals, because the method is routine or makes other calls that are audited */
+    API_AUDIT_REFUSALS,
+    API_AUDIT_READ, /* recorded as a read, whatever --audit-log-prefixes says */
+    API_AUDIT_CHANGE, /* recorded as a change, whatever --audit-log-prefixes says */
+    API_AUDIT_KEYS, /* as a change if keys have changed, else as a read; --audit-log-prefixes applies */
+    API_AUDIT_LEASE, /* as a change; with --audit-log-prefixes, only if it deletes a key under them */
+    API_AUDIT_ACTION, /* as a change, unless the request's field 1 is 0, which marks a query */
 };
 
-/* Who reports the outcome of a call. A call that never reaches the node is always reported by its I/O loop. */
+/* Who reports the outcome of a call to the accounting and the audit log. A call that never reaches the node
+ * is always reported by its I/O loop. */
 enum api_accounting {
-    API_ACCOUNTED_BY_NODE, /* the node's answer is the outcome */
-    API_ACCOUNTED_BY_LOOP, /* the call may still fail after the node's answer, or is passed to the leader */
+    API_ACCOUNTED_BY_NODE, /* the node reports it, because the node's answer is final */
+    /* the I/O loop: the call may fail after the node's answer, or goes to the leader */
+    API_ACCOUNTED_BY_LOOP,
 };
 
 /* How grpc-proxy treats a call. With --namespace, it rewrites the fields that server/proxy/keyspace.c lists. */
@@ -94,26 +98,26 @@ struct api_method {
     enum api_audit audit;
     enum api_accounting accounting;
     enum api_proxy proxy;
-    uint32_t list_field;    /* the number of the response's field with a list of any length; 0: none */
+    uint32_t list_field; /* the number of the response's field that holds an unbounded list; 0: none */
     const char *json_paths; /* paths in the JSON gateway after "/v3/", separated by blanks: "kv/range" */
 };
 
 const struct api_method *api_method(enum api_method_id id) __attribute__((returns_nonnull));
 /* Finds a method by its path in the JSON gateway, such as "kv/range". Returns NULL if there is none. */
 const struct api_method *api_method_of_json_path(struct bytes path);
-/* Finds a method by the name that metrics, rules and lists of clients have for it. "Watch" is etcd's, not that of the
- * health service. Returns NULL for a name that this release does not know. */
+/* Finds a method by its short name, as used in metrics, traffic rules and client lists. "Watch" means etcd's
+ * method, not that of the health service. Returns NULL for a name that this release does not know. */
 const struct api_method *api_method_named(struct bytes name);
 /* Finds the method whose path occurs in the text, such as a line of a log. Returns NULL if there is none. */
 const struct api_method *api_method_in_text(const char *text);
-/* For a method that streams the answer of another one, returns that one: Range for RangeStream. It has the same class and
- * the same request. For any other method, returns the method itself. */
+/* For the streaming variant of a unary method, returns the unary one, such as Range for RangeStream. The two
+ * have the same class and request type. For any other method, returns the method itself. */
 const struct api_method *api_method_unstreamed(const struct api_method *method)
     __attribute__((returns_nonnull));
 
 /* Whether the class has any of the traits. */
 bool api_class_has(enum api_class class_id, unsigned traits);
-/* The same for a method's class. NULL, an unknown method, has no traits. */
+/* Whether the method's class has any of the traits. NULL, for an unknown method, has none. */
 bool api_method_has(const struct api_method *method, unsigned traits);
 
 #endif

@@ -1,5 +1,5 @@
-/* release: the release of etcd that the programs present themselves as. The usual one is 3.6. One setting,
- * the server's --max-cluster-version or its environment variable, makes every program a 3.7. */
+/* release: the version of etcd that our programs report themselves as. The default is 3.6. The server's
+ * --max-cluster-version, or its environment variable, makes every program report 3.7 instead. */
 #ifndef API_RELEASE_H
 #define API_RELEASE_H
 

@@ -6,7 +6,7 @@
 #include "base/arena.h"
 #include "base/wire.h"
 
-/* ---- kinds ---- */
+/* ---- classifying responses ---- */
 
 static bool are_ranges(Etcdserverpb__RequestOp *const *operations, size_t count)
 {
@@ -60,7 +60,7 @@ struct reads {
     enum txn_branch branch;
 
     /* Tracks the transaction's puts so far, because its later ranges may return their values. */
-    struct bytes first_put, last_put; /* the lowest and the highest key */
+    struct bytes first_put, last_put; /* the lowest and the highest key that was put */
     uint64_t put_bytes, largest_put, read_back;
 };
 

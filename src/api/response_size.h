@@ -15,8 +15,8 @@ struct arena;
 enum response_kind {
     RESPONSE_SMALL,
     /* Reads and lists change nothing, so their response may be dropped and requested again. */
-    RESPONSE_OF_READ, /* ranges, and transactions that have nothing else */
-    RESPONSE_OF_LIST, /* leases, the keys of a lease, users, roles, permissions */
+    RESPONSE_OF_READ, /* a Range, or a transaction with only ranges */
+    RESPONSE_OF_LIST, /* a list of leases, a lease's keys, users, roles or permissions */
     RESPONSE_OF_WRITE /* a write of keys. It may return previous values and the results of ranges */
 };
 
@@ -32,7 +32,7 @@ static inline bool response_is_repeatable(enum response_kind kind)
 /* The number of items in an encoded response of kind RESPONSE_OF_LIST. */
 uint64_t response_list_length(enum api_method_id method, struct bytes response);
 
-/* ---- RESPONSE_OF_WRITE ---- */
+/* ---- bounding the response of a write (RESPONSE_OF_WRITE) ---- */
 
 /* The most keys that the response can contain; at least UINT32_MAX if the request does not limit them. */
 uint64_t response_most_keys(enum api_method_id method, const void *request);
@@ -40,8 +40,9 @@ uint64_t response_most_keys(enum api_method_id method, const void *request);
 uint64_t response_read_back(enum api_method_id method, const void *request);
 /* Estimates the memory to reserve for a write's response before applying it; 0 if the response has no keys. */
 size_t response_reserve(enum api_method_id method, const void *request);
-/* Builds a read-only transaction for the keys that the write would return, to run before the write. It
- * includes the ranges of both branches of nested transactions, and points into `request`. */
+/* Builds a read-only transaction that reads the keys which the write would return, so that the response can
+ * be measured before the write runs. It includes the ranges of both branches of nested transactions, and
+ * points into `request`. */
 const Etcdserverpb__TxnRequest *response_trial(enum api_method_id method, const void *request,
                                                struct arena *arena);
 

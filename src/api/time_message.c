@@ -33,7 +33,8 @@ Cetcdpb__RevisionTimesResponse *time_message_new(const struct time_answer *answe
     if (answer->doubt == TIME_NO_EVIDENCE || answer->doubt == TIME_EXACT) return response;
 
     struct time_period doubt = {answer->lower.time, answer->upper.revision != 0 ? answer->upper.time : now};
-    /* A client that does not know `reason` takes a short period for an exact answer. */
+    /* Clear the period's start, because a client that does not know the field `reason` would mistake a short
+     * period for an exact answer. */
     if (answer->doubt == TIME_WRONG_CLOCK && doubt.latest - doubt.earliest <= TIME_TOLERANCE)
         doubt.earliest = 0;
     response->doubt = message_of(doubt, arena);
@@ -41,7 +42,8 @@ Cetcdpb__RevisionTimesResponse *time_message_new(const struct time_answer *answe
     return response;
 }
 
-/* A response without a reason is an excerpt of the member's record. */
+/* Handles a response without a known `reason`: treats its revisions and period of doubt as an excerpt of the
+ * member's clock readings, and resolves `time` against those. */
 static struct time_answer resolve_excerpt(const Cetcdpb__RevisionTimesResponse *response, int64_t time)
 {
     const struct time_period doubt = {response->doubt->earliest, response->doubt->latest};

@@ -6,7 +6,8 @@
 
 #define KEPT_INTERVAL MINUTE
 
-/* A wrong clock moves a time away from the focus. A small record has the nearest bounds there too. */
+/* Until a record has this many readings, it keeps every change, not only those near its focus. If a clock was
+ * wrong, the answer may lie far from the focus, and a small record then still gives the tightest bounds. */
 enum { KEPT_WHOLE = 4096 };
 
 static bool is_unclear(const struct time_reading *reading)
@@ -19,7 +20,7 @@ static bool is_break(const struct time_reading *before, const struct time_readin
     return after->link != TIME_FOLLOWS || time_goes_back(before, after);
 }
 
-/* Whether an answer may depend on the record's last reading, given the one that follows it. */
+/* Whether the record's last reading must be kept when `next` is added, because an answer may depend on it. */
 static bool needs_last(const struct time_record *record, const struct time_reading *next)
 {
     if (record->count < 2) return true;
@@ -27,7 +28,8 @@ static bool needs_last(const struct time_record *record, const struct time_readi
     if (is_break(before, last) || is_break(last, next)) return true;
     if (next->at.latest > record->focus && before->at.latest - TIME_TOLERANCE <= record->focus) return true;
 
-    /* A recorder that catches up gives all that it has missed the same start. */
+    /* A recorder that catches up gives all missed changes the same earliest time. Keep only the last of such
+     * a run. */
     if (is_unclear(last)) return !is_unclear(next) || next->at.earliest != last->at.earliest;
     if (last->is_change && record->count < KEPT_WHOLE) return true;
     return is_unclear(next) || last->at.latest - before->at.latest >= KEPT_INTERVAL;

@@ -1,12 +1,13 @@
-/* time_record: the evidence from which time_resolver.h answers: what one recorder's clock showed at which state.
+/* time_record: a list of clock readings, each of which says what time it was at which revision.
+ * time_resolver.h uses them to convert between times and revisions.
  *
- * A recorder is a member (archive/format/revision_times.h), the writers of a series in an archive, or a single snapshot
- * (archive/restore/time_evidence.h). It adds its readings in log order, as they were taken, and judges none of them: the
- * times need not rise. Times are nanoseconds since 1970.
+ * The readings come from one recorder: a member (archive/format/revision_times.h), the writers of a series in
+ * an archive, or a single snapshot (archive/restore/time_evidence.h). The recorder adds them in log order and
+ * unchecked, so the times need not rise. Times are nanoseconds since 1970.
  *
- * A record stays small, because it keeps only the readings that an answer can depend on: those near its focus, those
- * around a break, the changes whose time is unclear, one a minute, and the first few thousand changes.
- */
+ * A record stays small, because it keeps only the readings that an answer can depend on: those near the time
+ * that will be asked for (`focus`), those around a gap or a jump of the clock, the changes whose time is
+ * imprecise, one reading a minute, and the first few thousand changes. */
 #ifndef API_TIME_RECORD_H
 #define API_TIME_RECORD_H
 
@@ -16,16 +17,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A change whose period is no longer than this has one time. Any other is shown as a range, and times within it have bounds. */
+/* A change whose time is known to within this span counts as made at one instant. Any other change is shown
+ * with a time range, and a query for a time within that range gets a lower and an upper bound. */
 #define TIME_PRECISION SECOND
 /* Readings that differ by no more than this do not show that a clock is wrong, or that a recorder has stopped. */
 #define TIME_TOLERANCE (2 * SECOND)
-/* A running recorder reads its clock more often than this. */
+/* The longest gap between two readings of a recorder that is running. A longer gap counts as a break. */
 #define TIME_BREAK (5 * SECOND)
 
-/* When a change was made. */
+/* The earliest and the latest time at which a change can have been made. */
 struct time_period {
-    int64_t earliest, latest; /* 0: unknown */
+    int64_t earliest, latest; /* each is 0 if unknown */
 };
 
 static inline bool time_period_is_precise(struct time_period period)
@@ -33,36 +35,38 @@ static inline bool time_period_is_precise(struct time_period period)
     return period.earliest > 0 && period.latest > 0 && period.latest - period.earliest <= TIME_PRECISION;
 }
 
-/* The period of a change that a recorder learns of `now`, and had not seen at `since`. A clock that was set back in
- * between cannot tell how long that is. */
+/* Returns the period of a change that a recorder sees at `now`, and had not yet seen at `since`. If the clock
+ * was set back in between, the start of the period is unknown. */
 static inline struct time_period time_period_since(int64_t since, int64_t now)
 {
     return (struct time_period){since - now > TIME_TOLERANCE ? 0 : since < now ? since : now, now};
 }
 
-/* What lies between a reading and the one before. */
+/* What happened to the recorder and its clock between a reading and the previous one. */
 enum time_link {
-    TIME_FOLLOWS,     /* the recorder and its clock ran on */
+    TIME_FOLLOWS, /* the recorder and its clock ran without interruption */
     TIME_AFTER_PAUSE, /* the recorder may have been stopped, and its clock may have been set meanwhile */
     TIME_AFTER_STEP,  /* the clock was set while the recorder ran */
-    TIME_AFTER_LOSS,  /* readings were lost, and changes with them */
+    TIME_AFTER_LOSS, /* readings were lost, along with the changes that they recorded */
 };
 
-/* The cluster had reached this state by `at.latest`. */
+/* One clock reading: the cluster had reached this revision and index by the time `at.latest`. */
 struct time_reading {
     int64_t revision;
-    uint64_t index; /* orders the states of one revision; 0: unknown */
+    uint64_t index; /* orders states of the same revision, as in changes_position; 0: unknown */
     struct time_period at;
     enum time_link link;
     bool
-        is_change; /* the changes since the last reading were made within `at`; otherwise both its times are equal */
-    bool skips_changes; /* set by the record: it has left out precise changes before this reading */
-    int64_t elapsed;    /* after a step: the true time since the last reading, if that is known */
+        /* the changes since the last reading were made within `at`; if false, `at` is a single instant */
+        is_change;
+    /* set by time_record_add if it dropped changes with precise times before this reading */
+    bool skips_changes;
+    int64_t elapsed; /* for TIME_AFTER_STEP: the real time since the last reading, if that is known */
 };
 
-/* Set `focus`, and zero the rest. */
+/* The readings of one recorder. To initialise it, set `focus` and zero the rest. */
 struct time_record {
-    int64_t focus; /* the time that will be asked for; 0: none */
+    int64_t focus; /* the time that will be looked up, near which all readings are kept; 0: none */
     struct time_reading *readings;
     size_t count, capacity;
 };

@@ -7,16 +7,19 @@
 
 /* A clock drifts by less than one part in this many. */
 enum { DRIFT_RATIO = 1000 };
-/* A clock that ran for longer than this before it was set is believed. The start of a record is rarely a boot. */
+/* If a clock ran for longer than this before it was set, its earlier readings are trusted. The limit is lower
+ * when counted from the start of the record, because that is rarely a boot, at which a clock could have gone
+ * wrong. */
 #define WRONG_SINCE_BREAK_MAX (7 * DAY)
 #define WRONG_SINCE_START_MAX DAY
 
-/* What the resolver makes of a reading. */
+/* The resolver's conclusions about one reading. */
 struct place {
-    struct time_period made; /* its changes may count after the first time, and do from the second */
-    bool is_set_aside;       /* its clock was wrong for certain */
-    bool is_suspect;         /* `made` allows for a wrong clock */
-    bool goes_back;          /* it begins a stretch: readings whose times rise */
+    /* its changes may have happened after `earliest`, and certainly have by `latest` */
+    struct time_period made;
+    bool is_set_aside; /* the clock was certainly wrong at this reading */
+    bool is_suspect; /* `made` was widened to allow for a wrong clock */
+    bool goes_back; /* the clock went back, so this begins a new "stretch": a run of rising times */
 };
 
 struct time_resolver {
@@ -24,8 +27,9 @@ struct time_resolver {
     struct time_reading *readings;
     struct place *places;
     size_t count;
-    /* If the record began with a clock that was behind, nothing in it precedes this time. Whoever asks for an earlier
-     * one means that clock, so the readings before `corrected` count as they were taken. */
+    /* If the record began with a clock that was behind, nothing in it really precedes `corrected_start`. A
+     * query for an earlier time must mean the wrong clock, so it sees the readings before index `corrected`
+     * with their original times. */
     int64_t corrected_start;
     size_t corrected;
 };
@@ -40,8 +44,9 @@ static int64_t shown_at(const struct time_resolver *resolver, size_t i)
     return resolver->readings[i].at.latest;
 }
 
-/* Returns what the clock had reached for certain before reading `i`. The last changes before a pause may have been dated
- * after it. Their period then ends at an estimate, which no clock has shown. */
+/* Returns the latest time that the clock had certainly reached before reading `i`. That can be earlier than
+ * the previous reading: the last changes before a pause may have been dated after the pause, and their period
+ * then ends at an estimate that no clock has shown. */
 static int64_t shown_before(const struct time_resolver *resolver, size_t i)
 {
     int64_t last = shown_at(resolver, i - 1), reached = last;
@@ -63,7 +68,8 @@ static bool is_step(const struct time_resolver *resolver, size_t i)
     return resolver->readings[i].link == TIME_AFTER_STEP;
 }
 
-/* Whether the break before reading `i` can have moved the clock by `change`. A pause looks longer by its own length. */
+/* Whether the break before reading `i` can have shifted the clock by `change`. Across a pause, the observed
+ * jump also includes the unknown length of the pause. */
 static bool can_move(const struct time_resolver *resolver, size_t i, int64_t change)
 {
     if (resolver->readings[i].link == TIME_FOLLOWS) return false;
@@ -71,7 +77,8 @@ static bool can_move(const struct time_resolver *resolver, size_t i, int64_t cha
     return !is_step(resolver, i) || jump_to(resolver, i) < 0;
 }
 
-/* Whether the next break is a step that takes back the jump to reading `i`, which then was the error. */
+/* Whether the next break is a clock step that reverses the jump at reading `i`. If so, that jump was the
+ * error. */
 static bool is_undone(const struct time_resolver *resolver, size_t i)
 {
     size_t next = i + 1;
@@ -80,9 +87,11 @@ static bool is_undone(const struct time_resolver *resolver, size_t i)
            can_move(resolver, next, -jump_to(resolver, i));
 }
 
-/* ---- a clock that left its course and came back ---- */
+/* ---- finding readings of a clock that jumped away and later came back ---- */
 
-/* Finds the readings before `back` that were ahead: the clock jumped to them over the time to which it returns. */
+/* The clock goes backwards at reading `back`. Finds the readings before it that were ahead: an earlier jump
+ * forward skipped the time to which the clock now returns. Returns an empty range if there was no such
+ * jump. */
 static struct range find_ahead(const struct time_resolver *resolver, size_t back)
 {
     size_t first = back;
@@ -94,7 +103,8 @@ static struct range find_ahead(const struct time_resolver *resolver, size_t back
     return has_jumped ? (struct range){first, back} : (struct range){0};
 }
 
-/* Finds the readings from `back` on that were behind: the clock jumps from them over the time that it had left. */
+/* The clock goes backwards at reading `back`. Finds the readings from there on that were behind: a later jump
+ * forward passes the time that the clock had left. Returns an empty range if there is no such jump. */
 static struct range find_behind(const struct time_resolver *resolver, size_t back)
 {
     size_t end = back;
@@ -109,8 +119,9 @@ static void set_aside(struct time_resolver *resolver, struct range range)
     for (size_t i = range.first; i < range.end; i++) resolver->places[i].is_set_aside = true;
 }
 
-/* Decides which side of a jump backwards was wrong. A pause may be an outage, so a step is the better explanation, and
- * the start of the record the worst. If both are equally good, both sides are set aside. */
+/* The clock goes backwards at reading `back`. Decides whether the readings before or after it were wrong, and
+ * marks those as set aside. The side whose other end is a clock step is the likeliest; a pause may be a mere
+ * outage, and the start of the record is the weakest evidence. On a tie, both sides are set aside. */
 static void judge_jump(struct time_resolver *resolver, size_t back)
 {
     enum { NONE, BY_START, BY_PAUSE, BY_STEP };
@@ -123,9 +134,9 @@ static void judge_jump(struct time_resolver *resolver, size_t back)
     if (for_behind >= for_ahead) set_aside(resolver, behind);
 }
 
-/* ---- the period of each reading ---- */
+/* ---- computing the period in which each reading's changes were made ---- */
 
-/* Dates the readings as they were taken. */
+/* Sets the period of each reading that is not set aside from the times that its clock showed. */
 static void date_as_shown(struct time_resolver *resolver)
 {
     int64_t since = 0; /* no later change can precede this time */
@@ -148,14 +159,14 @@ static void date_as_shown(struct time_resolver *resolver)
     }
 }
 
-/* Whole seconds make recorders agree. */
+/* Rounds a duration to whole seconds, so that different recorders arrive at the same correction. */
 static int64_t whole_seconds(int64_t length)
 {
     return (length + (length < 0 ? -SECOND : SECOND) / 2) / SECOND * SECOND;
 }
 
-/* Returns the first reading in `range` whose changes the clock saw being made, and after which it ran on until a step
- * corrected it. Returns range.end if there is none. */
+/* Returns the first reading in `range` that has precisely timed changes, and after which the clock ran
+ * without a break until a step corrected it. Returns range.end if there is none. */
 static size_t find_first_seen(const struct time_resolver *resolver, struct range range)
 {
     size_t seen = range.end;
@@ -167,8 +178,9 @@ static size_t find_first_seen(const struct time_resolver *resolver, struct range
     return seen;
 }
 
-/* Gives readings that are set aside the period between their neighbours. A step that ends them tells the error, so the
- * changes that the clock saw do not reach back into an outage. */
+/* Gives a range of set-aside readings the period between the good readings on both sides. If a clock step
+ * ends the range, its size tells the error, so precisely timed changes get a later start and do not reach
+ * back into an outage. */
 static void date_between(struct time_resolver *resolver, struct range range)
 {
     struct place *places = resolver->places;
@@ -185,12 +197,13 @@ static void date_between(struct time_resolver *resolver, struct range range)
         places[i].is_suspect = true;
     }
 
-    /* The period of a later change may begin with a wrong reading. */
+    /* Later changes may have taken the start of their period from a wrong reading, so raise it. */
     for (size_t i = range.end; i < resolver->count && shown_at(resolver, i) >= since; i++)
         places[i].made.earliest = max_int64(places[i].made.earliest, since);
 }
 
-/* Finds the readings whose error the setting before reading `end` may have corrected. */
+/* Finds the readings whose error the clock's jump at reading `end` may have corrected. Returns an empty range
+ * if they are to be trusted. */
 static struct range find_corrected(const struct time_resolver *resolver, size_t end)
 {
     int64_t correction = jump_to(resolver, end);
@@ -206,16 +219,16 @@ static struct range find_corrected(const struct time_resolver *resolver, size_t 
     return is_believed ? (struct range){0} : (struct range){first, end};
 }
 
-/* Returns the most by which the clock can have been wrong in `range`. A pause hides a part of the correction, but the
- * error is no larger than the jump that began it. */
+/* Returns the most by which the clock can have been wrong in `range`. If the correction came during a pause,
+ * its size is unknown, but the error is no larger than the jump that began it. */
 static int64_t largest_error(const struct time_resolver *resolver, struct range range)
 {
     int64_t jump = llabs(jump_to(resolver, is_step(resolver, range.end) ? range.end : range.first));
     return whole_seconds(jump) + TIME_PRECISION;
 }
 
-/* Widens the periods of readings to hold both the time that was shown and the corrected one. They stay between their
- * neighbours, unless those disagree. */
+/* Widens the periods of the readings in `range` to cover both the time shown and the corrected time. The
+ * periods stay between the neighbouring readings, unless those contradict each other. */
 static void allow_for_error(struct time_resolver *resolver, struct range range)
 {
     struct place *places = resolver->places;
@@ -274,7 +287,7 @@ struct time_resolver *time_resolver_new(struct time_record *record, const void *
         if (range.end != 0) allow_for_error(resolver, range);
     }
 
-    /* Within a stretch, no change was made after a later one. */
+    /* Within a run of rising times, cap each period so that it ends no later than the next one. */
     for (size_t i = count; i-- > 1;) {
         struct time_period *made = &places[i - 1].made;
         if (!places[i].goes_back) made->latest = min_int64(made->latest, places[i].made.latest);
@@ -307,8 +320,9 @@ static bool has_changes(const struct time_reading *reading)
     return reading->is_change || reading->skips_changes || reading->link == TIME_AFTER_LOSS;
 }
 
-/* Returns the stretches from the first to the last that pass `time`. If none does, returns the one that ends nearest
- * before it, or else the first. A clock runs on for up to TIME_TOLERANCE after the last reading of a stretch. */
+/* Returns the readings from the first to the last stretch (run of rising times) that covers `time`. If none
+ * does, returns the stretch that ends nearest before `time`, or else the first. A stretch extends
+ * TIME_TOLERANCE past its last reading. */
 static struct range find_stretches(const struct time_resolver *resolver, int64_t time)
 {
     struct range passing = {0}, nearest = {0};
@@ -333,7 +347,8 @@ static struct range find_stretches(const struct time_resolver *resolver, int64_t
     return passing.end != 0 ? passing : nearest;
 }
 
-/* Raises the upper bound over the changes in `rest` that may have been made by the answer's time. */
+/* Raises the answer's upper bound to include each change in `rest` that may already have been made at
+ * answer->time. */
 static void add_possible_changes(const struct time_resolver *resolver, struct range rest,
                                  struct time_answer *answer)
 {
@@ -392,7 +407,7 @@ struct time_answer time_resolve(const struct time_resolver *resolver, int64_t ti
     return answer;
 }
 
-/* ---- several recorders ---- */
+/* ---- combining the answers of several recorders ---- */
 
 bool time_answer_is_exact(const struct time_answer *answer)
 {
@@ -406,7 +421,8 @@ struct time_answer time_answer_beside(struct time_bound state, int64_t time)
     return (struct time_answer){time, TIME_AFTER_END, state, .is_single = true};
 }
 
-/* A change is never recorded too early, so the higher revision is right, unless the clocks disagree. */
+/* Joins two exact answers. A recorder never sees a change before it is made, so the higher revision is right.
+ * If the clocks disagree by more than TIME_TOLERANCE, the two answers become bounds instead. */
 static struct time_answer join_exact(struct time_answer a, struct time_answer b)
 {
     const struct time_bound a_high = a.is_disputed ? a.upper : a.lower,
@@ -422,7 +438,8 @@ static struct time_answer join_exact(struct time_answer a, struct time_answer b)
     return both;
 }
 
-/* Times choose the nearer bounds. Revisions cannot, since a restore may lie between the records. */
+/* Joins two inexact answers by keeping the bounds that are nearest in time. Revisions cannot be compared for
+ * this, since a restore may lie between the records. */
 static struct time_answer join_bounds(struct time_answer a, struct time_answer b)
 {
     struct time_answer both = a;
@@ -438,7 +455,7 @@ static struct time_answer join_bounds(struct time_answer a, struct time_answer b
     return both;
 }
 
-/* Of two answers, the one of the higher kind stands. */
+/* The rank of an answer. When answers of different ranks are joined, the higher one wins. */
 enum answer_kind { KIND_NONE, KIND_BOUNDS, KIND_WRONG_CLOCK, KIND_EXACT };
 
 static enum answer_kind kind_of(const struct time_answer *answer)

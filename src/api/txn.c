@@ -55,7 +55,8 @@ void txn_add(struct txn_builder *txn, enum txn_branch branch, ProtobufCMessage *
     const ProtobufCMessageDescriptor *type = &etcdserverpb__request_op__descriptor;
     Etcdserverpb__RequestOp *operation = (void *)message_new(type, txn->arena);
 
-    /* An operation is a union of pointers, with one field for each type of request. */
+    /* Find the oneof case for this type of request. Its members are all pointers in one union, so any of them
+     * can be assigned. */
     for (unsigned i = 0; i < type->n_fields; i++)
         if (type->fields[i].descriptor == request->descriptor) operation->request_case = type->fields[i].id;
     assert(operation->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET);

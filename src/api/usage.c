@@ -195,7 +195,7 @@ Cetcdpb__UsageResponse *usage_tally_finish(struct usage_tally *tally, struct are
     return response;
 }
 
-/* ---- shares ---- */
+/* ---- dividing a response into rows that do not overlap ---- */
 
 static int compare_shares(const void *a, const void *b)
 {

@@ -15,7 +15,7 @@
 enum {
     USAGE_DEPTH_MAX = 32,
     USAGE_ROWS_MAX = 10000, /* the most directories, and the most keys, in a response */
-    USAGE_PATH_MAX = 4096,  /* a longer key is cut, and a longer prefix is no directory */
+    USAGE_PATH_MAX = 4096, /* a longer key is truncated, and a longer prefix does not count as a directory */
 };
 
 /* The numbers of a cetcdpb.Usage. */
@@ -40,7 +40,7 @@ static inline int64_t usage_growth(const struct usage *usage)
 
 struct usage_tally;
 
-/* Takes the limits from the request, which is not kept. */
+/* Starts a tally with the options and limits of the request, to which it keeps no pointer. */
 struct usage_tally *usage_tally_new(const Cetcdpb__UsageRequest *request)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Accepts NULL. */

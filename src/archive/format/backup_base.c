@@ -3,7 +3,7 @@
 #include "archive/format/rows.h"
 #include "member/backup.h"
 
-/* ---- whether a backup is needed ---- */
+/* ---- whether the series already reaches a backup's state ---- */
 
 /* Compares a position with the backup's. A series that a client writes has no raft indexes, so only its
  * revisions are compared. */
@@ -43,8 +43,8 @@ static bool is_reached(struct fs *fs, const struct archive_series *series, const
 struct evidence {
     const struct archive_series *series;
     const struct series_file *backup;
-    struct rows_sums sums;             /* the backup's hashes */
-    uint32_t digest;                   /* the digest of the backup's revision, unless it is compacted */
+    struct rows_sums sums; /* the hashes of the backup's rows */
+    uint32_t digest; /* changes_digest of the backup's newest revision, unless that is compacted */
     struct changes_mark before, after; /* the recorded states just before and after the backup */
     bool agrees, differs;
 };
@@ -97,7 +97,8 @@ static bool fits_log(const struct evidence *evidence)
     if (before.revision != at.revision) return false;
     if (series->is_from_api) return true;
 
-    /* An offline edit, such as a new password, begins a series without changing the position. */
+    /* Reject a backup that has the series' first position but is older than the series. An offline edit, such
+     * as a new password, begins a series without changing the position. */
     if (changes_compare(at, series->changes[0].position) == 0 && evidence->backup->time < series->created)
         return false;
     return before.index == at.index ||

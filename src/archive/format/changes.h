@@ -55,26 +55,29 @@ static inline bool changes_may_precede(struct changes_position a, struct changes
            (uint64_t)(b.revision - a.revision) <= b.index - a.index;
 }
 
-/* A hash that the cluster had, for restores to compare with. A member records rows_sums.shared. A client records
- * HashKV, with the compacted revision in place of the index. Revision 0: none. */
+/* A hash of the cluster's data at `position`, against which a restore checks its result. A member records
+ * rows_sums.shared. A client records HashKV, with the compacted revision in place of the index. Revision 0
+ * means that there is no hash. */
 struct changes_checksum {
     struct changes_position position;
     uint32_t hash;
 };
 
-/* The end of a block: all changes up to this moment are recorded, and have led to this position. */
+/* A checkpoint that is stored with each block: all changes up to `time` are recorded, and have led to
+ * `position`. */
 struct changes_mark {
     struct changes_position position;
     int64_t time;    /* the writer's wall clock, which may be wrong; nanoseconds since 1970 */
     uint32_t digest; /* changes_digest of the newest row of a key, to tell histories apart; 0: unknown */
-    /* The series' own clock. It starts at the calendar's time, then runs only while a writer does, and never jumps.
-     * It orders marks of one position, and measures ages for retention. */
+    /* The series' own monotonic clock. It starts at the wall-clock time, then runs only while a writer does,
+     * and never jumps. It orders marks of the same position, and measures ages for retention. */
     int64_t steady;
     struct changes_checksum checksum; /* the newest hash of the cluster so far */
 };
 
-/* Whether `mark` is `last` again, one tick later. A writer that changes its file while it runs begins the new one so.
- * A file that begins otherwise may follow a restart, whose length the steady clock does not show. */
+/* Whether `mark` repeats `last`, with `steady` one tick later. A running writer begins each new file with
+ * such a mark. A file that begins with any other mark may follow a restart, whose length the steady clock
+ * does not show. */
 static inline bool changes_repeats(const struct changes_mark *last, const struct changes_mark *mark)
 {
     return changes_compare(mark->position, last->position) == 0 && mark->time == last->time &&
@@ -142,7 +145,7 @@ struct error *changes_read_header(struct bytes *rest, uint64_t series, struct ch
                                   struct changes_file *file) __attribute__((warn_unused_result));
 
 /* Parses the next block and advances *rest, which holds the file from file->offset to its end. ERROR_TORN and
- * ERROR_CORRUPT mean the same as above. */
+ * ERROR_CORRUPT mean the same as for changes_read_header. */
 struct error *changes_read_block(struct bytes *rest, struct bytes *entries, struct changes_mark *mark,
                                  struct changes_file *file) __attribute__((warn_unused_result));
 

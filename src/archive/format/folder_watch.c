@@ -6,7 +6,7 @@
 #include <dirent.h>
 #include <sys/stat.h>
 
-/* The coarsest timestamps are those of FAT. */
+/* The coarsest resolution of timestamps in any file system, which is that of FAT. */
 #define TIMESTAMP_STEP  (2 * SECOND)
 #define LISTING_AGE_MAX MINUTE
 
@@ -14,7 +14,7 @@ uint32_t folder_watch_stamp(struct fs *fs, const char *path, uint32_t stamp)
 {
     if (fs != fs_real()) return 0;
 
-    /* Unlike stat, opendir makes a network file system ask its server. */
+    /* Open the folder instead of calling stat, because that makes a network file system ask its server. */
     struct stat status;
     DIR *folder = opendir(path);
     if (folder == NULL) return stamp;

@@ -8,10 +8,11 @@
 
 #include "fs/fs.h"
 
-/* A zeroed watch makes the next listing due. */
+/* What is remembered between listings. If it is zeroed, the next listing is due. */
 struct folder_watch {
     uint32_t stamp;
-    int64_t changed_at, listed_at; /* monotonic */
+    /* monotonic times of the last change of `stamp`, and of the last listing */
+    int64_t changed_at, listed_at;
 };
 
 /* Hashes a folder's timestamps into `stamp`, which starts as 0. The folder may be missing. */

@@ -23,7 +23,7 @@ struct error *named_point_list(struct fs *fs, const char *directory, struct aren
 /* Returns ERROR_INVALID for a malformed name, and ERROR_EXISTS for one that is taken. */
 struct error *named_point_check_name(struct fs *fs, const char *directory, const char *name)
     __attribute__((warn_unused_result));
-/* Copies the database, and sets point->path. */
+/* Saves the file `database` as the named point that `point` describes, and sets point->path. */
 struct error *named_point_add(struct fs *fs, const char *directory, const char *database, struct arena *arena,
                               struct named_point *point) __attribute__((warn_unused_result));
 

@@ -1,4 +1,5 @@
-/* point: names one state of a cluster without a clock: a history, a position in its log, and a hash of the state.
+/* point: a restore point, which names one state of a cluster without a time: by its series in the archive, a position
+ * in that series, and a hash of the state.
  *
  *     SERIES-REVISION-INDEX-CHECK      as in 5c1d90e3-1207-1311-8f02ab11. The series of a snapshot file is 0
  *

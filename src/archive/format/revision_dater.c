@@ -11,8 +11,9 @@ void revision_dater_start(struct revision_dater *dater, struct dater_log log, ui
 
     if (boot == 0 || dater->times.boot == 0 || log.date == 0) return;
 
-    /* The log is synced without its date. After a reboot the date may be that of any earlier write, and all that is
-     * known is that the member stopped soon after it last saved its times. */
+    /* Syncing the log does not sync its modification time. After a reboot that time may be the one of any
+     * earlier write, and all that is known is that the member stopped soon after it last saved its revision
+     * times. */
     if (boot == dater->times.boot)
         dater->committed_by = log.date;
     else if (dater->times.was_whole)
@@ -24,7 +25,8 @@ void revision_dater_fall_behind(struct revision_dater *dater)
     if (dater->state != DATER_STARTING) dater->state = DATER_BEHIND;
 }
 
-/* A follower takes up to two election timeouts to notice that it is cut off. */
+/* Handles the loss of the leader. A follower takes up to two election timeouts to notice that it is cut off,
+ * so `known_until` is moved back by that much. */
 static void lose_leader(struct revision_dater *dater)
 {
     struct revision_times *times = &dater->times;
@@ -46,14 +48,14 @@ static void finish_start(struct revision_dater *dater, int64_t now)
 bool revision_dater_tick(struct revision_dater *dater, struct dater_view view)
 {
     if (dater->state == DATER_STARTING && view.is_published) finish_start(dater, view.now);
-    /* The outage comes after the replayed entries. */
+    /* Record no clock reading during replay, because the replayed entries must come before the outage. */
     if (!dater->is_replaying && revision_times_read_clock(&dater->times, view.now, view.steady))
         dater->needs_rewrite = true;
 
     if (view.now - dater->looked_at > TIME_PRECISION) revision_dater_fall_behind(dater);
     dater->looked_at = view.now;
     if (dater->state == DATER_CURRENT && !view.has_leader) lose_leader(dater);
-    /* The winner of an election has all committed entries. */
+    /* A member that wins the election is current again, because it has all committed entries. */
     if (dater->state == DATER_LEADERLESS && view.is_leader) dater->state = DATER_CURRENT;
 
     if (dater->state == DATER_CURRENT) revision_times_confirm(&dater->times, view.now);
@@ -79,11 +81,13 @@ struct revision_period revision_dater_stamp(struct revision_dater *dater, struct
                                             int64_t revision, uint64_t index)
 {
     struct revision_times *times = &dater->times;
-    /* A date before the recorded times cannot be that of a new revision: it is stale, or from another clock. */
+    /* Discard `committed_by` if it precedes the recorded times: it cannot date a new revision, so it is stale
+     * or from another clock. */
     bool is_new = revision > revision_times_newest(times);
     if (is_new && dater->committed_by < times->known_until - TIME_TOLERANCE) dater->committed_by = 0;
 
-    /* The outage can be left out only if it is over by this clock, or if the clock was set back in it. */
+    /* Date a replayed entry before the outage only if `committed_by` is in the past by the present clock, or
+     * if the clock was set back during the outage. */
     int64_t committed_by = max_int64(dater->committed_by, times->known_until);
     dater->is_replaying = dater->state == DATER_STARTING && dater->committed_by != 0 &&
                           index <= dater->committed &&

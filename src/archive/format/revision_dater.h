@@ -1,11 +1,14 @@
-/* revision_dater: decides when a member's revisions were made, and enters that in its revision_times. It does no I/O.
+/* revision_dater: decides when a member's revisions were made, and enters that in its revision_times. It does
+ * no I/O.
  *
- * A revision is applied at about the time of its write only while the member is *current*: it runs, has a leader and has
- * caught up. After a start, a pause or an election, it is current again once it has published itself or completed a
- * linearizable read. A revision that is applied before then gets a period that begins when the member last was current.
+ * A revision is applied at about the time of its write only while the member is *current*: it runs, has a
+ * leader and has caught up. After a start, a pause or an election, it is current again once it has published
+ * itself or completed a linearizable read. A revision that is applied before then gets a period that begins
+ * when the member last was current.
  *
- * The period ends when the revision is applied. Only an entry that an earlier process knew to be committed is older than
- * the last write to the log, so its period leaves out the outage. Any other entry may have waited for the restart. */
+ * The period normally ends when the revision is applied, because an entry may have been committed only after
+ * the member's restart. The exception is an entry that the previous process already knew to be committed.
+ * Such an entry is older than the last write to the log, so its period ends before the outage. */
 #ifndef ARCHIVE_FORMAT_REVISION_DATER_H
 #define ARCHIVE_FORMAT_REVISION_DATER_H
 
@@ -16,44 +19,45 @@
 /* The times are saved this often even without new revisions, so that a change just before a crash is dated precisely. */
 #define DATER_SAVE_INTERVAL (TIME_PRECISION / 2)
 
-/* What an earlier process has left. */
+/* What the member's previous process has left on disk. */
 struct dater_log {
     uint64_t committed; /* the stored commit index, or the end of a sole voter's log */
-    int64_t date;       /* of the newest file of the log and the database; 0: unknown */
+    int64_t date; /* the modification time of the newest log or database file; 0: unknown */
 };
 
-/* The member at one moment. */
+/* The member's clocks and state at one moment. */
 struct dater_view {
     int64_t now;
     int64_t steady; /* a clock that is never set, and runs on while the host is suspended */
     bool is_published, has_leader, is_leader;
 };
 
-/* Zero it, read `times` from their file, and call revision_dater_start. */
+/* To initialise a dater, zero it, read `times` from their file, and call revision_dater_start. */
 struct revision_dater {
     struct revision_times times;
-    bool needs_rewrite; /* appending to the file would not give `times`; the caller clears this */
+    bool needs_rewrite; /* the file of `times` must be rewritten, not appended to; the caller clears this */
     enum { DATER_STARTING, DATER_CURRENT, DATER_LEADERLESS, DATER_BEHIND } state;
 
     /* These are private. */
     uint32_t boot;
     uint64_t committed;
-    int64_t committed_by; /* 0: unknown */
+    int64_t committed_by; /* the entries up to `committed` were committed by this time; 0: unknown */
     int64_t election_timeout, looked_at;
     int64_t stamped;   /* the revision that was applied last */
-    bool is_replaying; /* that revision was committed before the start */
+    bool is_replaying; /* the revision `stamped` was committed before this process started */
 };
 
-/* `boot` tells this boot of this host from all others, or is 0. */
+/* Starts the dater. `boot` identifies this boot of this host, or is 0 if unknown. */
 void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint32_t boot,
                           int64_t election_timeout);
 /* Call this several times a second. Returns whether the member is current. */
 bool revision_dater_tick(struct revision_dater *dater, struct dater_view view);
-/* A linearizable read that began at the time `began` has succeeded. */
+/* Reports that a linearizable read, which began at the time `began`, has succeeded. */
 void revision_dater_has_read(struct revision_dater *dater, struct dater_view view, int64_t began);
-/* The member is about to apply changes that were made some time ago, such as a snapshot. */
+/* Reports that the member is about to apply changes that were made some time ago, such as a snapshot. */
 void revision_dater_fall_behind(struct revision_dater *dater);
-/* The member has applied the log up to `index`, and is at `revision`. Returns when that change was made. */
+/* Reports that the member has applied the log up to `index`, and is at `revision`. Returns when that change
+ * was made. */
 struct revision_period revision_dater_stamp(struct revision_dater *dater, struct dater_view view,
                                             int64_t revision, uint64_t index);
 

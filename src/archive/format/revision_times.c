@@ -16,13 +16,15 @@
 #define JOINED_IN_MEMORY (50 * MICROSECOND)
 #define JOINED_IN_FILE   (10 * MILLISECOND)
 
-/* Periods up to this age stay precise, however busy the cluster is. */
+/* Periods up to this age are never merged to more than TIME_PRECISION, however busy the cluster is. */
 #define PRECISE_AGE (8 * HOUR)
 
-/* Keeps the record of the boot in the order of a period, so that any reader goes on after it. */
+/* Added to the boot id, which is stored in the field `latest`. The boot record then has `latest` after
+ * `earliest`, like a valid period, so that no reader stops at it. */
 #define BOOT_BIAS (UINT64_C(1) << 62)
 
-enum { STORED_PAUSE = 0, STORED_STEP = -1, STORED_BOOT = -2 }; /* in place of a revision */
+/* record types, stored in place of a revision */
+enum { STORED_PAUSE = 0, STORED_STEP = -1, STORED_BOOT = -2 };
 enum { AGE_PER_LENGTH = 1000, CHECKED_SIZE = REVISION_TIMES_RECORD_SIZE - 4 };
 
 void revision_times_deinit(struct revision_times *times)
@@ -36,7 +38,7 @@ int64_t revision_times_newest(const struct revision_times *times)
     return times->count == 0 ? 0 : times->periods[times->count - 1].revision;
 }
 
-/* ---- changing ---- */
+/* ---- adding and merging periods ---- */
 
 static bool join(struct revision_period *period, struct revision_period next, int64_t length_max)
 {
@@ -67,7 +69,7 @@ static void thin_out(struct revision_times *times, int64_t now)
     }
     if (times->count <= KEPT) return;
 
-    /* Breaks are never joined, so the oldest periods are forgotten. */
+    /* Merging was not enough, because breaks are never merged. Drop the oldest periods. */
     memmove(times->periods, times->periods + times->count - KEPT, KEPT * sizeof(*times->periods));
     times->count = KEPT;
     times->periods[0] =
@@ -82,7 +84,8 @@ static void push(struct revision_times *times, struct revision_period period)
     times->periods[times->count++] = period;
 }
 
-/* Periods overlap while the member catches up. One with an unknown start says nothing about those before it. */
+/* Whether `next` begins before `last` ends, as happens while the member catches up. A period with an unknown
+ * start does not overlap an earlier one whose start is known. */
 static bool overlaps(struct revision_period last, struct revision_period next)
 {
     return last.link == TIME_FOLLOWS && last.latest > next.earliest &&
@@ -155,7 +158,7 @@ struct revision_period revision_times_find(const struct revision_times *times, i
     return i < times->count ? times->periods[i] : (struct revision_period){0};
 }
 
-/* ---- evidence ---- */
+/* ---- answering requests through the time resolver ---- */
 
 static void add_mark(struct time_record *record, int64_t revision, int64_t time, enum time_link link)
 {
@@ -164,7 +167,8 @@ static void add_mark(struct time_record *record, int64_t revision, int64_t time,
 
 static void read_evidence(const struct revision_times *times, struct time_record *record)
 {
-    /* A member that has not caught up since a break cannot say that nothing has changed in it. */
+    /* Leave out trailing breaks after which the member has not caught up: it cannot say that nothing changed
+     * during them. */
     size_t count = times->count;
     while (count > 0 && times->periods[count - 1].is_unconfirmed) count--;
 
@@ -245,7 +249,7 @@ void revision_times_read(struct revision_times *times, uint64_t cluster, struct 
         (cluster != 0 && le64_get(file.data + 8) != cluster))
         return;
     size_t offset = REVISION_TIMES_RECORD_SIZE;
-    int64_t newest = 0; /* when the header was written */
+    int64_t newest = 0; /* the newest revision when the header was written */
     for (; is_intact(file, offset); offset += REVISION_TIMES_RECORD_SIZE) {
         const uint8_t *at = file.data + offset;
         struct revision_period period = {(int64_t)le64_get(at), (int64_t)le64_get(at + 8),
@@ -264,7 +268,8 @@ void revision_times_read(struct revision_times *times, uint64_t cluster, struct 
     }
     if (times->count == 0) return;
 
-    /* The header counts only with all periods. It may be older than the last, if a write was interrupted. */
+    /* Trust the header's `known_until` only if the file has all its periods. Even then it may be older than
+     * the last period, if a write was interrupted. */
     const struct revision_period *last = &times->periods[times->count - 1];
     times->was_whole = offset == file.size && last->revision >= newest;
     int64_t until = times->was_whole ? (int64_t)le64_get(file.data + 16) : 0;

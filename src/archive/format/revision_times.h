@@ -1,18 +1,18 @@
 /* revision_times: a member's map from revisions to times, and its file.
  *
- * Each period says that the revisions after the one before, up to its own, were made between two times. A member
- * that follows its cluster adds periods of no length. One that was down or cut off adds a long one. To stay
- * small, the map joins old periods: up to a thousandth of their age, and for the first hours only as far as they stay
- * precise. A *break* holds two successive readings of the clock that lie far apart. The map does not judge them: it is
- * evidence for api/time_resolver.h.
+ * The map is a list of periods. Each says that the revisions after the previous period's, up to its own, were made
+ * between two times. A member that keeps up with its cluster adds periods of zero length; a member that was down or cut
+ * off adds a long one. To stay small, the map merges old periods, up to a length of a thousandth of their age, and in
+ * the first hours only as far as they stay precise. A *break* holds two successive readings of the clock that lie far
+ * apart. The map only records breaks, and api/time_resolver.h interprets them.
  *
  *     member/times    "times 1\n"  cluster:8  known_until:8  crc:4    then    revision:8  earliest:8  latest:8  crc:4
  *
- * A break is stored with the revision 0 for a pause, or -1 for a step. A reader that knows no breaks skips those that go
- * forwards, and stops at the first that goes back, so it never sees times out of order. It also skips the first record,
- * which has the revision -2, and then the newest revision in the file and the boot.
+ * A break is stored with the revision 0 for a pause, or -1 for a step of the clock. A reader that knows no breaks skips
+ * those that go forwards, and stops at the first that goes back, so it never sees times out of order. Such a reader also
+ * skips the first record, which holds -2 in place of a revision, the newest revision in the file, and the boot id.
  *
- * etcd ignores the file, and it may be missing. It is never synced: what is lost of it becomes a long period.
+ * etcd ignores the file, and it may be missing. It is never synced: any part that is lost becomes a long period.
  */
 #ifndef ARCHIVE_FORMAT_REVISION_TIMES_H
 #define ARCHIVE_FORMAT_REVISION_TIMES_H
@@ -29,29 +29,31 @@
 enum {
     REVISION_TIMES_MAX = 65536,
     REVISION_TIMES_RECORD_SIZE = 28,
-    /* A larger file is rewritten. */
+    /* The size in bytes beyond which the file is rewritten instead of appended to. */
     REVISION_TIMES_FILE_SIZE = 2 * REVISION_TIMES_MAX * REVISION_TIMES_RECORD_SIZE,
 };
 
-/* Times are nanoseconds since 1970. */
+/* The revisions after the previous period's, up to `revision`, were made between `earliest` and `latest`.
+ * Times are nanoseconds since 1970. */
 struct revision_period {
     int64_t revision;
     int64_t earliest; /* 0: unknown */
     int64_t latest;
-    /* Anything but TIME_FOLLOWS makes this a break after `revision`: the clock went from `earliest` to `latest`. */
+    /* If not TIME_FOLLOWS, this entry is not a period but a break after `revision`, in which the clock jumped
+     * from `earliest` to `latest`. */
     enum time_link link;
-    bool is_unconfirmed; /* a break after which the member has not been current yet */
+    bool is_unconfirmed; /* for a break: the member has not caught up with its cluster since then */
 };
 
 /* Zero-initialised means empty. */
 struct revision_times {
     struct revision_period *periods;
     size_t count, capacity;
-    int64_t known_until; /* the cluster has made no further revision before this time */
+    int64_t known_until; /* up to this time, the cluster made no revision after the newest one here */
     int64_t reading;     /* the last reading of the wall clock */
     int64_t steady;      /* the monotonic clock at that reading; 0: an earlier process took it */
-    uint32_t boot;       /* in which the member last wrote its log; 0: unknown */
-    bool was_whole;      /* the file had all periods that its header knew of */
+    uint32_t boot; /* identifies the host's boot in which the member last wrote its log; 0: unknown */
+    bool was_whole; /* the file was read to its end, and reached the newest revision in its header */
 };
 
 void revision_times_deinit(struct revision_times *times);

@@ -73,7 +73,7 @@ struct error *rows_read_file_mark(struct fs *fs, const char *path, struct change
     return buckets_read_file(fs, path, read_mark, mark);
 }
 
-/* ---- sums ---- */
+/* ---- hashing a database's state ---- */
 
 struct bucket_sums {
     uint32_t rows, keys;
@@ -174,7 +174,7 @@ struct error *rows_read_file_sums(struct fs *fs, const char *path, struct rows_s
     return buckets_read_file(fs, path, read_sums, sums);
 }
 
-/* ---- missed changes ---- */
+/* ---- rebuilding changes that a writer has missed ---- */
 
 struct error *rows_add_revision(const struct backend_reader *reader, struct buf *entries,
                                 struct changes_mark *mark)
@@ -218,11 +218,11 @@ struct error *rows_add_rest(const struct backend_reader *reader, struct buf *ent
     return NULL;
 }
 
-/* ---- descent ---- */
+/* ---- checking whether one database descends from another ---- */
 
 struct key_search {
     struct buf key;
-    int64_t created; /* 0: there is no key to search for */
+    int64_t created; /* the key's create revision; 0 if there is no key to search for */
     bool is_missing;
 };
 

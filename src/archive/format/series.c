@@ -29,7 +29,7 @@
 /* Compress fast, because the same CPUs serve the member's clients. */
 enum { COMPRESSION_LEVEL = -1 };
 
-/* ---- names ---- */
+/* ---- parsing and building file names ---- */
 
 /* Reads a number and the dash after it, if there is one. */
 static bool parse_number(const char **at, int base, uint64_t most, uint64_t *number)
@@ -122,7 +122,7 @@ const char *series_link_path(const struct archive_series *series, const struct s
                         link->is_other_history ? OTHER : "");
 }
 
-/* ---- lists ---- */
+/* ---- listing series and their files ---- */
 
 struct error *series_list(struct fs *fs, const char *directory, struct arena *arena,
                           struct archive_series **all, size_t *count)
@@ -299,7 +299,7 @@ void series_compress(struct bytes content, struct buf *out)
 {
     size_t room = ZSTD_compressBound(content.size);
     size_t size = ZSTD_compress(buf_reserve(out, room), room, content.data, content.size, COMPRESSION_LEVEL);
-    if (ZSTD_isError(size)) abort(); /* only for lack of memory */
+    if (ZSTD_isError(size)) abort(); /* compression fails only for lack of memory */
     out->size += size;
 }
 

@@ -88,7 +88,8 @@ struct archive_series {
     size_t base_count, change_count, link_count;
 };
 
-/* The id by which restore points name the series. Writers choose odd ids, so an abandoned branch gets the next even one. */
+/* Returns the id by which restore points name the series. Writers choose only odd ids, so that the abandoned
+ * branch of a fork can use the next even one. */
 static inline uint64_t series_point_id(const struct archive_series *series)
 {
     return series->id + series->is_abandoned;
@@ -153,8 +154,8 @@ struct error *series_read_content(struct fs *fs, const struct series_file *file,
 /* Appends the compressed form of `content`, as a finished file stores it. */
 void series_compress(struct bytes content, struct buf *out);
 
-/* The last mark of a file, or the last before any damage. Zero it before the first series_read_end; later
- * calls then read only the new blocks. */
+/* The last mark of a file, or the last before any damage. Zero this struct before the first series_read_end;
+ * later calls then read only the new blocks. */
 struct series_end {
     struct changes_file at;
     struct changes_mark mark;

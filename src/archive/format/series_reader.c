@@ -111,7 +111,7 @@ struct error *series_reader_run(struct series_reader *reader, const struct serie
 {
     assert(base->kind == SERIES_BASE);
     const struct archive_series *series = reader->series;
-    struct error *damage = NULL; /* dropped if another file covers the same changes */
+    struct error *damage = NULL; /* the last read error; dropped if another file covers the same changes */
     begin(reader, base);
 
     for (size_t i = 0; i < series->change_count && !reader->is_stopped; i++) {

@@ -17,18 +17,18 @@
 
 enum {
     FILE_SIZE_MAX = 16 << 20, /* writers and readers hold a whole file in memory */
-    OPEN_FILES_READ = 16,     /* only this many of the newest open files are read; format 1 left all open */
+    OPEN_FILES_READ = 16, /* how many of the newest open files are read; format 1 never finished its files */
     LINKS_MAX = 8,
-    FORMER_FILES_MAX = 16, /* the files of an earlier series that one call finishes */
+    FORMER_FILES_MAX = 16, /* the most files of an earlier series that one call finishes */
 };
 
 struct writer_known {
-    struct series_file file; /* its `path` must not be used */
+    struct series_file file; /* identifies the open file; its `path` must not be used */
     struct series_end end;
 };
 
 struct writer_file {
-    struct series_file file; /* its `path` is not set */
+    struct series_file file; /* identifies the file; its `path` is not set */
     struct fs_file *handle;
     struct buf content;
     struct series_end end;
@@ -97,7 +97,7 @@ static bool is_same_file(const struct series_file *a, const struct series_file *
            series_compare(a->position, a->steady, b->position, b->steady) == 0;
 }
 
-/* ---- finishing ---- */
+/* ---- finishing open files by compressing them ---- */
 
 const char *writer_part_path(struct writer *writer)
 {
@@ -140,8 +140,8 @@ static struct error *finish(struct writer *writer, const struct series_file *ope
     return error;
 }
 
-/* Whether the open file on disk is still ours. The size tells: a copy put in its place is shorter, at the latest after
- * the next block. */
+/* Whether the open file on disk is still the one that we write. Comparing sizes is enough: a copy put in its
+ * place is shorter, at the latest after the next block. */
 static bool is_in_place(struct writer *writer)
 {
     const struct writer_file *open = writer->open;
@@ -250,7 +250,7 @@ struct error *writer_finish_orphan(struct writer *writer)
     return NULL;
 }
 
-/* ---- the tail ---- */
+/* ---- finding the end of the series ---- */
 
 size_t writer_block_size(const struct writer *writer)
 {
@@ -355,7 +355,7 @@ struct error *writer_refresh(struct writer *writer, int64_t clock)
     return error;
 }
 
-/* ---- changes ---- */
+/* ---- appending changes ---- */
 
 static struct error *open_file(struct writer *writer, int64_t steady)
 {
@@ -422,7 +422,8 @@ void writer_pause(struct writer *writer)
     writer->marked_at = 0;
 }
 
-/* Begins a file that goes on from our own with a repeat of the last mark; see changes_repeats. */
+/* Begins a new file that continues this writer's previous one. Its first block repeats the last mark; see
+ * changes_repeats. */
 static struct error *continue_file(struct writer *writer)
 {
     struct changes_mark repeat = writer->tail;
@@ -443,7 +444,7 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
 
     size_t offset = writer->open == NULL ? 0 : writer->open->content.size;
     bool continues = offset == 0 && has_run_on(writer);
-    if (continues) writer->steady++; /* the repeat takes one tick */
+    if (continues) writer->steady++; /* leave one tick for the repeated mark of continue_file */
     const struct changes_mark mark = stamp(writer, *unstamped);
     struct error *error = NULL;
     if (offset == 0) error = continues ? continue_file(writer) : open_file(writer, mark.steady);
@@ -467,7 +468,7 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
     return is_in_place(writer) ? NULL : writer_finish(writer);
 }
 
-/* ---- opening ---- */
+/* ---- opening and creating a series ---- */
 
 static struct error *finish_opening(struct writer *opened, struct error *error, struct writer **writer)
 {
@@ -524,8 +525,8 @@ static struct error *add_link(struct writer *writer, struct archive_series *earl
     error_free(series_find_end(fs, earlier, &end));
     if (end.steady == 0) return NULL;
 
-    /* Record a drop in the revision in the link. The series' first files show it too, but retention removes
-     * them. */
+    /* If the revision has fallen below the earlier series' end, mark the link as leading to another history.
+     * The new series' first files show that too, but retention removes them. */
     bool has_fallen = writer->tail.position.revision < end.position.revision;
     const struct series_link link = {NULL, earlier->id, end.steady,
                                      writer->config.has_other_history || has_fallen};
@@ -564,7 +565,7 @@ struct error *writer_create(const struct writer_config *config, uint32_t id, con
     return finish_opening(created, error, writer);
 }
 
-/* ---- bases ---- */
+/* ---- writing base snapshots ---- */
 
 struct error *writer_begin_base(struct writer *writer, struct fs_file **file)
 {
