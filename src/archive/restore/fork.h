@@ -9,8 +9,8 @@
 
 #include "archive/format/series.h"
 
-/* Leaves the branch with the later wall time in `series`, and makes *other a series of the earlier branch. Returns a note
- * for the operator, or NULL if there is no fork. */
+/* Splits a forked series: the branch that ends later by the wall clock stays in `series`, and *other becomes
+ * a series with the other branch. Returns a note for the operator, or NULL if there is no fork. */
 const char *fork_split(struct fs *fs, struct archive_series *series, struct archive_series *other,
                        struct arena *arena);
 

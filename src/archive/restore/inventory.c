@@ -11,7 +11,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Adds the series of one directory. One that vanishes meanwhile is skipped, since retention may be running. */
+/* Adds all series of one directory. A series that vanishes meanwhile is skipped, since retention may be
+ * running. */
 static struct error *add_series(struct inventory *inventory, const char *directory)
 {
     struct archive_series *all;
@@ -162,7 +163,8 @@ void inventory_drop(struct inventory *inventory, const struct series_file *file)
     for (size_t i = 0; i < inventory->loose_count; i++)
         if (&inventory->loose[i].file == file) inventory->loose[i].is_dropped = true;
 
-    /* A full backup that stands in for a base shares its path with it. */
+    /* If `file` is a full backup, or a base that a full backup stands in for, drop that backup too. The two
+     * share their `path` pointer. */
     size_t backup = 0;
     while (backup < inventory->backup_count && inventory->backups[backup].path != file->path) backup++;
     if (backup < inventory->backup_count)

@@ -11,7 +11,7 @@
 #include "archive/restore/restore.h"
 
 struct inventory_loose {
-    struct series_file file; /* revision 0: it cannot be read */
+    struct series_file file; /* the snapshot's path and position; revision 0 if it cannot be read */
     struct archive_loose found;
     bool is_dropped;
 };
@@ -20,7 +20,8 @@ struct inventory_loose {
 struct inventory {
     struct fs *fs;
     struct arena *arena;
-    struct archive_series *series; /* with their files; oldest first within each directory */
+    /* all series, with their files listed; oldest first within each directory */
+    struct archive_series *series;
     struct changes_mark *ends;     /* the last mark of each series */
     const char **forks;            /* for each series, the note from fork_split, or NULL */
     size_t count;
@@ -30,7 +31,7 @@ struct inventory {
     struct series_file *named_files;
     struct named_point *named; /* the name and time of each of named_files */
     size_t named_count;
-    struct inventory_loose *loose; /* the highest revision first */
+    struct inventory_loose *loose; /* snapshots from outside the archive, the highest revision first */
     size_t loose_count;
 };
 

@@ -31,7 +31,7 @@ static bool has_archive(const struct inventory *inventory)
     return inventory->count + inventory->backup_count > 0;
 }
 
-/* ---- comparing ---- */
+/* ---- comparing a snapshot with the planned state ---- */
 
 static bool shares_member(struct fs *fs, const struct restore_plan *plan, const char *path)
 {
@@ -47,7 +47,8 @@ static uint32_t digest_in(struct fs *fs, const struct series_file *file, int64_t
                                                : other_histories_digest_in(fs, file->path, revision);
 }
 
-/* Whether a restore has raised the revision of `later` past `earlier`. Any other revision takes a log entry. */
+/* Whether a restore has raised the revision of `later` past that of `earlier`. Otherwise each revision needs
+ * a log entry, so the difference could not exceed the raft index. */
 static bool was_raised_past(struct changes_position later, struct changes_position earlier)
 {
     return later.index > 0 && (uint64_t)(later.revision - earlier.revision) > later.index;
@@ -74,7 +75,8 @@ static enum standing standing_of(const struct inventory *inventory, const struct
                                             : digest_in(inventory->fs, plan->base, low.revision);
     bool is_proven = its != 0 && its == planned,
          has_indexes = plan->series == NULL || !plan->series->is_from_api;
-    if (!shares_member(inventory->fs, plan, file->path)) /* but a restore gives a cluster new members */
+    /* another cluster, unless a restore replaced the members */
+    if (!shares_member(inventory->fs, plan, file->path))
         return is_ahead && (is_proven || was_raised_past(high, low)) ? OTHER_HISTORY : OTHER_CLUSTER;
 
     bool fits_log = has_indexes ? changes_may_precede(low, high) : !was_raised_past(high, low);
@@ -85,10 +87,10 @@ static enum standing standing_of(const struct inventory *inventory, const struct
         return revision_of(loose) > plan->at.position.revision ? NEWER : OLDER;
     return is_ahead && has_indexes && loose->found.member == NULL
                ? NEWER
-               : SAME; /* users and leases take no revision */
+               : SAME; /* changes to users and leases raise only the index */
 }
 
-/* ---- choosing ---- */
+/* ---- choosing a snapshot to restore ---- */
 
 static void use(const struct inventory_loose *loose, struct restore_plan *plan)
 {
@@ -124,10 +126,11 @@ void loose_snapshots_offer(const struct inventory *inventory, struct restore_pla
     if (best.base != NULL) offer(best.base, &plan->rivals);
 }
 
-/* ---- accounting for the others ---- */
+/* ---- reporting the snapshots that are not used ---- */
 
-/* Returns the kinds of doubt that passing over the snapshot leaves, or 0. An archive says which cluster is meant, and a
- * data directory matters only if it is newer. */
+/* Returns the archive_doubt bits for not using this snapshot, or 0 if there is no doubt. If there is an
+ * archive, it tells which cluster is meant, so snapshots of other clusters do not matter. A data directory
+ * matters only if it is newer. */
 static unsigned doubt_of(const struct inventory *inventory, const struct restore_plan *plan,
                          const struct inventory_loose *loose, enum standing standing)
 {
@@ -135,7 +138,7 @@ static unsigned doubt_of(const struct inventory *inventory, const struct restore
                    slight = ARCHIVE_DOUBT_CHOICE | ARCHIVE_DOUBT_STRAY;
     bool is_ahead = revision_of(loose) > plan->at.position.revision &&
                     !was_raised_past(loose->file.position, plan->at.position);
-    if (loose->is_dropped) return 0; /* whoever dropped it has noted why */
+    if (loose->is_dropped) return 0; /* the code that dropped it has already added a note */
     if (loose->found.member != NULL)
         return standing == NEWER && loose->found.member_revision != 0 ? grave : 0;
 
@@ -170,7 +173,8 @@ static const char *reason_of(const struct inventory_loose *loose, enum standing 
                         revision_of(loose));
 }
 
-/* Whether an archive has plainly overtaken the snapshot. That spares a comparison, which reads the archive. */
+/* Whether the archive is clearly newer than the snapshot, by both revision and date. That avoids a full
+ * comparison, which reads the archive. */
 static bool is_overtaken(const struct restore_plan *plan, const struct inventory_loose *loose)
 {
     return !plan->is_loose && revision_of(loose) < plan->at.position.revision &&

@@ -7,9 +7,9 @@
 #include <assert.h>
 #include <inttypes.h>
 
-/* A series or a full backup. */
+/* One copy of a cluster's data in the backup directories: a series or a full backup. */
 struct copy {
-    const struct archive_series *series; /* NULL: it is a backup */
+    const struct archive_series *series; /* NULL for a full backup */
     const char *path;
     int64_t began;
     struct changes_mark end;
@@ -92,7 +92,7 @@ static enum relation relation_of(const struct inventory *inventory, const struct
     return link != NULL && link->is_other_history ? CONTRADICTS : UNKNOWN;
 }
 
-/* ---- judging one copy ---- */
+/* ---- deciding whether a copy is a rival of the chosen one ---- */
 
 /* Whether `chosen` was restored with its revision bumped past the end of `other`. Each revision needs a log
  * entry, so revision minus index is a lower bound for the restored revision. A client's series has no raft
@@ -138,8 +138,9 @@ static struct copy next_after(const struct inventory *inventory, const struct co
     return next;
 }
 
-/* Whether `copy` is a full backup that was taken on the way of `series`, whatever its date says. The keys alone do not
- * show that, because a cluster may have been restored to them later. The raft index does, which a client's series lacks. */
+/* Whether `copy` is a full backup of a state that `series` passed through, whatever the backup's date says.
+ * Equal keys do not prove that, because a cluster may have been restored to them later. The raft index does,
+ * but a series written by a client has none. */
 static bool is_backup_within(const struct inventory *inventory, const struct copy *copy,
                              const struct copy *series)
 {
@@ -160,8 +161,9 @@ static bool is_rival(const struct inventory *inventory, const struct copy *chose
                                                  : relation_of(inventory, chosen, other) != CONTINUES;
     if (was_left_behind(chosen, other)) return false;
 
-    /* Compare with the next copy first, because comparing with a series means reading it. If the next copy
-     * continues `other`, it is enough that the next copy gets checked. */
+    /* Compare `other` with the copy that follows it first, because comparing with a series means reading the
+     * series. If that copy continues `other`, then `other` is no separate history, and checking that copy is
+     * enough. */
     const struct copy next = next_after(inventory, other);
     enum relation to_next = next.path == NULL ? UNKNOWN : relation_of(inventory, &next, other);
     if (to_next == CONTINUES) return false;

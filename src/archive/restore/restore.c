@@ -32,7 +32,7 @@ struct restoring {
     struct series_reader reader;
     uint64_t made_leases;
     bool has_shrunk;
-    bool has_checksum;   /* the replay has yet to reach a hash of the cluster */
+    bool has_checksum; /* the replay has yet to reach the position of the cluster's recorded hash */
     bool is_compacted;   /* nothing was replayed since the keys were last read and compacted */
     struct error *error; /* set by a callback that cannot return it */
 };
@@ -153,8 +153,8 @@ static struct error *read_sums(struct restoring *restoring, struct rows_sums *su
     return error;
 }
 
-/* Compares the data with the hash that a member recorded at this position, unless the writer missed the entries around
- * it. */
+/* Called when the replay reaches the position of the hash that a member recorded. Compares the data with that
+ * hash, unless the writer missed the entries around that position. */
 static struct error *pass_checksum(struct restoring *restoring, struct changes_position at, bool is_missed)
 {
     assert(restoring->has_checksum && !restoring->plan.series->is_from_api);
@@ -209,8 +209,8 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
     }
     restoring->restored->entries++;
 
-    /* Commit when the batch is large. Limit its operations too, because it insertion-sorts lease and user
-     * rows. */
+    /* Commit when the batch has many bytes or many operations. The latter matters because the batch
+     * insertion-sorts lease and user rows. */
     if (backend_pending_bytes(backend) < BATCH_BYTES &&
         backend_pending_operations(backend) < BATCH_BYTES / 512)
         return NULL;
@@ -354,7 +354,7 @@ static struct error *run(const struct archive_restore *restore, struct inventory
 {
     const struct archive_point *point = &restore->target.point;
     const char *damage = NULL;
-    struct changes_position wanted = {0}; /* the position that the first plan had chosen */
+    struct changes_position wanted = {0}; /* the position that the first attempt aimed at */
     for (bool has_differed = false;;) {
         struct restoring restoring = {.restore = restore, .arena = inventory->arena, .restored = restored};
         const char *flaw = NULL;
@@ -444,7 +444,8 @@ bool archive_is_dated_before(int64_t modified, int64_t time)
     return modified != 0 && modified + RESTORE_PLAN_CLOCK_TOLERANCE < time;
 }
 
-/* If the files that were left out may cure the error, adds them to the place, frees the error and returns true. */
+/* If the files that were left out of `place` as too costly may fix the error, adds them, frees the error and
+ * returns true. */
 static bool widen_after(struct error *error, struct archive_place *place)
 {
     bool may_help =

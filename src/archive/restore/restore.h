@@ -24,13 +24,14 @@ struct archive_target {
     bool accepts_unhashed;        /* accept a loose snapshot that has no SHA-256 */
 };
 
-/* A snapshot that no member has filed in its archive (loose_snapshots.h). */
+/* A *loose* snapshot: one that was saved outside the archive, as by a person or a cron job
+ * (loose_snapshots.h). */
 struct archive_loose {
     const char *path;
     int64_t time;            /* when the file was modified; 0: unknown */
-    const char *problem;     /* why it cannot be read, or NULL */
-    const char *member;      /* the data directory whose database it is, or NULL */
-    int64_t member_revision; /* how far that member's log leads; 0: unknown */
+    const char *problem; /* why the snapshot cannot be read, or NULL */
+    const char *member; /* if the file is a member's database, its data directory; else NULL */
+    int64_t member_revision; /* the revision that replaying that member's log reaches; 0: unknown */
 };
 
 /* The backup directories that a restore reads as one, such as those of several members. */
@@ -40,7 +41,8 @@ struct archive_place {
     size_t count;
     const struct archive_loose *loose;
     size_t loose_count;
-    /* Sets `place` to this one plus the files that are costly to read, and were left out. NULL: there are none. */
+    /* Extends `place` by the files that were left out at first because they are costly to read. NULL if none
+     * were left out. */
     struct error *(*widen)(void *context, struct archive_place *place);
     void *context;
 };
@@ -63,14 +65,16 @@ struct error *archive_report_progress(const struct archive_progress *progress, e
 
 enum archive_purpose {
     ARCHIVE_FOR_MEMBER,
-    ARCHIVE_FOR_TRIAL,   /* as for a member, but neither defragmented nor synced */
+    ARCHIVE_FOR_TRIAL, /* a test restore: like FOR_MEMBER, but neither defragmented nor synced */
     ARCHIVE_FOR_READING, /* skips compactions and hashes, so that old revisions can be read */
 };
 
 struct archive_restore {
     struct archive_place place;
     struct archive_target target;
-    const char *output; /* a database without a digest; it is replaced, and removed after an error */
+    /* the database file to write, without a SHA-256; an old one is replaced, and it is removed after an
+     * error */
+    const char *output;
     enum archive_purpose purpose;
     struct archive_progress progress;
 };
@@ -80,12 +84,14 @@ enum { ARCHIVE_NOTES_MAX = 16, ARCHIVE_RIVALS_MAX = 6 };
 /* The kinds of notes, as bits. A note tells the operator why a restore may not be exact. */
 enum archive_doubt {
     ARCHIVE_DOUBT_REST = 1,   /* the keys are exact, but leases, users and the compaction may not be */
-    ARCHIVE_DOUBT_MOMENT = 2, /* the time is not covered by readings, or there may be a newer point */
+    /* the archive's clock readings do not cover the time, or there may be a newer point */
+    ARCHIVE_DOUBT_MOMENT = 2,
     ARCHIVE_DOUBT_DAMAGE = 8, /* a file is damaged, or the hash is wrong */
-    /* These two are added to a kind above, and make archive_restore_checked refuse. */
+    /* The next two bits accompany one of the kinds above, and make archive_restore_checked refuse the
+     * restore. */
     ARCHIVE_DOUBT_CHOICE = 16, /* the operator may have meant another state */
     ARCHIVE_DOUBT_HASH = 32,
-    /* These give the reason for ARCHIVE_DOUBT_CHOICE. */
+    /* The remaining bits give the reason for ARCHIVE_DOUBT_CHOICE. */
     ARCHIVE_DOUBT_RIVAL = 64,        /* another history has ended, perhaps by accident */
     ARCHIVE_DOUBT_GIVEN_UP = 128,    /* a restore has ended the other history */
     ARCHIVE_DOUBT_PASSED_OVER = 256, /* a loose snapshot or a data directory is, or may be, newer */
@@ -111,14 +117,15 @@ struct archive_rivals {
 struct archive_extent {
     int64_t revision;
     int64_t time; /* the latest time in any series */
-    /* The compacted revision, as set by a restore, at the start of the series that reaches highest; -1:
-     * unknown. */
+    /* The compacted revision of the first base in the series with the highest revision, as a restore sets it;
+     * -1 if unknown. */
     int64_t origin;
 };
 
-/* The bounds of a time that has no exact answer. */
+/* The restore points just before and after a requested time that has no exact answer. */
 struct archive_bounds {
-    struct time_answer answer; /* its doubt is 0 if no time was refused, or nothing bounds it */
+    /* answer.doubt is 0 if no time was refused, or the time has no bounds at all */
+    struct time_answer answer;
     struct archive_point lower, upper;
 };
 
@@ -136,7 +143,8 @@ struct archive_restored {
     int64_t agreed; /* the revision at which the hash matched the cluster's; 0: not compared */
     struct archive_notes notes;
     struct archive_rivals rivals; /* also set after an error, if there are points to choose from */
-    struct archive_bounds bounds; /* set only after an error */
+    /* the bounds of a requested time without an exact answer; set only after an error */
+    struct archive_bounds bounds;
     struct archive_extent extent;
     const char *passed; /* a line for each loose snapshot that was not used; may be NULL */
 };
@@ -149,7 +157,8 @@ struct archive_extent archive_measure(const struct archive_place *place);
 
 /* Returns the latest time that a member has recorded in a series or a full backup, or 0. Loose snapshots have none. */
 int64_t archive_recorded_time(const struct archive_place *place);
-/* Whether a file's date shows that its data are older than `time`. No date shows that data are recent: a copy resets it. */
+/* Whether a file's modification time shows that its data are older than `time`. The reverse never holds:
+ * copying a file resets its date, so a late date does not show that the data are recent. */
 bool archive_is_dated_before(int64_t modified, int64_t time);
 
 /* Finds the point that archive_restore would restore, without writing anything or computing the point's hash.
@@ -162,8 +171,9 @@ struct error *archive_locate(const struct archive_place *place, struct archive_t
 void archive_date(const struct archive_place *place, const int64_t *revisions, const uint32_t *digests,
                   size_t count, struct time_period *periods);
 
-/* Builds the database. Strings are allocated in `arena`. ERROR_NOT_FOUND: the archive lacks the point, and the message
- * lists what it has; or the time has only bounds. ERROR_CORRUPT: a needed file is damaged. ERROR_INVALID: the target matches several points. */
+/* Builds the database. Strings are allocated in `arena`. Returns ERROR_NOT_FOUND if the archive lacks the
+ * target, with a message that lists what it has, or if the target time has no exact answer. Returns
+ * ERROR_CORRUPT if a needed file is damaged, and ERROR_INVALID if the target matches several points. */
 struct error *archive_restore(const struct archive_restore *restore, struct arena *arena,
                               struct archive_restored *restored) __attribute__((warn_unused_result));
 

@@ -9,7 +9,7 @@
 
 #include "archive/restore/restore.h"
 
-/* Adds to the description of a candidate how to choose it. */
+/* A callback that appends, to the description of a candidate state, advice on how to choose that state. */
 struct archive_advisor {
     void (*advise)(void *context, struct archive_point point, struct buf *text);
     void *context;

@@ -14,8 +14,9 @@
 
 enum { SERIES_SHOWN = 8 };
 
-/* Returns the last note of a full list that has the same kinds as an earlier one. Without it, every decision stays the
- * same. There is one, because fewer combinations of kinds are in use than the list has places. */
+/* Returns the index of a note that can be overwritten when the list is full: the last one with the same kinds
+ * as an earlier note, so that losing it changes no decision. Such a note exists, because the list has more
+ * places than there are combinations of kinds in use. */
 static size_t find_spare_note(const struct archive_notes *notes)
 {
     for (size_t spare = notes->count - 1;; spare--) {
@@ -64,7 +65,7 @@ static bool is_newest(struct archive_target target)
     return target.revision == 0 && target.time == 0 && !has_point(target) && target.name == NULL;
 }
 
-/* ---- a position or a revision in one series ---- */
+/* ---- planning a replay to a position or a revision within one series ---- */
 
 struct search {
     struct series_reader reader;
@@ -99,8 +100,8 @@ static bool is_reached(const struct search *search)
     if (!has_point(search->target))
         return search->target.revision != 0 && at.revision >= search->target.revision;
 
-    /* A lower index may do: another member's archive may lack the last entries, such as an election. The
-     * point's hash shows later whether they mattered. */
+    /* At the right revision, a lower index may be enough: another member's archive may lack the last entries,
+     * such as an election. The point's hash shows later whether they mattered. */
     return changes_compare(at, point) >= 0 ||
            (at.revision == point.revision && (search->reader.is_stopped || search->target.point.has_check));
 }
@@ -188,7 +189,7 @@ static struct error *try_revision(const struct inventory *inventory, const struc
     return try_base(inventory, series, base, target, plan);
 }
 
-/* ---- a time in one series ---- */
+/* ---- planning a replay to a time within one series ---- */
 
 static void note_time(const struct inventory *inventory, const struct archive_series *series,
                       struct changes_position filled_in, struct restore_plan *plan)
@@ -214,7 +215,8 @@ static void note_time(const struct inventory *inventory, const struct archive_se
              moment_text(answer->lower.time).text);
 }
 
-/* Sets plan->answer, and plans a replay if that is exact. Returns the damage that keeps it from being so. */
+/* Resolves `time` in the series into plan->answer, and plans a replay if the answer is exact. Returns an
+ * error if a damaged file prevents an exact answer. */
 static struct error *try_time(const struct inventory *inventory, const struct archive_series *series,
                               int64_t time, struct restore_plan *plan)
 {
@@ -390,7 +392,7 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
     plan->answer = answer;
     if (best == NULL || (target.time != 0 && !time_answer_is_exact(&answer))) return NULL;
     *plan = *best;
-    plan->rivals.count = 0; /* a later base has bypassed any damage */
+    plan->rivals.count = 0; /* drop the rivals from damage that a later base has bypassed */
     const char *fork = inventory->forks[best->series - inventory->series];
     if (fork != NULL) NOTE(inventory, plan, MOMENT, "%s", fork);
     return NULL;
@@ -537,7 +539,8 @@ static struct error *refuse_time(const struct inventory *inventory, struct archi
     struct time_answer answer = plan->answer;
     bool is_covered = answer.doubt == TIME_NOT_DATED || answer.doubt == TIME_WRONG_CLOCK;
     if (!is_covered) answer = time_answer_join(answer, time_evidence_of_snapshots(inventory, target.time));
-    /* An exact answer is left if its base snapshot is missing. */
+    /* The answer can be exact and still be refused, if its base snapshot is missing. It then gets no
+     * bounds. */
     if (!time_answer_is_exact(&answer))
         plan->bounds = (struct archive_bounds){answer, point_of(answer.lower), point_of(answer.upper)};
     if (!is_covered) return refuse_target(inventory, target);

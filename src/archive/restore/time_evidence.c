@@ -9,28 +9,32 @@
 struct wanted {
     int64_t revision;
     uint32_t digest;
-    size_t place;                /* in the caller's list */
-    struct time_period recorded; /* by the series that is being read */
+    size_t place; /* the revision's index in the caller's list */
+    struct time_period recorded; /* the period that the series being read has for it */
 };
 
 struct scan {
     struct series_reader reader;
     struct time_record record;
     struct series_evidence evidence;
-    struct wanted *wanted, *wanted_end; /* by revision; the reader has passed those before `wanted` */
+    struct wanted *wanted, *wanted_end; /* sorted by revision; `wanted` is the next one to be read */
 
-    struct time_reading base; /* waits for the next reading; revision 0: there is none */
-    /* The previous mark, and the first break since; 0: there is none. */
+    struct time_reading base; /* a base's reading, held back until the next reading; revision 0: none */
+    /* The previous mark and its file. `break_at` is the index of the first reading with a break since that
+     * mark, or 0. */
     struct changes_mark mark;
     const struct series_file *mark_file;
-    bool is_mark_live; /* it shows the time at which it was written, unlike one of a writer that catches up */
-    int64_t lag;       /* of the marks behind the steady clock, since one last proved to be live */
+    /* `mark` has the time at which it was written, unlike the marks of a writer that is catching up */
+    bool is_mark_live;
+    /* how far the marks' times have fallen behind the steady clock since the last provably live mark */
+    int64_t lag;
     size_t break_at;
 };
 
-/* ---- a series ---- */
+/* ---- collecting the clock readings of a series ---- */
 
-/* A base's time is read after the base is made, so the next entries may predate it. */
+/* Adds the pending reading of a base, with its time capped at `next_time`. A base's time is read after the
+ * base is made, so the next entries may predate it. */
 static void add_base(struct scan *scan, int64_t next_time)
 {
     if (scan->base.revision == 0) return;
@@ -75,8 +79,9 @@ static bool visit_entry(void *context, const struct changes_entry *entry)
     return true;
 }
 
-/* A writer begins a new file when it starts. So within a file, the steady clock tells a step from a pause. A repeat
- * carries the previous mark over into the next file. */
+/* Adds a mark's reading, and classifies a jump of the time before it. A writer begins a new file when it
+ * starts, so within one file the steady clock can tell a step of the wall clock from a pause. A repeated mark
+ * (changes_repeats) carries this over into the next file. */
 static void visit_mark(void *context, const struct changes_mark *mark)
 {
     struct scan *scan = context;
@@ -97,7 +102,8 @@ static void visit_mark(void *context, const struct changes_mark *mark)
         after->elapsed = after->at.latest - after[-1].at.latest - (shown - elapsed);
     }
 
-    /* A mark with the time of its last entry is a little late, by another amount each time. */
+    /* Decide whether this mark is live. A mark that has the time of its last entry is a little late, by a
+     * varying amount, so allow some lag. */
     bool proves_live = has_own_time || (has_run_on && shown > elapsed / 2 && shown < 2 * elapsed);
     bool may_stay_live = !proves_live && has_run_on && scan->is_mark_live && llabs(shown) < TIME_BREAK;
     scan->lag = may_stay_live ? scan->lag + elapsed - shown : 0;
@@ -167,9 +173,10 @@ void time_evidence_date(const struct inventory *inventory, const int64_t *revisi
     }
 }
 
-/* ---- snapshots ---- */
+/* ---- bounding a time by snapshot files ---- */
 
-/* A file has one reading, and does not vouch for any time after it: its name or date may be a second off. */
+/* Joins a snapshot file into the answer, as one bound. A file never gives an exact answer, because the time
+ * in its name or its date may be a second off. */
 static void add_snapshot(const struct series_file *file, struct time_answer *answer)
 {
     if (file->position.revision == 0 || file->time == 0) return;
@@ -183,7 +190,8 @@ struct time_answer time_evidence_of_snapshots(const struct inventory *inventory,
     for (size_t i = 0; i < inventory->backup_count; i++) add_snapshot(&inventory->backups[i], &answer);
     for (size_t i = 0; i < inventory->named_count; i++) add_snapshot(&inventory->named_files[i], &answer);
 
-    /* A copy gets a new date, so a date shows only that the state is no later. */
+    /* Use loose snapshots only as lower bounds. Copying a file gives it a new date, so the state may be older
+     * than its date. */
     for (const struct inventory_loose *loose = inventory->loose;
          loose < inventory->loose + inventory->loose_count; loose++)
         if (loose->found.member == NULL && !loose->is_dropped && loose->file.time <= time)

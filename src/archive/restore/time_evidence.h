@@ -9,15 +9,17 @@
 #include "archive/restore/inventory.h"
 
 struct series_evidence {
-    struct time_resolver *resolver; /* the source of its bounds is the series */
-    struct error *damage;           /* the last damage that begins before the focus, or NULL */
+    struct time_resolver *resolver; /* its bounds have the series as their `source` */
+    struct error *damage; /* the last read error that begins before the time `focus`, or NULL */
     struct changes_mark readable;   /* the state just before that damage */
-    /* The last entry before the focus that was rebuilt from the database. Only revisions have known times
-     * there, so it has the leases and users of the end of the writer's interruption. */
+    /* The last entry before `focus` that a writer rebuilt from the database after an interruption. Only the
+     * times of revisions are known there, so this state has the leases and users from the end of the
+     * interruption. */
     struct changes_position filled_in;
 };
 
-/* `focus` is as in time_record. The caller frees the resolver and the damage. */
+/* Reads a series and builds a resolver from its times. `focus` is the time that will be looked up, as in
+ * time_record. The caller frees the resolver and the error in `damage`. */
 struct series_evidence time_evidence_of_series(struct fs *fs, const struct archive_series *series,
                                                int64_t focus);
 

@@ -11,7 +11,7 @@
 struct trial_restore_config {
     struct fs *fs;
     const char *series;  /* the series' folder; copied */
-    const char *scratch; /* the temporary file; copied. NULL: there is no room for one */
+    const char *scratch; /* the path of the temporary file, copied; NULL if there is no room for one */
     uint64_t reserve;    /* bytes that must stay free, or the temporary file is given up */
     bool is_inline;      /* run without a thread, for the simulator */
 };

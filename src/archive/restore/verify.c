@@ -18,7 +18,7 @@ struct verification {
     struct inventory inventory;
     const struct archive_progress *progress;
     struct archive_report *report;
-    uint64_t done, total; /* bytes */
+    uint64_t done, total; /* the progress, in bytes */
     /* These describe the series that is being read. */
     struct series_reader reader;
     uint32_t *digests; /* the digest of each base */
@@ -28,7 +28,8 @@ struct verification {
     size_t partial_count;
 };
 
-/* Records an error as a problem, frees it and returns false. A file that retention has just removed is not recorded. */
+/* Returns true if `error` is NULL. Otherwise records it as a problem, frees it and returns false. A missing
+ * file is not recorded, since retention may just have removed it. */
 static bool check(struct verification *verification, struct error *error)
 {
     struct archive_report *report = verification->report;
@@ -95,7 +96,8 @@ static struct error *read_files(struct verification *verification, struct archiv
     return NULL;
 }
 
-/* A loose snapshot may be a copy of a member's database, which has no SHA-256. */
+/* Verifies a loose snapshot. A missing SHA-256 is accepted, because the file may be a plain copy of a
+ * member's database. */
 static struct error *read_loose(struct fs *fs, const struct archive_loose *loose)
 {
     if (loose->problem != NULL) return error_new(ERROR_CORRUPT, "%s", loose->problem);
@@ -129,7 +131,7 @@ static struct error *check_loose(struct verification *verification)
     return error;
 }
 
-/* ---- series ---- */
+/* ---- finding the restorable spans of a series ---- */
 
 static bool has_valid_rows(const struct changes_entry *entry)
 {
@@ -163,7 +165,8 @@ static bool check_entry(void *context, const struct changes_entry *entry)
         if (changes_digests_differ(verification->digests[*i], reader->at.digest))
             verification->flaw = "the changes do not match the base snapshot";
     if (!has_valid_rows(entry)) verification->flaw = "a key is malformed";
-    /* An entry of the same revision may still complete the state before it. */
+    /* Record a revision as partial only when the next one begins, because an entry of the same revision may
+     * still complete it. */
     if (changes_is_partial(reader->at.position) && entry->position.revision > reader->at.position.revision)
         add_partial(verification, reader->at.position.revision);
     verification->report->entries++;
@@ -219,11 +222,11 @@ static struct error *check_series(struct verification *verification, struct arch
     return NULL;
 }
 
-/* ---- times ---- */
+/* ---- finding periods whose times have no exact revision ---- */
 
 struct dating {
     struct verification *verification;
-    struct time_resolver **resolvers; /* for each series */
+    struct time_resolver **resolvers; /* one resolver for each series */
     size_t current;
 };
 

@@ -5,7 +5,7 @@
 #include "archive/format/named_point.h"
 #include "archive/restore/inventory.h"
 
-/* A period whose times no series turns into one revision. */
+/* A period within which no series can resolve a time to an exact revision. */
 struct archive_undated {
     const char *folder;
     struct time_answer bounds;
@@ -34,10 +34,10 @@ struct archive_report {
     size_t undated_count;
     const struct named_point *named;
     size_t named_count;
-    const struct inventory_loose *loose; /* the intact ones, the highest revision first */
+    const struct inventory_loose *loose; /* the intact loose snapshots, the highest revision first */
     size_t loose_count;
     const char
-        *passed; /* a line for each unusable loose file beside an archive, which is intact without it */
+        *passed; /* a line for each unusable loose snapshot; beside an archive, these are no problems */
     const char **problems; /* damaged and missing files */
     size_t problem_count;
     size_t backups, bases, change_files; /* how many files of each kind were read */

@@ -8,7 +8,8 @@
 
 #include "archive/format/writer.h"
 
-/* Call this before removing the series. A failure is ignored: it costs at most a needless warning. */
+/* Records that the series is being removed; call this first. A failure is ignored, because it costs at most a
+ * needless warning. */
 void gone_series_add(const struct writer_config *place, const struct archive_series *series);
 bool gone_series_has(const struct writer_config *place, uint64_t id);
 

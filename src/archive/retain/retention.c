@@ -17,8 +17,9 @@
 /* A unit of removal is one generation: a base, and its changes up to the next base or the end of the series. */
 struct unit {
     const struct archive_series *series;
-    const struct series_file *next_base; /* NULL: this is the last unit of its series */
-    struct series_file *files;           /* in the order of removal */
+    /* the base that follows; NULL if this is the last unit of its series */
+    const struct series_file *next_base;
+    struct series_file *files; /* the unit's files, in the order of removal */
     size_t count;
     uint64_t bytes;
     int64_t from, until; /* the wall-clock times that the unit can restore */
@@ -32,16 +33,16 @@ struct survey {
     const struct writer_config *place;
     const struct retention_policy *policy;
     struct arena *arena;
-    bool has_spared; /* some series must stay, and has no units */
+    bool has_spared; /* some series must be kept, and so was not divided into units */
     /* The writer's series; its id is 0 if there is none yet. */
     struct archive_series own;
     struct changes_mark tail;
     struct changes_position position; /* the cluster's current position */
-    struct unit *units;               /* oldest first, and the writer's last */
+    struct unit *units; /* oldest first, with those of the writer's own series last */
     size_t count;
 };
 
-/* ---- the survey ---- */
+/* ---- dividing the archive into removable units ---- */
 
 static struct unit *add_unit(struct survey *survey, struct unit unit)
 {
@@ -71,8 +72,8 @@ static bool ends_before(struct survey *survey, const struct archive_series *seri
            series_compare_marks(&end.mark, tail) < 0;
 }
 
-/* Divides a series into units. The order of their files keeps the series usable if a crash interrupts a removal: an older
- * unit loses its base first, and the last unit its newest changes. */
+/* Divides a series into units. Their files are ordered so that the series stays usable if a crash interrupts
+ * a removal: an older unit loses its base first, and the last unit its newest changes first. */
 static void add_units(struct survey *survey, const struct archive_series *series,
                       const struct changes_mark *end, struct unit kind)
 {
@@ -126,7 +127,8 @@ static bool is_spared(const struct survey *survey, const struct archive_series *
     bool leads_here = series->cluster == survey->place->cluster &&
                       !(link != NULL ? link->is_other_history : survey->place->has_other_history) &&
                       changes_may_precede(last, is_before ? own->changes[0].position : survey->position);
-    /* A full backup may stand in for a missing base. */
+    /* A series with only changes counts as data too, because a full backup may stand in for its missing
+     * base. */
     bool has_data =
         series->base_count > 0 ||
         (series->change_count > 0 && changes_compare(series->changes[0].position, end->position) < 0);
@@ -195,7 +197,7 @@ static struct error *make_survey(struct survey *survey, const struct writer *wri
     return NULL;
 }
 
-/* ---- removing ---- */
+/* ---- removing units for their age or size ---- */
 
 /* Counts the unit's files that wait to be shipped. Skips old open files of the writer's own series, which are
  * damaged or have a finished copy. */
@@ -290,7 +292,7 @@ struct error *retention_apply(const struct writer *writer, const struct retentio
     return error;
 }
 
-/* ---- lack of space ---- */
+/* ---- removing units for lack of space ---- */
 
 /* Returns how many more bytes must be freed. If the free space is unknown, it returns 0. */
 static uint64_t lacking(const struct retention_need *need)

@@ -1,21 +1,21 @@
 /* retention: removes the oldest files of an archive, because of their age, their size, or a lack of space.
  *
  * It removes a *generation* at a time: a base, and the changes up to the next one. Ages are measured by the steady
- * clock of the writer's series, so neither a wrong calendar nor a time without a writer makes anything expire.
+ * clock of the writer's series, so neither a wrong wall clock nor a time without a writer makes anything expire.
  *
  * A series is *spared* if the cluster may have been restored from it, or may need to be: its log does not lead to the
- * writer's. That lasts until the writer's series has run for a day or the policy's age, and the cluster has passed its
- * revision. The files of another cluster or another kind of writer are never touched, unless the writer's cluster has
- * taken that one's place (replaced_cluster.h).
+ * writer's. That lasts until the writer's series has run for a day or the policy's age, and the cluster has passed the
+ * spared series' last revision. The files of another cluster or another kind of writer are never touched, unless the
+ * writer's cluster has replaced that cluster (replaced_cluster.h).
  *
- *     what goes                      for its age                            for the size    for lack of space
- *     one of two equal backups       member/backup.h                        no              first
- *     another series                 once the writer's covers the period    yes             second
- *     an older generation            if a later base is proved              the same        second
- *     a backup that the series has   member/backup.h                        no              with RETENTION_NEWEST
- *     the newest generation          no                                     no              if that is not enough
- *     a spared series                no                                     no              no
- *     what is not shipped yet        no                                     no              as above
+ *     what is removed                for its age                             for the size    for lack of space
+ *     one of two equal backups       see member/backup.h                     no              first
+ *     another series                 once the writer's covers the period     yes             second
+ *     an older generation            if a later base passed a trial restore  the same        second
+ *     a backup that the series has   see member/backup.h                     no              with RETENTION_NEWEST
+ *     the newest generation          no                                      no              if that is not enough
+ *     a spared series                no                                      no              no
+ *     what is not shipped yet        no                                      no              like shipped files
  */
 #ifndef ARCHIVE_RETAIN_RETENTION_H
 #define ARCHIVE_RETAIN_RETENTION_H
@@ -43,8 +43,9 @@ struct retention_state {
     uint64_t base_bytes, new_bytes; /* the sizes of the newest base, and of the changes since */
 };
 
-/* Removes what the policy allows, and measures the rest; with a NULL policy, it only measures. Call it after
- * writer_refresh. `proved` is the steady time of the newest base that has passed a trial restore. */
+/* Removes the files that the policy allows, and puts the sizes of the rest in *state; with a NULL policy, it
+ * only measures. Call it after writer_refresh. `proved` is the steady time of the newest base that has passed
+ * a trial restore. */
 struct error *retention_apply(const struct writer *writer, const struct retention_policy *policy,
                               int64_t proved, struct retention_state *state)
     __attribute__((warn_unused_result));
@@ -70,7 +71,7 @@ struct retention_loss {
     int64_t from, until, span;
     size_t unshipped; /* files removed before they were shipped */
     size_t backups;   /* redundant full backups removed */
-    bool has_spared;  /* space is still short, and other clusters or histories use some */
+    bool has_spared; /* space is still short, and protected files of other clusters or histories use some */
 };
 
 /* Removes just enough files to have need->bytes free. Keeps all restore points if removing them would not be
