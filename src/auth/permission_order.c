@@ -1,5 +1,6 @@
-/* Go's sort is Orson Peters' pattern-defeating quicksort (arXiv:2106.05123). For a sorted list with one item appended, it
- * acts like a stable insertion unless the list has 13 to 49 items. So only its steps for such short lists are here. */
+/* Reproduces Go's sort, which is Orson Peters' pattern-defeating quicksort (arXiv:2106.05123). For a sorted
+ * list with one item appended, that acts like a stable insertion sort unless the list has 13 to 49 items. So
+ * only its steps for such short lists are implemented here. */
 #include "auth/permission_order.h"
 
 #include "base/memory.h"

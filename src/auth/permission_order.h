@@ -9,17 +9,18 @@
 
 #include "auth/store.h"
 
-/* All permissions but the last must be in order. */
+/* Sorts the permissions after a grant has appended one. All but that last one must already be in order. */
 void permission_order_sort(struct auth_permission *permissions, size_t count, enum auth_order order);
 
-/* Who might sort differently than AUTH_ORDER_ETCD. */
+/* Which other implementations might order the permissions differently than AUTH_ORDER_ETCD. */
 struct permission_order_doubts {
-    bool stable; /* AUTH_ORDER_STABLE does */
+    bool stable; /* a stable sort (AUTH_ORDER_STABLE) gives another order */
     bool old_go; /* an etcd that was built with Go before 1.19, which had another algorithm */
     bool any_go; /* any etcd: the result depends on Go's pseudo-random numbers, which have changed */
 };
 
-/* For a grant that is yet to be applied to the role. */
+/* Finds which implementations might order the role's permissions differently once `added` is granted. Call it
+ * before applying the grant. */
 struct permission_order_doubts permission_order_doubts(const struct auth_role *role,
                                                        const struct auth_permission *added);
 

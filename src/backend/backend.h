@@ -16,8 +16,8 @@
  * that entry. Then a crash rolls back both together; otherwise writes could be lost. The node calls
  * backend_set_consistent() after applying an entry, and backend_seal() adds index and term to the batch.
  *
- * Damage. Whatever is read from the file is compared with a checksum first. A finder of damage, on whichever thread,
- * fails with ERROR_CORRUPT and need not tell anybody: the file remembers it, and the node asks backend_damage.
+ * Damage. Whatever is read from the file is compared with a checksum first. A read that finds damage, on any thread,
+ * fails with ERROR_CORRUPT and need not report it: the file records it, and the node checks backend_damage.
  *
  * Order of rows. New rows in the bucket `key` always have a higher revision than all existing ones, and only
  * compaction deletes any. This allows a batch to be a sorted array. The other buckets are small.
@@ -72,7 +72,8 @@ struct backend_options {
 
 struct backend_metrics {
     struct metric_histogram commit;                  /* etcd_disk_backend_commit_duration_seconds */
-    struct metric_histogram rebalance, spill, write; /* parts of it: etcd_debugging_disk_backend_commit_* */
+    /* the commit's phases: etcd_debugging_disk_backend_commit_* */
+    struct metric_histogram rebalance, spill, write;
     struct metric_histogram defragment;              /* etcd_disk_backend_defrag_duration_seconds */
     /* etcd_disk_backend_snapshot_duration_seconds; updated by the sender of a snapshot. */
     struct metric_histogram snapshot;
@@ -85,45 +86,48 @@ struct blob;
 /* Opens and locks the bolt file at `path`. Creates the file and any bucket that is missing. */
 struct error *backend_open(struct fs *fs, const char *path, const struct backend_options *options,
                            struct backend **backend) __attribute__((warn_unused_result));
-/* Opens an empty database without a name, in place of the unusable one at `path`, which is only locked until
- * backend_install. The caller condemns it before anybody could take it for the member's data. */
+/* Opens an empty, unnamed database in place of the unusable file at `path`. That file is only kept locked,
+ * until backend_install replaces it. The caller must mark the placeholder as damaged (backend_condemn) before
+ * anything could mistake it for the member's data. */
 struct error *backend_open_placeholder(struct fs *fs, const char *path, const struct backend_options *options,
                                        struct backend **backend) __attribute__((warn_unused_result));
-/* Checks all pages and rows (bolt_verify). Belongs to the node side, but other threads may scan meanwhile.
- * What they have read must not be used if this fails. */
+/* Checks all pages and rows (bolt_verify). This belongs to the node side, but other threads may scan
+ * meanwhile. If the check fails, what those threads have read must not be used. */
 struct error *backend_verify(struct backend *backend) __attribute__((warn_unused_result));
-/* Belongs to the node side. No batch may be in flight. The active batch is dropped; commit it
- * before to keep it. */
+/* Closes the backend, from the node side. No batch may be in flight. The active batch is dropped, so commit
+ * it first to keep it. */
 struct error *backend_close(struct backend *backend) __attribute__((warn_unused_result));
 
 /* ---- node side ---- */
 
-enum { BACKEND_KEY_MAX = 32768 }; /* bolt's limit */
+enum { BACKEND_KEY_MAX = 32768 }; /* bolt's limit on the size of a key, in bytes */
 
 /* Copies key and value into the batch. `value` may be empty. A key in BUCKET_KEY must be greater than all
  * earlier ones. If a key does not have 1 to BACKEND_KEY_MAX bytes, the commit fails. */
 void backend_put(struct backend *backend, enum backend_bucket bucket, struct bytes key, struct bytes value);
-/* The same, with the first `size` bytes of `blob` as the value. They are not copied; the batch takes its
- * own reference. Returns their backend_checksum. */
+/* Like backend_put, with the first `size` bytes of `blob` as the value. They are not copied; the batch takes
+ * its own reference to the blob. Returns the value's backend_checksum. */
 uint32_t backend_put_blob(struct backend *backend, enum backend_bucket bucket, struct bytes key,
                           struct blob *blob, size_t size);
-/* The row need not exist. */
+/* Deletes a row, which need not exist. */
 void backend_delete(struct backend *backend, enum backend_bucket bucket, struct bytes key);
-/* *found is false if the row does not exist. *value is borrowed until the next backend_put, delete, seal
- * or committed. */
+/* Reads a row. *found is false if it does not exist. *value is borrowed until the next backend_put, delete,
+ * seal or committed. */
 struct error *backend_get(struct backend *backend, enum backend_bucket bucket, struct bytes key, bool *found,
                           struct bytes *value) __attribute__((warn_unused_result));
-/* backend_get checks every page on the way to a row. A caller that remembers this checksum of the value has only the
- * value checked, which is several times faster. */
+/* The checksum of a row's value. backend_get checks every page on the way to a row. A caller that remembers
+ * this checksum can have backend_get_revision check only the value, which is several times faster. */
 static inline uint32_t backend_checksum(struct bytes value)
 {
     return crc32c(0, value.data, value.size);
 }
-/* Reads a row of BUCKET_KEY that must exist. `checksum` is NULL if it is unknown. */
+/* Reads a row of BUCKET_KEY that must exist. `checksum` points to the value's backend_checksum, or is NULL if
+ * that is unknown. */
 struct error *backend_get_revision(struct backend *backend, struct bytes key, const uint32_t *checksum,
                                    struct bytes *value) __attribute__((warn_unused_result));
-/* Looks for that row without reading it. Returns false if a page on the way is missing from the page cache, which the
- * residency has then recorded (backend_set_residency). */
+/* Checks whether a row of BUCKET_KEY can be read without waiting for the disk. Returns false if a page on the
+ * way to it is not in the page cache. That page is then recorded in the bolt_residency
+ * (backend_set_residency). */
 bool backend_want_revision(struct backend *backend, struct bytes key);
 /* Like bolt_multi_get. The values are not checked: compare each with its backend_checksum. One that differs, or whose
  * data is NULL, must be read with backend_get_revision. */
@@ -135,17 +139,17 @@ typedef bool backend_visit(void *context, struct bytes key, struct bytes value);
 struct error *backend_scan(struct backend *backend, enum backend_bucket bucket, struct bytes from,
                            struct bytes to, backend_visit *visit, void *context)
     __attribute__((warn_unused_result));
-/* Whether it is worth a thread of its own to read all rows. */
+/* Whether the database is so large that reading all its rows is worth a separate thread. */
 bool backend_is_large(const struct backend *backend);
-/* Visits all rows of a bucket. Several threads share a large one: part i calls visit(contexts[i], ...) on a
- * thread of its own, and its rows precede those of part i + 1. Small buckets have only part 0. */
+/* Visits all rows of a bucket. A large bucket is split among several threads: part i calls visit(contexts[i],
+ * ...) on a thread of its own, and its rows precede those of part i + 1. Small buckets have only part 0. */
 enum { BACKEND_PARTS_MAX = PARALLEL_MAX };
 struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bucket, backend_visit *visit,
                                  void *const contexts[BACKEND_PARTS_MAX]) __attribute__((warn_unused_result));
 
-/* Until it is called with NULL, backend_get, backend_scan and backend_hash_step return ERROR_WOULD_BLOCK
- * instead of waiting for the disk, unless the residency says that they wait (bolt/residency.h). In between, reads must
- * not move to another state. */
+/* Makes backend_get, backend_scan and backend_hash_step return ERROR_WOULD_BLOCK instead of waiting for the
+ * disk, unless `residency` allows waiting (bolt/residency.h). This lasts until the function is called with
+ * NULL. Until then, reads must not move to a newer committed state. */
 void backend_set_residency(struct backend *backend, struct bolt_residency *residency);
 
 /* The checksum that the Hash RPC returns: of the names, keys and values in all buckets, as of the last commit
@@ -161,14 +165,16 @@ uint64_t backend_hash_work(const struct backend_hash_job *job);
 /* Frees the job. Returns the checksum if it was done. */
 uint32_t backend_hash_finish(struct backend_hash_job *job);
 
-/* Describes the first damage that anybody has found in the file that reads use; NULL: none. Borrowed until reads move
- * to another state. */
+/* Describes the first damage found, on any thread, in the file that reads currently use; NULL if there is
+ * none. The text is valid until reads move to a newer committed state. */
 const char *backend_damage(const struct backend *backend);
-/* Declares the file damaged for this reason, unless it is already, and drops the active batch. */
+/* Marks the file as damaged for this reason, unless it is marked already, and drops the active batch. */
 void backend_condemn(struct backend *backend, const char *reason);
-/* Whether the damaged file gets new readers after all, which fail only if they meet the damage. */
+/* Sets whether new read transactions are allowed although the file is damaged. They then fail only if they
+ * reach the damage. */
 void backend_tolerate_damage(struct backend *backend, bool tolerates);
-/* The next backend_install keeps the file, however full the disk is: as PATH.diverged, or if that exists as PATH.damaged. */
+/* backend_preserve makes the next backend_install keep the old file, however full the disk is: as
+ * PATH.diverged or, if that exists, as PATH.damaged. */
 #define BACKEND_DIVERGED_SUFFIX ".diverged"
 void backend_preserve(struct backend *backend);
 bool backend_is_preserved(const struct backend *backend);
@@ -210,7 +216,8 @@ struct backend_metrics *backend_metrics(struct backend *backend);
 /* Releases the file's pages from this process's memory, after much of the file was read once. They stay in
  * the page cache. May be called on any thread. */
 void backend_forget_pages(struct backend *backend);
-/* For the whole process; see bolt_limit_resident. */
+/* Limits how much of each database that this process opens from now on stays in its memory; see
+ * bolt_limit_resident. */
 void backend_limit_resident(void);
 
 /* ---- commit side ---- */
@@ -222,20 +229,22 @@ struct error *backend_commit(struct backend *backend, struct backend_batch *batc
 
 /* ---- any thread ---- */
 
-/* Reads the next part of the file from the device, and checks it (bolt_scrub). Begin with *offset 0, which it is again at the end of
- * the file. Adds the bytes that it has read to *bytes. It may wait for a commit. */
+/* Reads the next part of the file from the device, and checks it (bolt_scrub). Begin with *offset 0; it
+ * returns to 0 at the end of the file. Adds the number of bytes read to *bytes. The call may wait for a
+ * commit. */
 struct error *backend_scrub(struct backend *backend, uint64_t *offset, uint64_t *bytes)
     __attribute__((warn_unused_result));
 
-/* Parts of the file that the node side has missed. */
+/* Parts of the file that the node side needed, but did not find in the page cache. */
 struct backend_fetch {
     struct bolt_extents extents;
-    /* Set this for a reader that passes over the whole file. What the disk had to read for it is then removed from the
-     * page cache again: by a later fetch with this struct, and at the latest by one without extents. */
+    /* Set this for a reader that scans the whole file once. The blocks that had to be read from the disk for
+     * it are then evicted from the page cache again: by a later fetch with this struct, and at the latest by
+     * one without extents. */
     bool is_passing;
-    struct bolt_extents borrowed; /* those blocks, until then */
+    struct bolt_extents borrowed; /* the blocks that are yet to be evicted */
 };
-/* Reads them into the page cache, and waits for the disk. */
+/* Reads fetch->extents into the page cache, and waits for the disk. */
 struct error *backend_fetch(struct backend *backend, struct backend_fetch *fetch)
     __attribute__((warn_unused_result));
 
@@ -251,7 +260,8 @@ struct error *backend_read_begin(struct backend *backend, struct backend_reader 
     __attribute__((warn_unused_result));
 void backend_read_end(struct backend_reader *reader);
 /* Closes replaced files that nobody reads any more and so frees their disk space. This can take a second for
- * a large file, so do not call it on the node's thread. Every commit also does it. Returns false if one is left. */
+ * a large file, so do not call it on the node's thread. Every commit also does it. Returns false if a
+ * replaced file is still open. */
 bool backend_close_replaced(struct backend *backend);
 /* The consistent index of the state that the reader sees. */
 struct error *backend_reader_index(const struct backend_reader *reader, uint64_t *index)
@@ -262,13 +272,13 @@ struct error *backend_reader_index(const struct backend_reader *reader, uint64_t
  * row, but does not interpret the rows. The error says what is wrong. */
 struct error *backend_check_image(struct fs *fs, const char *path, uint64_t index)
     __attribute__((warn_unused_result));
-/* Replaces the backend's file by that image, durably: after a crash, one of the two is in place. The caller
- * must own both sides, and no batch may be in flight. The active batch is dropped. Open readers keep their
- * state, and a running defragmentation starts over. After an error, only backend_close or another
- * installation is allowed.
+/* Durably replaces the backend's file by the image at `path` (see backend_check_image): after a crash, one of
+ * the two is in place. The caller must own both sides, and no batch may be in flight. The active batch is
+ * dropped. Open readers keep their state, and a running defragmentation starts over. After an error, only
+ * backend_close or another installation is allowed.
  *
- * A damaged file is first renamed to PATH.damaged, in place of an earlier one, if the disk has room to spare. A crash
- * may then leave no database. */
+ * If the old file is damaged and the disk has room to spare, it is first renamed to PATH.damaged, replacing
+ * any earlier file of that name. A crash may then leave no database. */
 #define BACKEND_DAMAGED_SUFFIX ".damaged"
 struct error *backend_install(struct backend *backend, const char *path, uint64_t index)
     __attribute__((warn_unused_result));

@@ -10,9 +10,9 @@ struct backend_copy {
     struct backend_copy *next;
     struct backend_reader reader;
     struct blob *piece;
-    struct bytes frame; /* a copy, behind the splices */
+    struct bytes frame; /* a copy of the frame, stored after `splices` */
     size_t count;
-    struct backend_splice splices[]; /* a row without data is in the piece already */
+    struct backend_splice splices[]; /* row.data is NULL if that row was already copied into `piece` */
 };
 
 struct blob *backend_splice(struct backend *backend, struct bytes frame, const struct backend_splice *splices,
@@ -30,7 +30,7 @@ struct blob *backend_splice(struct backend *backend, struct bytes frame, const s
     memcpy(copy->splices, splices, count * sizeof(*splices));
     bytes_copy(own_frame, frame);
 
-    size_t rows_before = 0; /* bytes */
+    size_t rows_before = 0; /* the bytes of the rows that precede this splice */
     for (struct backend_splice *splice = copy->splices; splice < copy->splices + count; splice++) {
         if (!bolt_is_mapped(backend->view.tx, splice->row)) {
             /* Copy it now, because the row's batch may be freed soon. */
@@ -68,7 +68,7 @@ static struct error *fill(const struct backend_copy *copy)
 {
     enum { ROWS_AHEAD = 2, BYTES_AHEAD = 2048 };
     uint8_t *to = copy->piece->data;
-    size_t offset = 0; /* in the frame */
+    size_t offset = 0; /* how much of the frame has been copied */
     for (size_t i = 0; i < copy->count; i++) {
         if (i + ROWS_AHEAD < copy->count) {
             struct bytes next = copy->splices[i + ROWS_AHEAD].row;

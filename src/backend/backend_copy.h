@@ -15,7 +15,7 @@
 #include "base/error.h"
 
 struct backend;
-struct backend_copy; /* a list of pieces that are not filled yet; NULL: empty */
+struct backend_copy; /* a list of response pieces whose rows are not copied yet; NULL: empty */
 
 /* A row that belongs before the byte at `offset` of a frame. */
 struct backend_splice {

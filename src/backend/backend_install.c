@@ -21,7 +21,7 @@ struct error *backend_reader_index(const struct backend_reader *reader, uint64_t
     return backend_tx_index(reader->tx, index);
 }
 
-/* ---- checking ---- */
+/* ---- checking a received database ---- */
 
 /* Checks that every row can be found by its key. The keys in branch pages have no checksum. */
 static struct error *walk(const struct bolt_bucket *bucket)
@@ -82,7 +82,7 @@ struct error *backend_open_placeholder(struct fs *fs, const char *path, const st
     if (unusable != NULL) error = fs_file_lock(unusable, FS_LOCK_EXCLUSIVE);
     if (error == NULL) error = fs_remove_tree(fs, name);
     if (error == NULL) error = backend_open(fs, name, options, backend);
-    error_free(fs_remove(fs, name)); /* or it is removed with other leftovers */
+    error_free(fs_remove(fs, name)); /* on failure, it is removed later with other leftovers */
     free(name);
     if (error != NULL && unusable != NULL) error_free(fs_file_close(unusable));
     if (error != NULL) return error;
@@ -93,7 +93,8 @@ struct error *backend_open_placeholder(struct fs *fs, const char *path, const st
     return NULL;
 }
 
-/* A damaged file is only evidence by now. It must not take the room that a defragmentation of the image needs. */
+/* Renames the old, damaged or preserved, database so that it is kept as evidence. A damaged one is kept only
+ * if that leaves room for a defragmentation of the new image. */
 static struct error *set_aside(const struct backend *backend, struct bolt *image)
 {
     char *target = fs_follow_links(backend->fs, backend->path);
@@ -175,13 +176,15 @@ static struct error *take_file(struct backend *backend, const char *path)
     return put_in_place(backend, image);
 }
 
-/* The received file stays until the copy has its name, so that a restart can begin again. */
+/* Installs a copy of the received file at `target`, to which the database's path is a symbolic link. The
+ * received file stays until the copy is in place, so that a restart can begin again. */
 static struct error *take_copy(struct backend *backend, const char *path, const char *target)
 {
     char *copy = mem_printf("%s.tmp.received", target);
     struct error *error = copy_image(backend->fs, path, copy);
     if (error == NULL) error = take_file(backend, copy);
-    if (error == NULL) error_free(fs_remove(backend->fs, path)); /* or it is removed with other old ones */
+    /* on failure, it is removed later with other old files */
+    if (error == NULL) error_free(fs_remove(backend->fs, path));
     free(copy);
     return error;
 }
@@ -194,7 +197,7 @@ struct error *backend_install(struct backend *backend, const char *path, uint64_
         strcmp(target, backend->path) == 0 ? take_file(backend, path) : take_copy(backend, path, target);
     free(target);
     if (error == NULL) error = backend_start_over(backend);
-    backend_close_replaced(backend); /* frees its disk space */
+    backend_close_replaced(backend); /* frees the old file's disk space */
     if (error == NULL && backend->index != index)
         error = error_new(ERROR_CORRUPT, "its consistent index is %" PRIu64, backend->index);
     if (error != NULL)

@@ -30,9 +30,11 @@ struct rows {
     size_t capacity;
 };
 
-/* Rows of the bucket `key` are only added at the end and, except within a batch, only deleted from the front
- * on. So their deletions are kept separately: inserting them among the puts would move all puts each time.
- * Deleting a row that the batch itself has put marks that row as deleted. */
+/* A batch of changes, by bucket.
+ *
+ * Rows of the bucket `key` are only added at the end and, except within a batch, only deleted from the front
+ * on. So their deletions are kept separately in `key_deletes`: inserting them among the puts would move all
+ * puts each time. Deleting a row that the batch itself has put marks that row as deleted. */
 struct backend_batch {
     struct rows buckets[BUCKET_COUNT];
     struct rows key_deletes;
@@ -42,7 +44,7 @@ struct backend_batch {
     size_t blob_capacity;
     size_t blob_bytes;
     size_t operations;
-    bool met_damage;        /* so its commit has failed */
+    bool met_damage; /* the commit of this batch failed, because it found damage in the file */
     atomic_uint references; /* held by the node side, and by a defragmentation that must repeat the batch */
     struct backend_batch *retired; /* the previous batch, which the commit side frees */
 };
@@ -52,7 +54,7 @@ struct backend_file {
     struct backend *backend;
     struct bolt *bolt;
     atomic_uint users;
-    bool lost_its_name;        /* it was replaced for good, even after a power failure */
+    bool lost_its_name; /* the file was durably replaced: even a power failure cannot give it its path back */
     struct backend_file *next; /* next in backend.replaced */
 };
 
@@ -60,7 +62,7 @@ struct backend_file {
 struct recording {
     bool active;
     uint64_t generation; /* generation of the file that is copied */
-    bool overflowed;     /* more than RECORDING_MAX bytes; all were dropped */
+    bool overflowed; /* the batches exceeded RECORDING_MAX bytes, and were all dropped */
     struct backend_batch **batches;
     size_t count;
     size_t capacity;
@@ -74,16 +76,17 @@ struct backend {
     uint64_t map_size;
     bool no_sync;
     bool read_only;
-    bool is_preserved;             /* see backend_preserve */
-    struct backend_file *file;     /* written with both locks held, read with either */
-    pthread_mutex_t file_lock;     /* held only briefly */
+    bool is_preserved; /* the next backend_install must keep the old file (backend_preserve) */
+    /* the current file; written with file_lock and write_lock held, read with either */
+    struct backend_file *file;
+    pthread_mutex_t file_lock; /* guards `file` and `replaced`; held only briefly */
     struct backend_file *replaced; /* files without readers, to be closed; under file_lock */
-    atomic_uint open_files;        /* `file`, and the replaced ones with or without readers */
+    atomic_uint open_files; /* counts `file`, and the replaced files with or without readers */
     pthread_mutex_t write_lock;    /* held while writing to `file` */
     pthread_mutex_t defragment_lock;
-    atomic_bool is_ending;      /* no further defragmentation */
+    atomic_bool is_ending; /* defragmentations fail from now on (backend_stop_defragmenting) */
     uint64_t generation;        /* number of files installed so far; under write_lock */
-    struct recording recording; /* under write_lock */
+    struct recording recording; /* the batches that a running defragmentation must repeat; under write_lock */
     size_t written;             /* bytes of batches since pages were last released; under write_lock */
     const struct logger *logger;
     uint64_t (*now)(void *context);
@@ -94,7 +97,7 @@ struct backend {
     struct backend_observer observer;
     struct backend_batch *active;
     struct backend_batch *in_flight;
-    /* Committed, but not freed yet: freeing its many values would delay the node. */
+    /* The last committed batch, which is not freed yet: freeing its many values would delay the node. */
     struct backend_batch *retired;
     uint64_t index, term;
     uint64_t sealed_index, sealed_term;
@@ -109,7 +112,7 @@ void backend_batch_unref(struct backend_batch *batch);
 /* Applies the batch to a write transaction. */
 struct error *backend_batch_write(struct bolt_tx *tx, const struct backend_batch *batch)
     __attribute__((warn_unused_result));
-/* Takes ownership of `bolt`. */
+/* Wraps an open bolt database, and takes ownership of it. */
 struct backend_file *backend_file_new(struct backend *backend, struct bolt *bolt);
 /* Drops a user. If it was the last one and the file was replaced, backend_close_replaced closes
  * the file later. */

@@ -17,8 +17,8 @@ struct part {
     void *context;
     struct bytes from;
     struct bytes to;     /* empty: the end of the bucket */
-    struct bytes first;  /* the first row at or after `from`; empty: none */
-    struct bytes behind; /* the first row at or after `to` */
+    struct bytes first; /* the key of the first row at or after `from`; empty: none */
+    struct bytes behind; /* the key of the first row at or after `to` */
     bool stopped;        /* `visit` has returned false */
     struct error *error;
 };

@@ -2,7 +2,8 @@
 #include "backend/backend_internal.h"
 #include "fs/fs.h"
 
-/* With the write lock, no other file can get the name between these steps. */
+/* Begins a read transaction, and opens the same file again to read it past the page cache. The caller holds
+ * the write lock, so no other file can take the path between these steps. */
 static struct error *open_device(struct backend *backend, struct backend_reader *reader,
                                  struct fs_file **device)
 {

@@ -9,14 +9,16 @@ void budget_open(struct budget_account *account, struct budget *budget, uint64_t
     *account = (struct budget_account){.budget = budget, .client = &budget->clients[client % BUDGET_CLIENTS]};
 }
 
-/* Only whole allowances are counted for the client, so most claims write to nothing that threads share. */
+/* Rounds down to a multiple of BUDGET_ALLOWANCE. Only this amount counts for the client, so most claims write
+ * to nothing that threads share. */
 static size_t counted(size_t held)
 {
     return held - held % BUDGET_ALLOWANCE;
 }
 
-/* A negative change wraps around. Each level passes on how its own count has changed, so the sums come out right in
- * whatever order the threads get there. */
+/* Adds `change` bytes to the account, its client and the total; a negative change wraps around. Each level
+ * passes on how its own count has changed, so the sums come out right in whatever order the threads get
+ * there. */
 static void add(struct budget_account *account, size_t change)
 {
     size_t before = atomic_fetch_add(&account->held, change);
@@ -40,11 +42,12 @@ static bool has_room(const struct budget_account *account, size_t size)
     size_t limit = account->budget->limit, client = account->client->held, all = account->budget->all.held;
     if (account->held + client + all < limit) return true;
 
-    /* The claims above count for less than 1.5 times the limit, so they cannot take this reserve. */
+    /* Otherwise, a client that holds nothing may use the reserve. Claims granted by the test above add up to
+     * less than 1.5 times the limit, so they cannot take it. */
     return client == 0 && size <= limit / 4 && all < limit + limit / 2 + limit / 8;
 }
 
-/* The claim has left its account's fair queue. */
+/* Updates the counters and the queue of accounts after the claim has left its account's fair queue. */
 static void end_wait(struct budget_claim *claim)
 {
     struct budget_account *account = claim->account;
@@ -102,7 +105,8 @@ bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t
     return false;
 }
 
-/* Returns the account's next claim if it could be granted. The account then goes to the end of the queue. */
+/* Grants and returns the account's next waiting claim, and moves the account to the end of the queue. Returns
+ * NULL if there is no room for that claim. */
 static struct budget_claim *grant_next(struct budget_queue *queue, struct budget_account *account)
 {
     struct budget_claim *claim = CONTAINER(fair_queue_first(&account->waiting), struct budget_claim, item);
@@ -123,7 +127,8 @@ static struct budget_claim *grant_next(struct budget_queue *queue, struct budget
 void budget_grant(struct budget_queue *queue, void (*granted)(void *context, struct budget_claim *claim),
                   void *context)
 {
-    struct budget_account *passed = NULL; /* it has no room, nor have those before it */
+    /* the last account found without room; those before it have none either */
+    struct budget_account *passed = NULL;
     struct budget_account *account;
     while ((account = passed == NULL ? TAILQ_FIRST(&queue->accounts) : TAILQ_NEXT(passed, link)) != NULL) {
         struct budget_claim *claim = grant_next(queue, account);

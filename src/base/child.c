@@ -44,7 +44,7 @@ static void set_process_title(const char *name)
     prctl(PR_SET_NAME, name);
 }
 
-/* ---- the spare ---- */
+/* ---- the spare process, which takes over if the child is killed ---- */
 
 /* The pause before a process is replaced, so that a crash loop does not take a whole processor. */
 enum { PAUSE_MILLISECONDS = 100 };

@@ -1,10 +1,9 @@
-/* claim: lets the thread that brings work for a job do the job itself, while only one thread at a time does
- * it.
+/* claim: lets the thread that brings work for a job do the job itself, while only one thread at a time runs the job.
  *
- * Add the work where the job finds it, then call claim_acquire. If nobody has the job, the caller gets it.
- * Otherwise it can go away: the thread that has the job does the new work, too. To make sure of that, this
- * thread counts the claims before it looks for work, and returns the job with this number. If there are more
- * claims by then, it keeps the job and looks again. So nobody ever waits for the job.
+ * Add the work where the job finds it, then call claim_acquire. If no thread has the job, the caller gets it.
+ * Otherwise the caller can move on, because the thread that has the job does the new work, too. To make sure of that,
+ * that thread counts the claims before it looks for work, and passes this count to claim_return. If more claims have
+ * arrived by then, it keeps the job and looks again. So no thread ever waits for the job.
  *
  *     add work;
  *     if (claim_acquire(&claim)) {
@@ -25,7 +24,7 @@
 #include <stddef.h>
 
 struct claim {
-    atomic_size_t count; /* 0: nobody has the job */
+    atomic_size_t count; /* the number of pending claims; 0: no thread has the job */
 };
 
 /* With `taken`, the claim starts out as held, on behalf of the thread that will run the job first. */

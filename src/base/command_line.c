@@ -141,7 +141,7 @@ enum {
     VARIABLE_MAX = 128 * 1024
 }; /* Linux's MAX_ARG_STRLEN with pages of 4 KiB; it includes the final zero */
 
-/* Appends what stands between quotes, and returns its end. */
+/* Appends the text between the quote at `at` and its closing quote. Returns the position after that. */
 static const char *read_quoted(const char *at, struct buf *out, const char **advice)
 {
     char quote = *at++;
@@ -154,8 +154,8 @@ static const char *read_quoted(const char *at, struct buf *out, const char **adv
     return at + (*at != 0);
 }
 
-/* Appends a value: any number of quoted parts, and then a plain one, in which quotes are ordinary characters. Returns
- * its end. Sets *advice only if there is a doubt. */
+/* Appends a value: any number of quoted parts, and then a plain one, in which quotes are ordinary characters.
+ * Returns the position after it. Sets *advice only if systemd might misread the value. */
 static const char *read_value(const char *at, struct buf *out, const char **advice)
 {
     for (at += strspn(at, " \t"); *at == '"' || *at == '\''; at += strspn(at, " \t"))
@@ -196,7 +196,8 @@ static bool is_blank_or_comment(const char *line)
     return *line == 0 || strchr("#;" LINE_ENDS, *line) != NULL;
 }
 
-/* Returns the end of the comment. Before version 254, a backslash in it escapes any character, also the line's end. */
+/* Returns the end of the comment. Sets *advice if it ends in a backslash, because systemd before version 254
+ * then continues the comment on the next line. */
 static const char *skip_comment(const char *at, const char **advice)
 {
     bool is_escaped = false;
@@ -206,7 +207,8 @@ static const char *skip_comment(const char *at, const char **advice)
     return at;
 }
 
-/* Returns the end of the line. `item` stays empty unless it is an assignment. */
+/* Parses one line of an environment file, and returns its end. If the line is an assignment, appends
+ * NAME=VALUE to `item`. */
 static const char *read_line(const char *at, struct buf *item, const char **advice)
 {
     if (*at == '#' || *at == ';') return skip_comment(at, advice);
@@ -229,9 +231,10 @@ static const char *read_line(const char *at, struct buf *item, const char **advi
     return end;
 }
 
-/* systemd takes a byte order mark for the start of a name, and ignores that variable. So the mark does no harm before
- * a comment, unless that has a "=", and what systemd then reads as a value goes on in the next line or is not UTF-8.
- * Returns where to read on. */
+/* Skips the byte order mark at the start of the file, and returns where to read on. systemd treats the mark
+ * as the start of a name, and ignores that variable. So the mark is harmless before a comment, unless the
+ * comment has a "=" and the supposed value continues on the next line or is not UTF-8. Sets *advice if the
+ * mark does harm. */
 static const char *skip_byte_order_mark(const char *text, const char **advice)
 {
     static const char remove_it[] = "save the file without a byte order mark, or systemd misreads this line";

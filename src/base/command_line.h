@@ -6,7 +6,7 @@
 #include "base/flag.h"
 
 enum command_syntax {
-    SYNTAX_WORDS,   /* quotes and backslashes */
+    SYNTAX_WORDS, /* splits words, honouring quotes and backslashes */
     SYNTAX_SYSTEMD, /* also expands variables */
     SYNTAX_SHELL,   /* also splits commands, and puts the word ";" between them */
 };
@@ -19,12 +19,13 @@ void command_line_split(struct arena *arena, const char *text, enum command_synt
 
 /* A line of an environment file that some version of systemd would not read as it was meant. */
 struct command_line_doubt {
-    size_t line;        /* from 1 */
-    const char *advice; /* NULL: there is no such line */
+    size_t line; /* the line number, from 1 */
+    const char *advice; /* how to fix the line; NULL if no line is in doubt */
 };
 
-/* Adds the assignments of an environment file as they were meant. Returns the first doubt. Without one, systemd from
- * version 249 on sets exactly these variables, unless the file has a zero byte: systemd rejects it then. */
+/* Adds the assignments of an environment file to `variables`, as their author meant them. Returns the first
+ * line that systemd might read differently. If there is none, systemd from version 249 on sets exactly these
+ * variables, unless the file has a zero byte: systemd rejects it then. */
 struct command_line_doubt command_line_read_variables(struct arena *arena, const char *text,
                                                       struct words *variables);
 

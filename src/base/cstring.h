@@ -1,4 +1,5 @@
-/* cstring: searches in zero-terminated strings that <string.h> lacks. Returned pointers point into the argument. */
+/* cstring: helpers for searching zero-terminated strings, which <string.h> lacks. Returned pointers point
+ * into the argument. */
 #ifndef BASE_CSTRING_H
 #define BASE_CSTRING_H
 

@@ -7,7 +7,8 @@
 
 #include <stdint.h>
 
-/* Spreads the bits, as SplitMix64 does: the plain sums of similar numbers would be equal too often. */
+/* Hashes one element by spreading its bits, as SplitMix64 does. The plain sums of similar numbers would be
+ * equal too often. */
 static inline uint64_t digest_of(uint64_t element)
 {
     element = (element ^ element >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
@@ -15,7 +16,7 @@ static inline uint64_t digest_of(uint64_t element)
     return element ^ element >> 31;
 }
 
-/* The same for an element with two parts, of which the first may be a digest. */
+/* Like digest_of, for an element with two parts, of which the first may be a digest. */
 static inline uint64_t digest_of_pair(uint64_t first, uint64_t second)
 {
     return digest_of(digest_of(first + 1) + second);

@@ -12,18 +12,19 @@ struct flow_name {
     uint64_t parent, number;
 };
 
-/* A flow has either children or items. Its virtual time is the cost that each child would have been served by now. */
+/* A node in the tree of flows, with either child flows or items. `virtual_time` is the cost that each child
+ * would have been served by now, if all were served at once. */
 struct fair_flow {
     struct flow_name name;
     struct fair_flow *parent;
     UT_hash_handle hh;
 
-    int64_t start;           /* of its next item, in the parent's virtual time */
-    struct heap_node finish; /* of that item; its place among its siblings */
+    int64_t start; /* when its next item starts, in the parent's virtual time */
+    struct heap_node finish; /* when that item finishes; the key in the parent's heap of children */
     struct fair_item *next;
 
     int64_t virtual_time;
-    size_t remainder; /* cost that did not divide among the children */
+    size_t remainder; /* served cost left over after dividing it among the children */
     struct heap children;
     TAILQ_HEAD(, fair_item) items;
 };
@@ -64,7 +65,8 @@ static void drop(struct fair_queue *queue, struct fair_flow *flow)
     free(flow);
 }
 
-/* Finds the next item of a flow that has changed, and of those above it. */
+/* Recomputes the next item of a flow that has changed, and of its ancestors. Drops those that have become
+ * empty. */
 static void update(struct fair_queue *queue, struct fair_flow *flow)
 {
     for (struct fair_flow *parent; flow != NULL; flow = parent) {

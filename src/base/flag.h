@@ -88,7 +88,7 @@ struct flag_value *flag_find_shorthand(const struct flag_set *set, char shorthan
 bool flag_changed(const struct flag_set *set, const char *name);
 bool flag_bool(const struct flag_set *set, const char *name);
 const char *flag_string(const struct flag_set *set, const char *name);
-/* Also for durations. */
+/* Returns the value of an integer or duration flag. */
 int64_t flag_int(const struct flag_set *set, const char *name);
 uint64_t flag_uint(const struct flag_set *set, const char *name);
 /* Formats the value like Go: "5s", "[a,b]". */

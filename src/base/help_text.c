@@ -21,7 +21,7 @@ struct help_text help_text_for(struct buf *out, size_t columns)
     return (struct help_text){out, columns < COLUMNS_MOST ? (int)columns : COLUMNS_MOST};
 }
 
-/* The first line already has `used` columns. */
+/* Writes the text wrapped and indented. `used` columns of the first line are already filled. */
 static void write_lines(struct help_text help, int used, int indent, const char *text)
 {
     const struct wrap wrap = {help.columns - indent, .breaks_at_newline = true, .keeps_long_words = true};

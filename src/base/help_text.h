@@ -9,14 +9,16 @@ struct help_text {
     int columns;
 };
 
-/* A heading in a table of options. The group reaches up to the next one, so no option can be without a group. */
+/* A heading in a table of options. Its group extends up to the next heading, so no option can be without a
+ * group. */
 struct help_text_group {
     const char *first; /* the name of its first option; NULL ends a list */
     const char *title;
-    const char *example; /* or NULL */
+    const char *example; /* an example to show with the group, or NULL */
 };
 
-/* With 0 columns, it takes the width of the terminal, or else $COLUMNS, or else 80. */
+/* Starts a help text that is `columns` wide. For 0, uses the width of the terminal, or else $COLUMNS, or else
+ * 80. */
 struct help_text help_text_for(struct buf *out, size_t columns);
 
 /* Writes wrapped lines. A newline in the text begins a new line. */

@@ -26,8 +26,9 @@
 #include <time.h>
 #include <unistd.h>
 
-/* A request is one packet: a serial byte and a name. The answer is that byte and '+', or '-' and what went wrong. A request
- * stays in the socket until it is answered, so the successor of a killed process runs it again. */
+/* The protocol between the parent and the helper process: a request is one packet with a serial number byte
+ * and a file name. The answer is that byte and '+', or '-' and an error text. A request stays in the socket
+ * until it is answered, so if the helper is killed, its spare process runs the request again. */
 enum {
     OUTPUT_KEPT = 1 << 16,
     OUTPUT_SHOWN = 600,
@@ -38,7 +39,7 @@ enum {
 
 struct ship_command {
     int socket;
-    pid_t process; /* 0: the child has ended, and its spare has taken over */
+    pid_t process; /* the helper process; 0 once it has ended and its spare has taken over */
     uint8_t serial;
     uint32_t checksum;
     bool lacks_placeholder;
@@ -138,7 +139,7 @@ struct error *ship_command_words(const char *text, const char *directory, struct
     return NULL;
 }
 
-/* ---- the process ---- */
+/* ---- the helper process, which runs the command ---- */
 
 /* Checks that `name` is a regular file inside the directory, and that no part of it could be mistaken for an
  * option. */
@@ -190,7 +191,8 @@ static bool read_output(int pipe, struct buf *output)
     return size != 0;
 }
 
-/* Returns the end of the output as one line. It is masked before it is cut, which could part a secret from its name. */
+/* Returns the end of the command's output as one line. Secrets are masked before the text is truncated,
+ * because truncation could separate a secret from the name that identifies it. */
 static const char *shown_output(struct buf *output, struct arena *arena)
 {
     char *text = secret_mask_foreign(arena, buf_string(output)), *end = text;

@@ -76,7 +76,7 @@ bool ship_queue_is_done(struct fs *fs, const char *directory, const char *path)
     return exists;
 }
 
-/* ---- trials of the copy ---- */
+/* ---- recording trial restores of the remote copy ---- */
 
 enum { NUMBER_FILE_MAX = 64 };
 
@@ -194,7 +194,7 @@ static struct error *fill(struct queue *queue)
     return NULL;
 }
 
-/* ---- a round ---- */
+/* ---- shipping the pending files ---- */
 
 /* Verifies a file before shipping. Somebody may still be copying it here, and half a file must not replace a whole remote
  * one. */

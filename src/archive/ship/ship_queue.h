@@ -42,7 +42,8 @@ struct error *ship_queue_list_done(struct fs *fs, const char *directory, struct 
 
 /* ---- trial restores of the remote copy ---- */
 
-/* A trial's result is one of these, or the time at which the trial passed, in seconds since 1970. */
+/* The result of a trial restore is one of these constants, or else the time at which it passed, in seconds
+ * since 1970. */
 enum { SHIPPING_UNTRIED = 0, SHIPPING_TRIAL_FAILED = -1 };
 
 int64_t ship_queue_read_trial(struct fs *fs, const char *directory);

@@ -21,7 +21,7 @@ struct error *shipper_new(struct ship_command *command, const char *directory, s
  * Accepts NULL. */
 void shipper_free(struct shipper *shipper);
 
-/* Any thread may call this. `shipper` may be NULL. */
+/* Writes the metrics about shipping. Any thread may call this. `shipper` may be NULL. */
 void shipper_write_metrics(struct shipper *shipper, struct metrics_writer *writer);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-enum { CAPACITY_KEPT = BACKLOG_SIZE_MAX / 4 }; /* an empty backlog frees a larger buffer */
+enum { CAPACITY_KEPT = BACKLOG_SIZE_MAX / 4 }; /* in bytes; an emptied buffer that is larger is freed */
 
 void backlog_deinit(struct backlog *backlog)
 {
@@ -116,7 +116,7 @@ enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark 
     return BACKLOG_FITS;
 }
 
-/* Usually all entries fit into `size`, and then they need not be parsed. */
+/* Avoids parsing the entries in the usual case that all of them fit into `size`. */
 struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct changes_mark *mark)
 {
     assert(size > 0);

@@ -8,7 +8,8 @@
 
 #include "archive/format/changes.h"
 
-/* Beyond this size, the entries are dropped. Their revisions can still be read from the database. */
+/* If a backlog exceeds this many bytes, its entries are dropped. Their revisions can still be read from the
+ * database. */
 enum { BACKLOG_SIZE_MAX = 64 << 20 };
 
 /* Zero-initialize it, then call backlog_begin_at. */
@@ -17,9 +18,11 @@ struct backlog {
     /* These are private. */
     struct buf bytes;
     size_t head, tail;       /* offsets of the complete entries; the unfinished entry follows */
-    uint32_t since_revision; /* bytes from the last entry that has made a revision to the tail; 0: none has */
+    /* the distance from the start of the last entry that made a revision to `tail`; 0: no such entry */
+    uint32_t since_revision;
     bool is_dropping;        /* the unfinished entry has exceeded BACKLOG_SIZE_MAX */
-    bool is_holding;         /* the bytes before `head` are kept; they begin at `held_from` */
+    /* after backlog_hold: dropped entries, before `head`, are kept; they start at `held_from` */
+    bool is_holding;
     struct changes_mark held_from;
 };
 
@@ -40,7 +43,7 @@ static inline size_t backlog_size(const struct backlog *backlog)
 
 /* How the tail of a series relates to a backlog. */
 enum backlog_fit {
-    BACKLOG_FITS,      /* the member has been in that state, and has all entries since */
+    BACKLOG_FITS, /* the member has been in the tail's state, and has all entries since */
     BACKLOG_TOO_LATE,  /* entries between the tail and the backlog are missing */
     BACKLOG_TOO_EARLY, /* the member has not reached the tail yet */
     BACKLOG_DIFFERS,   /* the member has another history */
@@ -54,8 +57,8 @@ struct bytes backlog_peek(const struct backlog *backlog, size_t size, struct cha
 /* Drops what backlog_peek has returned. */
 void backlog_drop(struct backlog *backlog, struct bytes entries, const struct changes_mark *mark);
 
-/* From now on, keeps the entries that are dropped, as long as all fit into BACKLOG_SIZE_MAX. Does nothing if the backlog
- * is holding already. */
+/* Makes the backlog keep the entries that are dropped from now on, so that backlog_rewind can bring them
+ * back, as long as everything fits into BACKLOG_SIZE_MAX. Does nothing if the backlog is holding already. */
 void backlog_hold(struct backlog *backlog);
 /* Puts the held entries back into the backlog, and goes on holding. */
 void backlog_rewind(struct backlog *backlog);

@@ -19,7 +19,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define SLOW_POLL_INTERVAL (5 * SECOND) /* for leases, users and the size */
+#define SLOW_POLL_INTERVAL (5 * SECOND) /* how often leases, users and the database size are polled */
 #define CHECKSUM_INTERVAL  (10 * MINUTE)
 /* An outage longer than this ends the session: the cluster may have been restored while a proxy kept the
  * watch open. No restore fits into a shorter outage. */
@@ -47,11 +47,12 @@ struct session {
     struct buf entries;              /* received, but not yet written */
     struct changes_mark mark;        /* the state after `entries` */
     struct changes_position written; /* the state before `entries`: the writer's tail */
-    struct poll complete;            /* the last poll up to which all changes have arrived */
+    struct poll complete; /* the last poll whose revision the watch has reached */
     /* The next revision expected from the watch. Those up to `mark` are only compared with the series. */
     int64_t next_revision;
     struct poll poll;
-    int64_t heard_at, slow_poll_at, flushed_at; /* monotonic; flushed_at is `complete` at the last write */
+    /* monotonic times; flushed_at is complete.clock as of the last write */
+    int64_t heard_at, slow_poll_at, flushed_at;
     int64_t compacted;
     struct known_lease *leases;
     bool has_listed_leases;
@@ -78,11 +79,12 @@ struct client_archive {
         int64_t revision;
         uint32_t digest, sum; /* hashes of the revision's last row and of all its rows; 0: unknown */
     } remembered[REMEMBERED];
-    uint64_t auth_revision, raft_index; /* the cluster's values at the last poll */
-    /* Readings of the monotonic clock, and the pause before the next retry. */
+    uint64_t auth_revision, raft_index; /* the cluster's auth revision and raft index at the last poll */
+    /* When the next hash and the next retry are due, by the monotonic clock, and the current delay between
+     * retries. */
     int64_t checksum_at, retry_at, pause;
     int64_t returned_at;    /* when the last call from the owner returned */
-    int64_t restored_until; /* until then, the cluster counts as newly restored */
+    int64_t restored_until; /* until this monotonic time, the cluster counts as newly restored */
     bool has_new_users, has_begun, has_failed, has_told_base;
     struct error *failure; /* why following could not begin; client_archive_step returns it */
     struct session session;
@@ -136,7 +138,7 @@ static struct error *poll_at(struct client_archive *archive, int64_t revision, s
     return NULL;
 }
 
-/* ---- the history ---- */
+/* ---- recognizing whether the cluster still has the series' history ---- */
 
 static void drop_writer(struct client_archive *archive)
 {
@@ -228,7 +230,7 @@ static void remember_series(struct client_archive *archive)
     remember(archive, base.position.revision, base.digest, 0);
 }
 
-/* ---- entries ---- */
+/* ---- writing entries ---- */
 
 static void end_entry(struct session *session, int64_t earliest, int64_t time)
 {
@@ -325,7 +327,7 @@ static struct error *list_leases(struct client_archive *archive)
     return NULL;
 }
 
-/* ---- keys ---- */
+/* ---- turning watch events into rows ---- */
 
 /* Appends the database row for a watch event, and returns the row's digest. */
 static uint32_t add_row(struct buf *entries, const Mvccpb__Event *event, int64_t sub)
@@ -436,7 +438,7 @@ static struct error *find_compaction(struct client_archive *archive)
     return NULL;
 }
 
-/* ---- bases ---- */
+/* ---- making base snapshots ---- */
 
 /* Whether the directory seems to hold snapshot files, compressed or not, besides the archive. */
 static bool has_full_backups(const struct writer_config *place, struct arena *arena)
@@ -511,7 +513,8 @@ static void look_at_users(struct client_archive *archive)
     struct error *error = archive->cluster.auth_status(archive->cluster.context, &changes, &is_enabled);
     uint64_t revision = error != NULL ? archive->auth_revision : 2 * changes + (is_enabled ? 1 : 0);
     error_free(error);
-    /* A cluster that has users may have changed them while nobody was following it. */
+    /* The first reading also counts as a change if the cluster has users, because they may have changed while
+     * nobody was following it. */
     if (revision != archive->auth_revision && (archive->auth_revision != 0 || changes > 1))
         archive->has_new_users = true;
     archive->auth_revision = revision;
@@ -536,7 +539,7 @@ static struct error *manage_series(struct client_archive *archive, bool is_confi
     return error == NULL ? NULL : fail_base(archive, error);
 }
 
-/* ---- a session ---- */
+/* ---- beginning, polling and ending a session ---- */
 
 /* Polls what a watch does not show: compactions, leases, the hash, users and the size. */
 static struct error *poll_rest(struct client_archive *archive)
@@ -568,7 +571,8 @@ static void save_trail(struct client_archive *archive)
     archive->cluster.remember(archive->cluster.context, saved);
 }
 
-/* Finds the series to continue: that of the trail, or else the cluster's newest. NULL: there is none. */
+/* Finds the series to continue: the one that series_trail chooses, or else the cluster's newest. Sets *found
+ * to NULL if there is none. */
 static struct error *find_series(struct client_archive *archive, const struct archive_series **found)
 {
     const struct writer_config *place = &archive->config.writer;
@@ -585,7 +589,8 @@ static struct error *find_series(struct client_archive *archive, const struct ar
     return NULL;
 }
 
-/* Reads where the writer's series ends. ERROR_NOT_FOUND: the directory has lost it, or has another to continue. */
+/* Refreshes the writer's view of where its series ends. Returns ERROR_NOT_FOUND if the directory has lost
+ * that series, or has another one that should be continued. */
 static struct error *look_at_series(struct client_archive *archive)
 {
     const struct archive_series *series;

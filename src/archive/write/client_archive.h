@@ -9,11 +9,13 @@
  *     users         the API hides passwords, so a change of users or roles makes a new base (from etcd 3.5 on)
  *     checksums     HashKV, after each base and every ten minutes
  *
- * A *session* lasts as long as one watch on one connection, since the cluster may have been restored whenever that
- * breaks. The next one continues the series only if the cluster repeats its last thousand revisions, as far as they are
- * not compacted, and its last hash; without that hash, at least a hundred. If a compaction has left too few, all keys are
- * compared. Otherwise it names the gap and begins a new series. After a failure it waits, twice as long each time.
- * series_trail.h handles series that vanish and return, and series_manager.h does the rest.
+ * A *session* lasts as long as one watch on one connection, since the cluster may have been restored whenever the
+ * connection breaks. The next session continues the series only if the cluster still has the series' last hash and its
+ * last thousand revisions, as far as those are not compacted. If the hash cannot be compared, at least a hundred
+ * revisions must match, and if a compaction has left too few, all keys are compared. If the check fails, the session
+ * reports the gap and begins a new series. After a failure it waits, twice as long each time.
+ *
+ * series_trail.h handles series that vanish and return; series_manager.h handles bases, retention and trial restores.
  */
 #ifndef ARCHIVE_WRITE_CLIENT_ARCHIVE_H
 #define ARCHIVE_WRITE_CLIENT_ARCHIVE_H
@@ -45,7 +47,7 @@ struct client_archive_source {
     void (*snapshot)(void *context);
     /* Ends both streams. The owner must deliver no more of their messages. */
     void (*hang_up)(void *context);
-    /* Pass `memory` in client_archive_config after a restart. */
+    /* Persists `memory`. The owner passes it back in client_archive_config after a restart. */
     void (*remember)(void *context, const struct series_memory *memory);
     /* Shows a message to the operator. */
     void (*tell)(void *context, const char *text);
@@ -71,7 +73,7 @@ void client_archive_stop(struct client_archive *archive);
 void client_archive_free(struct client_archive *archive);
 
 #define CLIENT_ARCHIVE_INTERVAL (500 * MILLISECOND)
-/* Call this at every interval. It returns an error only if following could not begin. */
+/* Call this every CLIENT_ARCHIVE_INTERVAL. It returns an error only if following could not begin. */
 struct error *client_archive_step(struct client_archive *archive) __attribute__((warn_unused_result));
 
 void client_archive_add_events(struct client_archive *archive, const Etcdserverpb__WatchResponse *response);

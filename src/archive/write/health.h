@@ -1,8 +1,7 @@
-/* health: how an archive is doing, for /metrics. Its writer's thread sets it, and any thread reads it.
+/* health: the state of an archive, for /metrics. The writer's thread sets it, and any thread reads it.
  *
- * The one measure is the age of the newest point that can really be restored: it has a base, no file is missing since,
- * and no trial has failed on it. Ages come from the monotonic clock.
- */
+ * The main measure is the age of the newest point that can really be restored: it has a base, no file is
+ * missing since, and no trial restore has failed on it. Ages come from the monotonic clock. */
 #ifndef ARCHIVE_WRITE_HEALTH_H
 #define ARCHIVE_WRITE_HEALTH_H
 
@@ -15,7 +14,7 @@ struct archive_health {
     metric_gauge fresh_at;
     metric_gauge first_time, last_time, last_revision, bytes;
     metric_gauge is_writing, has_failed, has_lost_series;
-    /* The wall time of the last passed trial; whether the last one failed. */
+    /* The wall time at which a trial restore last passed, and whether the most recent trial failed. */
     metric_gauge proved_at, has_failed_trial;
     metric_counter gaps, filled_gaps, yields, unshipped_losses;
 };
@@ -26,7 +25,8 @@ struct health_backups {
     uint64_t yields, unshipped_losses;
 };
 
-/* Without `has_archive`, writes only the metrics that also apply to full backups. */
+/* Writes the metrics of the archive and the full backups. Without `has_archive`, writes only those that also
+ * apply to full backups. */
 void health_write_metrics(struct archive_health *health, bool has_archive, int64_t clock,
                           struct health_backups backups, struct metrics_writer *writer);
 

@@ -7,7 +7,7 @@
 #include "mvcc/revision.h"
 
 struct live_key {
-    uint32_t hash; /* 0: the key is deleted */
+    uint32_t hash; /* live_keys_hash of the key's latest version; 0 if the key is deleted */
     UT_hash_handle hh;
 };
 

@@ -27,11 +27,11 @@ struct member_archive {
     struct backlog backlog;
     struct rng rng;
     struct writer *writer;        /* NULL: the member has no series */
-    const char *no_series_reason; /* for the log, when the next series begins */
+    const char *no_series_reason; /* why the last series ended, for the log message of the next one */
     int64_t lost_after;
     uint64_t left_series; /* the id of the last series that could not be continued */
     bool fits;            /* in this step, the series' tail was a state of this member */
-    bool marked_behind;   /* it was not current when it last appended */
+    bool marked_behind; /* the member was catching up with its cluster when it last appended */
     /* A newer series, which another member may be writing, and its tail when it was first seen. */
     struct writer *candidate;
     struct changes_mark candidate_tail;
@@ -41,9 +41,10 @@ struct member_archive {
     int64_t marked_at;  /* when the tail last got a new mark */
     int64_t current_at; /* when the member caught up with its cluster; 0: it is behind */
     int64_t
-        found_at; /* when the candidate appeared; 0: it was there at the start, or the member has left it */
+        /* when the candidate appeared; 0 if it was there at the start, or this member has abandoned it */
+        found_at;
     int64_t listed_at, checksummed_at;
-    uint64_t divergences; /* those after which a new series was begun */
+    uint64_t divergences; /* view.divergences as of the last new series that a divergence caused */
 };
 
 static struct error *look_at_member(struct member_archive *archive)
@@ -98,7 +99,7 @@ static void use_series(struct member_archive *archive, struct writer *writer)
     assert(writer == NULL || !writer->series.is_from_api);
     if (archive->writer != NULL) {
         error_free(writer_finish(archive->writer));
-        backlog_hold(&archive->backlog); /* the series may return */
+        backlog_hold(&archive->backlog); /* keep the entries, because the series may return */
     }
     writer_free(archive->writer);
     series_manager_forget_series(archive->manager);
@@ -111,7 +112,7 @@ static void use_series(struct member_archive *archive, struct writer *writer)
     remember_trail(archive);
 }
 
-/* Stops writing the series. It stays in the trail. */
+/* Stops writing the series, but keeps it in the trail (series_trail.h), so that it can be continued later. */
 static void suspend_series(struct member_archive *archive, const char *why, bool is_gap)
 {
     assert(archive->writer != NULL && why != NULL);
@@ -217,7 +218,7 @@ static void try_candidate(struct member_archive *archive)
     archive->config.member.has_series(archive->config.member.context, &candidate->series, NULL, 0);
 }
 
-/* ---- changes ---- */
+/* ---- appending changes ---- */
 
 static struct error *append(struct member_archive *archive, struct bytes entries,
                             const struct changes_mark *mark)
@@ -227,7 +228,8 @@ static struct error *append(struct member_archive *archive, struct bytes entries
     const struct series_manager_view view = manager_view_of(archive);
     if (entries.size > 0) TRY(series_manager_room_for_changes(archive->manager, writer, &view, entries.size));
 
-    /* The marks of a member that catches up show when changes were made, so their jump is no step of its clock. */
+    /* Record a jump in time as a pause if the member was catching up. Its marks then showed when the changes
+     * were made, so the jump is not a step of its clock. */
     if (archive->marked_behind && time_is_break(writer->tail.time, mark->time)) writer_pause(writer);
     TRY(writer_append(writer, entries, mark));
     archive->marked_behind = !archive->view.is_current;
@@ -248,8 +250,8 @@ static struct error *read_checksum(const struct backend_reader *reader, void *jo
     return NULL;
 }
 
-/* Reports how fresh the archive is. The tail was the cluster's state until the backlog's first entry, by this member's
- * clock. */
+/* Reports to the health metrics how fresh the archive is. The tail was the cluster's state until the
+ * backlog's first entry was made, by this member's clock, or still is if the backlog is empty. */
 static void note_tail(struct member_archive *archive)
 {
     struct changes_mark mark;
@@ -376,7 +378,8 @@ static struct error *checksum_if_due(struct member_archive *archive)
     return end_reading(archive, read_database(archive, read_checksum, &archive->writer->checksum));
 }
 
-/* Held entries are needed only for a series that is lost, or that the member is yet to go on with. */
+/* Records that the series has reached the cluster's state, and releases the backlog's held entries, unless a
+ * lost series or a candidate series may still need them. */
 static void note_up_to_date(struct member_archive *archive)
 {
     series_trail_note_up_to_date(&archive->trail);
@@ -413,14 +416,14 @@ static struct error *continue_series(struct member_archive *archive)
     return NULL;
 }
 
-/* ---- bases ---- */
+/* ---- writing base snapshots ---- */
 
 struct base {
     struct member_archive *archive;
     struct changes_mark mark;
     uint64_t size;
     int64_t appended_at;
-    /* The part of the image that is being read. */
+    /* The arguments of the current read_image call, for read_base_part. */
     uint64_t offset;
     void *data;
     size_t part_size;
@@ -498,7 +501,9 @@ static void end_base(struct member_archive *archive, struct error *error)
     series_manager_end_base(archive->manager, &view, end_reading(archive, error));
 }
 
-/* The leader goes first. If another member has just begun a series, all wait to see whether they can join it. */
+/* Whether this member may begin a new series now. The leader may do so first, and the other members only
+ * after a wait. If another member has just begun a series, every member waits to see whether it can join that
+ * one. */
 static bool may_begin_series(const struct member_archive *archive)
 {
     if (archive->current_at == 0 || archive->view.is_stopping) return false;
@@ -537,7 +542,8 @@ static struct error *manage_series(struct member_archive *archive)
     return error;
 }
 
-/* The series may hold wrong rows, and still end like the repaired database. Other members follow to the new one. */
+/* Begins a new series after this member's data has diverged. The old series may hold wrong rows, even if its
+ * end matches the repaired database. The other members then switch to the new series. */
 static struct error *begin_after_divergence(struct member_archive *archive)
 {
     uint64_t divergences = archive->view.divergences;
@@ -564,7 +570,7 @@ struct error *member_archive_step(struct member_archive *archive)
     try_candidate(archive);
     bool had_series = archive->writer != NULL;
     struct error *error = had_series ? continue_series(archive) : NULL;
-    /* The directory may have another series to continue. */
+    /* If the series was just given up, look for another one in the directory to continue. */
     if (had_series && archive->writer == NULL && error == NULL) error = list_series(archive);
     if (archive->writer == NULL && error == NULL && may_begin_series(archive))
         error = end_reading(archive, begin_series(archive));

@@ -28,13 +28,13 @@
  * remove it. etcd ignores it. */
 #define MEMBER_ARCHIVE_SERIES_FILE "archive"
 
-/* The member at one moment. */
+/* The member's clocks and state at one moment. */
 struct member_archive_view {
     int64_t clock, time; /* the monotonic clock and the wall clock */
     bool is_leader;
     bool is_current;      /* the member has applied all that its cluster has committed */
     bool is_corrupt;      /* this member is unfit or has a CORRUPT alarm, so nothing is written */
-    uint64_t divergences; /* how often its data were found to be wrong, after it may have archived them */
+    uint64_t divergences; /* how often the member's data were found wrong, possibly after being archived */
     bool is_in_doubt;     /* some member has a CORRUPT alarm, so nothing is removed */
     bool keeps_former;    /* the cluster has lost its data, so earlier series must stay */
     bool is_stopping;
@@ -80,7 +80,8 @@ struct member_archive *member_archive_new(const struct member_archive_config *co
 void member_archive_free(struct member_archive *archive);
 
 #define MEMBER_ARCHIVE_INTERVAL (250 * MILLISECOND)
-/* Call this at every interval, also after an error. A step that makes a base takes long, but goes on appending. */
+/* Call this every MEMBER_ARCHIVE_INTERVAL, also after an error. A step that makes a base snapshot takes long,
+ * but keeps appending changes meanwhile. */
 struct error *member_archive_step(struct member_archive *archive) __attribute__((warn_unused_result));
 
 #endif

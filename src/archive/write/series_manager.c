@@ -21,7 +21,8 @@
  * trials out of a busy startup. */
 #define TRIAL_DELAY_MAX (10 * MINUTE)
 
-/* A new base is due after this fraction of the retention's age, or when the changes take this fraction of its size. */
+/* A new base is due after 1/GENERATIONS_PER_AGE of the retention's age, or when the changes take
+ * 1/GENERATIONS_PER_SIZE of the size limit. A change file is finished at 1/FILES_PER_SIZE of that limit. */
 enum { GENERATIONS_PER_AGE = 2, GENERATIONS_PER_SIZE = 4, FILES_PER_SIZE = 16, FILE_SIZE_MIN = 4096 };
 
 /* The fields *_base identify a base by its steady time. The other times are readings of the monotonic clock. */
@@ -82,7 +83,7 @@ static struct error *require_room(struct series_manager *manager, const struct w
         manager->stuck_since = has_room ? 0 : view->clock;
     bool is_stuck = view->clock - manager->stuck_since >= STUCK_AFTER || !manager->series.is_restorable;
     if (is_vital && !has_room && is_stuck && need.writer != NULL) {
-        /* A new series must have some room for changes, too. */
+        /* Ask for room for a whole new series: its base, and some changes too. */
         need.bytes = view->reserve + view->database + view->database / GENERATIONS_PER_SIZE;
         need.extent = RETENTION_NEWEST;
         retention_make_room(&need, &loss);
@@ -144,7 +145,7 @@ void series_manager_note_tail(struct series_manager *manager, const struct write
     metric_set(&health->is_restorable, true);
 }
 
-/* ---- trials ---- */
+/* ---- trial restores ---- */
 
 static int64_t trial_delay(const struct series_manager *manager)
 {
@@ -306,7 +307,8 @@ struct series_manager *series_manager_new(const struct series_manager_config *co
 void series_manager_forget_series(struct series_manager *manager)
 {
     trial_restore_abandon(manager->series.trial);
-    manager->stuck_since = 0; /* a restore may now need the old series */
+    /* restart the wait before removing a whole series: a restore may now need the old one */
+    manager->stuck_since = 0;
     manager->series = (struct managed_series){0};
     update_health(manager, NULL);
 }

@@ -1,16 +1,16 @@
-/* series_manager: keeps the series that is being written restorable and within its limits. Members (member_archive.h) and
- * `etcdctl backup follow` (client_archive.h) both use it. It reads no clock.
+/* series_manager: keeps the series that is being written restorable and within its limits. Members
+ * (member_archive.h) and `etcdctl backup follow` (client_archive.h) both use it. It reads no clock.
  *
- * Space: nothing is written unless a full backup still fits afterwards. Old bases and their changes are removed to make
- * room. If that is not enough for five seconds, but a new series would fit, the whole series is removed.
- * retain/retention.h says what is never removed.
+ * Space: nothing is written unless a full backup still fits afterwards. Old bases and their changes are
+ * removed to make room. If that is not enough for five seconds, but a new series would fit, the whole series
+ * is removed. retain/retention.h says what is never removed.
  *
- * Base snapshots: one is due after half of the retention's age; when the changes since the last one take a quarter of the
- * size limit or of the available space; and when the series cannot be restored. Each failure doubles the pause.
+ * Base snapshots: one is due after half of the retention's age; when the changes since the last one take a
+ * quarter of the size limit or of the available space; and when the series cannot be restored. Each failure
+ * doubles the delay before the next attempt.
  *
- * It also runs a trial restore after each base and daily, applies retention, finishes the files that a killed writer has
- * left open, and updates the metrics (health.h).
- */
+ * The manager also runs a trial restore after each base and daily, applies retention, finishes the files that
+ * a killed writer has left open, and updates the metrics (health.h). */
 #ifndef ARCHIVE_WRITE_SERIES_MANAGER_H
 #define ARCHIVE_WRITE_SERIES_MANAGER_H
 
@@ -24,7 +24,8 @@ enum archive_event {
     ARCHIVE_TRIAL_PASSED,
     ARCHIVE_TRIAL_FAILED,
     ARCHIVE_TRIAL_POSTPONED,
-    /* See series_trail.h. The text of the first two is the path of the note. */
+    /* These come from series_trail.h. For the first two, the event's text is the path of the file that notes
+     * the loss. */
     ARCHIVE_SERIES_LOST,
     ARCHIVE_LOSS_ENDED,
     ARCHIVE_GAP_FILLED
@@ -63,8 +64,8 @@ struct error *series_manager_room_for_changes(struct series_manager *manager, co
                                               const struct series_manager_view *view, uint64_t size)
     __attribute__((warn_unused_result));
 
-/* Likewise makes disk space for a base snapshot. `writer` is NULL for a series that has not been created
- * yet. */
+/* Makes disk space for a base snapshot; call it before writing one. `writer` is NULL for a series that has
+ * not been created yet. */
 struct error *series_manager_room_for_base(struct series_manager *manager, const struct writer *writer,
                                            const struct series_manager_view *view)
     __attribute__((warn_unused_result));

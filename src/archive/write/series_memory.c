@@ -15,7 +15,8 @@
 
 enum { FILE_SIZE_MAX = 8192 };
 
-/* A directory has many spellings, and may be missing together with its volume. */
+/* Compares directories by inode, because a path has many spellings. Falls back to comparing the paths if one
+ * is missing, as when its volume is not mounted. */
 static bool is_same_directory(const char *one, const char *other)
 {
     struct stat first, second;

@@ -1,5 +1,5 @@
-/* series_memory: the part of a writer's trail (series_trail.h) that it keeps over a restart, and its file. The file lies
- * outside the backup directory, whose loss it must reveal.
+/* series_memory: which series a writer has written and expects to find (series_trail.h), and the file that keeps this
+ * over a restart. The file lies outside the backup directory, so that it reveals the loss of that directory.
  *
  *     archive 1
  *     member 8e9e05c52164694d         the owner; 0 for `etcdctl backup follow`
@@ -18,7 +18,7 @@
 enum { SERIES_TRAIL_MAX = 8 };
 
 struct series_memory {
-    uint64_t ids[SERIES_TRAIL_MAX]; /* the one that was written last comes first; 0 ends the list */
+    uint64_t ids[SERIES_TRAIL_MAX]; /* the series that were written, the most recent first; 0 ends the list */
     uint64_t expected;              /* the series that the directory should have; 0: none */
 };
 
@@ -28,13 +28,14 @@ struct series_memory_file {
     const char *directory; /* where the owner writes its series now */
 };
 
-/* The memory is empty if the file cannot be read, or has another owner. It expects no series if it was written for
- * another directory. */
+/* Reads the file. The result is empty if the file cannot be read, or has another owner. Its `expected` is 0
+ * if the file was written for another directory. */
 struct series_memory series_memory_read(const struct series_memory_file *file);
 struct error *series_memory_write(const struct series_memory_file *file, const struct series_memory *memory)
     __attribute__((warn_unused_result));
 
-/* The file's text, without I/O. Parsing changes `text`, and points *directory into it, or to NULL if it names none. */
+/* These parse and format the file's text, without I/O. Parsing modifies `text`, and sets *directory to point
+ * into it, or to NULL if it names no directory. */
 struct series_memory series_memory_parse(char *text, uint64_t owner, const char **directory);
 void series_memory_format(const struct series_memory *memory, uint64_t owner, const char *directory,
                           struct buf *out);

@@ -14,9 +14,9 @@
 
 enum { NOTE_SIZE_MAX = 4096 };
 
-/* ---- the memory ---- */
+/* ---- updating the list of remembered series ---- */
 
-/* Returns SERIES_TRAIL_MAX if the series is not in the memory. */
+/* Returns the index of `id` in memory->ids, or SERIES_TRAIL_MAX if it is not there. */
 static size_t index_of(const struct series_memory *memory, uint64_t id)
 {
     size_t i = 0;
@@ -63,9 +63,9 @@ void series_trail_note_up_to_date(struct series_trail *trail)
     trail->tell(trail->context, ARCHIVE_GAP_FILLED, NULL);
 }
 
-/* ---- losses ---- */
+/* ---- detecting and noting lost series ---- */
 
-/* What a look finds in the directory. */
+/* What one listing has found in the directory: the series, and the note file about a lost series. */
 struct sight {
     const struct archive_series *all;
     size_t count;
@@ -109,8 +109,9 @@ static struct error *write_note(const struct series_trail *trail, const char *pa
     return fs_sync_directory(trail->place->fs, trail->place->directory);
 }
 
-/* Brings memory.expected up to date. A writer enters a stand-in for a lost series only beside a note. So if the stand-in
- * is there and the note is not, the operator has deleted it. */
+/* Updates memory.expected. A writer begins a substitute for a lost series only after the note file has been
+ * written. So if the substitute is there and the note is not, the operator has deleted the note to accept the
+ * loss. */
 static void update_expected(struct series_trail *trail, const struct sight *sight)
 {
     struct series_memory *memory = &trail->memory;
@@ -155,9 +156,10 @@ struct error *series_trail_note_loss(struct series_trail *trail)
     return error;
 }
 
-/* ---- choosing ---- */
+/* ---- choosing the series to continue ---- */
 
-/* A folder without files is not enough: it may be about to be removed, or to be filled by a copy. */
+/* Whether the series is in the trail and can be continued. A folder without change files does not count: it
+ * may be about to be removed, or to be filled by a copy. */
 static bool can_continue(const struct series_trail *trail, struct archive_series series, struct arena *arena)
 {
     if (index_of(&trail->memory, series.id) == SERIES_TRAIL_MAX) return false;

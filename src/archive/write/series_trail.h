@@ -27,9 +27,9 @@ struct series_trail {
     struct series_memory memory;
     /* These are private. */
     uint64_t up_to_date; /* the series that was entered last, once it has reached the cluster's state */
-    uint64_t unfilled;   /* a series that was lost, until it is up to date again */
+    uint64_t unfilled; /* a lost series, until it has returned and is up to date again; 0: none */
     uint64_t other_gaps; /* how many gaps were open before that loss */
-    bool owes_note;      /* the last look found a loss, and no note */
+    bool owes_note; /* the last series_trail_choose found a loss that has no note file yet */
 };
 
 /* Call this about once a second, and before beginning a series, with the result of series_list. Updates the
@@ -37,8 +37,9 @@ struct series_trail {
  * an error, the writer must not enter a series. */
 struct error *series_trail_choose(struct series_trail *trail, const struct archive_series *all, size_t count,
                                   const struct archive_series **chosen) __attribute__((warn_unused_result));
-/* Leaves the note if the last look has found a loss. Call this before beginning a series, or taking up one that nobody
- * writes. A writer that joins the series of another needs no note: that one has left it, or its loss was accepted. */
+/* Writes the note file if the last series_trail_choose has found a loss. Call this before beginning a series,
+ * or resuming one that nobody writes. It is not needed when joining another writer's series: that writer has
+ * written the note, or the loss was accepted. */
 struct error *series_trail_note_loss(struct series_trail *trail) __attribute__((warn_unused_result));
 /* Records that the writer goes on with this series. */
 void series_trail_enter(struct series_trail *trail, const struct archive_series *series);
