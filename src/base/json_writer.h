@@ -38,7 +38,8 @@ void json_add_string(struct buf *out, const char *name, const char *text);
 void json_add_text(struct buf *out, const char *name, struct bytes text);
 void json_add_format(struct buf *out, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Adds a string if it is printable ASCII that needs no escape. Otherwise adds nothing and returns false. */
+/* Adds `text` as a string if it is printable ASCII that needs no escape. Otherwise adds nothing and returns
+ * false. */
 bool json_add_plain(struct buf *out, const char *name, struct bytes text);
 /* These also escape <, > and &, like Go's encoding/json. The result is safe inside an HTML page. */
 void json_add_go_string(struct buf *out, const char *name, const char *text);

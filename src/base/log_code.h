@@ -1,5 +1,5 @@
-/* log_code: what a log record means, for the programs that read it. A record that triage reads carries a code as its
- * last field, so that its message is only for people and for the tools that know etcd's words.
+/* log_code: machine-readable codes for log records. Each record that triage reads carries a code as its last field,
+ * so that the message text is only for people, and for tools that know etcd's messages.
  *
  *     log_warn(logger, "slow fdatasync", LOG_DURATION("took", took), LOG_CODE(SLOW_SYNC));
  */
@@ -19,7 +19,7 @@ enum log_code {
 #define LOG_CODE_KEY   "msg-code"
 #define LOG_CODE(name) log_code_field(LOG_CODE_##name)
 
-/* Returns the field that carries the code. That of LOG_CODE_NONE is absent. */
+/* Returns the log field that carries the code. For LOG_CODE_NONE, the field is left out of the record. */
 struct log_field log_code_field(enum log_code code);
 /* Returns the code that such a field names; LOG_CODE_NONE if this release does not know it. */
 enum log_code log_code_named(const char *name);

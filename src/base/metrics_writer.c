@@ -124,8 +124,8 @@ static void put_sample(struct metrics_writer *writer, const char *labels, double
     wire_message_end(&writer->text, metric);
 }
 
-/* The bucket for values above all bounds is omitted, as in client_golang: it can be derived from the
- * count. */
+/* Writes a histogram or a summary. The bucket for values above all bounds is omitted, as in client_golang: it
+ * can be derived from the count. */
 static void put_distribution(struct metrics_writer *writer, uint32_t field, const char *labels,
                              const double *bounds, const uint64_t *counts, size_t bound_count, double sum)
 {

@@ -20,7 +20,7 @@ enum { YEAR_MAX = 2200, TEXT_MAX = 160, SECONDS_DIGITS = 10, BARE_SECONDS_MIN = 
 /* The longest span past midnight whose end needs no date. */
 #define OVERNIGHT_MAX (12 * HOUR)
 
-/* ---- reading: each function moves *at only if it returns true ---- */
+/* ---- parsing one time: each function moves *at only if it returns true ---- */
 
 /* Removes surrounding quotes or brackets, and turns all white space into single blanks between words. */
 static void tidy(const char *text, struct buf *out)
@@ -81,8 +81,8 @@ struct reading {
     char zone_name[8]; /* without has_zone: a name of the local zone, or "" */
     bool has_clock;
     bool is_complete; /* the whole text has the form of a date */
-    bool is_stamp;    /* it has seconds or a "T", as programs write times */
-    bool may_be_span; /* its offset could also be the end of a span, as in 03:00-05:00 */
+    bool is_stamp; /* the text has seconds or a "T", like a timestamp written by a program */
+    bool may_be_span; /* the zone offset could also be the end of a span, as in 03:00-05:00 */
 };
 
 /* Parses the English name of a month or weekday, or at least its first three letters. Returns its index, or -1. */
@@ -139,7 +139,8 @@ static bool parse_numeric_date(const char **text, struct tm *parts)
     if (!parse_number(&at, digits, 2, 12, &month) || !accept_word(&at, separator) ||
         !parse_number(&at, digits, 2, 31, &day))
         return false;
-    if (*separator == '\0' && toupper((unsigned char)*at) != 'T') return false; /* it may be a revision */
+    /* eight digits without a "T" may be a revision */
+    if (*separator == '\0' && toupper((unsigned char)*at) != 'T') return false;
     parts->tm_mon = month - 1;
     parts->tm_mday = day;
     *text = at;
@@ -233,7 +234,7 @@ static bool time_on_day(struct reading reading, int64_t now, int days_ago, int64
     struct tm day;
     (reading.has_zone ? gmtime_r : localtime_r)(&seconds, &day);
     day.tm_mday -= days_ago;
-    timegm(&day); /* carries into the month */
+    timegm(&day); /* normalises a day that lies outside the month */
     reading.parts.tm_year = day.tm_year;
     reading.parts.tm_mon = day.tm_mon;
     reading.parts.tm_mday = day.tm_mday;
@@ -276,7 +277,8 @@ static bool parse_date(const char *at, int64_t now, struct reading *reading, int
     if (!is_numeric && !parse_month_and_day(&at, parts)) return false;
     bool has_year = is_numeric || parse_year(&at, parts);
     bool is_joined =
-        is_numeric && (accept_word(&at, "-") || accept_word(&at, "_")); /* so no zone can follow yet */
+        /* a time must follow, so "-" begins no zone here */
+        is_numeric && (accept_word(&at, "-") || accept_word(&at, "_"));
     reading->is_stamp = !is_joined && accept_word(&at, "T");
     if (!is_joined) skip_to_clock(&at);
     if (!parse_clock(&at, !is_numeric, reading) && is_joined) return false;
@@ -342,13 +344,14 @@ static struct error *parse_ago(const char *at, int64_t now, int64_t *time)
     *time = now;
     if (strcasecmp(at, "now") == 0) return NULL;
     bool is_of_grafana =
-        accept_word(&at, "now-") || accept_word(&at, "now -"); /* where M is a month, not a minute */
+        /* in Grafana's syntax, M is a month, not a minute */
+        accept_word(&at, "now-") || accept_word(&at, "now -");
     (void)(is_of_grafana || accept_word(&at, "-") || accept_word(&at, "last "));
 
     char duration[TEXT_MAX];
     size_t size = strlen(at);
     if (size > 3 && strcasecmp(at + size - 3, "ago") == 0) size -= 3;
-    /* With the blank in front, Go's signs and its "0" without a unit are refused. */
+    /* Put a blank in front, so that Go's forms with a sign, and its "0" without a unit, are refused. */
     snprintf(duration, sizeof(duration), " %.*s", (int)size, at);
     for (char *letter = duration; *letter != '\0' && !is_of_grafana; letter++)
         *letter = (char)tolower((unsigned char)*letter);
@@ -381,7 +384,7 @@ static struct error *require_one(int64_t now, int64_t *time)
     return NULL;
 }
 
-/* Says why `text` is no time. `date` is what could be read of it. */
+/* Returns the error that says why `text` is not a valid time. `date` is the part that could be parsed. */
 static struct error *explain(const char *text, const struct reading *date, int64_t now)
 {
     int day_first = 0;
@@ -414,7 +417,7 @@ static bool names_zone(const struct reading *reading)
 struct point {
     struct moment moment;
     struct reading reading;
-    bool is_local; /* it was read from the local clock, which shows some times twice */
+    bool is_local; /* the time is in the local zone, where some times occur twice */
 };
 
 static bool parse_point(const char *text, int64_t now, struct point *point)
@@ -431,7 +434,8 @@ static bool parse_point(const char *text, int64_t now, struct point *point)
 
 /* ---- spans ---- */
 
-/* Parses both ends of a span. A last end without a date follows the first, and a zone or "PM" after it counts for both. */
+/* Parses both ends of a span. If the second end has no date, it takes that of the first, or the next day. A
+ * zone or "PM" after the second end applies to both. */
 static bool parse_ends(struct bytes first, const char *last, int64_t now, struct point ends[2])
 {
     char text[2 * TEXT_MAX];
@@ -441,7 +445,8 @@ static bool parse_ends(struct bytes first, const char *last, int64_t now, struct
     snprintf(text, sizeof(text), "%.*s%s", (int)first.size, (const char *)first.data,
              is_clock ? last + strspn(last, DIGITS ":.,") : "");
     if (!parse_point(text, now, &ends[0])) text[first.size] = '\0';
-    if (!parse_point(text, now, &ends[0]) || strcasecmp(text, "now") == 0) return false; /* as in now-1M */
+    /* "now-1M" is not a span */
+    if (!parse_point(text, now, &ends[0]) || strcasecmp(text, "now") == 0) return false;
     if (!is_clock) return parse_point(last, now, &ends[1]);
 
     parse_zone(&at, &clock);
@@ -523,7 +528,7 @@ struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
     return moment_parse_span(text, now, moment, NULL);
 }
 
-/* ---- showing ---- */
+/* ---- formatting ---- */
 
 struct moment_text moment_text(int64_t time)
 {

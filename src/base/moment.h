@@ -9,13 +9,15 @@
 
 struct moment {
     int64_t time;
-    bool is_relative; /* it was given as a time before now, so another machine should use its own clock */
+    /* the time was given relative to now, as in "10m", so another machine should use its own clock */
+    bool is_relative;
 };
 
 /* Parses a time, which may lie in the future. The error is ERROR_INVALID, and gives the cause and an example. */
 struct error *moment_parse(const char *text, int64_t now, struct moment *moment)
     __attribute__((warn_unused_result));
-/* Also accepts a span such as "14:32..14:40", unless `end` is NULL. A single time leaves *end alone. */
+/* Like moment_parse, but also accepts a span such as "14:32..14:40", unless `end` is NULL. A single time
+ * leaves *end unchanged. */
 struct error *moment_parse_span(const char *text, int64_t now, struct moment *begin, int64_t *end)
     __attribute__((warn_unused_result));
 
@@ -25,7 +27,8 @@ struct moment_text {
 };
 /* Formats local time to the millisecond, in a form that moment_parse reads: "2026-01-02T14:32:05.250+01:00". */
 struct moment_text moment_text(int64_t time);
-/* For lists: "14:32:05" on the local day of `now`, otherwise "2026-01-02 14:32:05". */
+/* Formats a time briefly, for lists: "14:32:05" on the local day of `now`, otherwise "2026-01-02
+ * 14:32:05". */
 struct moment_text moment_brief(int64_t time, int64_t now);
 
 #endif

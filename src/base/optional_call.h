@@ -1,10 +1,10 @@
-/* optional_call: the system calls that etcd does not make, and that our programs can do without.
+/* optional_call: the system calls that the original etcd does not make, and that our programs can do without.
  *
- * A seccomp filter that was written for etcd, such as systemd's SystemCallFilter, may kill a process for one of them.
- * A process cannot read its filter. So if it has one, a child tries each call before its first use.
+ * A seccomp filter that was written for etcd, such as systemd's SystemCallFilter, may kill a process for one
+ * of them. A process cannot read its filter. So if it has a filter, a forked child tries each call before its
+ * first use.
  *
- * tests/security/test_hardened_hosts.py finds calls that are missing here. Any thread may use this module.
- */
+ * tests/security/test_hardened_hosts.py finds calls that are missing here. Any thread may use this module. */
 #ifndef BASE_OPTIONAL_CALL_H
 #define BASE_OPTIONAL_CALL_H
 

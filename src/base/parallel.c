@@ -23,7 +23,7 @@ void parallel_leave_half(void)
 
 size_t parallel_processors_allowed(void)
 {
-    cpu_set_t allowed; /* sched_getaffinity fails with more than 1024 processors */
+    cpu_set_t allowed; /* if sched_getaffinity fails, as with more than 1024 processors, use sysconf */
     long count = sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? CPU_COUNT(&allowed)
                                                                       : sysconf(_SC_NPROCESSORS_ONLN);
     return count < 1 ? 1 : (size_t)count;

@@ -19,8 +19,9 @@ struct path_call {
 void path_call_set_router(int (*router)(const struct path_call *call));
 /* Makes the system call directly, bypassing the router. */
 int path_call_make(const struct path_call *call);
-/* A router that fails where the call would, but changes nothing. It remembers what earlier calls would have created, by
- * the spelling of their paths. What is opened for writing is /dev/null. One thread. */
+/* A router for dry runs: it fails where the real call would, but changes nothing. It remembers the paths that
+ * earlier calls would have created, comparing them as strings. Opening a file for writing opens /dev/null.
+ * Not thread-safe. */
 int path_call_dry_run(const struct path_call *call);
 
 int path_open(const char *path, int flags, mode_t mode);

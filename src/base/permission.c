@@ -75,7 +75,7 @@ static bool is_within(const char *path, const char *folder)
 static bool find_own_folder(const struct obstacle *obstacle, char folder[PATH_MAX])
 {
     if ((obstacle->status.st_mode & S_ISVTX) != 0 || strcmp(obstacle->path, "/") == 0)
-        return false; /* a folder that others use too */
+        return false; /* a sticky folder or "/" is shared with others */
     for (size_t i = 0; i < own_folder_count; i++)
         if (realpath(own_folders[i], folder) != NULL && is_within(obstacle->path, folder)) return true;
     return false;

@@ -11,7 +11,7 @@
 enum permission_need {
     PERMISSION_READ,
     PERMISSION_WRITE,  /* to change the file, or to create it */
-    PERMISSION_RENAME, /* to add or remove its name, which needs rights on its folder */
+    PERMISSION_RENAME, /* to add or remove the file's name, which needs rights on its folder */
 };
 
 /* Registers a folder that only this program uses, such as the data directory. A recursive chown or chmod is advised

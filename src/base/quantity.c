@@ -10,7 +10,7 @@
 #define DIGITS "0123456789"
 
 struct unit {
-    const char *names; /* separated by blanks, the usual one first; NULL ends a table */
+    const char *names; /* the unit's spellings, separated by blanks, the usual one first; NULL ends a table */
     int64_t size;
 };
 
@@ -36,7 +36,7 @@ void quantity_skip_blanks(const char **at)
         if (code < 0x80 ? !isspace((int)code) : code != 0xa0 && code != 0x202f && code != 0xfeff) break;
 }
 
-/* Returns 0 for an unknown unit. */
+/* Returns the size of the unit with this name, in nanoseconds or bytes, or 0 if it is unknown. */
 static int64_t find_unit(const struct unit *unit, const char *name, size_t size)
 {
     for (; unit->names != NULL; unit++)
@@ -75,7 +75,7 @@ static const char *add_term(const char **at, const struct unit *units, int64_t b
     if (unit == 0) return size == 0 ? "a unit is missing" : "its unit is unknown";
     if (unit == MINUTE && size == 1 && *name == 'M' && *sum == 0) return "M may mean minutes or months";
     if (unit == 1 && has_fraction)
-        return "a fraction needs a larger unit"; /* some write a thousand as 1.000 */
+        return "a fraction needs a larger unit"; /* 1.000 may mean a thousand bytes */
 
     int64_t part = ((int64_t)(2 * fraction * (double)unit) + 1) / 2;
     bool overflows = __builtin_mul_overflow(whole, unit, &whole) ||

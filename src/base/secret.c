@@ -10,7 +10,8 @@
 #include <unistd.h>
 
 enum { NAME_MAX_SIZE = 128, KNOWN_MAX = 256 };
-/* A remembered secret below the first size is ignored, and below the second it counts only as a whole word. */
+/* A secret shorter than KNOWN_SIZE_MIN is not remembered. One shorter than UNMISTAKABLE_SIZE is masked only
+ * where it is a whole word. */
 enum { KNOWN_SIZE_MIN = 4, UNMISTAKABLE_SIZE = 8 };
 
 static char *known[KNOWN_MAX];
@@ -29,7 +30,7 @@ static bool is_of_name(uint8_t byte)
     return isalnum(byte) || byte == '_' || byte == '-';
 }
 
-/* ---- names ---- */
+/* ---- deciding by its name whether a value is secret ---- */
 
 static enum kind kind_of(struct bytes name)
 {
@@ -99,7 +100,8 @@ static size_t known_size(const char *text, bool begins_word)
     return longest;
 }
 
-/* Remembers a value. Its secret may be only the part after "user:" or "Bearer ", or in a script the first word. */
+/* Remembers a secret value, and also the parts of it that may be the actual secret: what follows "user:" or
+ * "Bearer ", and its first word, as in a script. */
 static void remember(struct bytes value)
 {
     char *text = mem_printf("%.*s", (int)value.size, (const char *)value.data);
@@ -113,13 +115,13 @@ static void remember(struct bytes value)
     free(text);
 }
 
-/* ---- values ---- */
+/* ---- finding and masking values in text ---- */
 
 struct scan {
     struct bytes text;
     size_t at, copied;
-    bool is_word;    /* quotes mean nothing, and a value ends with the text */
-    bool is_foreign; /* "name: value" counts, too */
+    bool is_word; /* the text is one argument: quotes mean nothing, and a value extends to its end */
+    bool is_foreign; /* the text is from another program, so "name: value" is masked too */
     bool remembers;
     struct buf *out;
 };
@@ -179,7 +181,8 @@ static void mask_login_of_url(struct scan *scan)
     size_t sign = scan->at;
     for (size_t at = scan->at; at < end; at++)
         if (text[at] == '@') sign = at;
-    /* A lone user name is often a common word, so it is masked only here. */
+    /* Mask the login, but do not remember a user name without a password, because that is often a common
+     * word. */
     if (!scan->remembers || colon < sign) mask(scan, scan->at, sign);
 }
 

@@ -1,11 +1,13 @@
-/* secret: the one rule by which passwords and their like are kept out of logs, reports and histories. Kubernetes' Secrets
- * in values are the business of tools/value/value.h.
+/* secret: the one rule by which passwords and similar secrets are kept out of logs, reports and histories.
+ * Kubernetes Secrets in stored values are handled by tools/value/value.h.
  *
- * A secret is the login in a URL, what follows the colon in --user or -u, and the value of a flag, variable or field whose
- * name says so: it has "passw" or "passphrase" in it, or a word such as PASS, PW, SECRET, TOKEN or CREDENTIALS, or is a
- * variable that ends in _KEY. Names of files, and etcd's own options that only sound so, are excepted. It becomes "***".
+ * A secret is the login in a URL, what follows the colon in --user or -u, and the value of a flag, variable
+ * or field whose name suggests one: the name contains "passw" or "passphrase", or a word such as PASS, PW,
+ * SECRET, TOKEN or CREDENTIALS, or is a variable that ends in _KEY. Names of files, and etcd's own options
+ * that only sound secret, are excepted. A secret is replaced by "***".
  *
- * Foreign text is what another program or host has written. Mask it where it enters the process, before it is cut. */
+ * *Foreign* text is what another program or host has written. Mask it where it enters the process, before it
+ * is truncated. */
 #ifndef BASE_SECRET_H
 #define BASE_SECRET_H
 
@@ -29,7 +31,7 @@ void secret_remember(char *const *words);
 /* Returns foreign text without its secrets, in the arena. This also masks "name: value", and the remembered secrets
  * wherever they stand. */
 char *secret_mask_foreign(struct arena *arena, const char *text);
-/* Does so with an error that may quote foreign text, and returns it. Accepts NULL. */
+/* Applies secret_mask_foreign to the text of an error, and returns the error. Accepts NULL. */
 struct error *secret_mask_error(struct error *error);
 
 #endif

@@ -25,7 +25,8 @@ static struct shares *find_or_add(struct shares *parent, uint64_t name)
     return group;
 }
 
-/* Gives a group the rank that its count deserves, or frees it if it is empty. */
+/* Updates a group's position in its parent's heap after its count has changed, or frees the group if it is
+ * empty. */
 static void rank(struct shares *group)
 {
     struct shares *parent = group->parent;
@@ -50,7 +51,7 @@ void shares_put(struct shares *shares, struct shares_place *place, const uint64_
         group = find_or_add(group, path[i]);
         heap_put(&group->parent->by_count, &group->rank, -(int64_t)++group->count);
     }
-    shares_remove(place); /* only now, so that a group that keeps the place is not freed in between */
+    shares_remove(place); /* leave the old group last, so that it is not freed if it is also the new one */
     TAILQ_INSERT_TAIL(&group->places, place, link);
     place->group = group;
 }

@@ -21,7 +21,7 @@ static void on_broken_pipe(int number)
 bool standard_streams_ensure(void)
 {
     const struct sigaction broken = {.sa_handler = on_broken_pipe, .sa_flags = SA_RESTART};
-    sigaction(SIGPIPE, &broken, NULL); /* also if it was ignored, as under systemd */
+    sigaction(SIGPIPE, &broken, NULL); /* install the handler even if SIGPIPE was ignored, as under systemd */
     /* open returns the lowest free descriptor, so /dev/null takes the place of the closed stream. */
     for (int descriptor = STDIN_FILENO; descriptor <= STDERR_FILENO; descriptor++) {
         if (fcntl(descriptor, F_GETFD) >= 0 || open("/dev/null", O_RDWR) == descriptor) continue;

@@ -14,8 +14,8 @@ struct start_command {
     struct error *(*run)(struct arena *memory, const struct flag_set *flags);
 };
 
-/* `arguments` are the words after the name. Prints the help or an error if there is nothing to run. Returns
- * the exit status. */
+/* Parses `arguments`, the words after the subcommand's name, and runs `start`. Prints the help or an error if
+ * there is nothing to run. Returns the exit status. */
 int start_command_run(const struct start_command *command, int count, char **arguments);
 
 #endif

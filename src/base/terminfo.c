@@ -8,7 +8,7 @@
 
 static const struct {
     const char *name;
-    const char *description; /* compiled and in base64, which ncurses accepts in place of a folder */
+    const char *description; /* the compiled description in base64, which ncurses accepts as $TERMINFO */
 } built_in[] = {
 #include "src/base/terminals.inc"
 };

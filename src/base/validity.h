@@ -1,13 +1,14 @@
-/* validity: when a certificate's renewal is overdue.
+/* validity: decides whether a certificate's renewal is overdue.
  *
- * People renew a long-lived certificate some weeks before its end. Issuers renew a short-lived one after half to nine
- * tenths of its lifetime. So both the time and the share that remain must be small. */
+ * People renew a long-lived certificate some weeks before its end. Issuers renew a short-lived one after half
+ * to nine tenths of its lifetime. So a renewal is overdue only if both the remaining time and the remaining
+ * share of the lifetime are small. */
 #ifndef BASE_VALIDITY_H
 #define BASE_VALIDITY_H
 
 #include <stdint.h>
 
-/* Seconds since 1970; 0: unknown. */
+/* The period in which a certificate is valid, in seconds since 1970; 0: unknown. */
 struct validity {
     int64_t begins, ends;
 };
@@ -25,7 +26,8 @@ static inline double validity_share_left(struct validity validity, int64_t now)
     return left > 0 && lifetime > 0 ? left / lifetime : 0;
 }
 
-/* Takes seconds since 1970, as metrics have them. If the beginning is NAN, only the days count. */
+/* Returns how urgent the renewal is. Times are seconds since 1970, as in metrics. If `begins` is NAN, only
+ * the remaining days count. */
 static inline enum validity_urgency validity_urgency_of(double begins, double ends, double now)
 {
     double days = (ends - now) / (24 * 3600), share = ends > begins ? (ends - now) / (ends - begins) : 0;

@@ -1,6 +1,6 @@
 /* wrap: breaks UTF-8 text into lines of a given width.
  *
- * Each line takes as many words as fit. It ends at a blank or, as in Chinese, after a character of two columns.
+ * Each line takes as many words as fit. It ends at a blank or, as in Chinese, after a double-width character.
  *
  *     while (*text != 0) draw(wrap_next(&text, (struct wrap){.columns = 80}));
  */

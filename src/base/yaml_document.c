@@ -71,7 +71,7 @@ static const struct word *find_word(const char *text)
     return NULL;
 }
 
-/* [-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)? */
+/* Whether the text matches [-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)? */
 static bool looks_like_float(const char *text)
 {
     text += *text == '+' || *text == '-';
@@ -103,7 +103,7 @@ static const char *float_text(struct arena *arena, const char *text)
         if (strtod(shortest, NULL) == value) break;
     }
 
-    /* "-1.25e+05": copy the digits, then append zeros as the exponent requires. */
+    /* Expand a form such as "-1.25e+05": copy the digits, then append zeros as the exponent requires. */
     const char *exponent_at = strchr(shortest, 'e');
     int exponent = atoi(exponent_at + 1), digits = 0;
     char whole[LARGEST_EXPONENT + 3], *out = whole;
@@ -171,7 +171,7 @@ static struct error *read_scalar(struct reader *reader, struct document_value *v
     return NULL;
 }
 
-/* ---- blocks ---- */
+/* ---- blocks (YAML mappings) ---- */
 
 static struct error *read_value(struct reader *reader, int depth, struct document_value **value);
 

@@ -28,7 +28,8 @@ struct document_value {
     const char *text;  /* scalars: as written, without quotes */
     const char *plain; /* scalars: as resolved: "true", "false", "8589934592"; else `text` */
     const struct document_value **items; /* for DOCUMENT_LIST */
-    struct document_entry *entries;      /* for DOCUMENT_BLOCK; unique keys, sorted by byte value */
+    /* for DOCUMENT_BLOCK, a YAML mapping; unique keys, sorted by byte value */
+    struct document_entry *entries;
     size_t count;                        /* the number of items or entries */
 };
 
@@ -36,7 +37,7 @@ struct document_entry {
     const char *key; /* must be first, for compare_strings */
     const struct document_value *value;
     size_t line;   /* the line number of the key */
-    bool is_alias; /* the value is written elsewhere */
+    bool is_alias; /* the value is an alias (*name) of a value that is written elsewhere */
 };
 
 /* Allocates everything in `arena`. An empty text yields DOCUMENT_NULL. Values may be shared but never form a

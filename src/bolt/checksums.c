@@ -1,12 +1,13 @@
-/* The checksum of every page. bbolt's format has no room for them, so they live in memory: bolt_verify computes them
- * while it compares the rows with the file's one checksum, and each commit adds those of the pages that it writes.
+/* Keeps a checksum for every page. bbolt's format has no room for them, so they live in memory: bolt_verify
+ * computes them while it compares the rows with the file's one checksum, and each commit adds those of the
+ * pages that it writes.
  *
- * A checksum is kept apart from its page. So a page that is intact in itself fails too, if it is an older version or
- * belongs elsewhere.
+ * A checksum is kept apart from its page. So a page that is intact in itself fails too, if it is an older
+ * version or belongs elsewhere.
  *
- * The key index also has the checksum of each key's newest row, so a get or a list checks only the bytes that it
- * returns. A check may fail on any thread: the open file remembers the damage, and the node sees it in its next run.
- */
+ * The key index also has the checksum of each key's newest row, so a get or a list checks only the bytes that
+ * it returns. A check may fail on any thread: the open file remembers the damage, and the node sees it in its
+ * next run. */
 #include "base/crc32c.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
@@ -22,14 +23,15 @@
 
 enum { NO_CHECKSUM = 0 }; /* the page was free when the file was opened, and has not been written since */
 
-/* Readers take no lock, so a table that the file has outgrown stays until the file is closed. */
+/* The checksums by page id. Readers take no lock, so a table that was replaced by a larger one stays
+ * allocated, as `outgrown`, until the file is closed. */
 struct page_checksums {
     struct page_checksums *outgrown;
     uint64_t capacity;
     _Atomic uint32_t of_page[];
 };
 
-/* ---- damage ---- */
+/* ---- recording that the file is damaged ---- */
 
 struct error *bolt_note_damage(struct bolt *db, struct error *error)
 {
@@ -61,7 +63,7 @@ static struct error *wrong_page(const struct bolt *db, uint64_t id)
                      id, id * db->page_size);
 }
 
-/* ---- the table ---- */
+/* ---- the table of checksums ---- */
 
 struct page_checksums *page_checksums_reserve(struct page_checksums *table, uint64_t pages)
 {
@@ -102,10 +104,11 @@ static bool differs(const struct bolt *db, uint64_t id, const uint8_t *page)
     return written != NO_CHECKSUM && written != checksum_of(page, db->page_size);
 }
 
-/* ---- pages of the tree ---- */
+/* ---- checking mapped pages of the tree ---- */
 
-/* The kernel drops only whole folios, whose size it does not tell. No more is dropped than that needs, because the cache
- * may have the last good copy of a neighbor. */
+/* Evicts the mapped range from the page cache, so that the next access reads the disk again. The kernel drops
+ * only whole folios of unknown size, so the range is doubled until that works. No more is dropped than
+ * necessary, because the cache may have the last good copy of a neighboring page. */
 void bolt_read_again(const struct bolt_tx *tx, struct bytes mapped)
 {
     uint64_t offset = (uint64_t)(mapped.data - tx->map->data);
@@ -123,16 +126,19 @@ struct error *bolt_check_mapped(const struct bolt_tx *tx, uint64_t first, uint64
         const uint8_t *page = tx->map->data + id * tx->db->page_size;
         if (!differs(tx->db, id, page)) continue;
         if (!tx->writable)
-            bolt_read_again(tx, bytes_of(page, tx->db->page_size)); /* a writer may have copied wrong rows */
+            /* no second try for a writer, which may have copied wrong rows already */
+            bolt_read_again(tx, bytes_of(page, tx->db->page_size));
         if (tx->writable || differs(tx->db, id, page))
             return bolt_note_damage(tx->db, wrong_page(tx->db, id));
     }
     return NULL;
 }
 
-/* ---- pages in file order, among which are free ones ---- */
+/* ---- scrubbing pages in file order, including free ones ---- */
 
-/* Only the writer knows this, so it waits for a commit that is under way. It is asked only about pages that differ. */
+/* Whether the page may belong to the transaction's state, rather than being free or rewritten since. Only the
+ * writer's freelist tells, so this waits for a running commit. It is called only for pages whose checksum
+ * differs. */
 static bool may_be_in_state(const struct bolt_tx *tx, uint64_t id)
 {
     struct bolt *db = tx->db;
@@ -172,8 +178,9 @@ static bool is_same_state(const struct meta *a, const struct meta *b)
            a->freelist == b->freelist && a->high_water == b->high_water;
 }
 
-/* A restart takes the valid meta page with the higher txid. That must be the transaction's, unless a commit has replaced
- * it since. A page of an earlier file in this place is valid too, and may have any txid. */
+/* Checks the meta pages that were read from the disk. A restart would use the valid one with the higher txid,
+ * and that must be the transaction's, unless a later commit has replaced it. Validity alone is not enough: a
+ * page left from an earlier file in this place is valid too, and may have any txid. */
 static struct error *check_meta_pages(const struct bolt_tx *tx, const uint8_t *pages)
 {
     struct bolt *db = tx->db;
@@ -196,7 +203,8 @@ static struct error *check_step(const struct bolt_tx *tx, struct fs_file *file, 
     return offset == 0 ? check_meta_pages(tx, pages) : NULL;
 }
 
-/* Returns false unless the page cache has what belongs into this page. Any content will do for a free one. */
+/* Reads a page through the page cache, and returns whether its content is correct. Any content will do for a
+ * free page. */
 static bool read_verified(struct bolt *db, uint64_t id, uint8_t *page)
 {
     size_t read = 0;
@@ -207,7 +215,8 @@ static bool read_verified(struct bolt *db, uint64_t id, uint8_t *page)
     return read == db->page_size && (id < 2 ? meta_decode(page, &meta) == NULL : !differs(db, id, page));
 }
 
-/* Each page gets the content that it should have already, so a crash in between does no harm. */
+/* Repairs BOLT_SCRUB_STEP bytes on the disk, by rewriting the pages that are correct in the page cache. Each
+ * page gets the content that it should have already, so a crash in between does no harm. */
 static struct error *write_step_again(const struct bolt_tx *tx, uint64_t offset, uint8_t *page)
 {
     struct bolt *db = tx->db;

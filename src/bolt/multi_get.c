@@ -1,11 +1,12 @@
 /* Looks up several keys at once.
  *
- * A single lookup spends its time waiting for memory: for the page, then for each element and key that its search
- * visits. Here all lookups descend in lockstep, and each stage asks for what the next one reads, so the waits overlap.
+ * A single lookup spends its time waiting for memory: for the page, then for each element and key that its
+ * search visits. Here all lookups descend in lockstep, and each stage prefetches what the next one reads, so
+ * the waits overlap.
  *
- * The search visits few keys. Those of the largest bucket begin with a revision, and revisions are spread rather
- * evenly. So it begins where the key should be, as one opens a dictionary, and moves on in steps that double.
- */
+ * Within a page, an interpolation search visits few keys. The keys of the largest bucket begin with a
+ * revision, and revisions are spread rather evenly. So the search begins where the key should be, and moves
+ * on in steps that double. */
 #include "bolt/db.h"
 
 #include <assert.h>
@@ -14,8 +15,8 @@ struct lookup {
     struct bytes key;
     uint64_t page_id;
     struct page page;
-    uint32_t index;           /* in `page`: first the guess, then the result */
-    uint64_t rank, low, high; /* of the key, of the page's first key, and of the next page's first key */
+    uint32_t index; /* the element's index in `page`: first the guess, then the result */
+    uint64_t rank, low, high; /* rank_of the key, of the page's first key, and of the next page's first key */
 };
 
 /* A number that orders keys by their first eight bytes. */
@@ -39,7 +40,8 @@ static bool open_page(const struct bolt_tx *tx, struct lookup *lookup)
     return lookup->page.count > 0 && bolt_may_touch(tx, lookup->page_id + 1, lookup->page.overflow);
 }
 
-/* No parent says which keys the root has, so its first and last are read. */
+/* Opens the bucket's root page for a lookup. No parent page bounds the root's keys, so the range is estimated
+ * from its first and last key. */
 static bool open_root(const struct bolt_bucket *bucket, struct lookup *root)
 {
     struct element first, last;
@@ -53,7 +55,8 @@ static bool open_root(const struct bolt_bucket *bucket, struct lookup *root)
     return true;
 }
 
-/* It goes on after a failure, so that all missing pages are fetched together. */
+/* Opens the next page of each lookup, and returns whether all could be opened. It continues after a failure,
+ * so that all pages missing from the cache are fetched together. */
 static bool open_children(const struct bolt_tx *tx, struct lookup *lookups, size_t count)
 {
     bool are_open = true;
@@ -66,7 +69,7 @@ static bool open_children(const struct bolt_tx *tx, struct lookup *lookups, size
     return are_open;
 }
 
-/* A bad guess costs only time. */
+/* Estimates the key's index in its page by interpolation. A bad guess costs only time. */
 static inline uint32_t guess(const struct lookup *lookup)
 {
     uint32_t last = lookup->page.count - 1;
@@ -80,7 +83,8 @@ static inline uint32_t guess(const struct lookup *lookup)
 /* The functions below are compiled once for branches and once for leaves, each with only its half of page_locate. */
 #define FOR_EACH_KIND static inline __attribute__((always_inline))
 
-/* A copy that stays in registers, and whose kind the compiler knows. */
+/* Returns a copy of the lookup's page that can stay in registers, and in which `leaf` is a compile-time
+ * constant. */
 FOR_EACH_KIND struct page page_of(const struct lookup *lookup, bool is_leaf)
 {
     return (struct page){.data = lookup->page.data,
@@ -103,7 +107,7 @@ FOR_EACH_KIND bool search(struct lookup *lookup, bool is_leaf, struct element *f
         if (rank == lookup->rank ? bytes_compare(element.key, lookup->key) > 0 : rank > lookup->rank) {
             end = probe;
             lookup->high = rank;
-            probe -= step; /* if it wraps around, it is out of bounds, too */
+            probe -= step; /* an underflow puts `probe` out of bounds too, so the next round bisects */
         } else {
             first = probe;
             lookup->low = rank;

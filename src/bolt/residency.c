@@ -10,18 +10,18 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* In blocks. */
+/* These sizes are in blocks of FS_BLOCK bytes. */
 enum {
     SECTION_BLOCKS = FS_SECTION / FS_BLOCK,
-    FETCHED_MIN = 4, /* a leaf with values of a few kilobytes */
+    FETCHED_MIN = 4, /* the least that a miss fetches: enough for a leaf with values of a few kilobytes */
     AHEAD_MAX = 256,
-    GAP_MAX = 8, /* between two misses of a run that is still short */
+    GAP_MAX = 8, /* the largest gap between two misses that still continues a short run */
 };
 
 /* The blocks of one section of the file that were seen in the page cache. */
 struct bolt_section {
-    uint32_t cached; /* one bit for each */
-    uint32_t epoch;  /* if it is not the residency's, the bits are out of date */
+    uint32_t cached; /* one bit for each block */
+    uint32_t epoch; /* the bits are out of date unless this equals bolt_residency.epoch */
 };
 
 static uint64_t end_of(struct bolt_extent extent)
@@ -42,7 +42,7 @@ static struct bytes mapped(const struct bolt_tx *tx, struct bolt_extent extent)
     return from < to ? bytes_of(tx->map->data + from, (size_t)(to - from)) : BYTES_EMPTY;
 }
 
-/* ---- what is cached ---- */
+/* ---- finding out which blocks are cached ---- */
 
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency)
 {
@@ -63,7 +63,7 @@ static void grow_sections(struct bolt_residency *residency, size_t count)
     residency->section_count = count;
 }
 
-/* Returns the bits of the block's section. */
+/* Returns the bitmap of cached blocks for the section that contains `block`. */
 static uint32_t *known_blocks(struct bolt_residency *residency, uint64_t block)
 {
     size_t index = (size_t)(block / SECTION_BLOCKS);
@@ -93,7 +93,8 @@ void bolt_residency_clear(struct bolt_residency *residency)
     *residency = (struct bolt_residency){0};
 }
 
-/* Asks the kernel about the block's whole section. Returns false if it does not tell. */
+/* Asks the kernel which blocks are cached in the section that contains `block`. Returns false if the kernel
+ * does not tell. */
 static bool survey(const struct bolt_tx *tx, uint64_t block, uint32_t *cached)
 {
     struct bytes section = mapped(tx, (struct bolt_extent){block - block % SECTION_BLOCKS, SECTION_BLOCKS});
@@ -113,9 +114,10 @@ static bool is_cached(const struct bolt_tx *tx, uint64_t block)
     return (*known & bit_of(block)) != 0;
 }
 
-/* ---- misses ---- */
+/* ---- recording cache misses, with read-ahead ---- */
 
-/* A scan skips the blocks that are free or cached. */
+/* Whether a miss at `block` continues the run. A gap is allowed, because a scan skips blocks that are free or
+ * cached. */
 static bool continues(struct bolt_extent run, uint64_t block)
 {
     uint64_t gap = MIN(MAX(run.count, GAP_MAX), SECTION_BLOCKS);
@@ -131,7 +133,8 @@ static struct bolt_extent with_read_ahead(struct bolt_residency *residency, stru
     uint64_t so_far = continues(runs[i], needed.first) ? runs[i].count : 0;
     uint64_t count = MAX(MAX(needed.count, FETCHED_MIN), MIN(so_far, AHEAD_MAX));
 
-    /* The run leaves out its gaps. Otherwise scattered misses would soon count as a long scan. */
+    /* Do not count the gap in the run's length. Otherwise scattered misses would soon count as a long
+     * scan. */
     memmove(runs + 1, runs, i * sizeof(*runs));
     runs[0] = (struct bolt_extent){needed.first - so_far, so_far + count};
     return (struct bolt_extent){needed.first, count};
@@ -156,7 +159,8 @@ static void note_miss(struct bolt_residency *residency, struct bolt_extent neede
         ARRAY_ADD(residency->missed.items, residency->missed.count, with_read_ahead(residency, needed));
 }
 
-/* A branch does not say how long its children are. A small gap between two is probably the rest of the first. */
+/* Appends a child page's extent, and merges it with the previous one across a small gap. A branch page does
+ * not say how long its children are, so the gap is probably the rest of the previous child. */
 static void append_child(struct bolt_extents *extents, struct bolt_extent child)
 {
     struct bolt_extent *last = extents->count > 0 ? &extents->items[extents->count - 1] : NULL;
@@ -172,7 +176,8 @@ static void begin_reading(const struct bolt_tx *tx, struct bolt_extent extent)
     if (size > 0) fs_file_advise(tx->db->file, extent.first * FS_BLOCK, size, FS_WILL_NEED);
 }
 
-/* A page fault on a block that is already being read only waits for it, and reads no neighbors. */
+/* Starts reading the missed blocks for a reader that will wait for them. Its page fault then finds the read
+ * under way, and does not make the kernel read neighboring blocks. */
 static void prepare_to_wait(const struct bolt_tx *tx, struct bolt_extent needed)
 {
     struct bolt_extent extent = with_read_ahead(tx->residency, needed);
@@ -181,10 +186,10 @@ static void prepare_to_wait(const struct bolt_tx *tx, struct bolt_extent needed)
     tx->residency->waited++;
 }
 
-/* Returns the blocks of these pages from the first uncached one on. */
+/* Returns the blocks of these pages from the first uncached one on; an empty extent if all are cached. */
 static struct bolt_extent lacking(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
-    /* page_open will report a bad page number. */
+    /* Treat a bad page number as cached, because page_open will report it. */
     if (tx->residency == NULL || pages == 0 || id >= tx->meta.high_water) return (struct bolt_extent){0};
 
     struct bolt_extent needed = blocks_of(tx, id, pages);
@@ -274,7 +279,7 @@ static void touch(const struct bolt_tx *tx, struct bolt_extent extent)
 
 void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct bolt_extents *borrowed)
 {
-    enum { AT_A_TIME = 64 }; /* so that a large fetch does not fill the disk's queue for the others */
+    enum { AT_A_TIME = 64 }; /* extents in flight, so that a large fetch does not fill the disk's queue */
     for (size_t from = 0; from < extents->count; from += AT_A_TIME) {
         size_t to = MIN(from + AT_A_TIME, extents->count);
         for (size_t i = from; i < to; i++) bolt_begin_fetch(tx, extents->items[i], borrowed);
@@ -303,13 +308,14 @@ void bolt_fetch_leaves(const struct bolt_tx *tx, const struct page *branch, stru
         ARRAY_ADD(leaves.items, leaves.count, blocks_of(tx, child.child, 1));
     }
 
-    bolt_fetch(tx, &spans, borrowed);  /* in few large reads */
-    bolt_fetch(tx, &leaves, borrowed); /* what is left of long pages */
+    bolt_fetch(tx, &spans, borrowed); /* read the merged extents first, in few large reads */
+    bolt_fetch(tx, &leaves, borrowed); /* then read the rest of any long pages */
     free(spans.items);
     free(leaves.items);
 }
 
-/* The kernel keeps a page for as long as it is mapped. */
+/* Removes the extent from the page cache. It is dropped from the memory map first, because the kernel keeps a
+ * page for as long as it is mapped. */
 static void evict(const struct bolt_tx *tx, struct bolt_extent extent)
 {
     struct bytes part = mapped(tx, extent);

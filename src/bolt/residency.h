@@ -25,30 +25,32 @@ struct bolt_extent {
     uint64_t first, count;
 };
 
-/* Initialize it with zeros, and free `items`. */
+/* A list of extents. Initialize it with zeros, and free `items`. */
 struct bolt_extents {
     struct bolt_extent *items;
     size_t count;
 };
 
 enum {
-    BOLT_MISSED_MAX = 16384, /* extents; further misses are not recorded */
-    BOLT_RUNS = 16,          /* scans that can be told apart from each other and from random misses */
+    BOLT_MISSED_MAX = 16384, /* the most extents in `missed`; further misses are not recorded */
+    BOLT_RUNS = 16, /* how many concurrent sequential scans are tracked for read-ahead */
 };
 
 /* What is known about which pages are cached. Initialize it with zeros; one thread at a time may use it. */
 struct bolt_residency {
-    struct bolt_extents missed; /* what to fetch. Each miss adds to it, and the owner empties it */
+    /* the extents to fetch; each miss adds to the list, and the owner empties it */
+    struct bolt_extents missed;
     bool waits;                 /* a miss is no error: the reader waits while the missed blocks are read */
-    uint32_t pages_ahead; /* a cursor that misses a leaf on its way forward also asks for so many more */
-    uint64_t questions;   /* to the kernel, since bolt_residency_expire */
+    /* how many further pages a cursor asks for when it misses a leaf while moving forward */
+    uint32_t pages_ahead;
+    uint64_t questions; /* how often the kernel was asked since bolt_residency_expire */
     uint64_t waited;      /* how often a reader has waited */
 
     /* Private */
     struct bolt_section *sections;
     size_t section_count;
     uint32_t epoch;
-    struct bolt_extent runs[BOLT_RUNS]; /* of sequential misses, most recent first */
+    struct bolt_extent runs[BOLT_RUNS]; /* runs of sequential misses, the most recent first */
 };
 
 /* Makes a read transaction use `residency`. With NULL, the default, it leaves the reading to the kernel, which suits a
@@ -61,12 +63,14 @@ void bolt_residency_expire(struct bolt_residency *residency);
 /* Frees its memory, and leaves it zeroed. */
 void bolt_residency_clear(struct bolt_residency *residency);
 
-/* Reads the extents into the page cache, many at a time, and waits for them. An extent that begins with a longer page
- * grows to hold it. Parts beyond the transaction's last page are ignored. If `borrowed` is not NULL, the blocks that
- * were not cached before are appended to it, as far as the kernel tells. */
+/* Reads the extents into the page cache, many at a time, and waits for them. If an extent begins with a page
+ * that is longer than it, the extent grows to hold that page. Parts beyond the transaction's last page are
+ * ignored. If `borrowed` is not NULL, the blocks that were not cached before are appended to it, as far as
+ * the kernel tells. */
 void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct bolt_extents *borrowed);
-/* Removes the oldest of these extents from the list and from the page cache, until at most `kept` bytes remain. So a
- * reader of the whole file leaves the cache as it found it. */
+/* Evicts the oldest extents of `borrowed`, as filled by bolt_fetch, from the page cache and removes them from
+ * the list, until at most `kept` bytes remain. So a reader of the whole file leaves the cache as it found
+ * it. */
 void bolt_give_back(const struct bolt_tx *tx, struct bolt_extents *borrowed, uint64_t kept);
 
 #endif

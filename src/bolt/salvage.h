@@ -29,8 +29,8 @@ struct bolt_salvage {
 
 void bolt_salvage_init(struct bolt_salvage *salvage, struct bytes file);
 
-/* `bucket` is the name of a top-level bucket. It is empty for the list of buckets itself, and where it is
- * unknown. Nested buckets are left out. */
+/* The callbacks of a walk or scan. Their argument `bucket` is the name of a top-level bucket. It is empty for
+ * the list of buckets itself, and where it is unknown. Nested buckets are left out. */
 struct bolt_salvage_visitor {
     void (*row)(void *context, struct bytes bucket, struct bytes key, struct bytes value);
     /* Reports damage. Rows may be missing after the last row that was visited. */

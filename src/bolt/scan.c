@@ -13,9 +13,9 @@
 
 struct scan {
     struct bolt *db;
-    _Atomic uint64_t *seen; /* one bit per page */
-    _Atomic uint64_t *now;  /* pages of the current level */
-    _Atomic uint64_t *next; /* pages of the next level */
+    _Atomic uint64_t *seen; /* a bitmap of the pages visited so far */
+    _Atomic uint64_t *now; /* a bitmap of the pages of the current level */
+    _Atomic uint64_t *next; /* a bitmap of the pages of the next level */
     size_t words;
     struct page_checksums *checksums;
     uint64_t wanted; /* number of pages of the next level */

@@ -28,7 +28,7 @@ struct tree_item {
     uint64_t page;           /* branch only: the child's page */
     uint32_t key_size;
     uint32_t value_size;
-    uint32_t value_crc; /* 0: unknown */
+    uint32_t value_crc; /* the checksum of the value; 0: unknown */
     bool is_bucket;
 };
 
@@ -38,7 +38,7 @@ struct tree_node {
     uint32_t count;
     uint32_t capacity;
     uint64_t bytes; /* size on the page, including the header */
-    uint64_t page;  /* where the commit writes it */
+    uint64_t page; /* the page to which the commit writes the node */
     struct tree_item *items;
 };
 
@@ -49,23 +49,24 @@ struct bolt_tree {
     uint64_t page;     /* page of the root if `root` is NULL; 0: see inline_page */
     struct bytes inline_page;
     uint64_t sequence;
-    struct tree_node *root; /* NULL: unchanged */
+    struct tree_node *root; /* the root node in memory; NULL if the tree is unchanged */
     struct tree_node *last; /* the last leaf, if known, where ascending keys are appended */
-    uint64_t changes;       /* number of changes, for cursors */
+    uint64_t changes; /* counts changes, so that cursors can notice them */
 };
 
-/* Key and value must stay valid until the transaction ends. Returns ERROR_INVALID if the key belongs to a row
- * of the other kind. Any other error leaves the transaction unusable. */
+/* Inserts or replaces a row. Key and value must stay valid until the transaction ends. Returns ERROR_INVALID
+ * if the key names a bucket and `is_bucket` is false, or the reverse. Any other error leaves the transaction
+ * unusable. */
 struct error *tree_put(struct bolt_tree *tree, struct bytes key, struct bytes value, uint32_t value_crc,
                        bool is_bucket) __attribute__((warn_unused_result));
-/* `key` must exist. */
+/* Deletes the row with this key, which must exist. */
 struct error *tree_remove(struct bolt_tree *tree, struct bytes key) __attribute__((warn_unused_result));
 /* Gives up all pages of the tree, including those of its nested buckets. */
 struct error *tree_free_pages(struct bolt_tree *tree) __attribute__((warn_unused_result));
 /* Merges nodes that became small through deletions. Afterwards `root` is what must be written, or NULL. */
 struct error *tree_settle(struct bolt_tree *tree) __attribute__((warn_unused_result));
 
-/* Like page_search. */
+/* Searches the node's items for `key`, as page_search does in a page. */
 uint32_t tree_node_search(const struct tree_node *node, struct bytes key, bool *exact);
 uint64_t tree_node_pages(const struct tree_node *node, uint32_t page_size);
 /* Writes the node as page `page` to `at`, which must have room for node->bytes. Use page 0 for an

@@ -111,7 +111,7 @@ bool access_update(struct access *access, const struct access *learnt)
     return true;
 }
 
-/* ---- Clipping ---- */
+/* ---- Clipping a range to its readable parts ---- */
 
 bool access_first_readable(const struct access *access, struct bytes key, struct bytes end,
                            struct access_range *part)

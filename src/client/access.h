@@ -1,7 +1,7 @@
-/* access: which keys the present user may read, so that a tool asks only for those.
+/* access: which keys the current user may read, so that a tool asks only for those.
  *
- * This is plain data; client/access_query.h learns it from a cluster. It enforces nothing: the server
- * still decides, and may have changed its mind. Zero-initialised, it is not known yet and clips nothing.
+ * This is plain data; client/access_query.h learns it from a cluster. It enforces nothing: the server still decides,
+ * and the permissions may have changed since. A zeroed struct means "not known yet", and restricts no request.
  *
  * To build one by hand:
  *
@@ -39,7 +39,7 @@ struct access {
     struct access_range *ranges; /* sorted; they neither overlap nor adjoin */
     size_t range_count;
     struct access *writes; /* the keys that the user may write, in the same form; NULL: all, or not known */
-    struct grants grants;  /* where the ranges come from, if access_query has read the roles */
+    struct grants grants; /* the roles' permissions behind `ranges`, if access_query has read the roles */
     struct arena *arena;
 };
 
@@ -48,7 +48,7 @@ void access_deinit(struct access *access);
 void access_reset(struct access *access, enum access_kind kind, const char *user);
 /* Adds a permission to ACCESS_BY_ROLES, with `end` as in a RangeRequest. */
 void access_allow(struct access *access, struct bytes key, struct bytes end);
-/* Sets `writes` to no keys. access_allow then adds to it. */
+/* Creates `writes` with no keys in it. Calling access_allow on access->writes then adds writable keys. */
 void access_limit_writes(struct access *access);
 /* Copies the result of a query, and returns whether anything changed. ACCESS_UNDETERMINED never replaces an earlier
  * result. */
@@ -67,7 +67,7 @@ bool access_next_readable(const struct access *access, struct bytes end, struct 
 bool access_covers(const struct access *access, struct bytes key, struct bytes end);
 
 enum access_share { ACCESS_TO_NONE, ACCESS_TO_SOME, ACCESS_TO_ALL };
-/* How many of the possible keys with this prefix are readable. */
+/* Returns whether none, some or all of the possible keys with this prefix are readable. */
 enum access_share access_to_prefix(const struct access *access, struct bytes prefix);
 /* Whether nothing can be done before a new login. */
 bool access_needs_login(const struct access *access);

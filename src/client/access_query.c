@@ -15,7 +15,8 @@
 
 #include "rpc.pb-c.h"
 
-/* One of the user's roles. They are asked for at once, and answer in any order. */
+/* The RoleGet call for one of the user's roles. All these calls are sent at once, and may be answered in any
+ * order. */
 struct role_call {
     struct query *query;
     const char *name;
@@ -63,7 +64,7 @@ static char *user_of(const struct client *client)
     return client->channel_config.security != NULL ? tls_own_common_name(client->tls) : NULL;
 }
 
-/* ---- The steps, from last to first ---- */
+/* ---- The callbacks of a query, in reverse order of their calls ---- */
 
 static void finish(struct query *query)
 {
@@ -163,8 +164,8 @@ static void ask_for_user(struct query *query)
     client_call(query->client, CLIENT_USER_GET, &request.base, &query->options, on_user, query);
 }
 
-/* Some releases refuse this call to all but root, which also shows that authentication is on. etcd 3.4 cannot be
- * asked, but there a login shows it. */
+/* Asks for the user's roles if authentication is on. Some releases refuse AuthStatus to all but root, which
+ * also shows that it is on. etcd 3.4 cannot be asked, but there a successful login shows it. */
 static void on_auth_status(void *context, struct client_reply *reply)
 {
     const Etcdserverpb__AuthStatusResponse *status = (const void *)reply->response;

@@ -15,10 +15,11 @@
 #include "client/access.h"
 #include "client/blocking.h"
 
-/* `learnt` is valid only during the callback. Copy it with access_update. */
+/* Receives the result of a query. `learnt` is valid only during the callback; copy it with access_update. */
 typedef void access_query_fn(void *context, const struct access *learnt);
 
-/* `done` runs once, like the callback of client_call. `endpoint` is the member to ask; NULL: any. */
+/* Starts a query for the keys that the user may read. `done` runs once, like the callback of client_call.
+ * `endpoint` is the member to ask; NULL: any. */
 void access_query(struct client *client, const char *endpoint, int64_t deadline, access_query_fn *done,
                   void *context);
 /* Like access_query at any member, but also learns `writes` for a user who may read all keys. */
@@ -28,7 +29,8 @@ void access_query_for_writes(struct client *client, int64_t deadline, access_que
  * forgets its refused calls when the result changes. Without a user, it asks nothing and allows all keys. The result
  * changes only in this call, and lives as long as the client. */
 const struct access *access_query_wait(struct blocking_client *client, int64_t age_max);
-/* Like access_query_wait with no age, but also learns `writes` for a user who may read all keys. */
+/* Like access_query_wait, but never uses a cached result, and also learns `writes` for a user who may read
+ * all keys. */
 const struct access *access_query_wait_for_writes(struct blocking_client *client);
 
 #endif

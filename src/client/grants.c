@@ -23,7 +23,8 @@ void grants_add_role(struct grants *grants, const char *role, Authpb__Permission
 
     for (size_t i = 0; i < count; i++) {
         const Authpb__Permission *permission = permissions[i];
-        if ((size_t)permission->permtype >= ARRAY_COUNT(rights)) continue; /* it permits nothing */
+        /* an unknown type permits nothing */
+        if ((size_t)permission->permtype >= ARRAY_COUNT(rights)) continue;
         add(grants,
             (struct grant){role, rights[permission->permtype],
                            arena_copy(arena, message_bytes(permission->key)),
@@ -56,7 +57,8 @@ bool grants_are_equal(const struct grants *a, const struct grants *b)
     return true;
 }
 
-/* Old releases of etcd have stored permissions with an empty key, which allow nothing. */
+/* Whether the grant gives this right. Old releases of etcd have stored permissions with an empty key, which
+ * allow nothing. */
 static bool gives(const struct grant *grant, enum grant_rights right)
 {
     return (grant->rights & right) != 0 && grant->key.size > 0;

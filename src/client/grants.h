@@ -21,9 +21,9 @@ struct grant {
     struct bytes key, end; /* `end` is as in a RangeRequest */
 };
 
-/* Zero-initialised is a user without roles. */
+/* The permissions of all of a user's roles. A zeroed struct is a user without roles. */
 struct grants {
-    const char *first_role; /* or NULL */
+    const char *first_role; /* the name of the user's first role, or NULL */
     struct grant *items;
     size_t count;
 };
@@ -38,10 +38,12 @@ void grants_merge(const struct grants *grants, enum grant_rights right, struct a
 
 struct grant_answer {
     bool is_allowed;
-    /* The grants that give the right for some of the keys. If it is allowed, they do so for all of them together. */
+    /* The grants that give the right for some of the keys. If `is_allowed`, they together cover all the
+     * keys. */
     struct grants giving;
-    struct grants others; /* those that give only the other right for some of the keys */
-    /* If it is not allowed: granting this allows it, and takes nothing away. Its role is NULL if the user has none. */
+    struct grants others; /* the grants that give only the other right (write or read) for some of the keys */
+    /* If not `is_allowed`: a grant that would allow the access, without taking any right away. Its role is
+     * NULL if the user has none. */
     struct grant missing;
 };
 

@@ -28,7 +28,8 @@ static void on_end(struct operation *operation, struct client_error *error)
     free(relay);
 }
 
-/* The caller needs the result of client_relay_start to send anything in on_open. */
+/* on_open is deferred, because the caller cannot send anything from it before client_relay_start has
+ * returned. */
 static const struct operation_handler relay_handler = {.on_open = on_open,
                                                        .defers_open = true,
                                                        .on_bytes = on_bytes,

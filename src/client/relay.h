@@ -14,7 +14,7 @@ struct client_relay_handler {
     /* For methods of kind GRPC_BIDI: a stream is open, and client_relay_send works. When an earlier stream
      * broke, the server may not have received the messages that were sent on it. */
     void (*on_open)(void *context);
-    /* The message is borrowed. */
+    /* Delivers one encoded response message, which is borrowed. */
     void (*on_message)(void *context, struct bytes message);
     /* The last callback. error (borrowed) is NULL when the call succeeded. */
     void (*on_end)(void *context, const struct client_error *error);

@@ -42,7 +42,8 @@ void times_inquiry_add_endpoint(struct times_inquiry *inquiry, const char *endpo
     ARRAY_ADD(inquiry->endpoints, inquiry->endpoint_count, mem_strdup(endpoint));
 }
 
-/* The members that files list are not the source that was named. */
+/* Whether the client reads files instead of a cluster. The members listed in those files are then not asked,
+ * because they are not the source that the user named. */
 static bool is_of_files(const struct times_inquiry *inquiry)
 {
     return inquiry->endpoint_count > 0 &&
@@ -93,7 +94,8 @@ static bool has_range(const struct time_period *periods, size_t count)
 
 static void merge_times(struct times_inquiry *inquiry, const Cetcdpb__RevisionTimesResponse *response)
 {
-    /* From here, the address that a member advertises may lead to another cluster. */
+    /* Ignore an answer from another cluster. From this host, the address that a member advertises may lead to
+     * one. */
     uint64_t cluster = response->header != NULL ? response->header->cluster_id : 0;
     if (inquiry->now != 0 && cluster != inquiry->cluster) return;
     inquiry->cluster = cluster;
@@ -117,7 +119,8 @@ void times_inquiry_handle_response(struct times_inquiry *inquiry, const Protobuf
     }
 
     if (inquiry->stage == TIMES_ASKS_ANY) {
-        /* A member that lacks the method is an original etcd, and may have others beside it. */
+        /* Go on if the member lacks the method: it is an original etcd, but other members may be able to
+         * answer. */
         bool goes_on = error == NULL || error->code == GRPC_UNIMPLEMENTED;
         inquiry->stage = goes_on && !is_of_files(inquiry) ? TIMES_ASKS_ENDPOINTS : TIMES_HAS_ENDED;
         inquiry->failure = error != NULL ? client_error_copy(error) : NULL;
@@ -186,7 +189,7 @@ struct error *times_resolve(const struct times_source *sources, size_t count, co
     if (error != NULL && !error_is(error, ERROR_NOT_FOUND)) return error;
 
     while (found->asked < count && !time_answer_is_exact(&found->answer)) {
-        /* Answers can only be joined if they are for one time. */
+        /* Ask the next source for the same absolute time, because only answers for one time can be joined. */
         if (found->answer.doubt != 0) moment = (struct moment){.time = found->answer.time};
         error_free(ask_source(&sources[found->asked], moment, now, found));
     }

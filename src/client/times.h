@@ -26,16 +26,16 @@ enum { TIMES_REVISIONS_MAX = 10000 }; /* the most revisions in one request */
  */
 struct times_inquiry {
     struct time_answer answer;
-    int64_t now;                  /* the latest clock of those who have answered; 0: nobody has */
-    struct client_error *failure; /* of the first call, or NULL */
+    int64_t now; /* the latest current time that any member has reported; 0: none has answered */
+    struct client_error *failure; /* the error of the first call, or NULL */
 
     /* These are private. */
     enum { TIMES_ASKS_ANY, TIMES_ASKS_ENDPOINTS, TIMES_ASKS_MEMBERS, TIMES_HAS_ENDED } stage;
     int64_t timeout;
     Cetcdpb__RevisionTimesRequest request;
-    struct time_period *periods; /* for the request's revisions, if it has any */
-    uint64_t cluster;            /* of the first answer */
-    char **endpoints;            /* those of the client, and then those of the members */
+    struct time_period *periods; /* when each of the request's revisions was made, if it has any */
+    uint64_t cluster; /* the cluster id in the first answer */
+    char **endpoints; /* the endpoints to ask: the client's, and then those from the member list */
     size_t endpoint_count, asked;
 };
 
@@ -49,9 +49,9 @@ struct times_call {
 struct times_inquiry times_inquiry_start(struct moment moment, int64_t now, int64_t timeout);
 void times_inquiry_deinit(struct times_inquiry *inquiry);
 void times_inquiry_add_endpoint(struct times_inquiry *inquiry, const char *endpoint);
-/* Returns false when the answer is final. */
+/* Fills in the next call to make. Returns false when the answer is final. */
 bool times_inquiry_next(struct times_inquiry *inquiry, struct times_call *call);
-/* Takes the outcome of that call: a response or an error. Both are borrowed. */
+/* Reports the outcome of the call from times_inquiry_next: a response or an error. Both are borrowed. */
 void times_inquiry_handle_response(struct times_inquiry *inquiry, const ProtobufCMessage *response,
                                    const struct client_error *error);
 
@@ -65,15 +65,14 @@ struct times_source {
 
 struct times_found {
     struct time_answer answer;
-    int64_t now;  /* the latest clock of those who have answered */
+    int64_t now; /* the latest current time that any source has reported */
     size_t asked; /* how many of the sources were needed */
 };
 
-/*
- * Finds the revision at the time `text` (base/moment.h), or its bounds. It may be compacted. Asks the sources in their
- * order until the joined answer is exact. Errors are worded for users, and are those of the first source: ERROR_INVALID
- * for a malformed time, ERROR_NOT_FOUND if nobody keeps times, as with a snapshot or an original etcd.
- */
+/* Finds the revision at the time `text` (base/moment.h), or its bounds. That revision may be compacted. Asks
+ * the sources in their order until the joined answer is exact. Errors are worded for users, and are those of
+ * the first source: ERROR_INVALID for a malformed time, ERROR_NOT_FOUND if no source records times, as with a
+ * snapshot or an original etcd. */
 struct error *times_resolve(const struct times_source *sources, size_t count, const char *text,
                             struct times_found *found) __attribute__((warn_unused_result));
 
@@ -81,7 +80,8 @@ struct error *times_resolve(const struct times_source *sources, size_t count, co
  * only. */
 void times_of_revisions(struct blocking_client *client, const int64_t *revisions, size_t count,
                         int64_t timeout, struct time_period *periods);
-/* Asks the other members too, while one of the periods from times_of_revisions is a range. */
+/* Narrows the `periods` from times_of_revisions by asking the other members too, as long as any of them is an
+ * imprecise range. */
 void times_narrow(struct blocking_client *client, const int64_t *revisions, size_t count, int64_t timeout,
                   struct time_period *periods);
 

@@ -16,15 +16,15 @@ struct size {
     size_t value;
 };
 
-/* The keys at one revision. */
+/* The state of paging through the keys at one revision: the current one, or `since`. */
 struct side {
     struct key_pager pager;
     struct access_range part; /* the readable range that is being paged through */
     struct arena *arena;      /* holds the current page */
     struct size *sizes;
     size_t count, at;
-    bool is_fenced;         /* the request ends before `part` does */
-    int64_t limit_at_fence; /* if the request begins at a fence, the limit before it; else 0 */
+    bool is_fenced; /* the request ends at a fence (fence_next_page), before the end of `part` */
+    int64_t limit_at_fence; /* if the request begins at a fence, the page limit used before that; else 0 */
 };
 
 struct usage_pages {
@@ -91,8 +91,9 @@ static size_t shared_size(struct bytes a, struct bytes b)
     return size;
 }
 
-/* Small values under one prefix say nothing about the next one, where a long page could take gigabytes. So a long page
- * ends at a fence: the end of the prefix that the last key shares with `earlier`. */
+/* Ends a request with a high limit at a "fence": the end of the prefix that the last key shares with
+ * `earlier`. Small values under one prefix say nothing about the next prefix, where so many keys could take
+ * gigabytes. */
 static void fence_next_page(struct side *side, struct bytes earlier)
 {
     const struct bytes last = side->sizes[side->count - 1].key;
@@ -103,8 +104,8 @@ static void fence_next_page(struct side *side, struct bytes earlier)
 
 /* Prepares the request that follows `page`, whose last accepted key is in `accepted`.
  *
- * Behind a fence, the pages start small again. But if only the prefix's last byte has changed, as in a series of
- * numbers, the fence was too close, and they go on at their former length. */
+ * After a fence (fence_next_page), the pages start small again. But if only the prefix's last byte has
+ * changed, as in a series of numbers, the fence was too close, and the former limit is used again. */
 static void plan_next_page(struct usage_pages *pages, struct side *side,
                            const Etcdserverpb__RangeResponse *page,
                            const Etcdserverpb__RangeResponse *accepted)
@@ -157,7 +158,7 @@ static void merge(struct usage_pages *pages)
 void usage_pages_add(struct usage_pages *pages, const Etcdserverpb__RangeResponse *page)
 {
     struct side *side = pages->asked;
-    struct arena *previous = side->arena; /* holds the end of the request */
+    struct arena *previous = side->arena; /* still holds the request's range_end */
     bool was_fenced = side->is_fenced;
     side->arena = arena_new();
     side->sizes = arena_alloc(side->arena, page->n_kvs * sizeof(*side->sizes));

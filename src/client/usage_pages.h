@@ -1,9 +1,8 @@
 /* usage_pages: answers a cetcdpb.UsageRequest by reading keys with their values: from an original etcd, or for a
  * user who may read only parts of the prefix.
  *
- * Pages have a few megabytes and are all of one revision. The caller should rest between them.
- * History cannot be seen this way and counts as zero.
- * With `since`, the keys are read at that revision, too.
+ * Pages have a few megabytes and are all of one revision. The caller should pause between them. History cannot be seen
+ * this way and counts as zero. If the request has `since`, the keys are read at that revision, too.
  *
  * There is no I/O here:
  *
@@ -29,7 +28,7 @@ void usage_pages_add(struct usage_pages *pages, const Etcdserverpb__RangeRespons
 /* Sets *done to the number of keys read, and *total to the number known to exist. Both are 0 before the first
  * page. */
 void usage_pages_progress(const struct usage_pages *pages, uint64_t *done, uint64_t *total);
-/* Frees `pages`. The response's `since` is 0 if growth is not known. */
+/* Builds the response in `arena`, and frees `pages`. The response's `since` is 0 if growth is not known. */
 Cetcdpb__UsageResponse *usage_pages_finish(struct usage_pages *pages, struct arena *arena);
 
 #endif

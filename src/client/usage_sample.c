@@ -13,20 +13,22 @@
 #define PAGE_BYTES    (256.0 * 1024)
 #define VALUE_LARGEST (1.5 * 1024 * 1024) /* etcd's default for --max-request-bytes */
 enum { RECORD_OVERHEAD = 64, BOLT_PAGE = 4096, BLIND_PAGE_KEYS = 2, WITNESSES = 2, OLD_READS = 3 };
-#define HISTORY_IGNORED 0.125 /* the share of the database that keys with little history may hold together */
+/* history is not sampled where it could add up to less than this share of the database */
+#define HISTORY_IGNORED 0.125
 
-/* What keys take in the file: their current versions, and their older ones. */
+/* The bytes that keys take in the database file: their current versions, and their older ones. */
 struct weight {
     double live, history;
 };
 
 static const struct weight no_page = {0};
 
-/* A rewritten key whose old versions are read, to stand for all such keys of its page. */
+/* A key that was written more than once, and whose old versions are read as a sample for all such keys of its
+ * page. */
 struct witness {
     struct bytes key;
     int64_t version;
-    int64_t oldest, newest; /* the revisions at which it has an old version */
+    int64_t oldest, newest; /* the range of revisions in which the key has an old version */
     /* What the reads have shown so far. */
     int reads;
     int64_t first_version;
@@ -36,9 +38,9 @@ struct witness {
 /* A range of keys that have not been read. */
 struct gap {
     struct bytes after, end; /* both are excluded; `after` is a key, or empty before the first page */
-    size_t depth;            /* shorter prefixes of `after` do not divide it */
+    size_t depth; /* the length of the next prefix of `after` to try for splitting the gap */
     double count;
-    const struct weight *left, *right; /* the means of the pages on both sides, or no_page */
+    const struct weight *left, *right; /* the mean size per key in the pages on both sides, or no_page */
 };
 
 struct usage_sample {
@@ -48,14 +50,14 @@ struct usage_sample {
     size_t requests;
     struct weight read;
     struct gap *gaps;
-    size_t gap_count, asked; /* `asked` is the gap of the open request */
+    size_t gap_count, asked; /* `asked` is the index of the gap that the pending request reads */
     Etcdserverpb__RangeRequest request, old_request;
 
-    /* The last page. The next one is read when no witness is left. */
+    /* These describe the last page. The next page is read once all its witnesses are done. */
     struct weight *mean;
     size_t page_keys, rewritten_keys, witness_count;
     struct witness witnesses[WITNESSES];
-    double least_history; /* of its witnesses so far */
+    double least_history; /* the smallest history size among that page's witnesses so far */
 };
 
 struct usage_sample *usage_sample_new(uint64_t in_use, int64_t compacted)
@@ -87,8 +89,8 @@ static double bytes_allowed(const struct usage_sample *sample)
     return fmin(USAGE_SAMPLE_BYTES_MAX, fmax(BYTES_LEAST, sample->in_use / 4));
 }
 
-/* Counts the record as read, and returns what it takes in the file. bbolt leaves a tenth of each page empty. Records of
- * about half a page waste the most. */
+/* Counts the record as read, and returns its estimated size in the database file. bbolt leaves a tenth of
+ * each page empty, and records of about half a page waste the most. */
 static double weigh(struct usage_sample *sample, const Mvccpb__KeyValue *kv)
 {
     sample->bytes_read += (double)(kv->key.len + kv->value.len);
@@ -127,8 +129,9 @@ static const Etcdserverpb__RangeRequest *ask_old_version(struct usage_sample *sa
     return &sample->old_request;
 }
 
-/* The first read tells how many old versions are left. Each of them counts as the lightest one that was read, and each
- * rewritten key as the lightest witness. */
+/* Handles the answer for one old version of the current witness. The first read tells how many old versions
+ * are left. To estimate low, each of them counts as the smallest version that was read, and each rewritten
+ * key of the page as the smallest witness. */
 static void add_old_version(struct usage_sample *sample, const Etcdserverpb__RangeResponse *answer)
 {
     struct witness *key = &sample->witnesses[sample->witness_count - 1];
@@ -148,7 +151,8 @@ static void add_old_version(struct usage_sample *sample, const Etcdserverpb__Ran
 
 /* ---- Choosing a page ---- */
 
-/* How much the gap may hold. What the neighbors do not explain could be in any key. */
+/* Estimates how many bytes the gap may hold. Each key counts at least as the database's average, because
+ * bytes that the neighboring pages do not explain could be in any key. */
 static double promise_of(const struct usage_sample *sample, const struct gap *gap)
 {
     return gap->count * fmax(sample->in_use / fmax(1, sample->keys), fmax(gap->left->live, gap->right->live));
@@ -200,9 +204,10 @@ const Etcdserverpb__RangeRequest *usage_sample_next(struct usage_sample *sample)
     return sample->witness_count > 0 ? ask_old_version(sample) : ask_page(sample);
 }
 
-/* ---- Taking a page ---- */
+/* ---- Processing a page that has arrived ---- */
 
-/* Counts the keys as read, and returns their mean. Its history is set once old versions are read. */
+/* Counts the page's keys as read, and returns their mean size. The mean's `history` is set later, once old
+ * versions are read. */
 static const struct weight *read_page(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page)
 {
     double sum = 0;
@@ -241,7 +246,8 @@ static void add_page(struct usage_sample *sample, const Etcdserverpb__RangeRespo
     }
     if (before.count > 0) ARRAY_ADD(sample->gaps, sample->gap_count, before);
 
-    /* While it seems that all keys can be read, that is the cheaper proof, and it covers deleted keys, too. */
+    /* Read no old versions while all keys seem to fit in the byte limit. Reading all keys determines the
+     * history more cheaply, and covers deleted keys, too. */
     if ((double)usage_sample_result(sample).bytes <= bytes_allowed(sample)) sample->witness_count = 0;
 }
 
@@ -259,7 +265,8 @@ struct usage usage_sample_result(const struct usage_sample *sample)
 {
     struct weight sum = sample->read;
     double live_most = sum.live;
-    /* The lighter side counts, so that one huge or busy key does not stand for a whole gap. */
+    /* Estimate each gap from the neighboring page with the smaller mean, so that one huge or busy key does
+     * not stand for a whole gap. */
     for (const struct gap *gap = sample->gaps; gap < sample->gaps + sample->gap_count; gap++) {
         if (gap->count == INFINITY) return (struct usage){0};
         sum.live += gap->count * fmin(gap->left->live, gap->right->live);

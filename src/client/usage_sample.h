@@ -36,7 +36,8 @@ struct usage_sample *usage_sample_new(uint64_t in_use, int64_t compacted)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Accepts NULL. */
 void usage_sample_free(struct usage_sample *sample);
-/* The next request, valid until its answer is taken; NULL: all is read, or a limit is reached. */
+/* Returns the next request, valid until usage_sample_add gets its answer; NULL if all keys are read, or a
+ * limit is reached. */
 const Etcdserverpb__RangeRequest *usage_sample_next(struct usage_sample *sample);
 void usage_sample_add(struct usage_sample *sample, const Etcdserverpb__RangeResponse *page);
 /* Sets `bytes` and `history_bytes` to what each takes in the file, with its overhead. The rest of `in_use` is

@@ -26,7 +26,7 @@ bool maintainer_step(struct maintainer *maintainer, const struct maintainer_view
     bool leads = view->leads != 0 && view->leads == maintainer->led_term;
     maintainer->led_term = view->leads;
     if (!leads || (policy->free_percent == 0 && policy->backup_interval == 0)) return false;
-    if (maintainer->asked_at != 0) return false; /* stalled: the last round is unfinished */
+    if (maintainer->asked_at != 0) return false; /* the previous round is still unfinished */
     maintainer->asked_at = view->clock;
     *question = schedule_ask(&maintainer->leader, view->leads);
     return true;
@@ -128,7 +128,7 @@ bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view
     *work = (struct maintainer_work){0};
     if (heard == SCHEDULE_OBSOLETE) return false;
     if (heard == SCHEDULE_NEWEST && !is_abandoned) begin(maintainer, view, question, work);
-    /* A backup that was abandoned stays so. */
+    /* Extend the backup's deadline, unless it has already passed: an abandoned backup stays abandoned. */
     if (!maintainer->is_backing_up || view->clock < maintainer->backs_up_until)
         maintainer->backs_up_until = view->clock + patience;
     maintainer->heard_at = view->clock;

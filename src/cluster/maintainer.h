@@ -27,7 +27,7 @@ struct maintainer_policy {
     /* A database is defragmented when its free space reaches both thresholds. A percentage of 0 turns this off. */
     uint64_t free_percent, free_bytes;
     int from, until;         /* the window for defragmenting, in minutes of the day; equal: any time */
-    int64_t backup_interval; /* seconds; 0: the member makes no backups */
+    int64_t backup_interval; /* seconds between backups; 0: the member makes no backups */
 };
 
 /* The present state of the member. */
@@ -42,7 +42,7 @@ struct maintainer_view {
     bool is_occupied;        /* a manual defragmentation is running */
     bool is_behind;          /* the member is still joining, or installing a snapshot */
     bool is_corrupt;         /* a CORRUPT alarm names this member, or no member */
-    int64_t backup_moved_at; /* the clock when a backup last made progress */
+    int64_t backup_moved_at; /* the value of `clock` when a backup last made progress */
 };
 
 struct maintainer {
@@ -60,7 +60,8 @@ struct maintainer {
     int64_t asked_at;  /* when the leader sent its pending question; 0: none is pending */
 };
 
-/* `last_backup` is the time of the newest backup in seconds since 1970; 0: none. */
+/* Initialises the maintainer. `last_backup` is the time of the newest backup in seconds since 1970; 0:
+ * none. */
 void maintainer_init(struct maintainer *maintainer, uint64_t member_id,
                      const struct maintainer_policy *policy, int64_t last_backup);
 

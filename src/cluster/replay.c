@@ -93,7 +93,7 @@ static struct error *replay_change(struct cluster_replay *replay, struct bytes d
         cluster_apply_change(replay->cluster, NULL, &change);
         if (change.kind == CLUSTER_PROMOTE) log_promotion(replay, change.member.id);
     }
-    error_free(error); /* an invalid change was refused then, too */
+    error_free(error); /* skip an invalid change, which was also refused when first applied */
     cluster_change_deinit(&change);
     return NULL;
 }

@@ -37,7 +37,7 @@ struct schedule_question {
 
 enum schedule_reply {
     SCHEDULE_SILENT,      /* no answer, or the member has heard a newer question */
-    SCHEDULE_ANSWERED,    /* the following fields are valid */
+    SCHEDULE_ANSWERED, /* the member has answered, so the fields of schedule_answer are valid */
     SCHEDULE_UNSUPPORTED, /* the member does not know this protocol */
 };
 
@@ -46,8 +46,8 @@ struct schedule_answer {
     enum schedule_reply reply;
     bool is_defragmenting, is_backing_up;
     uint64_t free_bytes;     /* space that a defragmentation would free; 0: not needed now */
-    int64_t backup_interval; /* seconds; 0: it makes no backups */
-    int64_t backup_age;      /* age of its newest backup in seconds; -1: none */
+    int64_t backup_interval; /* seconds between backups; 0: the member makes no backups */
+    int64_t backup_age; /* age of the member's newest backup in seconds; -1: none */
 };
 
 /* ---- a member ---- */
@@ -58,8 +58,8 @@ struct schedule_member {
 };
 
 enum schedule_heard {
-    SCHEDULE_OBSOLETE, /* do not answer */
-    SCHEDULE_AGAIN,    /* answer, but do not begin anything */
+    SCHEDULE_OBSOLETE, /* an older question: do not answer */
+    SCHEDULE_AGAIN, /* a repeated question: answer, but do not begin any work */
     SCHEDULE_NEWEST,
 };
 
@@ -67,7 +67,8 @@ enum schedule_heard schedule_hear(struct schedule_member *member, const struct s
 
 /* ---- the leader ---- */
 
-/* Initialise this with zeros. */
+/* The leader's current round, and for how many steps each silent member has not answered. Initialise this
+ * with zeros. */
 struct schedule_leader {
     uint64_t term, round;
     struct schedule_silence {

@@ -25,8 +25,8 @@ enum chunk_kind {
     CHUNK_EVENT,
     /* The next three are samples. Their kind lets a reader skip uneventful ones without decoding them. */
     CHUNK_NORMAL,
-    CHUNK_TROUBLED,   /* signs of trouble, unchanged for a while */
-    CHUNK_TRANSITION, /* a trouble has just begun, changed or ended */
+    CHUNK_TROUBLED, /* a sample with signs of trouble that have not changed for a while */
+    CHUNK_TRANSITION, /* a sample in which signs of trouble have just begun, changed or ended */
     CHUNK_UNKNOWN,
 };
 
@@ -59,7 +59,7 @@ struct chunk_scan {
     const char *name;
     struct bytes file;
     size_t offset;
-    size_t intact; /* where the last intact record has ended */
+    size_t intact; /* the offset at which the last intact record ends */
     /* The first error, which the caller frees: ERROR_CORRUPT, or ERROR_INVALID for a later format. */
     struct error *error;
 };
@@ -72,7 +72,7 @@ struct chunk_reader {
     int64_t wall;
 };
 
-/* `data` comes from chunk_next. The first record is the head. */
+/* Starts reading the records of a chunk, whose `data` comes from chunk_next. The first record is the head. */
 struct chunk_reader chunk_reader_of(struct bytes data);
 bool chunk_read(struct chunk_reader *reader, struct chunk_record *record);
 

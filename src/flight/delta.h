@@ -17,7 +17,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-enum { DELTA_ELEMENTS_MAX = 128 }; /* a longer list is cut off */
+enum { DELTA_ELEMENTS_MAX = 128 }; /* a repeated field is truncated to this many elements */
 
 static inline uint64_t delta_zigzag(uint64_t difference)
 {

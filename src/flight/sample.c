@@ -44,7 +44,7 @@ void sample_trim_clients(Cetcdpb__ClientListResponse *list, size_t count, size_t
     }
 }
 
-/* ---- Troubles ---- */
+/* ---- Detecting signs of trouble between two samples ---- */
 
 /* Estimates the slowest operation between two samples, in milliseconds: the lower bound of the highest bucket that
  * grew. */
@@ -141,7 +141,7 @@ struct sample_trouble sample_trouble(const Cetcdpb__FlightSample *before, const 
     return trouble;
 }
 
-/* ---- Calls ---- */
+/* ---- Storing the counters of calls ---- */
 
 /* FlightSample.methods has a row for each stored class, with these columns. */
 enum { BEGUN, ENDED, SUCCEEDED, COLUMNS };

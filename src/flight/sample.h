@@ -26,7 +26,8 @@ static inline int64_t sample_number(const Cetcdpb__FlightSample *sample, enum sa
 void sample_put_calls(Cetcdpb__FlightSample *sample, const struct call_counts *counts, struct arena *arena);
 struct call_counts sample_calls(const Cetcdpb__FlightSample *sample);
 
-/* Turns the ages in a report into uptimes, or back. The results are rounded down to a multiple of `grain`. */
+/* Converts each event's age in a report into the uptime at which it happened, or back. The results are
+ * rounded down to a multiple of `grain`. */
 void sample_swap_ages_and_uptimes(Cetcdpb__Report *report, uint32_t grain);
 /* Truncates a client list to `count` clients and kinds of requests. Each client keeps `details` kinds and `details` - 1
  * connections. */

@@ -20,12 +20,13 @@ enum {
     MINUTES_SIZE = 9400000,
     EVENTS_SIZE = 2000000,
     CHUNK_FULL = 64000,
-    MINUTES_BURST = 400000, /* bytes; enough to keep every sample for about 15 minutes */
+    /* the minutes tier's burst allowance in bytes: every sample for about 15 minutes */
+    MINUTES_BURST = 400000,
     RECORD_OVERHEAD = 16,
-    EVENTS_BURST = 100,    /* events of one topic */
+    EVENTS_BURST = 100, /* the most events of one topic in a burst */
     SPACE_LOW = 128 << 20, /* free bytes below which the files stop growing: two WAL segments */
     SPACE_LAST = 2 << 20,
-    BACKLOG_SIZE = 256000,   /* encoded bytes; beyond half of this, only samples are kept */
+    BACKLOG_SIZE = 256000, /* the backlog's limit in encoded bytes; beyond half, only samples are kept */
     BACKLOG_STRIDE = 30,     /* a half-full backlog takes one sample in this many */
     CHECK_ENTRIES = 10,      /* entries between two checks of the free space */
     SIGN_SAMPLES = 5,        /* samples for which a sign of trouble persists, to smooth flapping */
@@ -45,7 +46,7 @@ struct stream {
     /* The last sample as a reader would decode it: the base of the next delta. It is kept when the chunk ends. */
     struct arena *arena;
     Cetcdpb__FlightSample *sample;
-    struct chunk_record sampled; /* that sample's record, without the body */
+    struct chunk_record sampled; /* the record of `sample`, without its body */
     bool is_in_chunk;
 };
 

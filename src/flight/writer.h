@@ -1,14 +1,14 @@
 /* writer: decides what the flight recorder keeps for how long, and writes it to three tiers (tier.h).
  *
- *     seconds   every sample, for an hour or more; and the events that have used up their topic's tokens
+ *     seconds   every sample, for an hour or more; and the events that exceed their topic's rate limit
  *     minutes   for a week: the first sample of each minute, and that with the longest wait. As far as the space
- *               allows, also the heaviest clients, and every second in which a trouble begins, changes or ends
+ *               allows, also the heaviest clients, and every second in which signs of trouble begin, change or end
  *     events    for a week
  *
- * The token buckets outlast a restart, so a member that keeps crashing does not push out the reason. On a volume that
- * is nearly full the files stop growing; on a full one the older seconds are removed, and only fatal errors are
- * written. Other entries then wait in a small backlog in memory, until there is room. It reads no clock. Only one
- * thread at a time may use a writer, and calls block on the disk. */
+ * The rate limits (token_bucket.h) outlast a restart, so a member that keeps crashing does not push the original cause
+ * out of the files. On a volume that is nearly full the files stop growing; on a full one the older seconds are removed,
+ * and only fatal errors are written. Other entries then wait in a small backlog in memory, until there is room. The
+ * writer reads no clock. Only one thread at a time may use it, and calls block on the disk. */
 #ifndef FLIGHT_WRITER_H
 #define FLIGHT_WRITER_H
 

@@ -42,7 +42,8 @@ static struct error *load(struct fs_content *content)
         error_free(error);
         copy_readable(content, (size_t)size);
         if (content->unreadable > 0) return NULL;
-        free((void *)(uintptr_t)content->bytes.data); /* the disk has recovered */
+        /* all blocks were readable this time, so map the file after all */
+        free((void *)(uintptr_t)content->bytes.data);
         content->bytes = BYTES_EMPTY;
     }
     TRY(fs_file_map(content->file, size, &content->bytes.data));
@@ -66,6 +67,7 @@ void fs_content_close(struct fs_content *content)
         free((void *)(uintptr_t)content->bytes.data);
     else if (content->bytes.size > 0)
         fs_file_unmap(content->file, content->bytes.data, content->bytes.size);
-    if (content->file != NULL) error_free(fs_file_close(content->file)); /* it was only read */
+    /* an error does not matter, since the file was only read */
+    if (content->file != NULL) error_free(fs_file_close(content->file));
     *content = (struct fs_content){0};
 }

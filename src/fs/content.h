@@ -8,15 +8,15 @@
 
 #include "fs/fs.h"
 
-/* Zero-initialised means empty. */
+/* A file's content in memory. Zero-initialised means empty. */
 struct fs_content {
     struct bytes bytes;
     uint64_t unreadable;  /* the number of bytes that were replaced by zeros */
     struct fs_file *file; /* private */
 };
 
-/* With `lock`, holds a shared lock until the content is closed, or returns ERROR_LOCKED. After an error the
- * content is empty. */
+/* Loads the file. With `lock`, holds a shared lock until the content is closed, or returns ERROR_LOCKED.
+ * After an error the content is empty. */
 struct error *fs_content_open(struct fs *fs, const char *path, bool lock, struct fs_content *content)
     __attribute__((warn_unused_result));
 void fs_content_close(struct fs_content *content);

@@ -1,10 +1,10 @@
 /* destination: resolves the path of an output file, safe from symlink attacks by other users.
  *
- * In a shared folder such as /tmp, anybody can put a file, a pipe, a link or a folder where the operator is going to
- * write. What belongs neither to root, nor to the operator, nor to the shared folder's owner is "planted", and so is
- * what such users own within a planted folder. No planted link is followed, at any step of the path. Each name is
- * opened relative to its parent's descriptor, so swapping a folder after its check has no effect.
- */
+ * In a shared folder such as /tmp, anybody can put a file, a pipe, a link or a folder where the operator is
+ * going to write. An entry is "planted" if it belongs neither to root, nor to the operator, nor to the shared
+ * folder's owner, and so is whatever such other users own within a planted folder. No planted link is
+ * followed, at any step of the path. Each name is opened relative to its parent's descriptor, so swapping a
+ * folder after its check has no effect. */
 #ifndef FS_DESTINATION_H
 #define FS_DESTINATION_H
 
@@ -20,7 +20,7 @@ struct destination {
     char *path;       /* the whole path, for messages */
     enum occupant occupant;
     struct stat status; /* describes the existing entry, without following a link */
-    bool is_descriptor; /* like /dev/stdout, it stands for a file that is already open */
+    bool is_descriptor; /* the path stands for a file that is already open, like /dev/stdout */
 };
 
 /* Resolves a path. With `follows`, a trusted link at its end is followed too. After an error, there is nothing to
