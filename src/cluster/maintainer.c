@@ -128,7 +128,7 @@ bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view
     *work = (struct maintainer_work){0};
     if (heard == SCHEDULE_OBSOLETE) return false;
     if (heard == SCHEDULE_NEWEST && !is_abandoned) begin(maintainer, view, question, work);
-    /* Extend the backup's deadline, unless it has already passed: an abandoned backup stays abandoned. */
+    /* A backup that was abandoned stays so. */
     if (!maintainer->is_backing_up || view->clock < maintainer->backs_up_until)
         maintainer->backs_up_until = view->clock + patience;
     maintainer->heard_at = view->clock;
