@@ -99,7 +99,7 @@ static int enter(struct walk *walk, const char *path, size_t size)
     return failure;
 }
 
-/* Resolves the destination's path from byte `done` on, and examines what is at its end. */
+/* Resolves the destination's path from byte `done` on, and records what exists under its last name. */
 static int resolve_rest(struct walk *walk, struct destination *destination, size_t done, bool follows)
 {
     char *path = destination->path, *slash = strrchr(path, '/'), *target = NULL;

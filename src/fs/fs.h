@@ -25,8 +25,8 @@ struct buf;
 struct fs;
 struct fs_file;
 
-enum { FS_BLOCK = 4096 };            /* bytes; the block of usual file systems */
-enum { FS_SECTION = 32 * FS_BLOCK }; /* bytes; what fs_file_survey describes at once */
+enum { FS_BLOCK = 4096 }; /* bytes; the block size of common file systems */
+enum { FS_SECTION = 32 * FS_BLOCK }; /* the most bytes that one call of fs_file_survey covers */
 
 enum fs_open_flags {
     FS_READ = 0,           /* read only */
@@ -44,11 +44,12 @@ enum fs_lock {
 };
 
 enum fs_advice {
-    FS_WILL_NEED, /* begin to read it into the page cache */
-    FS_DONT_NEED, /* remove it from the page cache, as far as it is synced and not mapped */
+    FS_WILL_NEED, /* start reading the range into the page cache */
+    FS_DONT_NEED, /* drop the range from the page cache, except for pages that are unsynced or mapped */
 };
 
-/* Whether the flags can be combined: creating and truncating require writing, the others require creating. */
+/* Whether the flags can be combined: FS_CREATE and FS_TRUNCATE require FS_WRITE, and FS_EXCLUSIVE and
+ * FS_UMASK_MODE require FS_CREATE. */
 static inline bool fs_open_flags_valid(unsigned flags)
 {
     if ((flags & FS_CREATE) != 0 && (flags & FS_WRITE) == 0) return false;
@@ -64,7 +65,7 @@ struct fs_file_vtable {
     struct error *(*pread)(struct fs_file *file, void *data, size_t size, uint64_t offset, size_t *read);
     /* Writes all bytes or fails. After a failure, any part of them may have been written. */
     struct error *(*pwrite)(struct fs_file *file, const void *data, size_t size, uint64_t offset);
-    /* Fdatasync: the content, and the size if it is needed to read it. */
+    /* fdatasync: makes the content durable, and also the file size if that is needed to read the content. */
     struct error *(*sync_data)(struct fs_file *file);
     struct error *(*sync)(struct fs_file *file); /* fsync */
     struct error *(*truncate)(struct fs_file *file, uint64_t size);
@@ -81,13 +82,14 @@ struct fs_file_vtable {
     /* Releases the memory of pages that were accessed through a map. They are loaded again on the
      * next access. */
     void (*forget)(struct fs_file *file, const uint8_t *data, uint64_t length);
-    /* Sets one bit for each block of a part of a map that is in the page cache. The part begins at a multiple of
-     * FS_SECTION, and is no longer than that. Reads nothing. Returns false if the system does not allow the question. */
+    /* Asks which blocks of a mapped range are in the page cache (mincore), and sets one bit of *cached for
+     * each of them. The range begins at a multiple of FS_SECTION, and is at most FS_SECTION long. Reads
+     * nothing. Returns false if the system refuses the query. */
     bool (*survey)(struct fs_file *file, const uint8_t *data, size_t size, uint32_t *cached);
     /* Whether the byte at `offset` is in the page cache; true if the file system does not tell. It may begin to read
      * the block. */
     bool (*is_cached)(struct fs_file *file, uint64_t offset);
-    /* May have no effect. The range may exceed the file. */
+    /* Gives the page cache a hint about a range, which may have no effect. The range may exceed the file. */
     void (*advise)(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice);
     /* Makes later reads and writes go straight to the disk (O_DIRECT). Their address, size and offset must be
      * multiples of FS_BLOCK, and writes still need a sync. The handle must not be mapped, nor read if it is writable.
@@ -96,8 +98,9 @@ struct fs_file_vtable {
     /* Whether O_DIRECT is in effect. A file system may refuse it as late as at the first read or write. One
      * that accepts and ignores it, as ext4 does with data=journal, goes unnoticed. */
     bool (*is_direct)(struct fs_file *file);
-    /* Returns whether the file system copies on write, so that overwriting a block takes new space. If the file
-     * is empty, also asks for it to be exempt. btrfs grants that, and then keeps no checksums of its data. */
+    /* Returns whether the file system copies on write, so that overwriting a block takes new space. If the
+     * file is empty, also asks to turn copy-on-write off for it. btrfs grants that, and then keeps no
+     * checksums of the file's data. */
     bool (*avoid_copy_on_write)(struct fs_file *file);
 };
 
@@ -114,7 +117,8 @@ struct fs_vtable {
     /* Lists the files and folders in a folder, sorted bytewise, without "." and "..". Free the names with
      * fs_names_free(). */
     struct error *(*list)(struct fs *fs, const char *path, char ***names, size_t *count);
-    /* A file that is replaced passes on its owner and permissions, as far as this process may give them. */
+    /* If `to` exists, the renamed file inherits its owner and permissions, as far as this process may set
+     * them. */
     struct error *(*rename)(struct fs *fs, const char *from, const char *to);
     struct error *(*remove)(struct fs *fs, const char *path); /* a file; ERROR_NOT_FOUND if it is missing */
     struct error *(*remove_tree)(struct fs *fs, const char *path); /* need not exist */
@@ -123,7 +127,8 @@ struct fs_vtable {
     struct error *(*mode)(struct fs *fs, const char *path, unsigned *mode); /* permission bits, 07777 */
     /* The number of bytes that this process can still write to the disk that holds `path`. */
     struct error *(*space)(struct fs *fs, const char *path, uint64_t *bytes);
-    char *(*follow_links)(struct fs *fs, const char *path); /* NULL: there are no links */
+    /* see fs_follow_links; NULL in a file system without symbolic links */
+    char *(*follow_links)(struct fs *fs, const char *path);
 };
 
 struct fs {
@@ -132,15 +137,17 @@ struct fs {
 
 /* The files of the operating system. There is one object per process, which is never freed. */
 struct fs *fs_real(void);
-/* From now on, files that are open for writing stay in RAM while they are mapped (mlock): as much of them as
- * exists or is written later, however long the map is. */
+/* From now on, files that are open for writing are locked in RAM while they are mapped (mlock). The lock
+ * covers the bytes that the file has or gets later, not the part of the map beyond the file's end. */
 void fs_real_lock_maps(void);
-/* If the system has refused such a lock since the last call, its errno; otherwise 0. The file works anyway. */
+/* Returns the errno of an mlock that has failed since the last call, or 0. The file works without the
+ * lock. */
 int fs_real_take_lock_failure(void);
 /* For a handler of SIGBUS; async-signal-safe. If `address` is in a map of fs_real, makes its page read as zeros
  * until it is unmapped, whatever is written to the file, and returns true. */
 bool fs_real_blank_page(const void *address);
-/* The error of an operation that was to create `path`. Tells a lack of inodes from one of space. */
+/* Makes the error for an operation that failed to create `path` with the errno `system`. For ENOSPC, the
+ * message says so if the file system has run out of inodes rather than space. */
 struct error *fs_real_creation_error(int system, const char *operation, const char *path)
     __attribute__((returns_nonnull, warn_unused_result));
 
@@ -160,15 +167,16 @@ struct error *fs_remove_tree(struct fs *fs, const char *path) __attribute__((war
 /* Makes the names in a folder durable. The folder need not be readable. If its file system has no fsync for
  * folders, as some network and FUSE file systems, there is nothing more to do, so that is no error. */
 struct error *fs_sync_directory(struct fs *fs, const char *path) __attribute__((warn_unused_result));
-/* A process that was killed may have left names that can be read but would be lost in a power failure. Syncs
- * those in an existing folder, and the folder's own name, unless its parent is closed to this process or
- * read-only: then that name is not of our making. */
+/* Syncs an existing folder and its parent, because a killed process may have left names that are visible but
+ * would be lost in a power failure. Skips the parent if it is inaccessible or read-only, since we then cannot
+ * have created the folder. */
 struct error *fs_settle_directory(struct fs *fs, const char *path) __attribute__((warn_unused_result));
 struct error *fs_exists(struct fs *fs, const char *path, bool *exists) __attribute__((warn_unused_result));
 struct error *fs_mode(struct fs *fs, const char *path, unsigned *mode) __attribute__((warn_unused_result));
 struct error *fs_space(struct fs *fs, const char *path, uint64_t *bytes) __attribute__((warn_unused_result));
-/* The path of the file that a symbolic link leads to, even if that does not exist; for any other path, a copy. A
- * file that is to replace it must be written beside that path, which may be on another volume. New string. */
+/* Returns the path that a symbolic link leads to, even if no file exists there, or a copy of `path` if it is
+ * no link. To replace the file, write its replacement next to the returned path, which may be on another
+ * volume. The caller frees the result. */
 char *fs_follow_links(struct fs *fs, const char *path) __attribute__((returns_nonnull, warn_unused_result));
 
 struct error *fs_file_close(struct fs_file *file) __attribute__((warn_unused_result));
@@ -210,7 +218,8 @@ struct fs_output {
     struct fs_file *file;
     uint64_t offset; /* where the next byte goes */
     uint64_t synced; /* the file is synced up to here */
-    /* Nobody will read it soon, so it must not push a database out of the page cache. */
+    /* Drop the written data from the page cache. For a file that nobody will read soon, so that it does not
+     * push a database out of the cache. */
     bool is_uncached;
 };
 struct error *fs_output_write(struct fs_output *output, const void *data, size_t size)

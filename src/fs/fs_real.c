@@ -35,14 +35,15 @@ enum {
     DIRECTORY_MODE = 0700,
     FILE_MODE = 0600,
     UMASK_FILE_MODE = 0666,
-    LINKS_MAX = 40,               /* followed in a row, as by Linux */
+    LINKS_MAX = 40, /* the most symbolic links followed in a row, as in Linux */
     REMOVE_TREE_DESCRIPTORS = 16, /* folders that nftw() keeps open at a time */
-    DISCARD_BYTES = 8 << 20,      /* freed at a time */
-    READ_AHEAD_BYTES = 128 << 10, /* asked for at a time, because Linux may ignore the rest */
-    FORGET_BYTES = 8 << 20,       /* of a map, released at a time */
+    DISCARD_BYTES = 8 << 20, /* how much real_discard cuts off a file in one step */
+    /* per POSIX_FADV_WILLNEED call; Linux may ignore the rest of a larger range */
+    READ_AHEAD_BYTES = 128 << 10,
+    FORGET_BYTES = 8 << 20, /* how much of a map real_forget releases in one madvise call */
 };
 
-#define DISCARD_PAUSE MILLISECOND /* between two steps, so that others can use the journal */
+#define DISCARD_PAUSE MILLISECOND /* between two truncations, so that other files can use the journal */
 
 struct real_file {
     struct fs_file base;
@@ -50,8 +51,9 @@ struct real_file {
     char *path;
     bool is_writable, is_nameless;
     bool bypasses_cache; /* fs_file_bypass_cache was called */
-    bool is_direct;      /* it has O_DIRECT */
-    /* The newest map, if it is to be locked, and how many of its bytes are. */
+    bool is_direct; /* the descriptor has O_DIRECT */
+    /* Only after fs_real_lock_maps: the file's newest map, its length, and how many of its bytes are locked
+     * in RAM. */
     _Atomic(const uint8_t *) map;
     uint64_t map_length, locked;
 };
@@ -69,7 +71,7 @@ int fs_real_take_lock_failure(void)
     return atomic_exchange(&lock_failure, 0);
 }
 
-/* `end` must be within the file. */
+/* Extends the mlock of the newest map up to byte `end`, which must be within the file. */
 static void lock_map_up_to(struct real_file *real, uint64_t end)
 {
     const uint8_t *map = atomic_load(&real->map);
@@ -103,7 +105,7 @@ static struct error *real_close(struct fs_file *file)
     return error;
 }
 
-/* Returns false if the file system refuses. */
+/* Turns O_DIRECT on or off. Returns false if the file system refuses. */
 static bool set_direct(struct real_file *real, bool is_direct)
 {
     if (fcntl(real->descriptor, F_SETFL, is_direct ? O_DIRECT : 0) != 0) return false;
@@ -137,7 +139,9 @@ static bool real_avoid_copy_on_write(struct fs_file *file)
     return true;
 }
 
-/* A file system may accept O_DIRECT and then refuse its use, for example if its blocks are larger than ours. */
+/* Turns O_DIRECT off if it caused the errno `system`, and returns whether the operation should be retried. A
+ * file system may accept O_DIRECT and then refuse its use, for example if its blocks are larger than
+ * FS_BLOCK. */
 static bool falls_back_on_cache(struct real_file *real, int system)
 {
     return real->is_direct && system == EINVAL && set_direct(real, false);
@@ -212,7 +216,8 @@ static struct error *real_size(struct fs_file *file, uint64_t *size)
     return NULL;
 }
 
-/* The kernel grants a write lease only if nobody else has the file open. The lease is released at once. */
+/* Whether the file has no name left and nobody else has it open; if so, sets *size. The test is a write
+ * lease, which the kernel grants only if nobody else has the file open. The lease is released at once. */
 static bool is_ours_alone(const struct real_file *real, uint64_t *size)
 {
     struct stat status;
@@ -256,7 +261,7 @@ static int lock_segment(int descriptor)
 {
     struct flock whole_file = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     int result = fcntl(descriptor, F_OFD_SETLK, &whole_file);
-    /* The kernel has no open file description locks. */
+    /* Fall back on flock if the kernel has no open file description locks. */
     if (result != 0 && errno == EINVAL) return flock(descriptor, LOCK_EX | LOCK_NB);
     return result;
 }
@@ -288,7 +293,8 @@ static void lock_new_map(struct real_file *real, const uint8_t *map, uint64_t le
     (void)munlock(map, (size_t)length); /* mlockall may have locked all of it */
     if (!real->is_writable) return;
     const uint8_t *former = atomic_exchange(&real->map, map);
-    if (former != NULL) (void)munlock(former, (size_t)real->locked); /* the same pages would count twice */
+    /* pages that both maps lock would count twice */
+    if (former != NULL) (void)munlock(former, (size_t)real->locked);
     real->map_length = length;
     real->locked = 0;
     error_free(real_size(&real->base, &size));
@@ -339,7 +345,8 @@ static struct error *real_map(struct fs_file *file, uint64_t length, const uint8
     if (length > SIZE_MAX / 2) return error_system(ENOMEM, "map %s", real->path);
     void *mapped = mmap(NULL, (size_t)length, PROT_READ, MAP_SHARED, real->descriptor, 0);
     if (mapped == MAP_FAILED) return error_system(errno, "map %s", real->path);
-    /* real_is_cached must neither wait for the journal to note the access, nor read megabytes ahead. */
+    /* Turn off access times and read-ahead, because the read in real_is_cached must neither wait for the
+     * journal to note the access, nor read megabytes ahead. */
     (void)fcntl(real->descriptor, F_SETFL, O_NOATIME);
     (void)OPTIONAL_CALL(OPTIONAL_FADVISE, posix_fadvise(real->descriptor, 0, 0, POSIX_FADV_RANDOM));
     *data = mapped;
@@ -386,7 +393,8 @@ static bool real_survey(struct fs_file *file, const uint8_t *data, size_t size, 
     return true;
 }
 
-/* Some file systems, such as FUSE and NFS, refuse RWF_NOWAIT. */
+/* Tries a non-blocking read of one byte. Some file systems, such as FUSE and NFS, refuse RWF_NOWAIT; the byte
+ * then counts as cached. */
 static bool real_is_cached(struct fs_file *file, uint64_t offset)
 {
     uint8_t byte;
@@ -469,7 +477,9 @@ static struct error *real_open(struct fs *fs, const char *path, unsigned flags, 
     if ((flags & FS_EXCLUSIVE) != 0) open_flags |= O_EXCL;
     if ((flags & FS_TRUNCATE) != 0) open_flags |= O_TRUNC;
     int descriptor;
-    /* O_NONBLOCK is against pipes. EWOULDBLOCK means a regular file with a lease, as of Samba or NFS: that is waited for. */
+    /* O_NONBLOCK keeps open from hanging on a pipe. EWOULDBLOCK means a regular file on which another
+     * process, such as a Samba or NFS server, holds a lease: open it again, and wait for the lease this
+     * time. */
     do {
         descriptor = path_open(path, open_flags, mode);
         if (descriptor < 0 && errno == EWOULDBLOCK)
@@ -542,8 +552,9 @@ static struct error *real_list(struct fs *fs, const char *path, char ***names, s
     return NULL;
 }
 
-/* Changes only what differs, because a service's filter may forbid chown. The permissions of a group are not given
- * to another one. */
+/* Gives the open file the owner, group and permissions of `earlier`. Changes only what differs, because a
+ * service's system call filter may forbid chown. If the group cannot be set, the group permissions are left
+ * out. */
 static struct error *take_permissions(int descriptor, const struct stat *earlier, const char *path)
 {
     struct stat own;

@@ -37,7 +37,9 @@ struct fs_sim_options {
     uint64_t seed;
     uint64_t capacity;  /* total size of all files, rounded up to pages; 0: unlimited */
     uint64_t file_size; /* largest file and map; 0: 1 GiB. Uses address space, not memory */
-    bool is_on_heap;    /* only malloc is used: files take memory for all their size, and no access faults */
+    /* use malloc instead of mmap: a file takes memory for its whole size, and access beyond its end does not
+     * fault */
+    bool is_on_heap;
     bool locks_bar_reads; /* as on SMB, only the holder of an exclusive lock can read the file */
 };
 
@@ -126,7 +128,8 @@ void fs_sim_set_hook(struct fs_sim *sim, fs_sim_hook *hook, void *context);
 /* Inverts bit `bit` (0 to 7) of the byte at `offset`, on disk and in the page cache. Returns false if the
  * file is missing or too short. */
 bool fs_sim_flip_bit(struct fs_sim *sim, const char *path, uint64_t offset, unsigned bit);
-/* From now on, fs_file_is_cached is false for one in so many calls, at random; 0: none. */
+/* Simulates eviction from the page cache: from now on, fs_file_is_cached returns false in one of `one_in`
+ * calls, at random; 0: never. */
 void fs_sim_evict(struct fs_sim *sim, uint64_t one_in);
 /* Changes the capacity; 0: unlimited. Existing files are kept. */
 void fs_sim_set_capacity(struct fs_sim *sim, uint64_t capacity);

@@ -4,8 +4,8 @@
 
 #include "fs/fs.h"
 
-/* The caller keeps `descriptor`. `name` is for messages. The file ignores locks and never bypasses the cache, because
- * all its readers would share those settings. */
+/* Opens a duplicate of `descriptor`, so the caller keeps its own. `name` is for messages. The file ignores
+ * locks and never bypasses the cache, because all duplicates of the descriptor would share those settings. */
 struct error *fs_real_open_nameless(int descriptor, const char *name, struct fs_file **file)
     __attribute__((warn_unused_result));
 

@@ -2,11 +2,12 @@
  *
  * The content goes to PATH.tmp-XXXXXXXX.part, which is synced and renamed; then the folder is synced. Until
  * then, an earlier file stays as it is. Each writer has a temporary file of its own, so several may write one
- * name, and the last one to end wins. A writer locks its file, and removes those that killed ones have left.
+ * name, and the last to finish wins. A writer locks its temporary file, and removes those that killed writers
+ * have left.
  *
- * Devices, pipes and names of open files such as /dev/stdout are written directly. What another user has planted
- * (destination.h) is neither followed nor written to, and passes nothing on: it is replaced, or the writing fails.
- */
+ * Devices, pipes and names of open files such as /dev/stdout are written directly. A file or link that
+ * another user has planted at the path (destination.h) is neither followed nor written to, and its owner and
+ * permissions are not inherited: it is replaced, or the writing fails. */
 #ifndef FS_OUTPUT_FILE_H
 #define FS_OUTPUT_FILE_H
 

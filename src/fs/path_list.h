@@ -1,4 +1,4 @@
-/* path_list: several paths in one text, as an option takes them. */
+/* path_list: a comma-separated list of paths, as given in a command-line option. */
 #ifndef FS_PATH_LIST_H
 #define FS_PATH_LIST_H
 
@@ -10,7 +10,7 @@ struct path_list {
     size_t count;
 };
 
-/* Splits the text at its commas, except for those in the name of something that exists. */
+/* Splits the text at its commas, except for commas that are part of an existing file's or folder's path. */
 struct path_list path_list_split(struct fs *fs, const char *text, struct arena *arena);
 
 #endif

@@ -36,7 +36,7 @@ struct sim_inode {
 
 struct sim_names {
     struct sim_inode *root;
-    LIST_HEAD(, sim_inode) inodes; /* crashes draw random numbers in this order */
+    LIST_HEAD(, sim_inode) inodes; /* all inodes; a crash draws its random numbers for them in this order */
     TAILQ_HEAD(, sim_change) changes;
     uint64_t file_size; /* address space reserved for each file */
     bool is_on_heap;
@@ -65,8 +65,8 @@ void sim_names_list(const struct sim_inode *directory, char ***names, size_t *co
 /* Whether `inner` is `outer` or somewhere below it. */
 bool sim_names_contain(const struct sim_inode *outer, const struct sim_inode *inner);
 
-/* Removes a name if `from` is not NULL, and gives one to `inode` if `to` is not NULL. A rename does
- * both at once. */
+/* Removes `from_name` from the folder `from`, unless that is NULL, and adds `inode` as `to_name` to the
+ * folder `to`, unless that is NULL. A rename does both at once. */
 void sim_names_change(struct sim_names *names, struct sim_inode *from, const char *from_name,
                       struct sim_inode *to, const char *to_name, struct sim_inode *inode);
 /* Makes the changes of one folder durable. */

@@ -1,5 +1,5 @@
-/* space: looks at the free space before a large file is written. To fill a disk and fail at the end would
- * stop every member that has its log or its database there. */
+/* space: checks the free space before a large file is written. A write that filled the disk and only then
+ * failed would stop every member that has its log or its database on that disk. */
 #ifndef FS_SPACE_H
 #define FS_SPACE_H
 

@@ -37,11 +37,11 @@ enum grpc_channel_state {
 struct grpc_channel_config {
     const char *address;    /* "host:port" or "unix:PATH"; copied */
     const char *authority;  /* :authority; NULL: the address ("localhost" for unix); copied */
-    bool is_early;          /* see net/early_probe.h */
+    bool is_early; /* ask a member that still waits for a quorum to answer anyway (net/early_probe.h) */
     const char *user_agent; /* NULL: "PROGRAM/VERSION"; copied */
     const struct transport_security *security; /* NULL: plain text; borrowed */
     const char *server_name; /* expected in the server's certificate; NULL: the host of the address; copied */
-    /* Optional; makes a connected socket for the address at once, instead of transport_connect. */
+    /* Optional; replaces transport_connect, and must return a connected socket for the address at once. */
     struct error *(*dial)(const char *address, int *descriptor);
     /* Optional; sees each connected socket before anything is sent. An error ends the attempt. */
     struct error *(*admit)(void *context, int socket);
@@ -119,7 +119,7 @@ struct grpc_client_call_options {
 struct grpc_client_call *grpc_channel_call(struct grpc_channel *channel,
                                            const struct grpc_client_call_options *options)
     __attribute__((returns_nonnull));
-/* Calls, sends one message and half-closes, for a unary or server-streaming call. */
+/* Starts a unary or server-streaming call, sends its one request message and half-closes it. */
 struct grpc_client_call *grpc_channel_request(struct grpc_channel *channel,
                                               const struct grpc_client_call_options *options,
                                               const struct grpc_part *parts, size_t count)

@@ -23,7 +23,7 @@ struct grpc_frame_reader {
 
 enum grpc_frame_result {
     GRPC_FRAME_MORE,      /* all input was consumed; the message is incomplete */
-    GRPC_FRAME_MESSAGE,   /* *message is valid until the next call, and no longer than the input */
+    GRPC_FRAME_MESSAGE, /* *message is valid until the next call, and only as long as the input is */
     GRPC_FRAME_TOO_LARGE, /* longer than the limit; the stream cannot be read any further */
 };
 
@@ -41,7 +41,7 @@ static inline bool grpc_frame_is_partial(const struct grpc_frame_reader *reader)
     return reader->prefix_size > 0;
 }
 
-/* The length in a prefix. */
+/* Returns the message length that a prefix announces. */
 size_t grpc_frame_announced(const uint8_t prefix[GRPC_PREFIX_SIZE]);
 void grpc_frame_prefix(uint8_t prefix[GRPC_PREFIX_SIZE], size_t length, bool compressed);
 

@@ -23,18 +23,18 @@ enum {
     NARROW_WINDOW = 1024,
     /* The connection's window stays closed while paused streams hold more than this many stream windows. */
     HELD_WINDOWS_MAX = 256,
-    /* No new calls while more bytes are unsent, not counting large responses. With 512 puts at a time, tonic
-     * has up to 48 KiB. */
+    /* A connection refuses new calls while more bytes than this are unsent, not counting large responses. For
+     * comparison, the tonic client reaches 48 KiB with 512 puts at a time. */
     QUEUED_MAX = 64 * 1024 * 1024,
     LARGE_ANSWER = 1024 * 1024,
-    /* Large responses wait while more bytes of them are unsent. Four reads of 20 MB at a time have up to
-     * 70 MB. */
+    /* Further large responses wait while a connection has more unsent bytes of large responses than this. For
+     * comparison, four reads of 20 MB at a time reach 70 MB. */
     LARGE_QUEUED_MAX = 256 * 1024 * 1024,
     /* The connection stops reading if more calls than this were abandoned by the client but are still being
      * processed. etcd's Go client has up to 83 of them when it abandons 13,000 calls a second. grpc-go has no
      * such limit. */
     GIVEN_UP_MAX = 1000,
-    HEADER_LIST_MAX = 16 * 1024 * 1024, /* bytes of all calls on a connection */
+    HEADER_LIST_MAX = 16 * 1024 * 1024, /* header bytes of all calls on a connection together */
     HEADERS_MAX = 4096,
 };
 
@@ -58,7 +58,7 @@ struct method_slot {
 struct grpc_server {
     struct loop *loop;
     struct grpc_server_config config;
-    int64_t warned_of_full;    /* when it last logged that a connection has no stream left */
+    int64_t warned_of_full; /* when the server last logged that a connection is at its stream limit */
     struct method_slot *slots; /* hash table with slot_mask + 1 slots, keyed by "/service/method" */
     uint32_t slot_mask;
     struct grpc_server_metrics *metrics;
@@ -67,9 +67,9 @@ struct grpc_server {
     SLIST_HEAD(, grpc_call) pool;
     size_t pool_size;
     size_t calls_out; /* calls in use, outside the pool */
-    int64_t turn;     /* loop_now() of the turn in which `bulky` connections wrote a lot */
+    int64_t turn; /* loop_now() of the loop turn for which `bulky` counts the connections with much output */
     unsigned bulky;
-    TAILQ_HEAD(, grpc_connection) backlogged; /* they take turns */
+    TAILQ_HEAD(, grpc_connection) backlogged; /* connections with unprocessed input, served round-robin */
     struct loop_deferred read_backlogs;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *option;
@@ -93,8 +93,8 @@ void server_recycle_call(struct grpc_server *server, struct grpc_call *call);
 
 /* ---- connection ---- */
 
-/* Frames that cost the server more than the peer. Each kind has an allowance: `burst` frames at once,
- * refilled at `rate` per second. */
+/* Kinds of frames that cost the server more than the client. A token bucket limits each kind: `burst` frames
+ * at once, refilled at `rate` per second. */
 enum abuse {
     ABUSE_SETTINGS,
     ABUSE_PING,
@@ -124,7 +124,8 @@ struct grpc_connection {
     LIST_HEAD(, grpc_call) given_up; /* calls without a stream that are still being processed */
     size_t given_up_count;
     size_t stream_count; /* calls and HTTP exchanges */
-    size_t header_bytes; /* of all streams; a few bytes of HPACK can expand to a lot of header data */
+    /* header bytes of all streams; a few bytes of HPACK can expand to a lot of header data */
+    size_t header_bytes;
     TAILQ_HEAD(work_list, grpc_call)
     work; /* calls that are writable again or have been resumed */
     struct loop_deferred flush;
@@ -133,29 +134,30 @@ struct grpc_connection {
         goaway; /* limits the wait for the client: between the two GOAWAY frames, and after them */
     struct loop_timer full; /* runs while the client may open no further stream */
     int64_t opened_at, last_read;
-    int64_t round_trip;         /* of the first SETTINGS; 0: not acknowledged yet */
+    int64_t round_trip; /* ns until the client acknowledged our first SETTINGS; 0: not acknowledged yet */
     int64_t preface_limit;      /* deadline for the client's SETTINGS */
-    int64_t ping_sent;          /* 0: no ping is pending */
+    int64_t ping_sent; /* when we sent the keepalive ping that is unanswered; 0: no ping is pending */
     int64_t client_ping;        /* time of the last ping from the client; 0: none yet */
-    int64_t ping_acknowledged;  /* when the last of them was answered */
-    struct loop_timer ping_ack; /* set while an answer waits */
-    uint8_t ping_data[8];       /* of that answer */
+    int64_t ping_acknowledged; /* when we last acknowledged a ping from the client */
+    struct loop_timer ping_ack; /* set while the acknowledgement of a ping is being delayed */
+    uint8_t ping_data[8]; /* the payload of that acknowledgement */
     unsigned ping_strikes;
     bool answered; /* we have sent HEADERS or DATA since the client's last ping */
     bool settings_sent, settings_received;
-    bool announced, final_goaway; /* shutdown steps */
+    bool announced, final_goaway; /* shutdown: the first and the second GOAWAY have been submitted */
     struct {
         int64_t since, delivered;
-        int32_t last_stream; /* newest stream that a stop waits for while it still serves; 0: none */
+        int32_t last_stream; /* newest stream that grpc_server_await_downloads waits for; 0: none */
     } transfer;              /* at shutdown: the starting point for measuring the client's speed */
     bool closing;            /* ignores further input */
     bool output_full;        /* the peer does not read, so we stop reading too */
     bool input_stopped;
-    bool is_narrow; /* streams begin with NARROW_WINDOW */
-    bool is_wide;   /* it has the windows for distant uploads; is_narrow takes precedence */
+    bool is_narrow; /* new streams get only NARROW_WINDOW, because much input waits for memory */
+    /* the windows were widened for a distant client that uploads much; is_narrow takes precedence */
+    bool is_wide;
     struct {
-        int64_t since; /* the beginning of the connection, and then of the current round trip */
-        size_t bytes;  /* of requests since then */
+        int64_t since; /* when the connection was opened, and later when the current round trip began */
+        size_t bytes; /* request bytes received since then */
     } upload;
     size_t early;          /* bytes received for calls that wait for memory */
     size_t held;           /* bytes received for paused calls */
@@ -164,7 +166,8 @@ struct grpc_connection {
     size_t queued_answers; /* part of `queued` that belongs to no endless stream */
     size_t queued_large;   /* part of `queued` that belongs to large responses */
     size_t reserved;       /* set aside for responses, see grpc_call_reserve_room */
-    TAILQ_HEAD(, grpc_call) crowded_out; /* wait to send large responses; use work_link */
+    /* calls that wait for room to send a large response; linked by work_link */
+    TAILQ_HEAD(, grpc_call) crowded_out;
     struct bucket buckets[ABUSE_KINDS];
 };
 
@@ -173,15 +176,17 @@ void connection_close(struct grpc_connection *connection, struct error *error);
 /* Sends GOAWAY with this code and debug data, then closes the connection. */
 void connection_reject(struct grpc_connection *connection, uint32_t code, const char *debug);
 void connection_shut_down(struct grpc_connection *connection);
-/* Refuses further calls, and closes the connection unless it is owed an answer that can still arrive. */
+/* For shutdown: refuses further calls, and closes the connection unless it still has a response to send that
+ * the client can receive in time. */
 void connection_dismiss(struct grpc_connection *connection);
 /* Notes which calls have begun by now, and starts to measure how fast the client reads. */
 void connection_mark_downloads(struct grpc_connection *connection);
-/* Whether one of those calls is still sending a large response that can arrive in time. */
+/* Whether a call that began before connection_mark_downloads is still sending a large response that can
+ * arrive in time. */
 bool connection_has_download(struct grpc_connection *connection);
 void connection_stream_gone(struct grpc_connection *connection);
-/* The stream of a call is gone, but the call is still being processed; connection_forget reports the end of
- * that. */
+/* connection_gave_up notes that a call's stream is gone while the call is still being processed.
+ * connection_forget notes that the processing has ended. */
 void connection_gave_up(struct grpc_connection *connection, struct grpc_call *call);
 void connection_forget(struct grpc_call *call);
 /* Return flow-control window to the client: that of the connection when data arrives, that of the stream when
@@ -190,7 +195,8 @@ void connection_received(struct grpc_connection *connection, size_t size);
 void connection_consumed(struct grpc_connection *connection, int32_t stream_id, size_t size);
 /* Paused calls no longer hold `size` bytes. */
 void connection_released(struct grpc_connection *connection, size_t size);
-/* Returns false and closes the connection if the peer has used up its allowance. */
+/* Charges one frame of this kind. Returns false and closes the connection if the client has used up its
+ * allowance. */
 bool connection_allow(struct grpc_connection *connection, enum abuse kind);
 void connection_reset_stream(struct grpc_connection *connection, int32_t stream_id, uint32_t code);
 nghttp2_session_callbacks *connection_callbacks_new(void);
@@ -218,8 +224,8 @@ struct local_call {
     void *context;
     struct transport *transport;
     const char *common_name;            /* in the call's arena; NULL: none */
-    const char *peer, *connection_name; /* the same; copies for a call that has no transport */
-    bool is_for_another;                /* grpc_local_call_for has made it */
+    const char *peer, *connection_name; /* copies in the call's arena, for a call that has no transport */
+    bool is_for_another; /* made by grpc_local_call_for, on behalf of another call */
     bool stopped;
     bool finish_waits;
     struct loop_deferred resume;
@@ -252,7 +258,8 @@ struct grpc_call {
     bool data_deferred : 1; /* the session waits for nghttp2_session_resume_data */
     bool trailers_submitted : 1;
     bool high : 1;   /* grpc_call_send has returned at least GRPC_SEND_HIGH */
-    size_t reserved; /* its part of the connection's; while it is crowded out, what it waits for */
+    /* the call's share of connection->reserved; while crowded_out, the bytes that it waits for */
+    size_t reserved;
     bool in_work : 1, work_writable : 1, work_resume : 1;
     bool is_large : 1; /* the output counts as a large response */
     bool crowded_out : 1;
@@ -269,13 +276,13 @@ struct grpc_call {
     struct inflight *inflight; /* a reference; may be NULL */
     struct inflight_request memory;
     enum { INTAKE_OPEN, INTAKE_UNCLAIMED, INTAKE_WAITING, INTAKE_GRANTED } intake;
-    struct buf early; /* received before the intake was open */
+    struct buf early; /* request data received while the call waits for memory (intake is not INTAKE_OPEN) */
     struct grpc_frame_reader reader;
-    struct buf kept;   /* taken from the reader by grpc_call_keep_message */
-    struct buf held;   /* received while paused */
+    struct buf kept; /* the message buffer that grpc_call_keep_message took over from `reader` */
+    struct buf held; /* request data received while the call is paused */
     size_t unconsumed; /* bytes not yet returned to the flow-control window */
     struct chain output;
-    uint8_t prefix[GRPC_PREFIX_SIZE]; /* for the first message */
+    uint8_t prefix[GRPC_PREFIX_SIZE]; /* storage for the prefix of the first response message */
     uint64_t messages_sent, bytes_sent, bytes_received;
     uint32_t request_hash;
     enum grpc_code code;
@@ -319,11 +326,13 @@ void call_data_sent(struct grpc_call *call, size_t length);
 
 /* ---- grpc_memory.c ---- */
 void call_memory_begin(struct grpc_call *call);
-/* For data that arrive while the intake is not open. Returns false if it has opened, and they are the call's first. */
+/* Buffers request data that arrives before the call has been granted memory (intake is not INTAKE_OPEN).
+ * Returns false, and buffers nothing, if this is the call's first data and memory is granted at once. */
 bool call_holds_back(struct grpc_call *call, struct bytes data);
-/* Passes on the data that were held back. */
+/* Starts reading the request, beginning with the data that call_holds_back has buffered. */
 void call_open_intake(struct grpc_call *call);
-/* A message of this size was delivered, or is being sent. */
+/* Account for the memory of a message of this size: a request that was delivered, or a response that is being
+ * sent. */
 void call_memory_received(struct grpc_call *call, size_t size);
 void call_memory_send(struct grpc_call *call, size_t size);
 void call_memory_closed(struct grpc_call *call);
@@ -331,7 +340,8 @@ void call_memory_closed(struct grpc_call *call);
 uint32_t connection_stream_window(const struct grpc_connection *connection);
 /* Widens a stream's flow-control window to this size. */
 void connection_open_window(struct grpc_connection *connection, int32_t stream_id, size_t size);
-/* Widens the windows if they are what limits the client. */
+/* Counts received request bytes, and widens the flow-control windows if they limit a distant client's
+ * upload. */
 void connection_measure_upload(struct grpc_connection *connection, size_t received);
 void connection_settings_acknowledged(struct grpc_connection *connection);
 

@@ -1,11 +1,12 @@
-/* A request is read only once it has memory (net/inflight.h). Until then its stream gets no more flow-control window,
- * so the client keeps the rest. The connection itself goes on: pings, streams and lease renewals are not held up.
+/* A request is read only once memory has been reserved for it (net/inflight.h). Until then its stream gets no
+ * more flow-control window, so the client keeps the rest. The connection itself goes on: pings, streams and
+ * lease renewals are not held up.
  *
- * But a client may fill the first window of any number of streams. So while much waits on a connection, that window
- * is made narrow.
+ * But a client may fill the initial window of any number of streams. So while much data waits for memory on a
+ * connection, the initial window is made narrow.
  *
- * A client can send only one window in each round trip. So a distant client that uploads much gets wide windows.
- */
+ * A client can send only one window in each round trip. So a distant client that uploads much gets wide
+ * windows. */
 #include "base/container.h"
 #include "grpc/grpc_internal.h"
 
@@ -13,9 +14,11 @@
 
 enum {
     CALL_BYTES = 1024,     /* what a running call needs beyond a waiting one, including a small response */
-    DECODED_MAX = 1 << 16, /* a large request consists of values, which are not copied */
+    /* cap on the estimate for decoding: a large request consists of values, which are not copied */
+    DECODED_MAX = 1 << 16,
     GZIP_RATIO_MAX = 1000,
-    EARLY_MAX = 256 * 1024, /* of a connection's waiting calls, before the window narrows */
+    /* bytes that may wait for memory on a connection before its initial window is narrowed */
+    EARLY_MAX = 256 * 1024,
     WIDE_CONNECTION_WINDOW = 8 << 20,
     WIDE_STREAM_WINDOW = 2 << 20, /* holds a request of the default maximum size */
 };
@@ -74,7 +77,9 @@ void connection_settings_acknowledged(struct grpc_connection *connection)
         connection->round_trip = MAX(connection->last_read - connection->upload.since, 1);
     if (!connection->is_narrow) return;
 
-    /* The narrow window also applies to open streams. Those that have used more than that would never get any again. */
+    /* The narrow window also applies to streams that are already open. A stream that has used more than the
+     * narrow window would never get any window again, so restore the full size for the streams that are being
+     * read. */
     struct grpc_call *call;
     LIST_FOREACH (call, &connection->calls, link)
         if (call->intake == INTAKE_OPEN)
@@ -108,17 +113,17 @@ static void on_granted(struct inflight_request *request)
     call_work_later(call);
 }
 
-/* What a call with a message of this size takes, before that is known. */
+/* Estimates the memory of a call whose request has this size, before the request is decoded. */
 static size_t estimate(size_t size)
 {
     return CALL_BYTES + size + MIN(2 * size, DECODED_MAX);
 }
 
-/* Returns true if the message that begins with this prefix may be read now. */
+/* Claims memory for the message that begins with this prefix. Returns true if the message may be read now. */
 static bool claim(struct grpc_call *call, const uint8_t prefix[GRPC_PREFIX_SIZE])
 {
     uint64_t size = grpc_frame_announced(prefix), limit = call->server->config.receive_limit;
-    if (size > limit) return true; /* and refused */
+    if (size > limit) return true; /* needs no memory: it will be refused as too large */
     if (prefix[0] != 0) size = MIN(size * GZIP_RATIO_MAX, limit);
     call->memory.on_granted = on_granted;
     call->intake = INTAKE_WAITING;
@@ -157,7 +162,8 @@ void call_memory_received(struct grpc_call *call, size_t size)
     inflight_settle(&call->memory, call->method->waits_for_others ? 0 : MAX(estimate(size), decoded));
 }
 
-/* Streams of small messages limit themselves, by GRPC_SEND_HIGH. */
+/* Counts a response against the memory budget. Streams of small messages are exempt, because GRPC_SEND_HIGH
+ * already limits them. */
 void call_memory_send(struct grpc_call *call, size_t size)
 {
     if (size <= CALL_BYTES || call->inflight == NULL || call->method->kind == GRPC_BIDI) return;

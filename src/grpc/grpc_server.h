@@ -53,9 +53,11 @@ struct grpc_method {
     const char *service; /* such as "etcdserverpb.KV" */
     const char *name;    /* such as "Put" */
     enum grpc_kind kind;
-    bool waits_for_others; /* like a lock. Its memory is not counted, or it could keep those others out */
-    bool is_endless;       /* like a watch. A server that closes does not wait for its end */
-    bool needs_no_disk;    /* see grpc_server_cancel_calls */
+    /* The call waits for other calls, as Lock does. Its memory is not counted against the budget, or it could
+     * keep those calls from running. */
+    bool waits_for_others;
+    bool is_endless; /* the call never ends by itself, like Watch, so a closing server does not wait for it */
+    bool needs_no_disk; /* grpc_server_cancel_calls with only_for_disk spares this method's calls */
     void (*on_open)(struct grpc_call *call);
     void (*on_message)(struct grpc_call *call, struct bytes message); /* the message is borrowed */
     void (*on_half_close)(struct grpc_call *call);
@@ -92,8 +94,8 @@ struct grpc_server_config {
     void (*intercept)(struct grpc_call *call);
     /* Runs once for every accepted call when its status is decided, for latency metrics and request logs. */
     void (*observe)(struct grpc_call *call, enum grpc_code code, struct bytes text);
-    /* Optional. Runs when a call is finished with an error before its first message. Returns for how many nanoseconds
-     * the status is kept back. For its handler, the call is finished at once. */
+    /* Optional. Runs when a call is finished with an error before its first message. Returns the nanoseconds
+     * by which sending the status is delayed. For its handler, the call is finished at once. */
     int64_t (*pace)(struct grpc_call *call, enum grpc_code code, struct bytes text);
     struct inflight_budget *budget;  /* borrowed; NULL: requests never wait for memory */
     size_t receive_limit;            /* 0: GRPC_DEFAULT_RECEIVE_LIMIT */
@@ -121,8 +123,9 @@ void grpc_server_accept(struct grpc_server *server, struct transport *transport,
 
 /* Sends GOAWAY on the connections that are open, which close when their calls have ended. */
 void grpc_server_drain(struct grpc_server *server);
-/* Cancels the calls that are not answered yet; with only_for_disk, not those of methods that need no disk. Closes the
- * connections that carry plain HTTP requests. After this and the above, the server still takes new connections. */
+/* Cancels the calls that are not answered yet; only_for_disk spares methods with needs_no_disk. Closes the
+ * connections that carry plain HTTP requests. After this and grpc_server_drain, the server still takes new
+ * connections. */
 void grpc_server_cancel_calls(struct grpc_server *server, bool only_for_disk);
 
 /* Calls `done` once the large responses that are now being sent have left, or cannot arrive within config.answer_time.
@@ -130,12 +133,13 @@ void grpc_server_cancel_calls(struct grpc_server *server, bool only_for_disk);
  * the other clients have no server. */
 void grpc_server_await_downloads(struct grpc_server *server, void (*done)(void *context), void *context);
 /* Shuts down gracefully. Each connection gets two GOAWAY frames, a warning and a final one, and closes when
- * its calls have ended. After `drain` nanoseconds, only those stay that are owed an answer and read fast enough to get
- * it within config.answer_time. Then the rest is closed by force. `done` runs once on the loop when no connection and
- * no reference to a call is left. New transports are closed. */
+ * its calls have ended. After `drain` nanoseconds, a connection stays open only if its client is owed a
+ * response and reads fast enough to get it within config.answer_time. Then the remaining connections are
+ * closed by force. `done` runs once on the loop when no connection and no reference to a call is left. New
+ * transports are closed. */
 void grpc_server_close(struct grpc_server *server, int64_t drain, void (*done)(void *context), void *context);
 
-/* Any thread. */
+/* May be called on any thread. */
 struct grpc_server_metrics *grpc_server_metrics(struct grpc_server *server);
 
 /* ---- calls (loop thread) ---- */
@@ -144,8 +148,8 @@ struct grpc_call *grpc_call_ref(struct grpc_call *call);
 void grpc_call_unref(struct grpc_call *call);
 /* Returns false once the call is finished or canceled, or its connection is closed. */
 bool grpc_call_is_live(const struct grpc_call *call);
-/* Like grpc_server_drain, for the call's connection, if it has one that has been open for so many nanoseconds.
- * Returns whether it has. */
+/* Like grpc_server_drain, but only for the call's connection, and only if that has been open for at least
+ * `least_age` nanoseconds. Returns whether the call has such a connection. */
 bool grpc_call_drain_connection(struct grpc_call *call, int64_t least_age);
 
 const struct grpc_method *grpc_call_method(const struct grpc_call *call);
@@ -161,8 +165,8 @@ struct bytes grpc_call_keep_message(struct grpc_call *call, struct bytes message
 void *grpc_call_context(const struct grpc_call *call);
 void grpc_call_set_context(struct grpc_call *call, void *context);
 
-/* What the server's user knows about the caller. A call keeps a reference to it, and passes one on to the calls of
- * grpc_local_call_for. */
+/* The reference-counted base of what the application knows about a caller. A call keeps a reference to it,
+ * and passes one on to the calls that grpc_local_call_for makes on its behalf. */
 struct grpc_caller {
     size_t references;
     void (*on_unused)(struct grpc_caller *caller);
@@ -173,13 +177,13 @@ void grpc_call_set_caller(struct grpc_call *call, struct grpc_caller *caller);
 struct grpc_caller *grpc_call_caller(const struct grpc_call *call);
 /* NULL is allowed. */
 void grpc_caller_unref(struct grpc_caller *caller);
-/* A flag for the server's user, initially false. */
+/* Set and read a flag for the application's own use, initially false. */
 void grpc_call_mark(struct grpc_call *call);
 bool grpc_call_is_marked(const struct grpc_call *call);
 
 /* The metadata "user-agent", without a search; empty if there is none. */
 struct bytes grpc_call_agent(const struct grpc_call *call);
-/* A hash of the last request message's size and beginning, where its key is. */
+/* A hash of the last request message's size and first bytes, which contain the request's key. */
 uint32_t grpc_call_request_hash(const struct grpc_call *call);
 /* The bytes of all messages so far. */
 void grpc_call_traffic(const struct grpc_call *call, uint64_t *received, uint64_t *sent);
@@ -198,11 +202,13 @@ const char *grpc_call_peer(const struct grpc_call *call);
  * longer live. A local call made by grpc_local_call_for has the name of its original call. Other local calls
  * have none, because the gateway's connection does not identify the user. */
 const char *grpc_call_peer_common_name(const struct grpc_call *call);
-/* Like grpc_call_peer_common_name, but also for the gateway's calls. It names a client, not a user. */
+/* Like grpc_call_peer_common_name, but also returns a name for the JSON gateway's calls. Use the name to
+ * label a client, not to identify a user. */
 const char *grpc_call_connection_name(const struct grpc_call *call);
 /* Returns NULL if the call is no longer live. For a local call, the transport that it was given. */
 struct transport *grpc_call_transport(const struct grpc_call *call);
-/* Valid as long as the call; NULL without a budget, or if no connection is behind the call. */
+/* The memory account of the call's connection (net/inflight.h), valid as long as the call. NULL if the server
+ * has no budget, or if no connection is behind the call. */
 struct inflight *grpc_call_inflight(const struct grpc_call *call);
 
 /* Sends one message made of `count` parts and always takes over their blob references. If the message exceeds

@@ -22,15 +22,16 @@
 
 #define FULL_WAIT    (2 * SECOND)
 #define GOAWAY_WAIT  SECOND
-#define CLOSE_WAIT   (30 * SECOND) /* for the client to close a drained connection */
+#define CLOSE_WAIT   (30 * SECOND) /* how long to wait for the client to close a drained connection */
 #define PING_PACE    (10 * MILLISECOND)
 #define PING_WAIT    (50 * MILLISECOND)
 #define SPEED_SAMPLE SECOND
 #define TWO_HOURS    (7200 * SECOND)
 
 enum { PING_STRIKES_MAX = 2 };
-/* A connection writes about OUTPUT_HIGH bytes in one turn of the loop, and only this many of those that have
- * more get to write at all. This lets small messages such as events through without delay. */
+/* A connection writes about OUTPUT_HIGH bytes in one turn of the loop. Of the connections that have more than
+ * that queued, only this many get to write in a turn. This lets small messages such as events through without
+ * delay. */
 enum { BULKY_PER_TURN = 4 };
 enum { FRAMES_PER_TURN = 64, BACKLOGS_PER_TURN = 4, BACKLOG_MAX = 32 * 1024 };
 
@@ -41,12 +42,12 @@ static const struct {
     uint32_t burst, rate;
     const char *what;
 } allowances[ABUSE_KINDS] = {
-    [ABUSE_SETTINGS] = {100, 10, "SETTINGS frames"},                  /* 6: Go, while it reads much */
-    [ABUSE_PING] = {1000, 100, "PING frames"},                        /* 9: Go, while it reads much */
-    [ABUSE_EMPTY_DATA] = {1000, 100, "empty DATA frames"},            /* none */
-    [ABUSE_PRIORITY] = {5000, 1000, "PRIORITY frames"},               /* none */
-    [ABUSE_EXTENSION] = {5000, 1000, "frames of unknown types"},      /* none */
-    [ABUSE_OUR_RESET] = {5000, 1000, "streams that had to be reset"}, /* none */
+    [ABUSE_SETTINGS] = {100, 10, "SETTINGS frames"}, /* seen: 6 a second, from Go during large reads */
+    [ABUSE_PING] = {1000, 100, "PING frames"}, /* seen: 9 a second, from Go during large reads */
+    [ABUSE_EMPTY_DATA] = {1000, 100, "empty DATA frames"}, /* never seen from a client library */
+    [ABUSE_PRIORITY] = {5000, 1000, "PRIORITY frames"}, /* never seen from a client library */
+    [ABUSE_EXTENSION] = {5000, 1000, "frames of unknown types"}, /* never seen from a client library */
+    [ABUSE_OUR_RESET] = {5000, 1000, "streams that had to be reset"}, /* never seen from a client library */
 };
 
 /* ---- limits ---- */
@@ -276,8 +277,9 @@ static void on_client_stays(struct loop *loop, struct loop_timer *timer)
     connection_close(CONTAINER(timer, struct grpc_connection, goaway), NULL);
 }
 
-/* After a drain, the last answer may still be in the buffers of a slow path, where a reset would destroy it. So a server
- * that is in no hurry lets the client close first. Returns whether it does. */
+/* After a drain, the last response may still be in the buffers of a slow network path, where a TCP reset
+ * would destroy it. So unless the server is shutting down, it gives the client CLOSE_WAIT to close first.
+ * Returns whether the server waits. */
 static bool await_client(struct grpc_connection *connection)
 {
     if (connection->closing || !connection->final_goaway || connection->server->closing) return false;
@@ -464,7 +466,7 @@ void connection_dismiss(struct grpc_connection *connection)
         if (can_finish(call, deliverable)) return;
     if ((double)connection->queued_answers > deliverable)
         connection_close(connection, error_new(ERROR_CANCELED, "server is stopped"));
-    else /* a reset could destroy the last answers on their way */
+    else /* close gracefully: a TCP reset could destroy the last responses on their way */
         connection_reject(connection, NGHTTP2_NO_ERROR, "");
 }
 
@@ -546,7 +548,8 @@ static void on_keepalive(struct loop *loop, struct loop_timer *timer)
 
 /* ---- input ---- */
 
-/* Clients queue their calls then, so the server sees nothing else of it. */
+/* Warns that a connection has stayed at its stream limit. Clients then queue further calls on their side, so
+ * this is the only sign of the problem that the server sees. */
 static void on_still_full(struct loop *loop, struct loop_timer *timer)
 {
     struct grpc_connection *connection = CONTAINER(timer, struct grpc_connection, full);
@@ -597,7 +600,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     (void)flags;
     struct grpc_connection *connection = user_data;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
-    /* No other stream begins within the headers of one, so theirs is the newest call, unless it was refused. */
+    /* No other stream can begin in the middle of a header block, so this header belongs to the newest call,
+     * unless its stream was refused. */
     struct grpc_call *call = LIST_FIRST(&connection->calls);
     if (call == NULL || call->stream_id != frame->hd.stream_id) return 0;
     size_t size = name_size + value_size + 32; /* overhead by RFC 9113, 6.5.2 */
@@ -714,7 +718,8 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     return 0;
 }
 
-/* Returns false if the connection has been closed. */
+/* Handles a protocol error that nghttp2 found in the input. Returns false if the connection was closed at
+ * once, without a GOAWAY. */
 static bool input_failed(struct grpc_connection *connection, int status)
 {
     log_warn(connection->server->config.logger, "closing a connection that violates HTTP/2",
@@ -734,7 +739,8 @@ static void charge(struct grpc_connection *connection, enum abuse kind, size_t f
     while (frames > 0 && connection_allow(connection, kind)) frames--;
 }
 
-/* Charges the idle frames that the input has counted since the last call. */
+/* Charges the frames without useful content that http2_input has counted since the last call to the
+ * connection's allowances. */
 static void charge_idle_frames(struct grpc_connection *connection)
 {
     struct http2_idle_frames *idle = &connection->input.idle;
@@ -817,7 +823,7 @@ nghttp2_option *connection_option_new(void)
 {
     nghttp2_option *option = http2_option_new();
     nghttp2_option_set_no_auto_ping_ack(option, 1);
-    nghttp2_option_set_no_http_messaging(option, 1); /* see request_header */
+    nghttp2_option_set_no_http_messaging(option, 1); /* request_header validates the headers instead */
     return option;
 }
 

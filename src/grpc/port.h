@@ -3,15 +3,15 @@
  * It inspects the start of each connection and passes it to the right server. On plain text, the HTTP/2
  * preface leads to gRPC, and a method followed by a blank to HTTP/1; anything else is closed. On TLS, ALPN
  * "h2" leads to HTTP/2, where requests with content-type application/grpc* are gRPC and all others go to the
- * HTTP router. Without "h2" it is HTTP/1. The port itself decides whether the handshake may select "h2", so it
- * never agrees to a protocol for which it has no server.
+ * HTTP router. Without "h2" it is HTTP/1. The port itself decides whether the handshake may select "h2", so
+ * it never agrees to a protocol for which it has no server.
  *
- * At most PORT_HANDSHAKES_MAX connections can be in their TLS handshake at a time. One more closes the
- * oldest of the host and program that have the most (net/connection_slots.h), so that nobody can lock out others.
+ * At most PORT_HANDSHAKES_MAX connections can be in their TLS handshake at a time. A further connection
+ * closes the oldest handshake of the host and program that have the most (net/connection_slots.h), so that no
+ * client can lock out others.
  *
- * A port with an early_router is not open yet. It holds connections without a word until port_open, except for those of
- * net/early_probe.h, whose HTTP requests go to that router.
- */
+ * A port with an early_router is not open yet. It holds connections without answering until port_open. The
+ * exception is early probes (net/early_probe.h), whose HTTP requests go to the early_router. */
 #ifndef GRPC_PORT_H
 #define GRPC_PORT_H
 

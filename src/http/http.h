@@ -37,8 +37,8 @@ struct http_request {
     size_t header_count;
     int major, minor;        /* HTTP version */
     int64_t content_length;  /* -1: unknown or no body */
-    void *context;           /* of the router */
-    const void *route_extra; /* of the route */
+    void *context; /* the router's `context` */
+    const void *route_extra; /* the matching route's `extra` */
 };
 
 enum { HTTP_SEND_HIGH = 128 * 1024, HTTP_SEND_LOW = 32 * 1024, HTTP_DEFAULT_BODY_LIMIT = 4 * 1024 * 1024 };

@@ -34,7 +34,8 @@ void http1_server_accept(struct http1_server *server, struct transport *transpor
                          const struct http_router *router);
 /* Closes idle connections at once, and busy ones after their response. */
 void http1_server_drain(struct http1_server *server);
-/* Closes all at once. After either call, the server still takes new connections. */
+/* Closes all connections at once. After this and http1_server_drain, the server still takes new
+ * connections. */
 void http1_server_disconnect(struct http1_server *server);
 /* Closes idle connections at once, busy ones after their response, and the rest after `drain` nanoseconds; 0:
  * at once. */

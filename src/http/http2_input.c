@@ -7,13 +7,13 @@ static size_t payload_size(const uint8_t *frame)
     return (size_t)frame[0] << 16 | (size_t)frame[1] << 8 | frame[2];
 }
 
-/* The first byte of such a frame's payload is the size of its padding. */
+/* Whether this is a padded DATA frame. Its first payload byte is then the size of the padding. */
 static bool is_padded_data(const uint8_t *frame)
 {
     return frame[3] == NGHTTP2_DATA && (frame[4] & NGHTTP2_FLAG_PADDED) != 0 && payload_size(frame) > 0;
 }
 
-/* Returns how many bytes of a frame are needed to judge it, given its first `size` bytes. */
+/* Returns how many leading bytes of a frame begin_frame needs, given the frame's first `size` bytes. */
 static size_t needed(const uint8_t *frame, size_t size)
 {
     if (size < HTTP2_HEAD_SIZE) return HTTP2_HEAD_SIZE;

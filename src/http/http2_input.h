@@ -16,10 +16,11 @@
 #include "base/bytes.h"
 
 enum { HTTP2_PREFACE_SIZE = 24, HTTP2_HEAD_SIZE = 9, HTTP2_RESET_SIZE = HTTP2_HEAD_SIZE + 4 };
-enum { HTTP2_CONTINUATIONS_MAX = 8 }; /* in one header block; the same as in nghttp2 */
+enum { HTTP2_CONTINUATIONS_MAX = 8 }; /* the most CONTINUATION frames in one header block, as in nghttp2 */
 
-/* Frames that no request needs. Data and headers for a closed stream are not among them: the client may have sent
- * those before it knew, and they cost us no more than those for an open one. */
+/* Counts of frames that no request needs. DATA and HEADERS frames for a closed stream are not counted: the
+ * client may have sent them before it knew of the closing, and they cost us no more than frames for an open
+ * stream. */
 struct http2_idle_frames {
     size_t empty_data; /* DATA frames that neither have data nor end their stream */
     size_t priorities; /* PRIORITY frames */
@@ -31,11 +32,11 @@ struct http2_input {
     uint32_t last_stream;           /* highest stream that was opened */
     uint8_t held[HTTP2_RESET_SIZE]; /* the start of a frame that arrived in pieces */
     size_t held_size;
-    size_t frames_left;   /* set by the caller, and counted down: no further frame begins at 0 */
+    size_t frames_left; /* how many more frames may begin; set by the caller, and counted down here */
     size_t continuations; /* CONTINUATION frames since the last HEADERS */
     bool is_flooded;      /* too many CONTINUATION frames: the caller must close the connection */
 
-    struct http2_idle_frames idle; /* counted up; the caller resets it */
+    struct http2_idle_frames idle; /* counted up here; the caller resets the counts */
 };
 
 static inline struct http2_input http2_input_begin(void)

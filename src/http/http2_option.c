@@ -2,8 +2,9 @@
 
 #include <assert.h>
 
-/* Weak references are resolved when the program starts, and are NULL if that library lacks the function. Versions would
- * not tell, because distributions add such limits to old ones. Unlike dlsym, this also works in a static program. */
+/* These setters exist only in some builds of nghttp2. Weak references are resolved when the program starts,
+ * and are NULL if the loaded library lacks the function. A version check would not do, because distributions
+ * backport such limits. Unlike dlsym, this also works in a static program. */
 static void set_reset_limit(nghttp2_option *option, uint64_t burst, uint64_t rate)
     __attribute__((weakref("nghttp2_option_set_stream_reset_rate_limit")));
 static void set_glitch_limit(nghttp2_option *option, uint64_t burst, uint64_t rate)

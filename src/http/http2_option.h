@@ -10,9 +10,9 @@
  *   1.71   frames that wait to be sent              thousands of calls at once, or      the server stops reading while
  *                                                   calls that wait for a stream        its output is full
  *
- * Its limits on unsent acknowledgements, on the entries of a SETTINGS frame and on CONTINUATION frames stay.
+ * nghttp2's limits on unsent acknowledgements, on the entries of a SETTINGS frame and on CONTINUATION frames stay.
  *
- * The library that counts is the one that the program runs with, which may be newer than the one it was built with.
+ * Which limits exist depends on the nghttp2 loaded at run time, which may be newer than the one used for the build.
  */
 #ifndef HTTP_HTTP2_OPTION_H
 #define HTTP_HTTP2_OPTION_H

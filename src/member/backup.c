@@ -197,8 +197,9 @@ void backup_hand_over(struct fs *fs, const char *directory, uint64_t member, uin
     arena_free(arena);
 }
 
-/* Whether a restore lies between two backups. Within one log each revision takes an entry, but a restore resets the
- * index. */
+/* Whether the cluster was restored between two backups. Within one raft log, each revision takes at least one
+ * entry, so the index grows at least as fast as the revision. A restore resets the index, which breaks that
+ * rule. */
 static bool is_former(const struct backup_origin *older, const struct backup_origin *newer)
 {
     int64_t first = older->revision > 1 ? older->revision : 1;
@@ -206,7 +207,7 @@ static bool is_former(const struct backup_origin *older, const struct backup_ori
 }
 
 enum worth {
-    WORTHLESS,     /* no database, or that of a member which had not joined its cluster yet */
+    WORTHLESS, /* not a valid database, or the database of a member that had not joined its cluster yet */
     SUPERSEDED,    /* an earlier state of the same cluster */
     IRREPLACEABLE, /* anything else, also a file that cannot be read at present */
 };
@@ -234,7 +235,7 @@ static enum worth worth_beside(const struct backup_place *place, const char *pat
 
 /* ---- old backups ---- */
 
-/* One call of backup_make. */
+/* The state of one call of backup_make. */
 struct making {
     const struct backup_place *place;
     const struct snapshot_source *source;
@@ -282,15 +283,17 @@ static void remove_parts(const struct making *making)
         if (is_part(files.names[i]) && goes_on(making)) remove_file(making, files.paths[i], "");
 }
 
-/* Counts the days or the weeks that have a backup, from the newest backwards. */
+/* State for keeping daily or weekly backups: counts the days or weeks that have a backup, from the newest
+ * backwards. */
 struct rotation {
     uint64_t wanted, count;
     int64_t period;
     bool has_gap;
 };
 
-/* Whether a backup is the one to keep for its day or week. Backups newer than a gap may be dated by a wrong clock, so the
- * count restarts at the first gap. */
+/* Whether to keep a backup as the last one of its day or week. Call it from the newest backup backwards.
+ * Backups newer than a gap in the days or weeks may be dated by a wrong clock, so the count restarts at the
+ * first gap. */
 static bool is_kept_for_period(struct rotation *rotation, int64_t period)
 {
     if (rotation->count > 0 && period == rotation->period) return false;
@@ -419,7 +422,8 @@ static struct error *write_digest(const struct making *making, const uint8_t dig
     return error_first(error, fs_file_close(file));
 }
 
-/* Creates the .part file for this time. Returns ERROR_EXISTS if another backup has or will have its name. */
+/* Creates and locks the .part file of a backup named after `seconds`. Returns ERROR_EXISTS if a finished or
+ * unfinished backup has that name. */
 static struct error *reserve_name(struct making *making, time_t seconds)
 {
     struct fs *fs = making->place->fs;
@@ -499,7 +503,8 @@ struct error *backup_look(const struct backup_place *place, const struct backup_
     bool exists;
     *newest = 0;
     TRY(fs_exists(place->fs, place->directory, &exists));
-    /* A process that was killed may have left a name that is not durable yet. */
+    /* Sync an existing directory, because a killed process may have left a backup's name that is not durable
+     * yet. */
     TRY(exists ? fs_sync_directory(place->fs, place->directory)
                : datadir_make_folder(place->fs, place->directory));
 

@@ -2,15 +2,15 @@
  *
  *     etcd-20260102T030405Z.db           same format as `etcdctl snapshot save`; the time is UTC
  *     etcd-20260102T030405Z.db.sha256    for `sha256sum -c`
- *     etcd-20260102T030405Z.db.heir      a member of the restored cluster that has taken it over
+ *     etcd-20260102T030405Z.db.heir      the id of a member of the restored cluster that now owns the backup
  *     etcd-20260102T030405Z.db.part      incomplete, or left behind by a crash
  *
  * A file gets its final name only after it has been read back and verified, and is durable. Files with other
  * names are never touched.
  *
- * A backup is removed only for a newer one that supersedes it: one of the same cluster, with at least the same
- * revision. So clusters may share a directory, and one that has lost its data leaves the backups that would
- * bring it back. A writer locks its .part file, so that others can tell it from one that was left behind.
+ * A backup is removed only when a newer backup supersedes it: one of the same cluster, with at least the same
+ * revision. So clusters may share a directory, and a cluster that has lost its data keeps the backups that would
+ * bring the data back. A writer locks its .part file, so that other processes can tell it from an abandoned one.
  */
 #ifndef MEMBER_BACKUP_H
 #define MEMBER_BACKUP_H
@@ -27,9 +27,12 @@ struct backup_place {
     uint64_t keep;          /* number of backups to keep, including the new one; 0: all */
     uint64_t reserve;       /* bytes that must stay free on the directory's disk */
     uint64_t daily, weekly; /* also keep the last backup of this many UTC days and weeks that have any */
-    /* Keep the backups from before a restore, because it may have gone to the wrong moment. */
+    /* Keep the backups from before a restore, because the operator may have restored the wrong point in
+     * time. */
     bool spares_former_history;
-    int64_t former_until; /* keep backups up to this time: the cluster has lost their data */
+    /* Keep all backups up to this time, in seconds since 1970, because the cluster has lost the data that
+     * they hold. */
+    int64_t former_until;
     /* Returns true to keep a backup that has expired. May be NULL. */
     bool (*stays)(const struct backup_place *place, const char *path);
 };
@@ -69,7 +72,7 @@ size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes);
 bool backup_has_member(struct fs *fs, const char *path, uint64_t id);
 /* Whether the clusters of two snapshots have or had a member in common. */
 bool backup_shares_member(struct fs *fs, const char *path, const char *other_path);
-/* Removes one backup, and the small files beside it. */
+/* Removes one backup, with its .sha256 and .heir files. */
 void backup_remove(struct fs *fs, const char *path);
 /* From now on, the backups of the cluster of `member` expire as if the cluster of `heir` had made them. */
 void backup_hand_over(struct fs *fs, const char *directory, uint64_t member, uint64_t heir);

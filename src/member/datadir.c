@@ -138,7 +138,8 @@ static struct error *touch_directory(struct fs *fs, const char *directory, const
     return probe(fs, directory);
 }
 
-/* Once the log's folder exists, its parent does not matter: it may be the read-only root of a container. */
+/* Checks the WAL folder if it exists, or else the parent in which it will be created. Once the WAL folder
+ * exists, its parent does not matter: that may be the read-only root of a container. */
 static struct error *touch_log(const struct datadir *datadir, struct fs *fs, const struct logger *logger)
 {
     bool exists = false;
@@ -198,7 +199,8 @@ static struct error *remove_leftover(struct fs *fs, const char *path, const stru
     return fs_remove(fs, path);
 }
 
-/* The copies of a linked database are beside the link's target. That folder may hold files of others. */
+/* If the database is a symbolic link, its temporary copies are next to the link's target. Removes them by
+ * their exact names, because that folder may also hold unrelated files. */
 static struct error *remove_linked_copies(struct fs *fs, const char *database, const struct logger *logger)
 {
     static const char *const kinds[] = {"defrag", "received"};

@@ -17,7 +17,8 @@
 #include "base/log.h"
 #include "fs/fs.h"
 
-/* What `etcdutl restore` puts into the root (shell/offline/restore_site.h). */
+/* Names, or prefixes of names, that `etcdutl restore` creates in the data directory's root
+ * (shell/offline/restore_site.h). */
 #define DATADIR_SET_ASIDE  "before-restore-"
 #define DATADIR_UNFINISHED "restore-unfinished"
 
@@ -31,8 +32,9 @@ struct datadir {
 
 /* `wal` is another folder for the log (--wal-dir); NULL or "": the default. */
 void datadir_init(struct datadir *datadir, const char *root, const char *wal);
-/* For readers: `path` is a data directory, its folder "member" under any name, or a folder in that. Returns false,
- * and leaves *datadir alone, if it is none of these. Without a folder "member", the root is the renamed one. */
+/* For tools that read: finds the layout from `path`, which may be a data directory, its folder "member" (also
+ * if renamed), or the "snap" or "wal" folder in that. Returns false, and leaves *datadir alone, if `path` is
+ * none of these. A renamed "member" folder also serves as the root. */
 bool datadir_find(struct datadir *datadir, struct fs *fs, const char *path, const char *wal);
 void datadir_deinit(struct datadir *datadir);
 
@@ -47,14 +49,14 @@ struct error *datadir_make_folder(struct fs *fs, const char *directory) __attrib
  * may be in use. */
 struct error *datadir_remove_leftovers(const struct datadir *datadir, struct fs *fs,
                                        const struct logger *logger) __attribute__((warn_unused_result));
-/* While a restore makes the database, the folder "member" has an empty file "restoring". A member must not take
- * such a directory, which has no log yet, for a new one. */
+/* Creates or removes the empty file member/restoring, which exists while a restore builds the database. Such
+ * a directory has no log yet, and the file keeps a member from mistaking it for a new one. */
 struct error *datadir_mark_restoring(const struct datadir *datadir, struct fs *fs, bool is_restoring)
     __attribute__((warn_unused_result));
-/* For a directory without a log. Returns ERROR_INVALID, with advice, if it has that file. */
+/* Call it for a directory without a log. Returns ERROR_INVALID, with advice, if member/restoring exists. */
 struct error *datadir_check_not_restoring(const struct datadir *datadir, struct fs *fs)
     __attribute__((warn_unused_result));
-/* Sets *empty if the folder does not exist or is empty. What a new volume has does not count:
+/* Sets *empty if the folder does not exist or is empty. Ignores the entries that a new volume already has:
  * "lost+found", and the ".snapshot" of a file server. */
 struct error *datadir_is_empty(struct fs *fs, const char *directory, bool *empty)
     __attribute__((warn_unused_result));

@@ -16,7 +16,7 @@ struct history {
     struct bolt *bolt;
     struct bolt_tx *tx;
     struct bolt_cursor row;
-    int64_t scheduled, finished; /* compactions */
+    int64_t scheduled, finished; /* revisions of the last scheduled and the last finished compaction */
 };
 
 static char *path_of(const struct member *member, const char *suffix)
@@ -70,7 +70,8 @@ static void close_history(struct history *history)
     error_free(bolt_close(history->bolt));
 }
 
-/* The list begins and ends with a newline. */
+/* Adds the row's key to the list, unless it is there already. The list has one key per line, and begins and
+ * ends with a newline. */
 static void add_key(struct buf *list, struct bytes row)
 {
     struct mvcc_key_value parsed;
@@ -84,7 +85,8 @@ static void add_key(struct buf *list, struct bytes row)
     buf_deinit(&line);
 }
 
-/* Passes a row that `other` lacks. That is no difference if only `other` has been compacted so far. */
+/* Steps over a row of `own` that `other` lacks, and lists its key as a difference, unless the row may be
+ * missing only because `other` has been compacted further. */
 static struct error *pass_lone_row(struct history *own, const struct history *other, struct buf *list)
 {
     if (revision_of(own->row.key) > other->scheduled || own->finished >= other->scheduled)
@@ -92,7 +94,8 @@ static struct error *pass_lone_row(struct history *own, const struct history *ot
     return bolt_cursor_next(&own->row);
 }
 
-/* The new history goes on where the old one ends. */
+/* Lists the keys whose rows differ. Stops at the end of the old history, since later rows of the new one are
+ * just later writes. */
 static struct error *list_differences(struct history *old, struct history *new, struct buf *list)
 {
     while (old->row.valid && list->size < LIST_BYTES) {

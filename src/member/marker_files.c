@@ -56,7 +56,7 @@ static struct error *forget(const struct member *member, const char *name)
     bool exists = false;
     struct error *error = fs_exists(fs, path, &exists);
     if (error == NULL && exists)
-        error = error_ignore(ERROR_NOT_FOUND, fs_remove(fs, path)); /* another thread may be first */
+        error = error_ignore(ERROR_NOT_FOUND, fs_remove(fs, path)); /* another thread may have removed it */
     if (error == NULL && exists) error = fs_sync_directory(fs, member->directory.member);
     free(path);
     return error;
@@ -130,12 +130,15 @@ struct error *marker_load_origin(struct member *member)
 
     uint64_t last_term = raft_memory_storage_last_term(recovery->log);
     if (last_term == CLUSTER_FIRST_TERM && backend_damage(member->backend) == NULL) {
-        member->unsaved.has_origin = !recovery->may_be_published; /* the next start must decide alike */
+        /* Do not save the origin if may_be_published is set: the next start must also find no file, to decide
+         * the same. */
+        member->unsaved.has_origin = !recovery->may_be_published;
         return member_newest_revision(member->backend, &recovery->origin);
     }
 
     if (saved != NO_ORIGIN_FILE) recovery->origin = saved;
-    /* The log of a restored cluster begins with a snapshot, on every member. */
+    /* A log that begins without a snapshot means origin 1, because the log of a restored cluster begins with
+     * a snapshot on every member. */
     if (recovery->origin == 0 && last_term != 0 && recovery->snapshot_index == 0) {
         member->unsaved.has_origin = true;
         recovery->origin = 1;

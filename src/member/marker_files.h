@@ -1,29 +1,29 @@
 /* marker_files: small files that keep a member from voting with data that does not match its cluster's (node/fence.c).
  * etcd ignores them, and each may be missing. Their first line has the version of their format.
  *
- *     member/origin    origin 1                        the revision of the data with which its cluster began: 1, or
+ *     member/origin    origin 1                        the revision of the data with which the cluster began: 1, or
  *                      revision 1234                   that of the snapshot that the cluster was restored from
  *
- *     member/fenced    fenced 2                        about this member of this cluster. A member that is added in
- *                      member 8e9e05c52164694d         its place has another id, and removes the file
- *                      cluster cdf818194e3a8c32
- *                      until healed                    it starts, and heals (node/rejoin.c); or "until replaced": it
- *                      it has lost entries ...         does not start. The last line says why
+ *     member/fenced    fenced 2                        applies only to this member of this cluster. A member that is
+ *                      member 8e9e05c52164694d         added in its place has another id, and removes the file.
+ *                      cluster cdf818194e3a8c32        "until healed": the member starts, and heals (node/rejoin.c).
+ *                      until healed                    "until replaced": the member does not start.
+ *                      it has lost entries ...         The last line gives the reason
  *
  *     member/diverged  diverged 1                      each exists while its enum node_mark is set
  *     member/copied    copied 1
  *     member/agreed    agreed 1
  *     member/disputed  disputed 1
  *
- *     member/restored  restored 1                      what `etcdutl restore` has done: the revision at which the
- *                      revision 2000000000             cluster went on, and the members whose place it took
+ *     member/restored  restored 1                      written by `etcdutl restore`: the revision at which the cluster
+ *                      revision 2000000000             continues, and the former members that it replaces
  *                      replaces 8e9e05c52164694d ...
  *
  *     member/alone     alone 1                         a cluster of several was restored as this one member, because
  *                                                      nobody named the members
  *
- * A member whose log has no entry from a leader starts in any case, because it asks the others about its past again.
- * Version 1 of the fence has no line "until".
+ * A member whose log has no entry from a leader starts in spite of any fence, because it asks its peers about its past
+ * again. Version 1 of member/fenced has no line "until".
  */
 #ifndef MEMBER_MARKER_FILES_H
 #define MEMBER_MARKER_FILES_H
@@ -41,13 +41,15 @@ struct error *marker_load_origin(struct member *member) __attribute__((warn_unus
 /* Reads member/origin. Leaves *origin unchanged if the file is missing or has another format. */
 struct error *marker_read_origin(const struct member *member, int64_t *origin)
     __attribute__((warn_unused_result));
-/* Returns ERROR_FENCED, with reason and advice, if this member must not start. Otherwise sets
- * member->recovery.is_fenced. Its ids and recovery.snapshot_index must be known; `last_term` is that of its log. */
+/* Reads member/fenced. Returns ERROR_FENCED, with reason and advice, if this member must not start. Otherwise
+ * sets member->recovery.is_fenced. The member's id, cluster id and recovery.snapshot_index must be known;
+ * `last_term` is the term of its last log entry. */
 struct error *marker_load_fence(struct member *member, uint64_t last_term)
     __attribute__((warn_unused_result));
 /* Sets member->recovery.marks. */
 struct error *marker_load_marks(struct member *member) __attribute__((warn_unused_result));
-/* Clears NODE_MARK_AGREED there if etcd has written the database last. */
+/* Clears NODE_MARK_AGREED in member->recovery.marks if the original etcd was the last to write the
+ * database. */
 void marker_check_agreement(struct member *member);
 /* Call this when the member starts. Saves the origin if it is unsaved, and removes markers that do not apply. */
 struct error *marker_begin(const struct member *member) __attribute__((warn_unused_result));
@@ -62,7 +64,7 @@ struct restore_marker {
 
 struct error *marker_save_restore(const struct member *member, const struct restore_marker *restore)
     __attribute__((warn_unused_result));
-/* Returns zeros if the file cannot be read. */
+/* Reads member/restored. Returns zeros if the file cannot be read. */
 struct restore_marker marker_read_restore(const struct member *member);
 
 #define MARKER_ALONE "alone"

@@ -13,7 +13,7 @@ enum { LOOKED_BACK = 200000 };
 /* How many of the newest revisions are compared with the log. Damage may alter some of them, but not all. */
 enum { REVISIONS_COMPARED = 16 };
 
-/* ---- comparing ---- */
+/* ---- comparing two member lists ---- */
 
 static void write_membership(struct buf *out, const struct cluster *cluster)
 {
@@ -36,7 +36,7 @@ static bool are_same(const struct cluster *a, const struct cluster *b)
     return same;
 }
 
-/* ---- votes ---- */
+/* ---- voters that were wrongly demoted to learners ---- */
 
 /* Restores lost votes. A voter never becomes a learner again. If `logged` has a learner that was a voter in
  * an earlier snapshot, then a server that relied on the rows written by etcd 3.5 has demoted it and
@@ -52,7 +52,8 @@ static void restore_votes(const struct membership_sources *sources, struct clust
     wal_snapshots_deinit(&past);
 }
 
-/* Logs etcd's message, which tools search for. */
+/* Logs each member that is a learner in the database but a voter according to the log. The message is etcd's,
+ * because tools search for it. */
 static void log_promoted(const struct cluster *rows, const struct cluster *logged,
                          const struct logger *logger)
 {
@@ -76,7 +77,7 @@ static void log_stale_members(const struct cluster *rows, const struct cluster *
     }
 }
 
-/* ---- correcting ---- */
+/* ---- correcting the members in the database ---- */
 
 static struct error *replay(const struct membership_sources *sources, uint64_t up_to,
                             const struct cluster *rows, struct cluster *logged)
@@ -92,7 +93,8 @@ static struct error *store(struct backend *backend, const struct cluster *rows, 
                            const struct logger *logger)
 {
     struct version version;
-    /* The snapshot in a restored directory contains only the members. */
+    /* Take the cluster version from the database if the snapshot has none: in a restored directory, the
+     * snapshot contains only the members. */
     if (!cluster_version(logged, &version) && cluster_version(rows, &version))
         cluster_set_version(logged, NULL, version);
     cluster_set_downgrade(logged, NULL, cluster_downgrade(rows));
@@ -214,7 +216,7 @@ static bool contains(struct bytes data, struct bytes part)
 /* Whether one of the first `count` entries may have written the row. False positives are possible. */
 static bool may_have_put(const struct raft_entries *entries, size_t count, const struct mvcc_key_value *row)
 {
-    const struct bytes ignore_value = BYTES_LITERAL("\x28\x01"); /* that field of a PutRequest */
+    const struct bytes ignore_value = BYTES_LITERAL("\x28\x01"); /* PutRequest.ignore_value = true, encoded */
     for (size_t i = count; i > 0; i--) {
         struct bytes data = blob_bytes(entries->items[i - 1].data);
         if (contains(data, row->key) &&
@@ -233,8 +235,9 @@ static struct bytes row_or_empty(struct backend *backend, enum backend_bucket bu
     return found ? value : BYTES_EMPTY;
 }
 
-/* Whether the database is from another history than the log. Ids cannot tell, since they follow from addresses. But a
- * database is never older than its cluster's origin, and a complete log must contain the puts of its later rows. */
+/* Whether the database is from another history than the log. Ids cannot show that, since they are derived
+ * from addresses. So test two rules: a database is never older than its cluster's origin, and a complete log
+ * must contain the puts of the rows written since the origin. */
 static bool has_other_history(struct backend *backend, const struct membership_sources *sources)
 {
     const struct raft_snapshot *snapshot = sources->snapshot;
@@ -272,7 +275,8 @@ static bool is_pair(struct backend *backend, uint64_t id, const struct membershi
     if (are_disjoint(rows, logged) && !may_have_former_members(backend, sources, rows)) return false;
     if (has_other_history(backend, sources)) return false;
     if (!is_just_restored(backend, rows)) return true;
-    /* The .snap files of two restores have the same name, so each log accepts both. */
+    /* The database is fresh from a restore, so check that the log is from the same restore. The .snap file
+     * cannot prove that: those of two restores have the same name, so each log accepts both. */
     return sources->snapshot->term == CLUSTER_FIRST_TERM ? knows(logged, id)
                                                          : may_begin_with_restore(sources);
 }

@@ -33,8 +33,9 @@ struct membership_sources {
     bool compares_rows;
 };
 
-/* If the members differ, the correct ones are put into the active batch, which the caller commits. If the
- * snapshot does not contain the members, only its voters get their votes back. */
+/* Corrects the database's members. If they differ from `sources`, the correct ones are put into the active
+ * batch, which the caller commits. If the snapshot does not contain the members, the only correction is that
+ * the voters in its ConfState become voters again. */
 struct error *membership_correct(struct backend *backend, const struct membership_sources *sources)
     __attribute__((warn_unused_result));
 

@@ -11,7 +11,7 @@ struct node_config member_offline_config(void)
         .snapshot_count = 1,
         .limits = node_limits_default(),
         .version = ETCD_VERSION,
-        .latest_version = "3.8.0", /* it stores the same buckets and rows as 3.7 */
+        .latest_version = "3.8.0", /* etcd 3.8 stores the same buckets and rows as 3.7 */
         .max_learners = CLUSTER_MEMBERS_MAX,
         .pass_over_v2_keys = true,
         .logger = &log_discard,

@@ -7,7 +7,7 @@
 /* Returns settings under which any cluster's entries can be applied. To apply password changes, also set
  * hash_password. */
 struct node_config member_offline_config(void);
-/* The same, with those settings of a member that affect how entries are applied. */
+/* Like member_offline_config, but copies from `member` the settings that affect how entries are applied. */
 struct node_config member_replay_config(const struct node_config *member);
 
 #endif

@@ -13,7 +13,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* ---- at the start ---- */
+/* ---- starting with a damaged database ---- */
 
 bool member_is_damage(const struct error *error)
 {
@@ -24,7 +24,7 @@ bool member_is_damage(const struct error *error)
 struct error *member_load_damaged(const struct member_options *options, struct member *member,
                                   struct error *error, member_load *load, void *context)
 {
-    error_free(member_close(member)); /* nothing was written */
+    error_free(member_close(member)); /* nothing was written, so an error does not matter */
     if (!member_is_damage(error) || member->fault != MEMBER_FAULT_DATABASE) return error;
 
     struct member_options without = *options;
@@ -44,27 +44,32 @@ struct error *member_load_damaged(const struct member_options *options, struct m
     return error;
 }
 
-/* ---- while it runs ---- */
+/* ---- replacing the database of a running member ---- */
 
 struct error *member_install(const struct member *member, uint64_t index)
 {
     TRY(marker_set(member, NODE_MARK_AGREED,
-                   false)); /* the node's log write for that may come too late for a crash */
+                   /* Clear the marker here, because a crash may come before the node's log write that would
+                    * clear it. */
+                   false));
     char *path = snap_database_path(member->directory.snap, index);
     bool has_diverged = backend_is_preserved(member->backend);
     struct error *error = backend_install(member->backend, path, index);
     if (error == NULL && has_diverged)
-        error_free(divergence_list_keys(member)); /* the file is reported without them, too */
+        /* On an error, the former database is still reported, only without the list of keys. */
+        error_free(divergence_list_keys(member));
     if (error_is(error, ERROR_CORRUPT)) error_free(fs_remove(member->wal_options.fs, path));
     free(path);
     return error;
 }
 
-/* Returns the file's path as a new string. A start removes such a file. */
+/* Closes the database that is being rebuilt, and returns its path as a new string. If the file is left
+ * behind, the member's next start removes it. */
 static char *close_rebuild(struct member_rebuild *rebuild, const struct member *member)
 {
     node_free(rebuild->node);
-    if (rebuild->backend != NULL) error_free(backend_close(rebuild->backend)); /* each commit has synced it */
+    /* an error does not matter: each commit has synced the file */
+    if (rebuild->backend != NULL) error_free(backend_close(rebuild->backend));
     *rebuild = (struct member_rebuild){0};
     return mem_printf("%s.tmp.rebuild", member->directory.database);
 }

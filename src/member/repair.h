@@ -1,7 +1,6 @@
-/* repair: the work on files with which a member replaces damaged data by a copy from its cluster. The server and the
- * simulator share it. node/repair.c decides what to do. This is for the database; a damaged log is dealt with by
- * wal/wal_scrub.h while the member runs, and by start_over.h at its start.
- */
+/* repair: the file operations with which a member replaces a damaged database by a copy from its cluster. The
+ * server and the simulator share them; node/repair.c decides what to do. A damaged log is handled elsewhere:
+ * by wal/wal_scrub.h while the member runs, and by start_over.h at its start. */
 #ifndef MEMBER_REPAIR_H
 #define MEMBER_REPAIR_H
 
@@ -12,9 +11,9 @@ bool member_is_damage(const struct error *error);
 
 /* Opens the member and creates its node: member_open, node_new, and whatever belongs between them. */
 typedef struct error *member_load(void *context, const struct member_options *options);
-/* Takes the error with which `load` has failed for `member`. If its database is to blame, this loads it
- * again with a placeholder: it starts unfit, and asks the leader for a database.
- * After an error the member is closed, and member->fault is set. */
+/* Call it after `load` has failed for `member`; takes ownership of that `error`. If the database is to blame,
+ * loads the member again with a placeholder database: the member then starts unfit, and asks the leader for a
+ * database. After an error the member is closed, and member->fault is set. */
 struct error *member_load_damaged(const struct member_options *options, struct member *member,
                                   struct error *error, member_load *load, void *context)
     __attribute__((warn_unused_result));

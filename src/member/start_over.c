@@ -25,8 +25,8 @@ struct site {
     const struct member_options *options;
     struct fs *fs;
     struct arena *arena;
-    struct member member; /* not open */
-    char *database;       /* with links resolved */
+    struct member member; /* holds the paths and ids, but is never opened */
+    char *database; /* the database's path, with links resolved */
     const char *decision, *kept_data, *kept_log;
     struct fs_file **locks;
     size_t lock_count;
@@ -85,7 +85,7 @@ static struct error *sync_name(const struct site *site, const char *path)
     return error;
 }
 
-/* A file or folder has this name until it is complete. */
+/* Returns the temporary name that the file or folder `path` has until it is complete. */
 static const char *draft_of(const struct site *site, const char *path)
 {
     return arena_printf(site->arena, "%s.tmp", path);
@@ -114,7 +114,8 @@ static struct error *move_numbered(const struct site *site, const char *from, co
 
         struct buf content = {0};
         error_free(
-            fs_read_file(site->fs, files.paths[i], SMALL_FILE, &content)); /* it may be the damaged one */
+            /* Ignore read errors, because this may be the damaged file. */
+            fs_read_file(site->fs, files.paths[i], SMALL_FILE, &content));
         TRY(fs_write_file(site->fs, moved, FS_CREATE, arena_take_bytes(site->arena, &content)));
         TRY(sync_name(site, moved));
         TRY(fs_remove(site->fs, files.paths[i]));
@@ -163,7 +164,8 @@ static struct error *replace_database(const struct site *site)
     return publish(site, site->database);
 }
 
-/* The new log exists before the old database goes, so the directory never looks like that of a new member. */
+/* Replaces the log and the database, as member/starting-over demands. The new log is created before the old
+ * database is moved away, so the directory never looks like that of a new member. */
 static struct error *carry_out(struct site *site)
 {
     struct buf content = {0};
@@ -172,7 +174,8 @@ static struct error *carry_out(struct site *site)
     if (error != NULL) return error;
 
     assert(site->member.backend == NULL && site->member.wal == NULL);
-    TRY(lock(site, site->decision, FS_LOCK_EXCLUSIVE)); /* the other files come and go */
+    /* Lock member/starting-over too, because the other locked files are replaced along the way. */
+    TRY(lock(site, site->decision, FS_LOCK_EXCLUSIVE));
     TRY(lock_data(site));
     TRY(sync_name(site, site->decision));
     TRY(replace_log(site, metadata));
@@ -223,7 +226,8 @@ static void read_snapshot(struct site *site)
 static void read_record(void *context, const struct wal_salvaged *record)
 {
     struct site *site = context;
-    bool has_first_ids = record->type == WAL_METADATA && site->member.id == 0; /* the peers will check them */
+    /* Accept the first ids found even if their record is unchecked, because the peers will verify them. */
+    bool has_first_ids = record->type == WAL_METADATA && site->member.id == 0;
     if (!record->is_checked && !has_first_ids) return;
 
     struct wire_reader reader = wire_reader_of(record->data);
@@ -266,7 +270,8 @@ static void add_urls(struct cluster_urls *urls, const struct cluster_urls *more)
     for (size_t i = 0; i < more->count; i++) cluster_urls_append(urls, bytes_from_string(more->items[i]));
 }
 
-/* If the log has lost the member's id, this finds it by the member's address. */
+/* Collects the peer URLs of the other members. If the log has lost this member's id, also finds that id by
+ * the member's own peer URLs. */
 static void list_peers(struct site *site, struct cluster_urls *peers)
 {
     const struct member_options *options = site->options;
@@ -281,7 +286,8 @@ static void list_peers(struct site *site, struct cluster_urls *peers)
     if (*id == 0) *id = cluster_member_id(options->sha1, &own, options->initial_cluster_token);
     cluster_urls_deinit(&own);
 
-    /* After --force-new-cluster, the flags name a cluster that has the same ids, but other data. */
+    /* Fall back on --initial-cluster only if no other member, present or removed, is known. After
+     * --force-new-cluster, the flags name a cluster that has the same ids, but other data. */
     if (peers->count > 0 || cluster_removed_count(site->cluster) > 0) return;
     struct cluster_initial initial = {0};
     error_free(cluster_initial_parse(options->initial_cluster, &initial));
@@ -290,7 +296,7 @@ static void list_peers(struct site *site, struct cluster_urls *peers)
     cluster_initial_deinit(&initial);
 }
 
-/* ---- deciding ---- */
+/* ---- deciding whether to start over ---- */
 
 static struct error *check_may_start_over(struct site *site, start_over_ask *ask, void *context)
 {

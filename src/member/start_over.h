@@ -15,17 +15,20 @@
 
 #include "member/member.h"
 
-/* Succeeds if a member at one of `urls` belongs to the cluster *cluster_id, lists member `id`, and has a quorum
- * without it. If the damage has taken the cluster's id, that is 0 and must be set. Sets *origin as in struct
- * member_running. May wait for the network. */
+/* Asks the peers whether member `id` may start over. Succeeds if a member at one of `urls` belongs to the
+ * cluster *cluster_id, lists member `id`, and has a quorum without it. If the cluster's id was lost in the
+ * damage, *cluster_id is 0 and the callback must set it. Sets *origin as in struct member_running. May wait
+ * for the network. */
 typedef struct error *start_over_ask(void *context, const struct cluster_urls *urls, uint64_t id,
                                      uint64_t *cluster_id, int64_t *origin);
 
-/* After a success, member_open starts the member. `reason` is logged. Changes nothing, and says why, if `ask` fails,
- * or if the member is alone, forced, fenced until it is replaced, or may only lack a volume. */
+/* Sets the member's files aside and creates empty ones; afterwards member_open can start the member. `reason`
+ * is logged. Changes nothing, and says why, if `ask` fails, the member knows of no peers, --force-new-cluster
+ * is set, the member is fenced until it is replaced, or one of its volumes may simply not be mounted. */
 struct error *start_over(const struct member_options *options, start_over_ask *ask, void *context,
                          const char *reason) __attribute__((warn_unused_result));
-/* Finishes what a crash or an error has interrupted, if anything. Call it before each opening of the member. */
+/* Finishes a start_over that a crash or an error has interrupted, if there is one. Call it before each
+ * opening of the member. */
 struct error *start_over_resume(const struct member_options *options) __attribute__((warn_unused_result));
 
 #endif

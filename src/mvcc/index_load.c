@@ -104,7 +104,8 @@ static void sort_rows(struct index_row *rows, size_t count, struct index_row *sp
         sort_by_digit(rows, count, spare);
         for (size_t i = 0; i < count; i += size) {
             for (size = 1; i + size < count && rows[i + size].digit == rows[i].digit;) size++;
-            if ((rows[i].digit & UINT8_MAX) != DIGIT_CONTINUES) continue; /* equal keys */
+            /* the keys of this group are all equal */
+            if ((rows[i].digit & UINT8_MAX) != DIGIT_CONTINUES) continue;
             if (size <= count / 2) {
                 sort_rows(rows + i, size, spare, depth);
             } else {

@@ -8,7 +8,8 @@ static void want_key(struct kv *kv, struct bytes key, int64_t at)
     if (mvcc_find(kv->store, key, at, &entry)) mvcc_want(kv->store, &entry);
 }
 
-/* Wants the rows of the keys in a range: all of them if `choosy` is NULL, or else those whose previous value it wants. */
+/* Calls mvcc_want for the rows of the keys in a range: for all of them if `previous_filter` is NULL, or else
+ * for those that its wants_previous callback selects. */
 static void want_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
                        const struct kv_dry_run *choosy)
 {
@@ -29,7 +30,7 @@ void kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare)
     want_range(kv, message_bytes(compare->key), message_bytes(compare->range_end), INT64_MAX, NULL);
 }
 
-/* ---- changes ---- */
+/* ---- puts, deletes and lease revocations ---- */
 
 static void dry_run_change(struct kv_dry_run *dry_run, struct bytes key, bool reads_previous)
 {
@@ -68,7 +69,8 @@ void kv_dry_run_revoke(struct kv_dry_run *dry_run, const struct bytes *keys, siz
 
 #define SORT_TARGET(name) ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__##name
 
-/* Each key that the transaction has changed before the range may let one more key into its limit. */
+/* Returns the range request with a higher limit, because each key that the transaction changes before the
+ * range may bring one more key within the limit. */
 static Etcdserverpb__RangeRequest with_room_for_changes(Etcdserverpb__RangeRequest range, uint64_t changes)
 {
     if (range.limit <= 0 || changes == 0) return range;
@@ -85,7 +87,8 @@ static bool may_read_any(const Etcdserverpb__RangeRequest *range, uint64_t chang
     return range->sort_target == SORT_TARGET(VALUE) || range->keys_only || (!has_order && changes > 0);
 }
 
-/* Without values, only the lease of an older revision comes from the row. */
+/* Whether the range request reads rows at all, rather than only the index. A keys_only request needs rows
+ * only to sort by value, or for the leases at an older revision. */
 static bool reads_rows(const Etcdserverpb__RangeRequest *range)
 {
     if (range->count_only) return false;

@@ -1,11 +1,12 @@
 /* kv_dry_run: looks up the rows that a write would read, and changes nothing.
  *
- * A write cannot stop halfway to wait for the disk. A dry run under backend_set_residency tells in advance which pages
- * it would miss, all at once. If it misses none, the write on the same state reads only cached pages. If it misses a
- * row that is compared, the branch is still unknown, so it must be repeated after the fetch.
+ * A write cannot stop halfway to wait for the disk. A dry run under backend_set_residency tells in advance,
+ * and all at once, which pages the write would not find in the page cache. If the dry run misses no page, the
+ * write on the same state reads only cached pages. If it misses a row that a transaction compares, the branch
+ * is still unknown, so the dry run must be repeated after the fetch.
  *
- * It may look up more rows than the write reads. It reports no errors, because the write will meet them too.
- */
+ * A dry run may look up more rows than the write reads. It reports no errors, because the write will meet
+ * them too. */
 #ifndef MVCC_KV_DRY_RUN_H
 #define MVCC_KV_DRY_RUN_H
 

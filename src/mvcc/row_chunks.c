@@ -15,19 +15,20 @@ enum { CHUNK_BYTES = 16 << 10, GROUP_CHUNKS = 64 };
 /* The rows from one revision up to the next chunk. The fields of mvcc_revision and row_sum are laid out without gaps. */
 struct row_chunk {
     int64_t main;
-    int64_t garbage_at; /* no earlier compaction removes a row */
+    int64_t garbage_at; /* the lowest compaction revision that may remove a row of this chunk */
     uint64_t size;
     uint32_t crc;
     uint32_t sub;
 };
 
 struct row_group {
-    struct row_chunk total; /* as if it were one chunk; without size and crc while the group is open */
+    /* all chunks summed up as one; size and crc are not set while the group is open */
+    struct row_chunk total;
     struct row_chunk *chunks;
     size_t count;
 };
 
-/* ---- sums ---- */
+/* ---- size and CRC of adjacent rows ---- */
 
 void row_sum_add(struct row_sum *sum, const struct mvcc_row *row, uint32_t checksum)
 {
@@ -129,7 +130,7 @@ static bool merge_with_previous(struct row_chunks *chunks, size_t index)
     return true;
 }
 
-/* ---- changes ---- */
+/* ---- adding rows and marking garbage ---- */
 
 void row_chunks_deinit(struct row_chunks *chunks)
 {
@@ -202,7 +203,8 @@ struct row_pass row_chunks_begin(struct row_chunks *chunks, int64_t at)
     return (struct row_pass){.at = at};
 }
 
-/* Whether the compaction keeps all rows of a chunk or a group's total. `next` follows it; NULL: nothing does. */
+/* Whether the compaction at `at` keeps all rows of `chunk`, which may also be a group's total. `next` is the
+ * following chunk or group; NULL: there is none. */
 static bool is_kept(const struct row_chunk *chunk, const struct row_chunk *next, int64_t at)
 {
     return chunk->garbage_at > at && next != NULL && next->main <= at;

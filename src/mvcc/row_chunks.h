@@ -19,13 +19,15 @@
 struct mvcc_row;
 struct row_group;
 
-/* Adjacent rows, as etcd's hash sees them: each row's key, followed by its value. Zero-initialised means none. */
+/* The size and CRC of adjacent rows, as etcd's hash sees them: each row's key, followed by its value.
+ * Zero-initialised means no rows. */
 struct row_sum {
     uint64_t size;
     uint32_t crc;
 };
 
-/* `checksum` is the backend_checksum of the row's value, which spares reading a large one, or 0. */
+/* Appends a row to the sum. `checksum` is the backend_checksum of the row's value, or 0 if unknown; with it,
+ * a large value need not be read. */
 void row_sum_add(struct row_sum *sum, const struct mvcc_row *row, uint32_t checksum);
 
 /* Zero-initialised means empty. */
@@ -36,14 +38,15 @@ struct row_chunks {
 };
 
 void row_chunks_deinit(struct row_chunks *chunks);
-/* Adds a row that is newer than all others. `checksum` as above. A tombstone is garbage from its own revision on. */
+/* Adds a row that is newer than all others. `checksum` is as for row_sum_add. A tombstone is garbage for
+ * compactions at its own revision or later. */
 void row_chunks_append(struct row_chunks *chunks, const struct mvcc_row *row, uint32_t checksum);
 /* Moves all rows of `newer` to the end of `chunks`. */
 void row_chunks_join(struct row_chunks *chunks, struct row_chunks *newer);
 /* Notes that compactions at `at` or later may remove the row of `revision`. */
 void row_chunks_mark(struct row_chunks *chunks, struct mvcc_revision revision, int64_t at);
 
-/* ---- a compaction's pass; only one at a time may take steps ---- */
+/* ---- a compaction's pass over the chunks; only one pass at a time may advance ---- */
 
 struct row_pass {
     int64_t at;
@@ -53,18 +56,21 @@ struct row_pass {
 struct row_step {
     enum {
         ROWS_KEPT, /* none of these rows is garbage or newer than `at` */
-        ROWS_TO_READ, /* read these rows, mark those that stay but are garbage later, and call row_chunks_replace */
+        /* The caller must read these rows, call row_chunks_mark for those that a later compaction may remove,
+         * and then call row_chunks_replace. */
+        ROWS_TO_READ,
         ROWS_ENDED, /* all other rows are newer than `at` */
     } kind;
     struct row_sum sum;
-    struct mvcc_revision from; /* ROWS_TO_READ: they are the next sum.size bytes of rows from here on */
+    struct mvcc_revision from; /* ROWS_TO_READ: read sum.size bytes of rows from this revision on */
 };
 
 /* Call this when the compaction is accepted. Rows may be appended and marked at any time afterwards. */
 struct row_pass row_chunks_begin(struct row_chunks *chunks, int64_t at);
 /* Returns the next rows in the order of their revisions. */
 struct row_step row_chunks_next(struct row_chunks *chunks, struct row_pass *pass);
-/* Says which rows are left of the last ROWS_TO_READ. */
+/* After a ROWS_TO_READ step: sets that chunk's size and CRC to `left`, the sum of the rows that the
+ * compaction kept. */
 void row_chunks_replace(struct row_chunks *chunks, const struct row_pass *pass, struct row_sum left);
 
 #endif

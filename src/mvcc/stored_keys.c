@@ -26,7 +26,7 @@ struct mvcc_stored_keys {
     struct leased_key *leased, **leased_end;
 };
 
-/* One thread's part of the rows. */
+/* The rows that one thread has read from its part of the bucket. */
 struct restore {
     struct index_rows rows;
     struct row_chunks chunks;

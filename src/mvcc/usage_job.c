@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-/* The size of a version's value. */
+/* The size in bytes of the value written at the revision main.sub. */
 struct size {
     int64_t main;
     uint32_t sub, bytes;

@@ -4,9 +4,9 @@
  * value is copied. The functions work like those for a range in kv.h: writes may go on between steps, and
  * compactions wait.
  *
- * In key order, the rows lie all over the file. So a job for a large part of the store first reads the sizes of all
- * rows in revision order, into a table with 16 bytes per row. Only one job of a store has a table at a time.
- */
+ * In key order, the rows lie all over the file. So a job for a large part of the store first reads the sizes
+ * of all rows in revision order, into a table with 16 bytes per row. Only one job of a store has such a table
+ * at a time. */
 #ifndef MVCC_USAGE_JOB_H
 #define MVCC_USAGE_JOB_H
 

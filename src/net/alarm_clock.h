@@ -1,7 +1,7 @@
-/* alarm_clock: a one-shot timer that wakes a thread or event loop. Any thread may reset it without waking the sleeper.
+/* alarm_clock: a one-shot timer that wakes a thread or event loop. Any thread may reset it without waking the
+ * sleeper.
  *
- * Each change is a system call, so a loop has its own timers (loop.h), which share one alarm.
- */
+ * Setting it costs a system call, so a loop has its own timers (loop.h), which share one alarm. */
 #ifndef NET_ALARM_CLOCK_H
 #define NET_ALARM_CLOCK_H
 

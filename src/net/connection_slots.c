@@ -10,31 +10,33 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-enum { SECOND_CHANCES_MAX = 64 }; /* for one eviction */
+enum { SECOND_CHANCES_MAX = 64 }; /* how many lately used connections one eviction may skip */
 
 struct connection_slots {
     atomic_size_t references;
     size_t limit, descriptors;
     pthread_mutex_t mutex;
     struct shares clients, peers;
-    /* The kernel hands out the lowest free descriptor, so a spare one shows that all others are in use. While a slot
-     * has one, the limit is the number of slots at that moment. */
+    /* The spare descriptors are the highest SLOTS_SPARE_DESCRIPTORS. The kernel hands out the lowest free
+     * descriptor, so a connection that gets a spare one shows that all lower ones are in use. While any slot
+     * holds a spare descriptor, the limit is lowered to the number of slots that were in use at that
+     * moment. */
     size_t spares_held, lowered_limit;
 };
 
 struct connection_slot {
     struct connection_slots *slots;
-    struct shares *shares; /* of clients or peers */
+    struct shares *shares; /* slots->clients or slots->peers */
     struct loop *loop;
     bool has_spare_descriptor;
-    atomic_bool was_used; /* after its first request, and after its last second chance */
+    atomic_bool was_used; /* set by each request after the first; cleared when an eviction skips the slot */
 
     /* Changed only with the mutex. */
-    struct shares_place place; /* not held once it is evicted */
+    struct shares_place place; /* the slot's entry in `shares`; removed when the slot is evicted */
     uint64_t path[SLOT_PATH_DEPTH];
-    unsigned references; /* of the transport, and of an eviction */
+    unsigned references; /* one for the transport, and one while an eviction is under way */
 
-    /* Used only by its loop. */
+    /* Used only on the thread of the slot's loop. */
     struct transport *transport;
     bool has_request;
 };
@@ -61,7 +63,7 @@ void connection_slots_unref(struct connection_slots *slots)
     free(slots);
 }
 
-/* ---- who gives way; with the mutex ---- */
+/* ---- choosing the connection to evict; call these with the mutex held ---- */
 
 static size_t competing_peers(const struct connection_slots *slots)
 {
@@ -107,7 +109,7 @@ static struct connection_slot *evict(struct connection_slots *slots)
     return slot;
 }
 
-/* ---- coming and going ---- */
+/* ---- acquiring and releasing slots ---- */
 
 size_t connection_slots_used(struct connection_slots *slots)
 {
@@ -196,7 +198,7 @@ struct transport *connection_slot_transport(const struct connection_slot *slot)
     return slot->transport;
 }
 
-/* ---- programs ---- */
+/* ---- telling client programs apart ---- */
 
 const uint64_t *connection_slot_path(const struct transport *transport)
 {

@@ -1,15 +1,15 @@
 /* connection_slots: shares the descriptors of a process among the connections that its listeners accept.
  *
- * Each connection has a slot, and a new one always gets one. If all are in use, another connection is evicted: of the
- * host with the most connections, and there of the program with the most, the oldest that has not been used lately.
+ * Each connection has a slot, and a new connection always gets one. If all slots are in use, another
+ * connection is evicted: take the host with the most connections, on that host the program with the most, and
+ * of that program's connections the oldest that has not been used lately.
  *
- * Programs are told apart by how a connection begins: it is silent, or has sent a greeting of some size, or has made
- * its first request with some user agent. That is a guess which a client can influence, so it decides only among the
- * connections of one host, and grants no rights.
+ * Programs are told apart by how a connection begins: it is silent, or has sent a greeting of some size, or
+ * has made its first request with some user agent. That is a guess which a client can influence, so it
+ * decides only among the connections of one host, and grants no rights.
  *
- * The listeners that share the slots must run on one loop. Functions that take a transport run on its loop, and accept
- * one without a slot.
- */
+ * The listeners that share the slots must run on one loop. Functions that take a transport run on its loop,
+ * and accept a transport without a slot. */
 #ifndef NET_CONNECTION_SLOTS_H
 #define NET_CONNECTION_SLOTS_H
 
@@ -21,11 +21,14 @@ struct connection_slots;
 struct connection_slot;
 
 enum {
-    SLOTS_FOR_PEERS = 32, /* beyond the limit; further connections of peers compete with those of clients */
-    SLOTS_SPARE_DESCRIPTORS = 24, /* if the process has fewer left, all slots count as used */
+    /* slots for peers on top of the limit; further connections of peers compete with those of clients */
+    SLOTS_FOR_PEERS = 32,
+    /* if the process has fewer free descriptors than this, all slots count as used */
+    SLOTS_SPARE_DESCRIPTORS = 24,
 };
 
-/* `descriptors` is the limit of the process. SIZE_MAX: no limit. These four may be called on any thread. */
+/* `limit` is the number of slots, and `descriptors` the process's limit on open files; SIZE_MAX: no limit.
+ * This function and the next three may be called on any thread. */
 struct connection_slots *connection_slots_new(size_t limit, size_t descriptors)
     __attribute__((returns_nonnull, warn_unused_result));
 struct connection_slots *connection_slots_ref(struct connection_slots *slots);
@@ -37,13 +40,14 @@ size_t connection_slots_used(struct connection_slots *slots);
 
 struct connection_slot_request {
     int descriptor;
-    struct sockaddr_storage address; /* of the other side */
+    struct sockaddr_storage address; /* the remote address */
     bool is_peer;
-    struct loop *loop; /* that will serve the connection */
+    struct loop *loop; /* the loop that will serve the connection */
 };
 
-/* Sets *evicted to the slot that must go, or to NULL. Pass the result to connection_slot_attach, and the evicted one to
- * connection_slot_evict, each on its connection_slot_loop. */
+/* Returns a slot for a new connection, and sets *evicted to the slot that must make room, or to NULL. Pass
+ * the new slot to connection_slot_attach, and the evicted one to connection_slot_evict, each on its
+ * connection_slot_loop. */
 struct connection_slot *connection_slots_acquire(struct connection_slots *slots,
                                                  const struct connection_slot_request *request,
                                                  struct connection_slot **evicted);
@@ -57,7 +61,8 @@ struct transport *connection_slot_transport(const struct connection_slot *slot);
 
 /* ---- for protocols ---- */
 
-/* Who has opened a connection, as a path for shares.h and fair_queue.h. All zero if it has no slot. */
+/* Identifies who has opened a connection: its host, then its program. shares.h and fair_queue.h group
+ * connections by this path. All zero if the connection has no slot. */
 enum { SLOT_HOST, SLOT_PROGRAM, SLOT_PATH_DEPTH };
 const uint64_t *connection_slot_path(const struct transport *transport);
 

@@ -45,7 +45,7 @@ static bool expand(const ns_msg *message, const unsigned char *data, char name[N
     return dn_expand(ns_msg_base(*message), ns_msg_end(*message), data, name, NS_MAXDNAME) >= 0;
 }
 
-/* ---- servers ---- */
+/* ---- SRV records: the servers of a service ---- */
 
 struct server_list {
     struct arena *arena;
@@ -96,7 +96,7 @@ void dns_service_deinit(struct dns_service *found)
     error_free(found->plain_error);
 }
 
-/* ---- names ---- */
+/* ---- the names of an address, from PTR records or /etc/hosts ---- */
 
 struct name_list {
     struct arena *arena;
