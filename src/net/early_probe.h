@@ -8,7 +8,7 @@
 #define NET_EARLY_PROBE_H
 
 #define EARLY_WORD "cetcd-early"
-/* Two unassigned settings of HTTP/2, whose bytes spell that word. */
+/* Two unassigned HTTP/2 settings, as {id, value}, whose bytes spell EARLY_WORD. */
 #define EARLY_SETTINGS                                                                                       \
     {0x6365, 0x7463642d},                                                                                    \
     {                                                                                                        \

@@ -14,11 +14,14 @@ enum {
     DEFAULT_BYTES = 384 << 20,
     LEAST_BYTES = 4 << 20,
     STALL_POLLS =
-        5 * SECOND / BUDGET_POLL, /* polls are counted, so that a paused server does not blame its clients */
-    STALL_BYTES = 64 * 1024,      /* a connection that moves less in that time has stalled */
+        /* Five seconds, counted in polls and not by the clock, so that a paused server does not blame its
+         * clients. */
+        5 * SECOND / BUDGET_POLL,
+    STALL_BYTES = 64 * 1024, /* a connection that moves fewer bytes during STALL_POLLS has stalled */
 };
 
-/* One for each loop. Its timer runs while a claim waits or a connection is polled. */
+/* Checks the waiting claims and the stalled connections of one loop. Its timer runs while a claim waits or a
+ * connection is polled. */
 struct poller {
     struct loop *loop;
     struct loop_timer timer;
@@ -41,13 +44,14 @@ struct inflight {
     size_t wide_window;
     struct budget_account requests, responses, small_responses;
 
-    /* Memory that only the client can free. While there is any, the connection is polled. */
-    size_t arriving; /* requests */
+    /* Memory that stays claimed until the client sends or reads. While there is any, the connection is polled
+     * for stalls. */
+    size_t arriving; /* number of requests that have memory but have not fully arrived */
     struct budget_claim unsent, small_unsent;
     bool is_polled;
     LIST_ENTRY(inflight) link;
     unsigned polls;
-    struct progress before; /* at the first of them */
+    struct progress before; /* the progress at the previous stall check */
 };
 
 void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const struct logger *logger)
@@ -63,7 +67,7 @@ void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const 
     budget->logger = logger;
 }
 
-/* ---- polling ---- */
+/* ---- polling for free memory and for stalled connections ---- */
 
 static void update_timer(struct poller *poller)
 {

@@ -24,13 +24,14 @@ struct transport;
 /* Shared by all loops. */
 struct inflight_budget {
     struct budget requests, responses, small_responses;
-    size_t for_events;          /* of watches, which the node counts itself (watch/watch.h) */
+    size_t for_events; /* bytes for watch events, which the node counts itself (watch/watch.h) */
     atomic_size_t wide_windows; /* the bytes that inflight_widen has granted */
     metric_counter evictions;
     const struct logger *logger;
 };
 
-/* `budget` must be zeroed. With 0 bytes, the size follows from the memory of the host and of the cgroup. */
+/* Divides `bytes` among the parts of `budget`, which must be zeroed. If `bytes` is 0, the size follows from
+ * the memory of the host and of the cgroup. */
 void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const struct logger *logger);
 
 /* Returns a reference to the connection's state, which outlives the transport. The first call decides who its client
@@ -40,17 +41,18 @@ struct inflight *inflight_of(struct transport *transport, struct inflight_budget
 /* These two accept NULL. */
 struct inflight *inflight_ref(struct inflight *inflight);
 void inflight_unref(struct inflight *inflight);
-/* For transport_closed. */
+/* Called by transport_closed: releases the connection's unsent responses and the transport's reference. */
 void inflight_close(struct inflight *inflight);
-/* A hash of the client's names; never 0. */
+/* Identifies the connection's client by a hash of its host, certificate name and user agent; never 0. */
 uint32_t inflight_client(const struct inflight *inflight);
 
 /* ---- requests ---- */
 
-/* Embed it, zeroed, in the state of a call. */
+/* The memory claim of one request. Embed it, zeroed, in the state of a call. */
 struct inflight_request {
     struct budget_claim claim;
-    /* Must only schedule the reading, because it may not call the functions below. */
+    /* Called when a claim that had to wait is granted. It must only schedule the reading, because it may not
+     * call the functions below. */
     void (*on_granted)(struct inflight_request *request);
     bool is_arriving;
 };
@@ -58,18 +60,20 @@ struct inflight_request {
 /* Returns true if the request may be read now; otherwise on_granted follows. `kind` as for budget_claim. */
 bool inflight_claim(struct inflight *inflight, struct inflight_request *request, size_t size, uint64_t kind)
     __attribute__((warn_unused_result));
-/* The request has arrived and takes this much, or with 0, it is gone. Does nothing if it was never claimed. */
+/* Sets the claim to `size` bytes once the request has arrived; 0 releases it. Does nothing if the request was
+ * never claimed. */
 void inflight_settle(struct inflight_request *request, size_t size);
 
-/* Asks for a flow-control window of this size, once for the life of the connection. A client can send that much
- * without a claim, so all such windows together are no larger than the memory for requests. */
+/* Asks whether the connection may have a flow-control window of `window` bytes; granted at most once per
+ * connection. A client can send that much without a claim, so the sum of all granted windows is limited to
+ * the budget for requests. */
 bool inflight_widen(struct inflight *inflight, size_t window) __attribute__((warn_unused_result));
 
 /* ---- responses ---- */
 
-/* For the one thread that builds them. */
+/* The account in which to claim the connection's responses. For the one thread that builds them. */
 struct budget_account *inflight_responses(struct inflight *inflight) __attribute__((returns_nonnull));
-/* A response is being passed to the connection. */
+/* Counts a response of `size` bytes that is being passed to the connection, until it has been sent. */
 void inflight_send(struct inflight *inflight, size_t size);
 
 #endif

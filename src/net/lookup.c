@@ -89,7 +89,7 @@ static void start_thread(struct question *question)
     thread_count++;
 }
 
-/* ---- on a thread of its own ---- */
+/* ---- on a lookup thread ---- */
 
 /* Resolves an internationalised name. libuv converts it in any locale; without a callback it works synchronously, but
  * still needs a loop. */

@@ -65,7 +65,8 @@ struct search {
     struct end ours, theirs;
     enum fit best;
     uid_t user;
-    bool lists_our_end, lists_their_end; /* the kernel's table has that end, even if not accepted yet */
+    /* the kernel's socket table lists that end of the connection, even if not accepted yet */
+    bool lists_our_end, lists_their_end;
 };
 
 static void consider(struct search *search, char *line, bool is_v4)

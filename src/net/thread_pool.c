@@ -18,7 +18,9 @@
 enum {
     THREADS_MAX = 16,
     OVERTAKES_MAX =
-        2, /* jobs that a thread runs while its blocking job waits: enough for the urgent one and one more */
+        /* The most jobs that a thread runs while its blocking job waits: enough for the urgent job and one
+         * more. */
+        2,
 };
 
 struct pool_job {
@@ -47,7 +49,7 @@ static _Thread_local struct {
     struct pool_job *last; /* a job that may block, and therefore runs last */
     unsigned overtakes;    /* jobs that have run while `last` has waited */
     struct pool_job *now;
-    bool is_last_step; /* of `now`, so the thread is about to be free */
+    bool is_last_step; /* the running job `now` is in its last step, so the thread is about to be free */
 } own;
 
 /* ---- threads ---- */
@@ -109,7 +111,9 @@ static void pass_on(struct pool_job *job)
     wake_another(job);
 }
 
-/* Jobs that keep giving each other work must not hold up the blocking job, which no other thread can take. */
+/* Returns the calling thread's next job. After OVERTAKES_MAX jobs have gone before its blocking job, the rest
+ * are handed to other threads: jobs that keep giving each other work must not hold up the blocking job, which
+ * no other thread can take. */
 static struct pool_job *next_to_run(void)
 {
     if (own.last != NULL && own.overtakes++ == OVERTAKES_MAX)

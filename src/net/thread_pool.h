@@ -1,20 +1,20 @@
 /* thread_pool: a small thread pool whose threads share several jobs, such as running event loops and writing the log.
  *
- * One thread at a time does a job, but every thread of the pool can. If a thread adds work to a job that
- * nobody does, it does this job next. So a request that is alone is served by one thread from its first byte
+ * One thread at a time runs a job, but any thread of the pool can. If a thread adds work to a job that no thread is
+ * running, it runs this job next. So a request on an idle server is served by one thread from its first byte
  * to the last byte of the response, and no other thread has to wake up for it. This is how threads wait here:
  *
  *   - All threads without a job sleep in the same epoll_wait. The kernel wakes one of them for each job that has
  *     work. Nobody polls or spins, so an idle process uses no processor time, and one processor is enough.
- *   - While a thread waits for a disk, the others do all other jobs. A thread runs the blocking job last, after at most
- *     two others. It hands its unfinished jobs to other threads.
- *   - An urgent job never waits for another one. A thread takes it on only when it has no job, or in the last step of
- *     one, and does it first. All other offers wake a thread for it.
+ *   - While a thread waits for a disk, the other threads run all other jobs. A thread runs the blocking job last, after
+ *     at most two others. It hands its unfinished jobs to other threads.
+ *   - An urgent job never waits for another job. A thread takes it on only when it has no job, or in the last step of
+ *     a job, and runs it first. In all other cases, thread_pool_offer wakes another thread for it.
  *   - A thread that has two busy jobs passes one on, so that busy loops run on different processors.
- *   - Work for a job that somebody does is only announced with an atomic counter (base/claim.h). Under load, threads
- *     therefore wake each other rarely.
+ *   - Work for a job that is already running is only announced with an atomic counter (base/claim.h). Under load,
+ *     threads therefore wake each other rarely.
  *
- * The pool needs as many threads as it has jobs, so that one is always free for a job that nobody does.
+ * The pool needs as many threads as it has jobs, so that a thread is always free for a job that is not running.
  */
 #ifndef NET_THREAD_POOL_H
 #define NET_THREAD_POOL_H
@@ -55,11 +55,12 @@ struct pool_job *thread_pool_add(struct thread_pool *pool, const struct pool_job
 /* Call this on any thread after adding work for the job. If the calling thread belongs to the pool and no
  * thread is running the job, the calling thread runs it next. */
 void thread_pool_offer(struct pool_job *job);
-/* Whether epoll has reported the descriptor of the calling thread's job. If not, the job need not look at it: input
- * that comes meanwhile makes the job run again. */
+/* Whether epoll has reported the descriptor of the calling thread's job as readable. If not, the job need not
+ * poll the descriptor: input that comes meanwhile makes the job run again. */
 bool thread_pool_job_is_readable(void);
-/* Begins a step of the calling thread's job. If it is the last, the thread may take on the urgent job during that step,
- * which must end soon after the offer. If another step follows after all, the urgent job is handed to another thread. */
+/* Tells the pool that the calling thread's job begins a step. During the last step, the thread may take on
+ * the urgent job, so that step must end soon after offering work to the urgent job. If another step follows
+ * after all, the urgent job is handed to another thread. */
 void thread_pool_begin_step(bool is_last);
 /* Whether another job is queued for the calling thread. If so, the current job should return soon. */
 bool thread_pool_has_next_job(void);

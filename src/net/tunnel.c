@@ -12,9 +12,9 @@
 
 #define TIME_LIMIT (10 * SECOND)
 
-enum { ANSWER_MAX = 4096, TEXT_MAX = 255 /* for each name in SOCKS5 */ };
+enum { ANSWER_MAX = 4096, TEXT_MAX = 255 /* bytes of a SOCKS5 user, password or host */ };
 
-/* The states of a tunnel, each of which waits for an answer. */
+/* Which reply from the proxy the tunnel is waiting for. */
 enum stage { CONNECTING, CHOOSING_LOGIN, LOGGING_IN };
 
 struct tunnel {

@@ -8,19 +8,22 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Only the shared lane counts toward the limits. */
+/* The way by which a write was admitted. Only the shared lane counts toward admission_limits. */
 enum lane {
     LANE_NONE,
     LANE_SHARED,
-    LANE_OVERSIZE, /* one write that exceeds the backlog's limit by itself, so that it does not shut out the others */
-    LANE_EXPRESS, /* a few cheap writes that pass the queue, because their flows have no others waiting */
+    /* One write at a time whose work alone exceeds the backlog's limit. It is counted apart, so that it does
+     * not shut out other writes. */
+    LANE_OVERSIZE,
+    LANE_EXPRESS, /* a few cheap writes that pass the queue, because no other write of their flow waits */
     LANE_RESTRICTED, /* the large writes that are admitted while the database lags; it is as wide as the express lane */
     LANES,
 };
 
-enum { EXPRESS_SHARE = 8 };   /* the express lane holds this fraction of the backlog's limit */
-enum { SMALL_WRITES = 4096 }; /* a write is small if the database's memory has room for so many like it */
-enum { ROW_OVERHEAD = 512 };  /* roughly, the bytes that a write takes there in addition to its own */
+enum { EXPRESS_SHARE = 8 }; /* the express lane holds 1/EXPRESS_SHARE of the backlog's limit */
+/* a write is small if the memory for uncommitted writes has room for this many like it */
+enum { SMALL_WRITES = 4096 };
+enum { ROW_OVERHEAD = 512 }; /* roughly, the bytes that an uncommitted write takes in addition to its own */
 
 struct proposal {
     uint64_t id;
@@ -31,13 +34,14 @@ struct proposal {
 struct admission {
     struct admission_limits limits;
     struct fair_queue waiting;
-    struct fair_queue held_back; /* until a commit; among the others, they would block the queue */
+    /* writes that wait for a database commit; in `waiting`, they would block the queue */
+    struct fair_queue held_back;
     TAILQ_HEAD(, admission_ticket) held_back_list; /* the same writes, in the order in which they came */
     struct proposal *proposals;                    /* those from `first` to `end` are in flight */
     size_t first, end, capacity;
-    int64_t in_flight[LANES]; /* the sums of their work */
+    int64_t in_flight[LANES]; /* per lane, the total work of the proposals in flight */
     int64_t backlog;
-    uint64_t uncommitted, uncommitted_limit; /* bytes that wait for the database */
+    uint64_t uncommitted, uncommitted_limit; /* bytes of applied writes that wait for a database commit */
 };
 
 static void check_counters(const struct admission *admission)
@@ -142,7 +146,8 @@ static struct admission_ticket *first_of(const struct fair_queue *queue)
     return queue->count == 0 ? NULL : CONTAINER(fair_queue_first(queue), struct admission_ticket, item);
 }
 
-/* Moves writes from the front of this queue for as long as they belong into the other one. */
+/* `queue` is `waiting` or `held_back`. Moves the writes at its front to the other of the two, for as long as
+ * needs_commit says that they belong there. */
 static void sort_out(struct admission *admission, const struct fair_queue *queue)
 {
     struct admission_ticket *ticket;
@@ -159,8 +164,9 @@ bool admission_admit_at_once(struct admission *admission, struct admission_ticke
 
 bool admission_queue(struct admission *admission, struct admission_ticket *ticket, struct admission_flow flow)
 {
-    /* The write that begins a queue is usually one of the flood, which must not fill the express lane. But a database
-     * also lags because of a flood at another member. */
+    /* The first write that has to queue usually belongs to the flood that caused the backlog, and that flood
+     * must not fill the express lane. This guess is not made while the database lags, because the flood may
+     * then be at another member. */
     bool is_of_flood = admission->waiting.count == 0 && !admission_database_lags(admission);
     ticket->flow = flow;
     put(admission, ticket, ticket->work);
@@ -213,7 +219,7 @@ size_t admission_held_back(const struct admission *admission)
     return admission->held_back.count;
 }
 
-/* ---- what the member has done ---- */
+/* ---- the member's progress ---- */
 
 void admission_proposed(struct admission *admission, const struct admission_ticket *ticket, uint64_t id)
 {
@@ -259,8 +265,8 @@ void admission_set_uncommitted(struct admission *admission, uint64_t bytes, uint
     admission->uncommitted_limit = limit;
 }
 
-/* Other writes may keep the database lagging for ever. So some are released although they would still need a commit,
- * and the others keep their places. */
+/* Other writes may keep the database lagging for ever. So each commit releases about one backlog's worth of
+ * held-back writes, even if needs_commit still holds for them. The rest keep their places. */
 void admission_committed(struct admission *admission)
 {
     struct admission_ticket *ticket, *next;
@@ -279,7 +285,7 @@ void admission_committed(struct admission *admission)
     }
 }
 
-/* It waits until half of the limit is free, so that writes are admitted in batches. */
+/* Retry only when the backlog has fallen to half of its limit, so that writes are admitted in batches. */
 int64_t admission_retry_after(const struct admission *admission)
 {
     const struct admission_ticket *first = first_of(&admission->waiting);

@@ -31,8 +31,8 @@ static void log_compaction(struct node *node, int64_t revision, uint64_t took)
              LOG_CODE(COMPACTS));
 }
 
-/* A node that is stopping compacts no further, because the next start resumes the compaction. Nor does a
- * degraded one, which would have to give up its data if a commit met the damage. */
+/* A node that is stopping compacts no further, because the next start resumes the compaction. Nor does a node
+ * that serves from a damaged database: it would have to give up its data if a commit met the damage. */
 static bool can_compact(const struct node *node)
 {
     return !node->stopped && !node_is(node, FITNESS_DATA_DEGRADED) &&

@@ -1,16 +1,19 @@
-/* Compares this member's data with the others'. Checksums show that a database is what this member wrote; only the
- * others can tell whether it wrote the right thing. It may have run as an etcd, been edited, or have a bug.
+/* Compares this member's data with those of the other members. Checksums show that a database is what this
+ * member wrote; only other members can tell whether it wrote the right thing. The member may have run as an
+ * etcd, been edited, or have a bug.
  *
- * Keys, leases and users each keep a digest up to date, so comparing reads nothing. Digests can be compared only at
- * the same index, and busy members are never at the same one. So each reports those at its last multiple of 1, 4, 16
- * and so on: however fast they go and however far apart they are, two members soon have one of these in common.
+ * Keys, leases and users each keep a digest up to date, so comparing reads nothing. Digests can be compared
+ * only at the same raft index, and busy members are never at the same index. So each member reports its
+ * digests at the last index that is a multiple of 1, of 4, of 16 and so on: however fast two members go and
+ * however far apart they are, they soon have one of these indexes in common.
  *
- * Each member judges only itself. It has diverged if a majority of the voters agree with each other, and not with it.
+ * Each member judges only itself. It has diverged if a majority of the voters agree with each other, and not
+ * with it.
  *
- * Two members may agree only because one has copied the other's database, here or under etcd, and they would outvote the
- * last good copy. So a member counts toward that majority only after its data were confirmed: by all voters, or by a
- * majority that counts. It stops counting when it installs a copy, or when etcd has written its database.
- */
+ * Two members may agree only because one has copied the other's database, here or under etcd, and they would
+ * outvote the last good copy. So a member counts toward that majority only after its data were confirmed: by
+ * all voters, or by a majority that counts. It stops counting when it installs a copy, or when etcd has
+ * written its database. */
 #include "node/comparison.h"
 
 #include "base/digest.h"
@@ -30,8 +33,8 @@ enum { NODE_RECENT_DIGESTS = 64 };
 struct node_comparison {
     bool marks[NODE_MARKS];
     struct node_digest reported[NODE_DIGESTS];      /* [n]: at the last index that is a multiple of 4^n */
-    struct node_digest recent[NODE_RECENT_DIGESTS]; /* each at its index modulo their number */
-    uint64_t outvoted_at; /* a majority agrees on other data at this index; 0: not so */
+    struct node_digest recent[NODE_RECENT_DIGESTS]; /* the latest digests, as a ring by raft index */
+    uint64_t outvoted_at; /* an index at which a majority agrees on other data; 0: none */
     bool is_due;
     bool is_disputed, has_warned;
     int64_t warn_at;
@@ -84,7 +87,9 @@ void node_record_digest(struct node *node)
     for (size_t n = 0; n < NODE_DIGESTS && digest.index % (UINT64_C(1) << 2 * n) == 0; n++)
         comparison->reported[n] = digest;
     comparison->is_due =
-        comparison->is_due || !node->published; /* if possible, before the first client is served */
+        /* Until the member is published, compare after each entry, to find a difference before clients are
+         * served. */
+        comparison->is_due || !node->published;
 }
 
 static bool has_differed(const struct node *node)
@@ -152,7 +157,9 @@ static bool majority_has(const struct node *node, struct node_digest digest)
     return is_majority(node, voters);
 }
 
-/* The newest common index says whether the two differ. The others may have only an older one in common with both. */
+/* Compares digests with one peer. The newest index that both have decides whether they differ. If so, also
+ * look for a majority at older indexes, because the other voters may have only an older index in common with
+ * both. */
 static void compare_with(struct node *node, struct node_peer *peer)
 {
     for (size_t n = 0, differences = 0; n < NODE_DIGESTS; n++) {
@@ -167,7 +174,8 @@ static void compare_with(struct node *node, struct node_peer *peer)
             node_hurry_reports(node);
             node->comparison->warn_at =
                 node->now + NODE_HURRY_ELECTIONS *
-                                node_election_timeout(node); /* by then, a majority has usually decided */
+                                /* Delay the warning until a majority has usually decided who is right. */
+                                node_election_timeout(node);
         }
         differences++;
         peer->data = NODE_DATA_DIFFERENT;
@@ -188,7 +196,8 @@ static struct tally take_tally(const struct node *node)
         if (!node_is_other_voter(node, peer->id)) continue;
         tally.equal += peer->data == NODE_DATA_EQUAL;
         tally.equal_and_counted += peer->data == NODE_DATA_EQUAL && counts(node, peer);
-        /* An operator ends a dispute by stopping the wrong member. */
+        /* Ignore peers that are disconnected or need a repair, so that an operator can end a dispute by
+         * stopping the wrong member. */
         bool insists = peer->active_since != 0 && !node_report_needs_repair(&peer->report);
         tally.different += peer->data == NODE_DATA_DIFFERENT && insists;
     }
@@ -245,8 +254,8 @@ enum fitness_state node_compare(struct node *node, char evidence[NODE_EVIDENCE_S
     }
     if (comparison->is_due) compare_with_all(node);
 
-    /* Until it has followed a leader, its log may turn out to be of another history, with the only copy
-     * of some writes (fence.c). */
+    /* Do not declare the data diverged before the member has followed a leader: its log may turn out to be of
+     * another history, with the only copy of some writes (fence.c). */
     if (comparison->outvoted_at == 0 || node->config.tolerates_divergence || !node->published ||
         node_is_rejoining(node))
         return comparison->is_disputed ? FITNESS_DATA_DISPUTED : FITNESS_DATA_SOUND;

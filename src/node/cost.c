@@ -16,8 +16,8 @@ enum { NODE_COST_KINDS = 1024 };
 struct node_costs {
     struct node_kind_cost {
         uint32_t events;
-        uint32_t bytes_per_key; /* of its answer; 0: unknown */
-    } kinds[NODE_COST_KINDS];   /* the last write of each kind, modulo their number */
+        uint32_t bytes_per_key; /* response bytes per returned key; 0: unknown */
+    } kinds[NODE_COST_KINDS]; /* from the last write of each kind, indexed by kind % NODE_COST_KINDS */
 };
 
 void node_costs_init(struct node *node)
@@ -25,9 +25,9 @@ void node_costs_init(struct node *node)
     node->costs = arena_zalloc(node->parts, sizeof(*node->costs));
 }
 
-/* In nanoseconds of a fast member. Only their rough proportions matter. */
+/* Costs, in the nanoseconds that a fast member needs. Only their rough proportions matter. */
 enum {
-    PER_REQUEST = 8000, /* mostly its call in HTTP/2 */
+    PER_REQUEST = 8000, /* mostly the handling of the HTTP/2 call */
     PER_LOGGED_BYTE = 2,
     PER_ANSWER_BYTE = 1,
     PER_CHANGE = 1000,
@@ -130,7 +130,7 @@ static uint64_t keys_of_lease(const struct node *node, int64_t id)
     return lessor_look_up(node->lessor, id, node->now, &lease) ? lease.key_count : 0;
 }
 
-/* The start of a key up to its second inner slash, such as /registry/leases/. */
+/* Hashes the start of a key up to its second inner slash, such as /registry/leases/. */
 static uint32_t hash_folder(struct bytes key)
 {
     size_t size = 0, end = MIN(key.size, KIND_BYTES);

@@ -7,16 +7,18 @@
 enum { NODE_COST_MAX = 1000 * 1000 * 1000 };
 
 struct node_demand node_demand_of(const struct node *node, const struct node_request *request);
-/* Its work in units of mvcc_row_work. */
+/* Converts a request's estimated work to rows, the unit of mvcc_row_work. */
 uint64_t node_demand_rows(struct node_demand demand);
-/* The same for a request whose demand is set, without the work of logging it. */
+/* The work in rows of a request whose node.demand is set, without the work of writing it to the log. */
 uint64_t node_rows_of(const struct node_request *request);
-/* The same for the compares of a transaction, which are not done in slices. */
+/* The work in rows of a transaction's compares, which are not done in slices. */
 uint64_t node_compare_rows(const struct node *node, const Etcdserverpb__TxnRequest *txn);
-/* The bytes that a write will return, and its whole cost. */
+/* Estimate the size of a write's response in bytes, and the write's whole cost, including its events and
+ * response. */
 uint64_t node_expected_answer(const struct node *node, struct node_demand demand);
 uint32_t node_write_cost(const struct node *node, struct node_demand demand);
-/* For each request that was applied. */
+/* Remembers the number of events and the response size of an applied request, to estimate later writes of its
+ * kind. */
 void node_measure_entry(struct node *node, const struct node_application *application);
 
 #endif

@@ -6,7 +6,8 @@
 
 struct node_expiry {
     int64_t next_at;        /* when to look for expired leases again */
-    uint64_t revoked_until; /* the last index of a full portion of revocations; 0: no more have expired */
+    /* the log index at which a full batch of revocations ends; 0: the last batch was not full */
+    uint64_t revoked_until;
 };
 
 void node_expiry_init(struct node *node)

@@ -29,8 +29,8 @@
 
 struct node_fence {
     struct error *reason;           /* why the member must stop; NULL: it takes part */
-    int64_t origin;                 /* as in node_recovery */
-    bool may_be_published;          /* as in node_recovery */
+    int64_t origin; /* the revision with which the cluster's data began (node_recovery) */
+    bool may_be_published; /* peers may list this member as started before its first entry (node_recovery) */
     struct raft_ids agreeing_peers; /* peers whose view does not contradict this member's data */
     struct raft_messages held;      /* messages that wait for their sender's view */
     struct raft_ids ignored;        /* members that were removed before this one started */
@@ -188,7 +188,7 @@ struct error *node_message(struct node *node, const struct raft_message *message
     return NULL;
 }
 
-/* ---- the peers' views of this member ---- */
+/* ---- what the peers know about this member ---- */
 
 bool node_needs_peer_view(const struct node *node, uint64_t id)
 {
@@ -224,7 +224,9 @@ static void handle_other_origin(struct node *node, const struct raft_message *me
 static void release(struct node *node, const struct raft_message *message, const struct node_peer_view *view)
 {
     if (view == NULL || node->fence->reason != NULL) return;
-    /* A lone voter has elected itself, so its log proves nothing against a peer with another origin. */
+    /* Test for a foreign cluster before handle_other_origin, which spares a member that has entries from a
+     * leader: a lone voter has elected itself, so its entries prove nothing against a peer with another
+     * origin. */
     if (!has_other_origin(node, view))
         error_free(node_message(node, message));
     else if (is_from_foreign_cluster(node, message))

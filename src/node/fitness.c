@@ -55,7 +55,8 @@ bool fitness_is(const struct fitness *fitness, enum fitness_state state)
 bool fitness_can_enter(const struct fitness *fitness, enum fitness_state state)
 {
     enum fitness_state from = fitness->of[table[state].aspect];
-    /* Only data that were given up are repaired, and they are used again only after the repair has ended. */
+    /* A repair may begin only if the data are damaged or diverged, and the data may be used again only after
+     * the repair has ended. */
     if (state == FITNESS_REPAIR_WAITING && fitness_cause(fitness) < NODE_DAMAGED) return false;
     bool uses_data = table[state].aspect == FITNESS_OF_DATA && (table[state].rights & MAY_APPLY) != 0;
     if (uses_data && !fitness_is(fitness, FITNESS_REPAIR_NONE)) return false;

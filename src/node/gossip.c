@@ -1,8 +1,8 @@
 /* What members tell each other about their data: whether they are fit, and their digests.
  *
- * A report is the context of a RAFT_NODE_REPORT, which only goes to members that have said that they take it. It
- * describes a state, so any report may be lost. They are rare, except while somebody is unfit or in doubt.
- */
+ * A report is the context of a RAFT_NODE_REPORT, which only goes to members that have said that they accept
+ * such messages. A report describes a state, so any report may be lost. Reports are rare, except while a
+ * member is unfit or its data are in doubt. */
 #include "node/gossip.h"
 
 #include "base/wire.h"
@@ -52,7 +52,8 @@ void node_report_encode(const struct node_report *report, struct buf *out)
     wire_uint_field_nonzero(out, CANNOT_DONATE, report->cannot_donate);
     wire_uint_field_nonzero(out, HOLDS_WRITES_BACK, report->holds_writes_back);
     wire_uint_field_nonzero(out, INDEX, report->index);
-    /* Only 0.6.0 reads these two. It would withdraw for a slow database if this one claimed to be faster. */
+    /* Only release 0.6.0 reads these two fields. Report the slowest possible database, because a 0.6.0 member
+     * would stop serving, on account of its own slow database, if this member claimed to be faster. */
     wire_uint_field_nonzero(out, IS_COPY, !report->has_agreed);
     wire_uint_field_nonzero(out, DATABASE_TICKS, UINT32_MAX);
     for (size_t i = 0; i < NODE_DIGESTS && report->digests[i].index != 0; i++) {
@@ -97,7 +98,7 @@ void node_peer_takes_reports(struct node *node, uint64_t id, bool takes_reports)
     peer->reports = takes_reports ? NODE_REPORTS_TAKEN : NODE_REPORTS_NOT_TAKEN;
     if (takes_reports) node_hurry_reports(node);
 
-    /* It may be another process, with other data. */
+    /* Forget the peer's last report: the peer may now be another process, with other data. */
     peer->report = (struct node_report){0};
     peer->reported_at = 0;
     peer->data = NODE_DATA_UNKNOWN;
@@ -151,7 +152,7 @@ void node_report_when_due(struct node *node)
 
 /* ---- receiving ---- */
 
-/* The stand-in may call this, so the report is only stored. */
+/* Only stores the report, because the stand-in thread may call this. */
 void node_hear_report(struct node *node, const struct raft_message *message)
 {
     struct node_peer *peer = node_find_peer(node, message->from);
@@ -182,7 +183,8 @@ static bool is_connected_voter(const struct node *node, const struct node_peer *
     return peer->active_since != 0 && node_is_other_voter(node, peer->id);
 }
 
-/* An entry that keeps this member busy may do the same to the others, so the stand-in wants proof that they are past it. */
+/* While the stand-in thread runs, this member is busy with one long entry, which may keep the peers just as
+ * busy. So a peer then counts only if it has reported an index past this member's. */
 bool node_peer_serves(struct node *node, const struct node_peer *peer)
 {
     if (!is_connected_voter(node, peer) || peer->report.fitness != NODE_FIT) return false;

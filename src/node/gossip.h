@@ -11,11 +11,12 @@ enum { NODE_HURRY_ELECTIONS = 2 }; /* election timeouts for which node_hurry_rep
 struct node_report {
     enum node_fitness fitness; /* NODE_HUNG also if node_is_held_up */
     bool cannot_donate;
-    bool holds_writes_back;            /* see node_holds_writes_back */
-    bool wants_database, has_database; /* for its repair: from the leader; received, and not yet installed */
+    bool holds_writes_back; /* set from node_holds_writes_back */
+    /* the member needs a repair from the leader; it has received, but not installed, a database */
+    bool wants_database, has_database;
     bool wants_answer;
-    bool has_agreed; /* see node_has_agreed */
-    uint64_t index;  /* of the last entry in its data */
+    bool has_agreed; /* other members have confirmed its data (node_has_agreed) */
+    uint64_t index; /* the index of the last entry applied to the member's data */
     struct node_digest digests[NODE_DIGESTS];
 };
 
@@ -32,14 +33,16 @@ bool node_report_decode(struct bytes encoded, struct node_report *report);
 void node_hurry_reports(struct node *node);
 void node_report_when_due(struct node *node);
 void node_hear_report(struct node *node, const struct raft_message *message);
-/* This member's report if it is at most so many election timeouts old; otherwise NULL. */
+/* Returns the last report of the peer `id` if it is at most `elections` election timeouts old; otherwise
+ * NULL. */
 const struct node_report *node_fresh_report(struct node *node, uint64_t id, int64_t elections);
 bool node_peer_is_unfit(struct node *node, uint64_t id);
-/* Whether this is another voter, and could serve this member's clients. */
+/* Whether `peer` is another voter, and could serve this member's clients. */
 bool node_peer_serves(struct node *node, const struct node_peer *peer);
 size_t node_serving_peers(struct node *node);
 bool node_majority_serves(struct node *node);
-/* Whether a voter is connected that has reported nothing wrong with its data, nor that they end before `index`. */
+/* Whether a connected voter could send its database for a repair: it has reported nothing wrong with its
+ * data, and its data are not known to end before `index`. */
 bool node_has_donor(const struct node *node, uint64_t index);
 
 #endif

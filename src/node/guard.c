@@ -1,4 +1,4 @@
-/* Asks the guard about requests, and keeps those that it lets wait. */
+/* Asks the guard about requests, and queues those that the guard delays. */
 #include "node/guard.h"
 
 #include "api/canonical.h"
@@ -8,7 +8,7 @@
 #include "node/page_fetch.h"
 #include "node/snapshot.h"
 
-/* The waiting requests are in no order, so they are searched at most this often. */
+/* The delayed requests are not sorted by time, so their queue is searched at most this often. */
 #define SEARCH_INTERVAL (5 * MILLISECOND)
 
 bool node_guard_passes(struct node *node, struct node_request *request)
@@ -49,7 +49,8 @@ void node_guard_release(struct node *node)
             continue;
         }
         node_queue_remove(request);
-        request->accounted_until = node->now; /* a wait that the operator has ordered is no symptom */
+        /* Leave this wait out of the accounting: the operator has ordered it, so it is no sign of trouble. */
+        request->accounted_until = node->now;
         node_dispatch(node, request);
     }
     node->guarded_until = max_int64(node->guarded_until, node->now + SEARCH_INTERVAL);
@@ -61,7 +62,7 @@ int64_t node_key_size(struct node *node, struct bytes key, int64_t revision)
     struct mvcc_key_value parsed;
     struct bytes row;
     if (node_backend_is_away(node) || !mvcc_find(node->store, key, revision, &entry)) return 0;
-    /* The backend remembers damage, and the next run attends to it. */
+    /* Ignore a failed read: the backend remembers damage, and the node's next run handles it. */
     if (!call_succeeds(mvcc_read(node->store, &entry, &row)) || !mvcc_key_value_parse(row, &parsed)) return 0;
     return (int64_t)(key.size + parsed.value.size);
 }

@@ -17,13 +17,14 @@
 
 enum {
     CAMPAIGN_ELECTIONS = 4
-}; /* election timeouts until a member without MAY_LEAD campaigns; others do within two */
+}; /* election timeouts until a member without MAY_LEAD campaigns; other members need at most two */
 
 struct node_healing {
     int64_t fault_since;
-    uint64_t fault_index; /* of the data at that time. A peer that never gets so far is no donor */
+    /* the data's index when the damage was found; a peer that never gets so far is no donor */
+    uint64_t fault_index;
     int64_t donor_seen_at;
-    int64_t warn_at; /* of being degraded; 0: it has not been with this file */
+    int64_t warn_at; /* when to warn again that the data are degraded; 0: this file has not been degraded */
     bool campaigns_late;
 };
 
@@ -31,7 +32,7 @@ void node_healing_init(struct node *node)
 {
     node->healing = arena_zalloc(node->parts, sizeof(*node->healing));
     fitness_init(&node->fitness);
-    /* It may be a placeholder. The first run begins the repair. */
+    /* The backend may be a placeholder for a damaged database. The node's first run begins the repair. */
     if (backend_damage(node->backend) != NULL && !node->config.is_offline)
         fitness_enter(&node->fitness, FITNESS_DATA_BROKEN);
 }
@@ -50,8 +51,9 @@ void node_log_fit(const struct node *node, int64_t unfit_since)
              LOG_DURATION("took", node->now - unfit_since), LOG_CODE(FIT));
 }
 
-/* Without that majority, the cluster would be down if this member were dead. So its ports stay open: operators can ask
- * it what is wrong, and no probe gets it restarted. */
+/* Withdraw only if a majority of the voters serves clients. Otherwise the cluster would be down if this
+ * member were dead, so its ports stay open: operators can ask it what is wrong, and no probe gets it
+ * restarted. */
 bool node_withdraws(struct node *node)
 {
     bool has_nothing_to_offer = !node_may(node, node->config.withdraws_when_hung ? MAY_SERVE : MAY_APPLY);
@@ -80,7 +82,8 @@ static void use_data_again(struct node *node, enum fitness_state state)
     assert(node_needs_repair(node));
     fitness_enter(&node->fitness, state);
     node->more = true;
-    /* If nobody has taken over, no lease could be renewed meanwhile. */
+    /* If this member has stayed the leader, nobody could renew a lease while it was unfit, so extend the
+     * leases. */
     if (node->soft.role == RAFT_LEADER && node->applied_term == node->term)
         lessor_promote(node->lessor, node_election_timeout(node), node->now);
     node_log_fit(node, node->healing->fault_since);
@@ -117,7 +120,8 @@ static void go_on_degraded(struct node *node, const char *damage)
             "what you need, stop it, and run \"etcdutl doctor\" on its data directory and your backups"));
 }
 
-/* The peer that seemed sound may have met damage at the same moment, or need a snapshot from this member. */
+/* Cancels the repair and goes on degraded if no peer has offered a database for an election timeout. The peer
+ * that seemed sound may have met damage at the same moment, or need a snapshot from this member. */
 static void keep_waiting_for_donor(struct node *node)
 {
     struct node_healing *healing = node->healing;
@@ -135,7 +139,8 @@ struct error *node_survive_damage(const struct node *node, struct error *error)
     return is_damage ? error_ignore(ERROR_CORRUPT, error) : error;
 }
 
-/* For data that are in use and consistent. */
+/* Updates the data's state from `damage`, the backend's description of its damage, or NULL. Only for data
+ * that are in use and not half changed. */
 static void follow_damage(struct node *node, const char *damage)
 {
     struct node_healing *healing = node->healing;
@@ -148,7 +153,8 @@ static void follow_damage(struct node *node, const char *damage)
     }
 
     if (!is_degraded) healing->fault_index = node_data_index(node);
-    if (node_has_donor(node, is_degraded ? healing->fault_index : 0)) /* at first, the reports are old */
+    /* When damage is first found, accept a donor at any index, because the peers' last reports are old. */
+    if (node_has_donor(node, is_degraded ? healing->fault_index : 0))
         give_up_data(node, FITNESS_DATA_DAMAGED, damage);
     else
         go_on_degraded(node, damage);

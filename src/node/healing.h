@@ -14,21 +14,23 @@
 
 #include "node/node_internal.h"
 
-/* The data cannot be used again. Begins the repair, unless it is under way. */
+/* Gives up the data for good, and begins the repair unless it is under way. */
 void node_data_broken(struct node *node, const char *evidence);
 void node_data_repaired(struct node *node);
 /* Acts on damage that anybody has found in the backend. If that has caused `error`, which may be NULL, the data may be
  * half changed, and are broken. Any other error is returned. */
 struct error *node_notice_damage(struct node *node, struct error *error) __attribute__((warn_unused_result));
-/* For work that can stop at any read without harm: drops an error that damage has caused. */
+/* For work that can stop at any read without harm: drops `error` if database damage has caused it, and
+ * returns any other error. */
 struct error *node_survive_damage(const struct node *node, struct error *error)
     __attribute__((warn_unused_result));
-/* For the end of each run that was not long. */
+/* Compares data, advances a repair and sends reports. Call it at the end of each run of the node that was not
+ * long. */
 struct error *node_healing_run(struct node *node) __attribute__((warn_unused_result));
 
-/* The stand-in may call the rest. */
+/* The stand-in thread may also call the functions below. */
 
-/* For node_ready.withdraws. */
+/* Whether the member should close its client ports; reported in node_ready.withdraws. */
 bool node_withdraws(struct node *node);
 void node_log_unfit(const struct node *node, const char *evidence);
 void node_log_fit(const struct node *node, int64_t unfit_since);

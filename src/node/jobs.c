@@ -34,7 +34,8 @@ struct job_kind {
     void (*cancel)(void *job, struct blob_list *pieces);
     void (*observe)(struct node *node, struct node_request *request, size_t response_size,
                     enum api_error status);
-    bool is_passing; /* it reads much of the database once, which should not stay in the page cache */
+    /* the job reads much of the database once, so its pages should not stay in the page cache */
+    bool is_passing;
 };
 
 /* ---- ranges ---- */
@@ -42,7 +43,8 @@ struct job_kind {
 static struct error *begin_range(struct node *node, struct node_request *request, enum api_error *status)
 {
     struct kv_header header = node_kv_header(node);
-    metric_add(&node->metrics.ranges, request->memory.size == 0); /* not if it starts over */
+    /* A range that starts over already holds memory, and is not counted again. */
+    metric_add(&node->metrics.ranges, request->memory.size == 0);
     request->node.job = kv_range_begin(&node->kv, request->message, &header, status);
     if (*status == API_OK && request->part == NODE_LATER_PART) kv_range_set_count(request->node.job, 0);
     if (*status == API_OK && request->runs_copies) kv_range_copy_later(request->node.job, &request->copies);
@@ -217,7 +219,7 @@ static void cancel_hash(void *job, struct blob_list *pieces)
     backend_hash_finish(job);
 }
 
-/* ---- the sizes of prefixes ---- */
+/* ---- Usage: the sizes of prefixes ---- */
 
 static struct error *begin_usage(struct node *node, struct node_request *request, enum api_error *status)
 {
@@ -301,7 +303,8 @@ static void put_job(struct node *node, struct node_request *request, bool first)
     TAILQ_INSERT_HEAD(&node->queues[QUEUE_JOBS], request, node.link);
 }
 
-/* It goes first, before its pages are evicted again. Others have had their turns meanwhile. */
+/* The job goes to the front of the queue, so that it runs before its pages are evicted again. The other jobs
+ * have had their turns meanwhile. */
 void node_job_resume(struct node *node, struct node_request *request)
 {
     put_job(node, request, true);
@@ -327,8 +330,9 @@ static struct kv_progress progress_of(const struct node_request *request)
     return kind->progress != NULL ? kind->progress(request->node.job) : (struct kv_progress){0};
 }
 
-/* The memory to reserve for a job, if its other keys are like those so far. Any long job takes a part of the budget, so
- * that one client has only a few dozen of them in the queue. */
+/* Estimates the memory to reserve for a job, assuming that its remaining keys are as large as those read so
+ * far. A long job reserves at least 1/LONG_JOBS of the budget, so that one client has only a few dozen long
+ * jobs in the queue. */
 static uint64_t expected_bytes(struct node *node, struct node_request *request, struct kv_progress progress)
 {
     enum { LONG_SLICES = 8, LONG_JOBS = 64 };
@@ -342,7 +346,8 @@ static uint64_t expected_bytes(struct node *node, struct node_request *request, 
     bool is_long =
         MAX(node_demand_rows(demand), progress.work) > LONG_SLICES * node->config.limits.range_slice;
     const struct budget_account *account = request->identity.origin.responses;
-    if (account->small != NULL) account = account->small; /* so that it does not wait for long lists */
+    /* Take the minimum from the budget for small responses, so that the job does not wait for long lists. */
+    if (account->small != NULL) account = account->small;
     return is_long ? MAX(bytes, account->budget->limit / LONG_JOBS) : bytes;
 }
 
@@ -360,7 +365,8 @@ static struct error *work_on(struct node *node, struct node_request *request)
     else
         node_cached_begin(node);
     TRY(node_cached_end(node, kind->step(request->node.job, slice, &done), &request->node.missed));
-    /* An I/O thread would fill the pieces only after the wait, when their rows may have been evicted. */
+    /* If the job is going to wait for pages, copy its rows into the response now. An I/O thread would copy
+     * them only after the wait, when they may have been evicted from the page cache. */
     if (request->node.missed.extent.count > 0) TRY(backend_copies_run(&request->copies));
 
     struct kv_progress progress = progress_of(request);
@@ -421,7 +427,7 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
     request->node.revision = mvcc_revision(node->store);
     if (is_single_key(request)) return serve_single_key(node, request);
 
-    request->node.missed.extent.count = 0; /* it may start over */
+    request->node.missed.extent.count = 0; /* the request may be starting over, so forget earlier misses */
     TRY(kinds[request->operation].begin(node, request, &status));
     if (node_waits_for_fetch(node, request)) return NULL;
     if (status != API_OK)

@@ -9,7 +9,7 @@ struct error *node_job_begin(struct node *node, struct node_request *request)
     __attribute__((warn_unused_result));
 /* Frees the job of a request that is not in the queue of jobs. */
 void node_job_abandon(struct node *node, struct node_request *request);
-/* Continues a job after a fetch. */
+/* Queues a job again after the pages that it missed have been fetched from disk. */
 void node_job_resume(struct node *node, struct node_request *request);
 /* Gives the jobs their share of this run. */
 struct error *node_jobs_run(struct node *node) __attribute__((warn_unused_result));

@@ -7,7 +7,8 @@
 void node_compact_log(struct node *node);
 /* Keeps the log for a while, because a member has received a snapshot and will ask for the next entries. */
 void node_keep_log(struct node *node);
-/* Whether so many entries wait to be committed or applied that no client may add more. */
+/* Whether the entries that wait to be committed or applied have reached the limit, so that no client may add
+ * more. */
 bool node_log_is_full(const struct node *node);
 /* Whether the message must be dropped, because it brings more entries than this member can hold. */
 bool node_log_refuses(const struct node *node, const struct raft_message *message);

@@ -73,8 +73,9 @@ static void submit_txn(struct node *node, struct node_request *request)
         node_admit_write(node, request);
 }
 
-/* For an administrator's write whose permission is not checked when it is applied. A member that was cut off would
- * otherwise pass it on by users that are out of date, before it has caught up. */
+/* Submits an administrator's write only after a ReadIndex round, because its permission is not checked when
+ * it is applied. Otherwise a member that was cut off could accept the write by an outdated list of users,
+ * before it has caught up. */
 static void submit_after_round(struct node *node, struct node_request *request)
 {
     if (request->identity.origin.connection == NULL || request->internal || node->config.is_offline) {

@@ -6,8 +6,8 @@
  *
  * A read can stop at any row. An entry and a slice of watchers cannot, so they get a dry run first (prefetch.c).
  *
- * Several fetches run at a time, so that a slow one holds up only those who need its pages. Each scan of the node has
- * its own. Requests share the others, and get one each as long as there are enough.
+ * Several fetches run at a time, so that a slow fetch holds up only the work that needs its pages. Each enum node_scan
+ * has a fetch of its own. Requests share the remaining fetches, and get one each as long as there are enough.
  */
 #include "node/page_fetch.h"
 
@@ -20,29 +20,30 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* The fetches, by their number. */
+/* Indexes of the fetch slots: first those that requests share, then PASSING_FETCH, then one for each enum
+ * node_scan. */
 enum {
     SHARED_FETCHES = NODE_FETCHES - NODE_SCANS - 1,
-    PASSING_FETCH = SHARED_FETCHES, /* for all requests that pass over the whole database */
+    PASSING_FETCH = SHARED_FETCHES, /* shared by all requests that scan the whole database, such as hashes */
     FIRST_SCAN_FETCH,
 };
 
 enum {
-    REQUESTS_PER_FETCH = 32, /* of those that have found no idle one */
+    REQUESTS_PER_FETCH = 32, /* how many requests that found no idle fetch are combined into the next one */
     SCAN_PAGES_AHEAD = 32,
 };
 
 #define COLD_TIME (60 * SECOND)
 
 struct slot {
-    struct node_fetch fetch; /* belongs to the caller while it runs */
+    struct node_fetch fetch; /* belongs to the node's caller while the fetch runs */
     bool is_running;
-    uint64_t first_block, extent_count; /* what it was begun with */
-    uint64_t ticks;                     /* since it began or ended */
-    uint64_t awaited_ticks;             /* since a client began to wait for it; 0: none has */
+    uint64_t first_block, extent_count; /* identify the extents that the fetch began with */
+    uint64_t ticks; /* ticks since the fetch began or ended */
+    uint64_t awaited_ticks; /* ticks since a client began to wait for the fetch; 0: none has */
 };
 
-/* Which pages are in the page cache, and who waits for the others. */
+/* Which pages are in the page cache, and which work waits for missing pages. */
 struct node_cache {
     struct bolt_residency residency;
     int64_t residency_since;
@@ -71,7 +72,7 @@ void node_cache_deinit(struct node *node)
 
 /* ---- choosing a fetch ---- */
 
-/* Hands out the fetch with the extents that it has. */
+/* Marks the slot as running, and queues its fetch for the node's caller. The extents must be set. */
 static void begin(struct node *node, struct slot *slot)
 {
     const struct bolt_extents *extents = &slot->fetch.pages.extents;
@@ -82,8 +83,8 @@ static void begin(struct node *node, struct slot *slot)
     node_outbox_put(&node->cache->begun, &slot->fetch.mail);
 }
 
-/* Returns NULL unless more than `spared` of the shared fetches are idle. It prefers low numbers, so that a caller who has
- * a thread for each needs few. */
+/* Returns an idle shared slot, or NULL unless more than `spared` of them are idle. Prefers low numbers, so
+ * that a caller with one thread per slot needs few threads. */
 static struct slot *idle_slot(struct node_cache *cache, size_t spared)
 {
     struct slot *first = NULL;
@@ -93,7 +94,8 @@ static struct slot *idle_slot(struct node_cache *cache, size_t spared)
     return count > spared ? first : NULL;
 }
 
-/* If many requests need the same slow page, they must not use up all fetches. */
+/* Returns a running fetch for the same pages that were just missed, or NULL. Many requests that need the same
+ * slow page must not use up all fetches. */
 static struct slot *slot_with_same_pages(struct node_cache *cache)
 {
     const struct bolt_extents *missed = &cache->residency.missed;
@@ -114,7 +116,8 @@ static struct slot *choose_slot(struct node_cache *cache, const struct node_miss
     return slot != NULL ? slot : idle_slot(cache, missed == NULL ? SHARED_FETCHES / 2 : 0);
 }
 
-/* If the chosen fetch is running already, it may bring other pages. Then the work misses again, and gets the next. */
+/* Starts a fetch for the pages that were just missed, and notes it in *missed. If the chosen fetch is running
+ * already, it may bring other pages; the work then misses again, and gets the next fetch. */
 static void fetch_misses(struct node *node, struct node_miss *missed)
 {
     struct bolt_extents *extents = &node->cache->residency.missed;
@@ -133,7 +136,7 @@ static void fetch_misses(struct node *node, struct node_miss *missed)
     begin(node, slot);
 }
 
-/* ---- reading ---- */
+/* ---- reading without waiting for the disk ---- */
 
 void node_forget_residency(struct node *node)
 {
@@ -141,8 +144,9 @@ void node_forget_residency(struct node *node)
     bolt_residency_expire(&node->cache->residency);
 }
 
-/* The kernel may evict a page at any time, and whoever relies on an older answer then waits for the disk. So answers
- * are kept only long enough for the questions to take about a hundredth of the node's time. */
+/* Forgets which pages are cached, once that knowledge is too old. The kernel may evict a page at any time,
+ * and a read that relies on an old answer then waits for the disk. So answers are kept only long enough that
+ * asking the kernel takes about a hundredth of the node's time. */
 static void expire_residency(struct node *node)
 {
     enum { QUESTIONS_PER_PERIOD = 2, PERIODS_MAX = 1000 };
@@ -215,7 +219,7 @@ bool node_cache_is_cold(const struct node *node)
     return node->now < node->cache->cold_until;
 }
 
-/* ---- waiting ---- */
+/* ---- waiting for missed pages ---- */
 
 bool node_waits_for_fetch(struct node *node, struct node_request *request)
 {
@@ -249,7 +253,8 @@ static void resume(struct node *node, struct node_request *request)
         node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
 }
 
-/* They are taken out first, because one that misses again may get the same fetch. */
+/* Resumes the requests that wait for `fetch`. They are first moved to a local queue, because a request that
+ * misses again may get the same fetch. */
 static void resume_requests(struct node *node, const struct node_fetch *fetch)
 {
     struct node_request_queue due = TAILQ_HEAD_INITIALIZER(due);
@@ -266,7 +271,7 @@ static void resume_requests(struct node *node, const struct node_fetch *fetch)
     }
 }
 
-/* ---- the fetches ---- */
+/* ---- handing out and timing fetches ---- */
 
 static void fetch_for_queued_requests(struct node *node, struct slot *slot)
 {
@@ -288,7 +293,8 @@ struct mail *node_take_fetches(struct node *node)
     while (!TAILQ_EMPTY(&node->queues[QUEUE_PAGES_MISSED]) && (slot = idle_slot(node->cache, 0)) != NULL)
         fetch_for_queued_requests(node, slot);
 
-    /* A caller that is stopping takes no more work, and nobody is left who would wait for it. */
+    /* Drop the fetches if the node has stopped: its caller takes no more work, and no request is left to wait
+     * for them. */
     struct mail *fetches = node_outbox_take(&node->cache->begun);
     return node->stopped ? NULL : fetches;
 }
@@ -312,7 +318,8 @@ void node_fetched(struct node *node, struct node_fetch *fetch)
     resume_requests(node, fetch);
 }
 
-/* A wait goes on counting after its client has given up, because the next call would fare no better. */
+/* Starts counting how long clients wait for a running fetch. The count goes on after the client has given up,
+ * because the next call would fare no better. */
 static void await(struct node_fetch *fetch)
 {
     struct slot *slot = CONTAINER(fetch, struct slot, fetch);
@@ -335,7 +342,8 @@ struct node_fetch_times node_time_fetches(struct node *node)
         if (!request->internal) await(request->node.missed.fetch);
     await(&cache->slots[FIRST_SCAN_FETCH + NODE_SCAN_WATCHERS].fetch);
 
-    /* The passes seem to have ended. A fetch without extents removes their last pages from the cache. */
+    /* If PASSING_FETCH has been idle for an election timeout, the scans of the whole database have probably
+     * ended. Run it without extents, which removes the last pages that they loaded from the page cache. */
     struct slot *passing = &cache->slots[PASSING_FETCH];
     if (!passing->is_running && passing->fetch.pages.borrowed.count > 0 &&
         passing->ticks >= node->config.election_ticks)

@@ -4,20 +4,21 @@
 
 #include "node/node_internal.h"
 
-/* Work of the node itself that reads rows. */
+/* The node's own work that reads rows, as opposed to clients' requests. */
 enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCAN_ENTRY, NODE_SCANS };
 
-/* Work that needs all its pages at once gets so many fetches. If the page cache still cannot hold them, the node's own
- * thread waits for the disk after all. */
+/* Work that needs all its pages at once gets at most this many fetches. If the page cache still cannot hold
+ * the pages, the node's own thread waits for the disk after all. */
 enum { NODE_FETCHES_IN_A_ROW = 32 };
 
 void node_cache_deinit(struct node *node);
 
-/* ---- reading ---- */
+/* ---- reading without waiting for the disk ---- */
 
-/* Between these two calls, reads of the backend fail instead of waiting for the disk. node_cached_end takes
- * their result. If it is that failure, it sets *missed and returns NULL; otherwise missed->extent.count becomes 0. With
- * `missed` NULL nobody waits, and the pages are fetched only if there is room for another fetch. */
+/* Between these two calls, reads of the backend fail instead of waiting for the disk. Pass their result to
+ * node_cached_end as `error`. If a read has missed a page, node_cached_end sets *missed and returns NULL;
+ * otherwise missed->extent.count becomes 0. If `missed` is NULL, nobody waits for the pages, and they are
+ * fetched only if there is room for another fetch. */
 void node_cached_begin(struct node *node);
 struct error *node_cached_end(struct node *node, struct error *error, struct node_miss *missed)
     __attribute__((warn_unused_result));
@@ -25,34 +26,34 @@ struct error *node_cached_end(struct node *node, struct error *error, struct nod
 void node_cached_scan_begin(struct node *node);
 /* Replaces node_cached_end after a dry run, which goes on after a miss. Returns whether it has missed anything. */
 bool node_dry_run_end(struct node *node, struct node_miss *missed);
-/* Between these two calls, reads of the backend wait for the disk: the work cannot be taken back. `had_dry_run`: all
- * its pages were just found in the cache. */
+/* Between these two calls, reads of the backend wait for the disk. For work that cannot be undone and tried
+ * again. `had_dry_run` means that a dry run has just found all of the work's pages in the cache. */
 void node_waiting_begin(struct node *node);
 void node_waiting_end(struct node *node, bool had_dry_run);
-/* Whether anything was missed in the last minute. */
+/* Whether any read has missed the page cache in the last minute. */
 bool node_cache_is_cold(const struct node *node);
 void node_forget_residency(struct node *node);
 
-/* ---- waiting ---- */
+/* ---- waiting for missed pages ---- */
 
 /* If the request has missed a page, this lets it wait and returns true. Afterwards its job continues, or it is
  * served or admitted again. */
 bool node_waits_for_fetch(struct node *node, struct node_request *request);
-/* For node_cached_end. */
+/* Returns the scan's record of missed pages, to pass to node_cached_end. */
 struct node_miss *node_scan_missed(struct node *node, enum node_scan scan);
 bool node_scan_waits(const struct node *node, enum node_scan scan);
 
-/* ---- the fetches ---- */
+/* ---- handing out and timing fetches ---- */
 
-/* For node_ready.fetches. */
+/* Removes and returns the fetches that the node's caller must start; for node_ready.fetches. */
 struct mail *node_take_fetches(struct node *node);
 
-/* In ticks; 0: there is no such fetch. */
+/* The longest current waits for fetches, in ticks; 0: there is no such fetch. */
 struct node_fetch_times {
-    uint64_t longest; /* for which a fetch has been running */
-    uint64_t awaited; /* for which a client has been waiting for one */
+    uint64_t longest; /* how long the oldest running fetch has taken so far */
+    uint64_t awaited; /* the longest time that a client has been waiting for a fetch */
 };
-/* Call it for each tick of raft. */
+/* Advances the fetches' timers, and returns the longest waits. Call it for each tick of raft. */
 struct node_fetch_times node_time_fetches(struct node *node);
 
 #endif

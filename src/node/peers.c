@@ -169,8 +169,9 @@ static int64_t election_timeout_of(const struct node *node, const struct node_pe
     return shortest == INT64_MAX ? DEFAULT_ELECTION_TIMEOUT : shortest;
 }
 
-/* How long this member waits so that voter `id` can campaign first. Without the fast election, a member campaigns
- * within two of its timeouts. So one that has not won after three probably cannot, because its log is behind. */
+/* How long this member waits so that voter `id`, whose election timeout is shorter, can campaign first.
+ * Without the fast election, a voter campaigns within two of its timeouts. So the wait is at most three: a
+ * voter that has not won by then probably cannot, because its log is behind. */
 static int64_t head_start_of(struct node *node, uint64_t id)
 {
     if (node_connected_for(node, id) < 0) return 0;

@@ -1,34 +1,40 @@
-/* peers: the connections to other members, and their releases; a leader that is gone. Private to src/node. */
+/* peers: what is known about the other members' connections and releases, and the fast election after a
+ * leader's process has exited. Private to src/node. */
 #ifndef NODE_PEERS_H
 #define NODE_PEERS_H
 
 #include "node/gossip.h"
 
-/* Room for all members, and for as many that are not known as members yet. */
+/* Room for all members, and for as many peers again that are not known as members yet. */
 enum { NODE_PEERS_MAX = 2 * CLUSTER_MEMBERS_MAX };
 
 /* What is known about another member's process. */
 struct node_peer {
     uint64_t id;
-    struct version version;       /* zero: unknown */
-    struct version last_version;  /* the last one that was known */
-    struct version version_limit; /* see node_peer_version_limit; zero: it has none */
-    bool sorts_like_etcd;         /* a cetcd that knows AUTH_ORDER_ETCD */
+    struct version version; /* the peer's release; zero: unknown */
+    struct version last_version; /* the last value of `version` that was not zero */
+    /* the highest cluster version that it would set as leader; zero: it reports none */
+    struct version version_limit;
+    bool sorts_like_etcd; /* the peer is a cetcd that can sort permissions by AUTH_ORDER_ETCD */
     int64_t active_since;         /* time since which a connection is up; 0: none */
-    bool has_no_overrides;        /* it has said so since it connected */
+    /* the peer has said, since it connected, that it has no quota override to pass on */
+    bool has_no_overrides;
     bool is_lost;                 /* there was a connection, and now there is none */
-    int64_t heartbeat_at;         /* when the last heartbeat was sent to it */
-    int64_t election_timeout;     /* 0: unknown */
-    int64_t counts_until; /* it counts as active, although a quorum check has made raft forget its answers */
+    int64_t heartbeat_at; /* when the last heartbeat was sent to the peer */
+    int64_t election_timeout; /* the timeout that the peer has reported; 0: unknown */
+    /* until then the peer counts as active, even if a quorum check has cleared raft's recent_active */
+    int64_t counts_until;
     enum { NODE_REPORTS_UNKNOWN, NODE_REPORTS_TAKEN, NODE_REPORTS_NOT_TAKEN } reports;
-    struct node_report report;                                             /* its latest */
-    int64_t reported_at;                                                   /* 0: never */
-    enum { NODE_DATA_UNKNOWN, NODE_DATA_EQUAL, NODE_DATA_DIFFERENT } data; /* compared with this member's */
+    struct node_report report; /* the peer's latest report */
+    int64_t reported_at; /* when `report` arrived; 0: never */
+    /* how the peer's data compare with this member's */
+    enum { NODE_DATA_UNKNOWN, NODE_DATA_EQUAL, NODE_DATA_DIFFERENT } data;
 };
 
 /* Campaigns if the leader has gone and it is this member's turn. */
 void node_campaign_when_due(struct node *node);
-/* Call this before raft's tick, which may be a quorum check. */
+/* Notes which peers raft counts as active. Call this before raft's tick, because a quorum check in that tick
+ * clears raft's flags. */
 void node_remember_active_peers(struct node *node);
 /* NULL: nothing was reported about this id. */
 struct node_peer *node_find_peer(struct node *node, uint64_t id);

@@ -24,14 +24,16 @@
 #include "node/snapshot.h"
 
 enum {
-    EARLY_ROWS_MAX = 4096, /* the early dry runs may run on an I/O thread, so they leave out larger writes */
-    AHEAD_ENTRIES_MAX = 256, /* for one run */
+    /* The dry runs before proposing and while saving may run on an I/O thread, so they skip writes with more
+     * rows than this. */
+    EARLY_ROWS_MAX = 4096,
+    AHEAD_ENTRIES_MAX = 256, /* the most entries that node_prefetch_ahead looks at in one run */
 };
 
 struct node_prefetch {
-    uint64_t entry;    /* the one for which `fetches` counts */
-    unsigned fetches;  /* so far */
-    uint64_t ahead_to; /* node_prefetch_ahead has seen the entries up to this one */
+    uint64_t entry; /* the index of the entry that is next to be applied */
+    unsigned fetches; /* fetches made for that entry so far */
+    uint64_t ahead_to; /* node_prefetch_ahead has seen the entries up to this index */
 };
 
 void node_prefetch_init(struct node *node)
@@ -63,7 +65,7 @@ bool node_entry_reads_rows(uint32_t field)
     return kind_of(field) != NULL;
 }
 
-/* ---- one write ---- */
+/* ---- the dry run of one write ---- */
 
 static bool guard_reads_previous(const struct node *node, struct bytes key)
 {
@@ -107,7 +109,7 @@ static bool can_read(const struct node *node)
     return !node_is_installing(node) && !node_needs_repair(node);
 }
 
-/* ---- before it is proposed ---- */
+/* ---- before a write is proposed ---- */
 
 /* Under full load with a warm cache, the dry run costs every write more than a rare miss would. */
 static bool is_worth_a_dry_run(const struct node *node)
@@ -129,7 +131,7 @@ bool node_write_waits_for_pages(struct node *node, struct node_request *request)
     return node_dry_run_end(node, &request->node.missed) && node_waits_for_fetch(node, request);
 }
 
-/* ---- before it is applied ---- */
+/* ---- before an entry is applied ---- */
 
 enum node_entry_pages node_prefetch_entry(struct node *node, const struct node_application *application)
 {
@@ -148,9 +150,10 @@ enum node_entry_pages node_prefetch_entry(struct node *node, const struct node_a
     return NODE_PAGES_LATER;
 }
 
-/* ---- ahead ---- */
+/* ---- while entries are being saved or wait to be applied ---- */
 
-/* Entries before it may still change what it reads. But the rows that they write are in memory. */
+/* Makes a dry run of an entry that is not next to be applied. Earlier entries may still change which rows it
+ * reads, but that causes no miss: the rows that they write are in memory. */
 static void prefetch_early(struct node *node, const struct raft_entry *entry)
 {
     struct node_entry_view view;

@@ -4,7 +4,8 @@
 
 #include "node/node_internal.h"
 
-/* For a client's write whose demand is known, before it is proposed. Returns true if it now waits for pages. */
+/* Makes a dry run of a client's write before it is proposed; its node.demand must be set. Returns true if the
+ * write now waits for pages. */
 bool node_write_waits_for_pages(struct node *node, struct node_request *request);
 
 /* Whether an entry of this kind may read rows. */
@@ -15,10 +16,12 @@ enum node_entry_pages {
     NODE_PAGES_LATER,    /* the entry must not be applied in this run, nor while NODE_SCAN_ENTRY waits */
     NODE_PAGES_TOO_MANY, /* the page cache cannot hold them; applying it will wait for the disk */
 };
-/* For the next entry to apply, if it may read rows and is not refused. */
+/* Makes a dry run of the next entry to apply, and starts a fetch for the pages that it misses. Call it only
+ * if the entry may read rows and is not refused. */
 enum node_entry_pages node_prefetch_entry(struct node *node, const struct node_application *application);
 
-/* For each run: begins to fetch for the entries that are being saved, or wait for their turn to be applied. */
+/* Starts fetching pages for the entries that are being saved to the log or wait to be applied. Call it in
+ * each run of the node. */
 void node_prefetch_ahead(struct node *node);
 
 #endif

@@ -5,7 +5,8 @@
 #include "node/node_internal.h"
 
 void node_propose(struct node *node, struct node_request *request);
-/* Whether so much waits to be applied, or for a leader, that node_propose refuses this request. */
+/* Whether node_propose would refuse this request because too many entries wait to be applied, or for a
+ * leader. */
 bool node_refuses_proposals(const struct node *node, const struct node_request *request);
 /* Whether a client's write is well formed, within the limits and permitted, as far as this member knows now. */
 bool node_expects_to_accept(struct node *node, const struct node_request *request);
@@ -30,18 +31,20 @@ bool node_cannot_propose(const struct node *node);
 /* Passes the collected proposals to raft. */
 void node_flush_proposals(struct node *node);
 void node_expire_proposals(struct node *node);
-/* The first entry of a later term was applied, so proposals that were bound to earlier ones are lost. Proposes them
- * again. */
+/* Call it when the first entry of a later term was applied: proposals that were bound to earlier terms are
+ * then known to be lost, and this proposes them again. */
 void node_repeat_proposals(struct node *node);
-/* The same for those of earlier epochs, once the log is applied up to the beginning of the present one. */
+/* Like node_repeat_proposals, for proposals of earlier epochs within this term (raft/shortcuts.c). Acts only
+ * once the log is applied up to the beginning of the present epoch. */
 void node_repeat_late_proposals(struct node *node);
 /* Fails all writes that wait, and never uses their ids or the following ones again. */
 void node_abandon_proposals(struct node *node);
-/* Entries were skipped, so any proposal may have been applied. */
+/* Call it when entries were skipped. Any waiting proposal may then have been applied, so none of them will be
+ * proposed again. */
 void node_doubt_proposals(struct node *node);
 void node_proposals_deinit(struct node *node);
 size_t node_waiter_count(const struct node *node);
-/* Those that raft does not have yet. */
+/* The number of proposals that have not been passed to raft yet. */
 size_t node_proposal_count(const struct node *node);
 
 #endif

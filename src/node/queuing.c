@@ -24,10 +24,11 @@
 struct node_queuing {
     struct admission *admission; /* orders the writes */
     struct fair_queue read_order;
-    int64_t idle_since;  /* the time before it was spent on applying, or has been reported to `admission` */
+    /* start of the idle time not yet reported to `admission`; applying entries moves it forward */
+    int64_t idle_since;
     int64_t progress_at; /* when a proposal was last applied, or became the only one in flight */
 
-    struct budget_queue claims; /* of the requests that wait for memory */
+    struct budget_queue claims; /* the claims of the requests that wait for memory */
     int64_t poll_at;
 };
 
@@ -37,7 +38,9 @@ void node_queuing_init(struct node *node)
     node->queuing->admission = admission_new(node->config.limits.admission);
 }
 
-enum { SMALL_ANSWER = 4096 }; /* is built without a claim; it counts once it waits to be sent */
+/* A response of up to this many bytes is built without claiming memory; it is counted only once it waits to
+ * be sent. */
+enum { SMALL_ANSWER = 4096 };
 
 static bool is_of_client(const struct node_request *request)
 {
@@ -55,7 +58,7 @@ static struct admission_flow flow_of(struct node *node, const struct node_reques
     }};
 }
 
-/* ---- memory ---- */
+/* ---- memory for responses ---- */
 
 bool node_reserve_answer(struct node *node, struct node_request *request, uint64_t size)
 {
@@ -173,7 +176,8 @@ static void propose(struct node *node, struct node_request *request)
     admission_proposed(queuing->admission, &request->node.ticket, request->node.id);
 }
 
-/* Call it before admitting anything, so that earlier idle time does not count for later writes. */
+/* Reports to `admission` how long the member has had nothing to apply. Call it before admitting anything, so
+ * that earlier idle time does not reduce the backlog of later writes. */
 static void report_idle_time(struct node *node)
 {
     struct node_queuing *queuing = node->queuing;
@@ -207,7 +211,8 @@ void node_admit_write(struct node *node, struct node_request *request)
         node_queue_put(&node->queues[QUEUE_FAIR_WRITES], request);
 }
 
-/* Unless a commit is in flight or about to begin, there is nothing that a write could wait for. */
+/* The applied bytes that wait for a database commit. Returns 0 unless a commit is in flight or about to
+ * begin, because a write that was held back would then wait for nothing. */
 static uint64_t uncommitted_bytes(const struct node *node)
 {
     if (node_backend_is_away(node)) return 0;
@@ -241,7 +246,9 @@ bool node_admit_waiting_writes(struct node *node)
     report_uncommitted(node);
     while ((ticket = admission_first(admission)) != NULL && !node_cannot_propose(node)) {
         struct node_request *request = CONTAINER(ticket, struct node_request, node.ticket);
-        if (expire(node, request)) continue; /* one that has waited for memory is behind younger ones */
+        /* Check the timeout here too: a write that has waited for memory is queued behind younger ones, where
+         * expire_oldest misses it. */
+        if (expire(node, request)) continue;
         ticket->work = node_write_cost(node, request->node.demand);
         if (node_refuses_proposals(node, request) || !admission_admit_first(admission)) break;
         node_queue_remove(request);
@@ -264,7 +271,8 @@ void node_queuing_worked(struct node *node, int64_t time)
     node->queuing->idle_since += time;
 }
 
-/* Nobody reports a proposal that was lost on its way, or skipped by a snapshot. */
+/* Stops counting proposals as in flight once they are overdue, because nothing reports a proposal that was
+ * lost on its way or skipped by a snapshot. */
 static void forget_lost_proposals(struct node *node)
 {
     int64_t progress_at = node->queuing->progress_at;

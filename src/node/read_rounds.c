@@ -16,7 +16,7 @@
 #include "base/log_code.h"
 #include "node/propose.h"
 
-enum { NODE_READ_ASKS_MAX = 64 }; /* unanswered requests for a read index that are remembered */
+enum { NODE_READ_ASKS_MAX = 64 }; /* the most unanswered ReadIndex requests that are remembered */
 
 struct node_rounds {
     uint64_t latest; /* the number of the latest ReadIndex round */
@@ -41,7 +41,7 @@ void node_rounds_init(struct node *node)
 
 enum { OVERLAP = 10, UNDER_WAY_MAX = 3 * OVERLAP };
 
-/* ---- asking ---- */
+/* ---- sending ReadIndex requests ---- */
 
 static void forget_asks(struct node *node, size_t count)
 {
@@ -166,7 +166,7 @@ void node_read_advance(struct node *node)
     }
 }
 
-/* ---- answers ---- */
+/* ---- answers to ReadIndex requests ---- */
 
 static void confirm(struct node *node, uint64_t round, uint64_t index)
 {
@@ -205,7 +205,7 @@ void node_read_state(struct node *node, const struct raft_read_state *state)
     }
 }
 
-/* ---- another leader ---- */
+/* ---- a change of leader ---- */
 
 /* Requeues the confirmed reads whose read index is beyond the commit index, so that they get a new one. The former
  * leader may have given them an uncommitted index, which the log may never reach. */
@@ -236,8 +236,9 @@ static void fail_for_new_leader(struct node *node)
     if (has_failed) metric_add(&node->metrics.read_indexes_failed, 1);
 }
 
-/* A lease call must prove that this member leads, so another leader's answer is of no use. Nor should it wait for this
- * member's disk before it goes to that leader. */
+/* Submits the lease calls in `queue` again after a change of leader. Their round must prove that this member
+ * leads, so a read index from another leader is of no use. Nor should they wait for this member's disk before
+ * they are forwarded to that leader. */
 static void resubmit_lease_calls(struct node *node, enum node_queue queue)
 {
     for (struct node_request *request = TAILQ_FIRST(&node->queues[queue]), *next; request != NULL;

@@ -37,23 +37,25 @@
 struct node_rejoin_peer {
     uint64_t id;
     struct raft_ids voters; /* the voters that the peer lists; empty: unknown */
-    bool is_unasked;        /* the peer was unreachable, so its messages may come from a copy */
+    /* the peer could not be asked for its view, so its messages may come from a copy of it */
+    bool is_unasked;
     bool has_campaigned;    /* `term` and `end` are from its latest vote request */
     uint64_t term;
     struct raft_position end;
 };
 
 struct node_rejoin {
-    bool has_just_begun; /* it began after the last run */
+    bool has_just_begun; /* rejoining began after the node's last run */
     int64_t announce_at, timeout_at;
-    /* FITNESS_LOG_ASKING */
-    uint64_t leader;     /* the sender of the latest heartbeat; 0: none came since the last question */
-    uint64_t first_term; /* the term of the first answer; 0: there was none */
-    uint64_t questions, earlier_questions; /* ReadIndex requests: in all, and before this stage */
+    /* Used in the state FITNESS_LOG_ASKING. */
+    uint64_t leader; /* the sender of the latest heartbeat; 0: none came since the last ReadIndex request */
+    uint64_t first_term; /* the term of the first ReadIndex answer; 0: there was none */
+    /* ReadIndex requests sent in all, and those sent before the last ask_anew */
+    uint64_t questions, earlier_questions;
     int64_t ask_at;
     struct node_rejoin_peer *peers;
     size_t peer_count;
-    /* FITNESS_LOG_CATCHING_UP */
+    /* In the state FITNESS_LOG_CATCHING_UP: the log position that the member must reach. */
     struct raft_position floor;
 };
 
@@ -157,7 +159,7 @@ static bool has_campaigned(const struct node *node, uint64_t id)
     return peer != NULL && peer->has_campaigned;
 }
 
-/* ---- beginning ---- */
+/* ---- beginning to rejoin ---- */
 
 static void write_fence(struct node *node, int change)
 {
@@ -222,7 +224,7 @@ void node_rejoin_fenced(struct node *node)
     if (node_is(node, FITNESS_LOG_FENCING)) fitness_enter(&node->fitness, FITNESS_LOG_ASKING);
 }
 
-/* ---- the two proofs ---- */
+/* ---- finding the floor, from a new leader's read index or from all voters' vote requests ---- */
 
 static void catch_up(struct node *node, uint64_t term, struct raft_position floor, const char *proof)
 {
@@ -301,7 +303,7 @@ void node_rejoin_hear(struct node *node, const struct raft_message *message)
         hear_candidate(node, message);
 }
 
-/* ---- what is due in a run ---- */
+/* ---- periodic work: requests, timeouts, and lifting the fence ---- */
 
 static void ask_leader(struct node *node)
 {

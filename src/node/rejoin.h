@@ -4,22 +4,26 @@
 
 #include "node/node_internal.h"
 
-/* Makes the leader of `term` stand for re-election, after which it knows nothing about the logs of the others. */
+/* Makes the leader of `term` stand for re-election, after which it no longer knows how far its followers'
+ * logs go. */
 void node_demand_reelection(struct node *node, uint64_t leader, uint64_t term);
-/* The member has found that it has lost what `evidence` says. */
+/* Starts rejoining, because the member has found that a part of its log is lost. `evidence` is logged. */
 void node_rejoin_begin(struct node *node, const char *evidence);
 /* For a member that was rejoining when it stopped. Call this once raft exists. */
 void node_rejoin_resume(struct node *node);
 void node_rejoin_deinit(struct node *node);
-/* Whether it does not know yet what it may have promised. Then messages go to node_rejoin_hear, and not to raft. */
+/* Whether the member is still finding out what it may have promised before the loss. Meanwhile messages go to
+ * node_rejoin_hear, and not to raft. */
 bool node_rejoin_asks(const struct node *node);
 void node_rejoin_hear(struct node *node, const struct raft_message *message);
 void node_rejoin_learn_view(struct node *node, uint64_t id, const struct node_peer_view *view);
-/* For each run: the part of beginning that the stand-in cannot do. */
+/* Abandons the pending proposals if rejoining has just begun, which the stand-in thread cannot do. Call it in
+ * each run. */
 void node_rejoin_start_over(struct node *node);
-/* A write with NODE_FENCE_RAISE is durable. */
+/* Call it when the log write with NODE_FENCE_RAISE has become durable. */
 void node_rejoin_fenced(struct node *node);
-/* Sends the questions that are due, and lifts the fence. Raft must have nothing ready. */
+/* Sends the ReadIndex and pre-vote requests that are due, and lifts the fence once the member has caught up.
+ * Raft must have nothing ready. */
 void node_rejoin_run(struct node *node);
 
 #endif

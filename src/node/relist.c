@@ -1,13 +1,16 @@
 #include "node/relist.h"
 
-#define RESUME_TIME (3 * MINUTE) /* gRPC waits up to two minutes between attempts to connect */
+/* How long clients may come back to resume a watch. gRPC waits up to two minutes between attempts to
+ * connect. */
+#define RESUME_TIME (3 * MINUTE)
 
 enum { TOLD_MAX = 1 << 16 };
 
 struct node_relist {
-    int64_t wrong_revision; /* no client has seen wrong data of a later one */
+    int64_t wrong_revision; /* the last revision at which a client may have seen wrong data */
     int64_t until;
-    struct raft_ids told; /* a client and the checksum of a range, for each watch that was canceled */
+    /* per canceled watch: its client in the high 32 bits, a checksum of its range in the low */
+    struct raft_ids told;
 };
 
 void node_relist_init(struct node *node)
@@ -37,7 +40,8 @@ bool node_is_void_watch(struct node *node, uint32_t client, const struct watch_c
         return false;
     if (watch->start_revision < mvcc_revision(node->store)) return true;
 
-    /* Nothing was written since, so a client that has listed again asks for the same revision. It is told only once. */
+    /* Nothing was written after the start revision, so a client that has listed its keys again asks for the
+     * same revision as one that has not. Therefore cancel each client's watch only once. */
     uint64_t id =
         (uint64_t)client << 32 | crc32c(backend_checksum(watch->range_end), watch->key.data, watch->key.size);
     if (raft_ids_contain(&relist->told, id) || relist->told.count == TOLD_MAX) return false;

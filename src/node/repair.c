@@ -1,17 +1,17 @@
 /* Gets another database for a member whose own is damaged or has diverged. Its log stays as it is, so it forgets no
  * promise and needs no fence. The damaged file stays too, until the new one has arrived and passed its checks.
  *
- * The new database must be at least as far as the old one. It is installed once the log has its last entry, which makes
- * the directory the same as after a crash; and as then, the entries up to that one are skipped. If the log lacks that
- * entry, raft takes the snapshot as it does for any member that has fallen behind.
+ * The new database must have applied at least as many entries as the old one. It is installed once the log contains
+ * the database's last entry. The directory then looks as after a crash, and the entries up to that one are skipped in
+ * the same way. If the log lacks that entry, raft takes the snapshot as it does for any member that has fallen behind.
  *
- * A leader that takes reports sends its database when asked. Any other one, such as etcd, does so only for a member
- * that lacks old entries. So this member feigns an empty log:
+ * A leader that accepts reports (gossip.c) sends its database when asked. Any other leader, such as etcd, does so only
+ * for a member that lacks old entries. So this member feigns an empty log:
  *
  *     it has the leader re-elected, which forgets what the member has ─▶ it rejects appends ─┬─▶ a snapshot arrives
  *                                    the leader still has entry 1: a database is built from what it sends ◀─┘
  *
- * To claim less than one has is always safe. Votes still go by the real log. tests/model/healing.pml has the model.
+ * Claiming a shorter log is always safe. Votes still go by the real log. tests/model/healing.pml has the model.
  */
 #include "node/repair.h"
 
@@ -27,15 +27,17 @@
 
 struct node_repair {
     int64_t ask_at, warn_at;
-    int64_t hopeless_since;        /* all other voters need a repair, too; 0: not so */
-    struct raft_position received; /* of the database that waits to be installed */
+    int64_t hopeless_since; /* since when all other voters need a repair, too; 0: they do not */
+    struct raft_position received; /* the last entry of the database that waits to be installed */
     uint64_t count;                /* repairs that each began within an hour of the one before */
     int64_t last_at;
 
-    /* From a leader that takes no reports */
-    uint64_t feigns_after;   /* the log is said to be empty to the leaders of later terms */
-    uint64_t taken, rebuilt; /* of their entries, the last that was accepted, and the last that was applied */
-    struct node_rebuild next, handed; /* for node_ready.rebuild */
+    /* For a repair from a leader that accepts no reports, such as etcd. */
+    uint64_t feigns_after; /* the member claims an empty log to the leaders of terms after this one */
+    /* of the entries that the leader resends: the last accepted, and the last applied */
+    uint64_t taken, rebuilt;
+    /* entries for node_ready.rebuild: being collected, and handed to the caller */
+    struct node_rebuild next, handed;
     size_t next_bytes;
 
     int64_t donate_at; /* at the leader: the earliest time to send its database again */
@@ -47,7 +49,8 @@ void node_repair_init(struct node *node)
 }
 
 enum {
-    PROMPT_REPAIRS = 3, /* further ones wait for 1 s, 2 s, 4 s and so on */
+    /* repairs in a row that begin at once; further ones wait for 1 s, 2 s, 4 s and so on */
+    PROMPT_REPAIRS = 3,
     DOUBLINGS_MAX = 9,
     RETRY_ELECTIONS = 2, /* election timeouts until a step is repeated */
 };
@@ -62,7 +65,7 @@ static const char *disk_of(const struct node *node)
     return node->config.disk != NULL ? node->config.disk : "unknown";
 }
 
-/* ---- beginning and end ---- */
+/* ---- beginning and ending a repair ---- */
 
 static void stop_feigning(struct node *node)
 {
@@ -128,11 +131,12 @@ bool node_wants_database(const struct node *node)
     return !node_is(node, FITNESS_REPAIR_RECEIVED) && !node_is_installing(node) && !node_is_rejoining(node);
 }
 
-/* ---- a leader that takes reports ---- */
+/* ---- getting the database from a leader that accepts reports ---- */
 
 void node_donate(struct node *node)
 {
-    /* The member needs a moment to say that it has the database. */
+    /* After sending a snapshot, pause before the next: the receiver needs a moment to report that it has the
+     * database. */
     if (node_is_sending_snapshot(node)) node->repair->donate_at = retry_time(node);
     if (node->now < node->repair->donate_at) return;
 
@@ -158,12 +162,12 @@ void node_repair_hear_snapshot(struct node *node, const struct raft_message *mes
     struct raft_status status = raft_status(node->raft);
     if (node_is(node, FITNESS_REPAIR_NONE) || message->term != status.hard_state.term) return;
 
-    stop_feigning(node); /* raft has told the leader the truth */
+    stop_feigning(node); /* raft's answer to the snapshot has told the leader the real log position */
     if (snapshot->index >= node_data_index(node) && snapshot->index <= status.hard_state.commit)
         receive(node, (struct raft_position){snapshot->term, snapshot->index});
 }
 
-/* ---- any other leader ---- */
+/* ---- getting the database from any other leader, by feigning an empty log ---- */
 
 static void feign_empty_log(struct node *node)
 {
@@ -174,7 +178,8 @@ static void feign_empty_log(struct node *node)
         stop_feigning(node);
         return;
     }
-    /* A leader may never say which kind it is: it may have joined, or moved, in an entry that is not applied. */
+    /* Do not wait for ever to learn whether the leader accepts reports. It may never say so: it may have
+     * joined, or moved, in an entry that this member has not applied. */
     bool is_known = leader != NULL && leader->reports == NODE_REPORTS_NOT_TAKEN;
     if (!is_known && node->now - node->leader_since < RETRY_ELECTIONS * node_election_timeout(node)) return;
 
@@ -213,7 +218,7 @@ bool node_repair_intercepts(struct node *node, const struct raft_message *messag
     if (message->term != status.hard_state.term || message->from != status.soft_state.lead) return true;
 
     take_entries(node, &message->entries);
-    if (repair->rebuilt < repair->taken) return true; /* node_rebuilt answers */
+    if (repair->rebuilt < repair->taken) return true; /* node_rebuilt acknowledges these entries later */
     if (message->index <= repair->rebuilt)
         raft_acknowledge_committed(node->raft, repair->rebuilt);
     else
@@ -258,9 +263,10 @@ void node_rebuilt(struct node *node, bool success)
     }
 }
 
-/* ---- what is due in a run ---- */
+/* ---- periodic work: installing, giving up, and warning ---- */
 
-/* A voter that is silent may come back with sound data, and would need this member's vote. */
+/* Whether some other voter may still have a sound database. A silent voter counts: it may come back with
+ * sound data, and would then need this member's vote. */
 static bool may_have_donor(struct node *node)
 {
     bool is_listed = cluster_local_member(node->cluster) != NULL;
@@ -277,7 +283,8 @@ static bool may_have_donor(struct node *node)
     return false;
 }
 
-/* The member stays for a moment, so that the others hear its report and stop, too. */
+/* Returns ERROR_CORRUPT if no other voter has a sound database. Waits a moment first, so that the other
+ * members hear this member's report and stop, too. */
 static struct error *require_donor(struct node *node)
 {
     struct node_repair *repair = node->repair;

@@ -125,8 +125,8 @@ void node_fail_requests(struct node *node)
     }
 }
 
-/* As in etcd, the term is that of the last applied entry. Patroni refuses members with a lower term than it has seen,
- * so it must not see the terms that a member reaches in failed elections. */
+/* As in etcd, the header's term is that of the last applied entry. Patroni refuses members with a lower term
+ * than it has seen, so it must not see the terms that a member reaches in failed elections. */
 struct kv_header node_kv_header(const struct node *node)
 {
     return (struct kv_header){

@@ -11,31 +11,32 @@
 #include <sys/param.h>
 
 enum {
-    STALL_ELECTIONS = 3, /* election timeouts until another member should lead */
-    COMMIT_TIMEOUTS = 2, /* request timeouts until a commit is not expected to end soon */
+    STALL_ELECTIONS = 3, /* election timeouts without progress, after which another member should lead */
+    COMMIT_TIMEOUTS = 2, /* request timeouts after which a database commit is not expected to end soon */
 };
 
 /* How long something has made no progress. Ticks are counted instead of time, so that a paused process does not blame
  * its disk. */
 struct standstill {
     uint64_t ticks;
-    uint64_t previous; /* of the one just before, so that one finished sync does not end a stall */
+    uint64_t previous; /* length of the previous standstill, so that one finished sync does not end a stall */
 };
 
 struct node_stall {
-    uint64_t applied, batches; /* at the last tick */
+    uint64_t applied, batches; /* node->applied and node->batches_committed at the last tick */
 
-    struct standstill log, commit, fetch; /* the work of the disks */
-    uint64_t stand_in_ticks;              /* of the current long run */
+    struct standstill log, commit, fetch; /* log writes, database commits and page fetches */
+    uint64_t stand_in_ticks; /* ticks that the node's current long run has lasted */
 
     struct standstill
         apply;            /* the next entry waits for a disk, and with it all writes and linearizable reads */
-    uint64_t write_ticks; /* of the current commit, since a write was first held back for it */
-    uint64_t read_ticks;  /* of a running fetch, since a client began to wait for it */
-    uint64_t timed_out_ticks; /* for which a call that has timed out still counts */
-    uint64_t held_back_ticks; /* for which node_holds_writes_back remains true */
+    uint64_t write_ticks; /* ticks of the current commit since a write was first held back for it */
+    uint64_t read_ticks; /* ticks since a client began to wait for a fetch that is still running */
+    /* remaining ticks for which a call's timeout still counts as a sign of a hang */
+    uint64_t timed_out_ticks;
+    uint64_t held_back_ticks; /* remaining ticks for which node_holds_writes_back is true */
 
-    bool has_warned; /* of the current commit */
+    bool has_warned; /* the current commit was logged as taking too long */
     int64_t hung_since;
 };
 
@@ -72,7 +73,8 @@ static uint64_t long_commit_ticks(const struct node *node)
     return COMMIT_TIMEOUTS * timeout_ticks(node);
 }
 
-/* If others have stalled as well, they need a moment to report it. */
+/* Ticks without progress after which the disk counts as hung. That is at least an election timeout after the
+ * stall began, because other members that have stalled as well need a moment to report it. */
 static uint64_t hang_ticks(const struct node *node)
 {
     return MAX(timeout_ticks(node), stall_ticks(node) + node->config.election_ticks);
@@ -117,13 +119,14 @@ bool node_can_be_succeeded(struct node *node)
     return !log_hangs(node) || node_majority_serves(node);
 }
 
-/* One is enough, as long as this member's log still counts toward the quorum. */
+/* Whether clients would fare better at another member. One serving peer is enough, as long as this member's
+ * log still counts toward the quorum. */
 static bool another_serves(struct node *node)
 {
     return node_serving_peers(node) > 0 && node_can_be_succeeded(node);
 }
 
-/* ---- measuring ---- */
+/* ---- measuring how long disks and calls make no progress ---- */
 
 static bool disk_is_slow(const struct node *node)
 {
@@ -139,7 +142,8 @@ static bool is_timeout(enum api_error error)
            (code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_CANCELED);
 }
 
-/* Maintenance, such as a physical compaction or a snapshot, is meant to wait for the disk. */
+/* Whether this is a client's request for keys. Only those count: maintenance, such as a physical compaction
+ * or a snapshot, is meant to wait for the disk. */
 static bool is_for_keys(const struct node_request *request)
 {
     enum node_operation operation = request->operation;
@@ -182,7 +186,8 @@ static bool lacks_entries(const struct node *node)
 static void time_applying(struct node *node)
 {
     struct node_stall *stall = node->stall;
-    /* A member that has not acknowledged its last entries may not even learn what the others commit. */
+    /* Also count as behind if log writes hang while a majority serves: a member that has not acknowledged its
+     * last entries may not even learn what the majority commits. */
     bool is_left_behind = stall->log.ticks > 0 && node_majority_serves(node);
     bool is_behind = lacks_entries(node) || is_left_behind;
     if (node->applied != stall->applied || !is_behind || node_needs_repair(node)) {
@@ -196,8 +201,9 @@ static void time_applying(struct node *node)
     }
 }
 
-/* A wait goes on counting after its client has given up, because the next call would fare no better. And if
- * a commit has long been stuck, no client has to sit out its timeout to prove it. */
+/* Updates how long held-back writes have waited for the current commit. The count goes on after their clients
+ * have given up, because the next call would fare no better. If the commit has long been stuck, its whole
+ * duration counts at once, so that no client has to wait for its timeout first. */
 static void time_calls(struct node *node)
 {
     struct node_stall *stall = node->stall;
@@ -209,8 +215,9 @@ static void time_calls(struct node *node)
         stall->timed_out_ticks = disk_is_slow(node) ? stall->timed_out_ticks - 1 : 0;
 }
 
-/* Members whose disks hang together do not stall and recover at quite the same moment. So this begins an election timeout
- * before a stall can, and ends as much later. */
+/* Updates the state behind node_holds_writes_back. That becomes true an election timeout before a stall can
+ * begin, and stays true for an election timeout afterwards, because members whose disks hang together do not
+ * stall and recover at quite the same moment. */
 static void time_holding_back(struct node *node)
 {
     struct node_stall *stall = node->stall;
@@ -222,7 +229,8 @@ static void time_holding_back(struct node *node)
         stall->held_back_ticks--;
 }
 
-/* No client may notice it for a long time, but snapshots and backups wait, and memory fills. */
+/* Warns of a database commit that does not finish. Clients may not notice that for a long time, but snapshots
+ * and backups wait, and memory fills. */
 static void warn_of_long_commit(struct node *node)
 {
     struct node_stall *stall = node->stall;
@@ -236,7 +244,7 @@ static void warn_of_long_commit(struct node *node)
     stall->has_warned = is_long;
 }
 
-/* ---- judging ---- */
+/* ---- deciding whether the disk is sound, stalled or hung ---- */
 
 static enum fitness_state next_state(struct node *node, uint64_t ticks)
 {
@@ -247,8 +255,9 @@ static enum fitness_state next_state(struct node *node, uint64_t ticks)
     return hangs && another_serves(node) ? FITNESS_DISK_HUNG : FITNESS_DISK_STALLED;
 }
 
-/* ticks: for which calls have got nowhere. A disk that is only slow makes the member unfit while calls time out, but a
- * restart would not help it. */
+/* Updates the disk's state and its metrics. `ticks` is how long calls have made no progress. A disk that is
+ * only slow makes the member unfit while calls time out, but does not set needs_restart, because a restart
+ * would not help. */
 static void judge(struct node *node, uint64_t ticks, const char *evidence)
 {
     bool was_hung = node_is(node, FITNESS_DISK_HUNG);
@@ -320,7 +329,8 @@ void node_stall_turn_away(struct node *node)
     }
 }
 
-/* A watcher has no timeout, and cannot tell a member that waits for a page from one that has no events. */
+/* Aborts watches that a hung disk holds up. A watcher has no timeout, and cannot tell a member that waits for
+ * a page from one that has no events. */
 static void turn_away_watchers(struct node *node)
 {
     if (node_stall_blocks_writes(node) && node_scan_waits(node, NODE_SCAN_ENTRY))
@@ -349,7 +359,8 @@ void node_stall_tick(struct node *node)
     turn_away_watchers(node);
 }
 
-/* A page that was evicted at the last moment may hang the run itself. Then the node answers nobody, and cannot hand over by itself. */
+/* The node's run itself may hang, on a page that was evicted at the last moment. The node then answers nobody
+ * and cannot hand over its leadership, so the stand-in thread judges the disk and hands over for it. */
 void node_stall_stand_in_tick(struct node *node)
 {
     uint64_t ticks = ++node->stall->stand_in_ticks;

@@ -1,12 +1,12 @@
 /* stall: whether a disk holds up this member's clients, and what they are told then. Private to src/node.
  *
  * How long a sync takes does not matter by itself, because the database is written in the background. What counts is how
- * long calls get nowhere while a disk has unfinished work, or that calls for keys time out while it is slow:
+ * long calls make no progress while a disk has unfinished work, or that calls for keys time out while a disk is slow:
  *
  *     sound ── three election timeouts ─▶ stalled ── the request timeout, and another member serves ─▶ hung
  *
  * A hung member keeps its clients, since many have no other endpoint. It answers what it can, and turns away the calls
- * that would only time out. Those have had no effect, so a client may repeat them anywhere.
+ * that would only time out. Those calls have had no effect, so a client may repeat them anywhere.
  */
 #ifndef NODE_STALL_H
 #define NODE_STALL_H
@@ -16,18 +16,21 @@
 /* For each tick of raft, in node_tick and in the stand-in. */
 void node_stall_tick(struct node *node);
 void node_stall_stand_in_tick(struct node *node);
-/* Whether the others must not count on this member, as a leader or for their clients. That is so even before it stalls if
- * its log hangs: while a majority's logs do, nothing is committed that it could wait for. */
+/* Whether other members must not count on this member, as a leader or for their clients. That holds as soon
+ * as its log writes hang, even before it counts as stalled: while the logs of a majority hang, nothing is
+ * committed, so no member is seen to wait for an entry. */
 bool node_is_held_up(const struct node *node);
-/* Whether a commit of the database takes so long that large writes would wait for it, now or once enough have come. */
+/* Whether the current database commit takes so long that large writes are held back for it, or would be once
+ * enough writes have come. */
 bool node_holds_writes_back(const struct node *node);
-/* Whether another leader could be elected, for which a majority must sync their votes, and could do more than this one.
- * Otherwise this one should stay, because it still confirms reads and renews leases. */
+/* Whether another leader could be elected, for which a majority must sync their votes, and could do more than
+ * this member. Otherwise this member should stay the leader, because it still confirms reads and renews
+ * leases. */
 bool node_can_be_succeeded(struct node *node);
 
-/* ---- what happens to calls ---- */
+/* ---- observing the outcome of calls ---- */
 
-/* The request is about to be answered. */
+/* Notes whether a request has timed out while a disk is slow. Call it just before the request is answered. */
 void node_stall_answered(struct node *node, const struct node_request *request);
 
 /* ---- turning calls away, with API_ERROR_UNFIT ---- */
@@ -36,7 +39,7 @@ void node_stall_answered(struct node *node, const struct node_request *request);
 void node_stall_turn_away(struct node *node);
 /* Whether a write would not be applied here in time, and must not be proposed. */
 bool node_stall_blocks_writes(const struct node *node);
-/* For the stand-in: whether the node's run hangs, so that it takes no call at all. */
+/* For the stand-in thread: whether the node's current run hangs, so that all calls must be turned away. */
 bool node_stall_blocks_node(const struct node *node);
 
 #endif

@@ -37,7 +37,7 @@ struct node_stand_in {
     /* Requests that are submitted before `until` may have waited since `since`, because of a long run. */
     struct node_stall_allowance {
         int64_t since, until;
-        int64_t since_until; /* a long run that begins earlier does not change `since` */
+        int64_t since_until; /* a long run that begins before this time does not change `since` */
     } allowance;
 };
 
