@@ -9,7 +9,7 @@
 #include "node/peers.h"
 #include "node/versions.h"
 
-/* ---- what an entry needs: the last column of entries.def ---- */
+/* ---- the first release that can apply an entry: the last column of entries.def ---- */
 
 static struct version any_release(struct bytes message)
 {
@@ -95,7 +95,7 @@ struct version node_first_release(uint32_t field, struct bytes message)
     return kinds[kind_of(field)].first_release(message);
 }
 
-/* ---- who reads the log ---- */
+/* ---- which releases may have to read the log ---- */
 
 static struct version older(struct version one, struct version other)
 {
@@ -162,13 +162,14 @@ static bool all_read_v2_requests(const struct node *node)
 
 bool node_logs_v2_requests(const struct node *node)
 {
-    /* Until the cluster version is known, a member beside etcd 3.5 may be 3.4. That is why 3.5 logs this form, too. */
+    /* Until the cluster version is known, a cluster with an etcd 3.5 may also have a 3.4 member, so use v2
+     * requests up to 3.5. etcd 3.5 itself logs this form for that reason. */
     struct version cluster;
     struct version newest = node_settled_version(node, &cluster) ? version_of(3, 4) : version_of(3, 5);
     return version_compare_minor(node_oldest_reader(node), newest) <= 0 && all_read_v2_requests(node);
 }
 
-/* ---- the gate ---- */
+/* ---- refusing entries that some member could not apply ---- */
 
 static bool all_apply(const struct node *node, const struct node_entry_view *view)
 {
@@ -229,15 +230,16 @@ bool node_gate_admits_learner(const struct node *node)
            version_compare_minor(node_oldest_member(node), version_of(3, 6)) >= 0;
 }
 
-/* ---- the order of permissions ---- */
+/* ---- the order in which members sort a role's permissions ---- */
 
 enum sorter { EARLIER_CETCD = 1, ETCD = 2, ETCD_WITH_OLD_GO = 4 };
 
-/* The set of those that the other members may be, apart from releases that know both orders. One
- * that is away may return as any release, but then gets a snapshot (node_cover_entry). */
+/* Returns the kinds of sorting that the other members may use, as a set of enum sorter. Releases that know
+ * both orders are left out. A disconnected member may return as any release, but then gets a snapshot
+ * (node_cover_entry). */
 static unsigned other_sorters(const struct node *node)
 {
-    /* What our first releases report. They have no version limit, and so look like etcd. */
+    /* The version that cetcd's first releases report. They report no version limit, and so look like etcd. */
     const struct version first_cetcd = {.major = 3, .minor = 6, .patch = 14};
     unsigned sorters = 0;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {

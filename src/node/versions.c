@@ -30,9 +30,11 @@ struct node_versions {
     /* The version from which a cancelled downgrade began, if all members still run it; otherwise zero. */
     struct version returns_to;
     struct version schema;          /* last known schema version of the database; zero: unknown */
-    char stored[NODE_VERSION_SIZE]; /* the database's row, so that no call has to wait for its page */
+    /* a copy of the row storageVersion, so that no call has to wait for its page */
+    char stored[NODE_VERSION_SIZE];
     bool is_stored_known;
-    uint64_t schema_batch; /* if not 0, a lower version is stored, and counts once this batch is committed */
+    /* if not 0: a lowered schema version is stored, and takes effect once this batch is committed */
+    uint64_t schema_batch;
     /* A snapshot must cover this index, because an etcd of the cluster's version may fail to replay up to it. */
     uint64_t newer_index;
     uint64_t v2_index;         /* last entry with a request of the v2 API that was applied or skipped */
@@ -313,7 +315,7 @@ void node_log_version(struct node *node)
              LOG_STRING("option", flag));
 }
 
-/* ---- other members ---- */
+/* ---- the releases and version limits of other members ---- */
 
 struct version node_release_of(const struct node *node, uint64_t id)
 {

@@ -27,7 +27,8 @@ static int64_t log_time(const struct node_pipeline *pipeline, int64_t from, int6
     return last > present ? last : present;
 }
 
-/* A write that has not had its turn waits for the same things as those before it. */
+/* Whether the request is a write that was proposed or is still queued for admission. A queued write counts as
+ * waiting for the same things as the writes ahead of it. */
 static bool waits_for_log(const struct node *node, const struct node_request *request)
 {
     return request->node.id != 0 || request->node.queue == &node->queues[QUEUE_FAIR_WRITES];

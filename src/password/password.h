@@ -20,7 +20,7 @@ enum { PASSWORD_SIZE_MAX = 72 };
  * byte. */
 bool password_hash(struct bytes password, unsigned cost, struct buf *hash)
     __attribute__((warn_unused_result));
-/* The same with a given salt and the default cost. Appends nothing on failure. */
+/* Like password_hash, with a given salt and the default cost. Appends nothing on failure. */
 void password_hash_salted(struct bytes password, const uint8_t salt[PASSWORD_SALT_SIZE], struct buf *hash);
 /* Whether the password matches the hash; false for an invalid hash. Compares in constant time. */
 bool password_matches(struct bytes password, struct bytes hash);

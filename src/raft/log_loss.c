@@ -26,7 +26,8 @@
 void raft_history_init(struct raft *raft)
 {
     uint64_t last = raft_log_last_index(&raft->log);
-    /* An entry of the leader's own term shows that all entries before it are the leader's, too. */
+    /* If the log ends with an entry of the current term, all of it is known to match the leader's log.
+     * Otherwise only the committed entries are. */
     bool follows = raft_log_last_term(&raft->log) == raft->term;
     raft->history = (struct raft_history){.term = raft->term,
                                           .acknowledged = last,

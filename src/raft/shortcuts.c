@@ -54,7 +54,7 @@ static bool is_majority_with(const struct raft *raft, uint64_t follower)
     return voters->count <= 3 && raft_ids_contain(voters, raft->id) && raft_ids_contain(voters, follower);
 }
 
-/* ---- the leader ---- */
+/* ---- the leader's side of the shortcuts ---- */
 
 void raft_report_reconnected(struct raft *raft, uint64_t id)
 {
@@ -83,8 +83,8 @@ void raft_shortcuts_offer(struct raft *raft, struct raft_progress *progress, str
     heartbeat->vote = progress->epoch.after;
 }
 
-/* Allows heartbeats to this follower to be skipped. It may then hear nothing for two intervals, which must be a
- * small part of its election timeout. */
+/* Allows heartbeats to this follower to be skipped. The follower may then hear nothing for two heartbeat
+ * intervals, so this is done only if that is a small part of its election timeout. */
 void raft_shortcuts_answered(const struct raft *raft, struct raft_progress *progress)
 {
     bool has_margin = raft->config.election_tick >= 10 * raft->config.heartbeat_tick;
@@ -170,7 +170,7 @@ void raft_shortcuts_release(struct raft *raft)
     raft_messages_deinit(&held);
 }
 
-/* ---- a follower ---- */
+/* ---- the follower's side of the shortcuts ---- */
 
 void raft_shortcuts_bind(const struct raft *raft, struct raft_message *message)
 {

@@ -24,7 +24,7 @@ static bool adds_further_learner(const struct cluster *cluster, const struct raf
     struct raft_conf_change change = {0};
     if (entry->type == RAFT_ENTRY_NORMAL || cluster_voter_count(cluster) == cluster_member_count(cluster))
         return false;
-    /* The replay reports a malformed entry. */
+    /* Ignore a decoding error here, because the replay reports it. */
     error_free(raft_decode_conf_change(&change, blob_bytes(entry->data)));
     return change.type == RAFT_CONF_CHANGE_ADD_LEARNER_NODE;
 }
@@ -114,8 +114,8 @@ struct error *edit_root_password(struct edit *edit, struct bytes hash)
     return error != NULL ? error : fs_sync_directory(fs, edit->member.directory.member);
 }
 
-/* Appends an AuthDisable entry. Changing the rows would not be enough: a replay of the log must accept the writes that
- * follow. */
+/* Appends an AuthDisable entry to the log. Changing the database's rows would not be enough: a later replay
+ * of the log must also turn authentication off, to accept the writes that follow. */
 static struct error *log_disabling(struct edit *edit, uint64_t auth_revision)
 {
     Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;

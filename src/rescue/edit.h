@@ -1,10 +1,9 @@
-/* edit: changes to the data directory of a stopped member that its cluster cannot make, because nobody can log in
- * or the members cannot reach each other.
+/* edit: changes to the data directory of a stopped member that its cluster cannot make, because nobody can
+ * log in or the members cannot reach each other.
  *
- * The directory is checked as at a start, and committed entries that the database lacks are applied first, so that
- * none of them undoes the change. The other members do not learn of a change, so every edit must leave all members
- * applying later entries alike.
- */
+ * The directory is checked as at a start, and committed entries that the database lacks are applied first, so
+ * that none of them undoes the change. The other members do not learn of a change, so no edit may make this
+ * member apply later entries differently from them. */
 #ifndef RESCUE_EDIT_H
 #define RESCUE_EDIT_H
 
@@ -28,7 +27,8 @@ struct error *edit_close(struct edit *edit, struct error *error) __attribute__((
 struct error *edit_root_password(struct edit *edit, struct bytes hash) __attribute__((warn_unused_result));
 /* Turns authentication off with a log entry, which the next start applies. Refused if there are other members. */
 struct error *edit_disable_auth(struct edit *edit, bool *was_enabled) __attribute__((warn_unused_result));
-/* Gives members new peer addresses. They are named as in --initial-cluster, or by their ids. */
+/* Gives members new peer addresses. `moved` identifies the members by name, as in --initial-cluster, or by
+ * id. */
 struct error *edit_peer_urls(struct edit *edit, const struct cluster_initial *moved)
     __attribute__((warn_unused_result));
 

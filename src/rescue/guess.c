@@ -1,6 +1,7 @@
 /* guess: the last resort for lost rows. The entries that made them are still in the log, but the state that
- * they were applied to is gone. The rows around a hole identify these entries. Each key gets the value that
- * the last entry requested, assuming that every transaction succeeded if it could have. */
+ * they were applied to is gone. A "hole" is a range of revisions whose rows are lost; the surviving rows
+ * around it show which entries made them. Each key gets the value that the last of those entries requested,
+ * assuming that every transaction succeeded if it could have. */
 #include "rescue/mend.h"
 
 #include "api/keys.h"
@@ -10,20 +11,21 @@
 #include <stdlib.h>
 
 enum {
-    NEIGHBOURS = 4,         /* rows that are compared with the log after a hole */
-    VISITS_MAX = 200000000, /* keys visited for range deletions and lease revocations */
+    NEIGHBOURS = 4, /* how many rows after a hole are looked up in the log, to find where the hole ends */
+    VISITS_MAX = 200000000, /* the most key visits for all range deletions and lease revocations */
 };
 
 struct key {
     struct bytes key;
     const struct state_row *newest; /* the key's newest row, or NULL */
-    const struct write *guess;      /* takes the place of that row; NULL: none */
-    /* A deletion from this entry on removes the key, although no row shows it; 0: the key is not tracked. */
+    const struct write *guess; /* the logged write that is guessed to supersede `newest`; NULL: none */
+    /* A logged deletion at this index or later removes the key, even though no tombstone row shows it; 0: the
+     * key is not tracked. */
     uint64_t watched_from;
     UT_hash_handle hh;
 };
 
-/* The entries that may have made the rows of a hole. */
+/* The range of log indexes whose entries may have made the rows of a hole. */
 struct stretch {
     uint64_t first, last;
     struct mvcc_revision before;
@@ -40,8 +42,8 @@ struct guessing {
         size_t count;
     } watched;
     uint64_t visits;
-    int64_t logged_after;  /* the log has the entries of all later revisions; 0: unknown */
-    size_t next_row;       /* the first row after the start of the last hole */
+    int64_t logged_after; /* the log has the entries of all revisions after this one; 0: unknown */
+    size_t next_row; /* position of the first row after the start of the hole that was handled last */
     uint64_t passed_index; /* the entry that made the row before next_row */
 };
 
@@ -74,8 +76,8 @@ static void watch(struct guessing *guessing, struct key *key, uint64_t index)
     key->watched_from = index + 1;
 }
 
-/* Finds each key's newest row, and marks donated rows as guesses. If a donated row predates the compaction,
- * the key's tombstone may be gone, so the log is watched for its deletion. */
+/* Finds each key's newest row, and marks the key as guessed if that row came from a donor. If such a row
+ * predates the compaction, the key's tombstone may be gone, so the log is watched for its deletion. */
 static void read_keys(struct guessing *guessing)
 {
     const struct state_rows *rows = &guessing->state->buckets[BUCKET_KEY];
@@ -102,7 +104,8 @@ static struct stretch find_stretch(struct guessing *guessing, struct state_hole 
         const struct state_row *row = &rows->items[guessing->next_row];
         if (mvcc_revision_compare(state_row_change(row).revision, hole.after) > 0) break;
         uint64_t first = span_of(guessing, row).first;
-        /* A later entry may have put the same value again. */
+        /* `first` is the earliest entry that put this row's value, but the row may be from a later put of the
+         * same value. So move passed_index back only if there is just one such entry. */
         if (first > guessing->passed_index || (first != 0 && span_of(guessing, row).last == first))
             guessing->passed_index = first;
     }
@@ -135,7 +138,8 @@ static bool may_be_lost(const struct key *key, const struct stretch *stretch)
     return mvcc_revision_compare(newest_of(key).revision, stretch->before) < 0;
 }
 
-/* Whether the put was refused: its lease is not there at the end, and no later entry has revoked it. */
+/* Whether the put must have been refused for lack of its lease: the database does not have the lease, and no
+ * later entry has revoked it. */
 static bool lacks_lease(const struct guessing *guessing, const struct write *write)
 {
     uint8_t id[sizeof(write->lease)];
@@ -160,7 +164,8 @@ static bool is_believed(const struct guessing *guessing, const struct write *wri
     return write->condition == WRITE_ALWAYS || (write->condition == WRITE_ON_SUCCESS && guessing->is_located);
 }
 
-/* Whether the key's row should be in the log but is not, and could be this put with damaged bytes. */
+/* Whether the key's newest row may be this put with damaged bytes: the log should have the put of that row,
+ * but none matches its value. */
 static bool is_altered(const struct guessing *guessing, const struct key *key, const struct write *write)
 {
     const struct state_change newest = newest_of(key);

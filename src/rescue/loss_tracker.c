@@ -71,7 +71,7 @@ void loss_tracker_note(struct loss_tracker *tracker, const char *format, ...)
                  arena_take_text(outcome->arena, &text));
 }
 
-/* ---- entries ---- */
+/* ---- marking the keys that replayed entries write ---- */
 
 struct marking {
     struct loss_tracker *tracker;
@@ -121,7 +121,7 @@ struct error *loss_tracker_follow_entry(struct loss_tracker *tracker, struct mvc
     return mvcc_scan(store, (struct mvcc_revision){before + 1, 0}, mvcc_revision(store), mark_row, &marking);
 }
 
-/* ---- the list ---- */
+/* ---- the final list of uncertain keys ---- */
 
 static enum rescue_doubt doubt_about(const struct loss_tracker *tracker, const struct mvcc_entry *entry)
 {

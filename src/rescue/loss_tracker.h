@@ -1,7 +1,8 @@
-/* loss_tracker: tracks which keys are uncertain while a database is rebuilt, for the final report. Private to src/rescue.
+/* loss_tracker: tracks which keys are uncertain while a database is rebuilt, for the final report. Private to
+ * src/rescue.
  *
- * A key is marked when it is guessed or written on top of a loss. An unconditional write can make it certain again.
- */
+ * A key is marked as uncertain when its value is guessed, or is written by an entry that is replayed on data
+ * with losses. An unconditional write can make the key certain again. */
 #ifndef RESCUE_LOSS_TRACKER_H
 #define RESCUE_LOSS_TRACKER_H
 
@@ -11,9 +12,9 @@
 /* Set `outcome`, and zero the rest. All keys then count as certain. */
 struct loss_tracker {
     struct rescue_outcome *outcome;
-    bool is_unverified;      /* every key without a mark is unverified */
+    bool is_unverified; /* every key that is not marked otherwise counts as RESCUE_KEY_UNVERIFIED */
     int64_t outdated_before; /* keys last written before this revision may be out of date */
-    bool follows_gap;        /* entries are lost, so it is unknown which of the later ones were refused */
+    bool follows_gap; /* entries are lost, so it is unknown which of the later entries were refused */
     bool has_lost_leases;    /* leases are lost, so a missing one may have existed */
     bool has_lost_rules;     /* alarms or users are lost, so a refused entry may now be accepted */
     bool has_true_revisions; /* no key, lease or user is lost, so entries have their original effect */
@@ -22,7 +23,7 @@ struct loss_tracker {
 void loss_tracker_deinit(struct loss_tracker *tracker);
 
 void loss_tracker_mark(struct loss_tracker *tracker, struct bytes key, enum rescue_doubt doubt);
-/* Whether the key was neither marked nor settled, so that its row is an original one. */
+/* Whether the key was neither guessed nor written by the replay, so that its row is an original one. */
 bool loss_tracker_is_untouched(const struct loss_tracker *tracker, struct bytes key);
 bool loss_tracker_is_guessed(const struct loss_tracker *tracker, struct bytes key);
 void loss_tracker_add_loss(struct loss_tracker *tracker, enum rescue_loss_kind kind, uint64_t first,
@@ -30,12 +31,12 @@ void loss_tracker_add_loss(struct loss_tracker *tracker, enum rescue_loss_kind k
 void loss_tracker_note(struct loss_tracker *tracker, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Updates the marks after an entry with these writes was applied to an inexact store. `before` is the store's
- * revision before the entry. */
+/* Updates which keys are uncertain, after an entry with these writes was replayed on a store that may differ
+ * from the original. `before` is the store's revision before the entry. */
 struct error *loss_tracker_follow_entry(struct loss_tracker *tracker, struct mvcc_store *store,
                                         int64_t before, const struct write *writes, size_t count,
                                         bool is_sure) __attribute__((warn_unused_result));
-/* Fills the outcome's list of keys. */
+/* Fills tracker->outcome->keys with the uncertain keys. */
 void loss_tracker_list(struct loss_tracker *tracker, const struct mvcc_store *store);
 
 #endif

@@ -8,7 +8,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Limits the repairs that are tried, because each may match the 32-bit checksum by chance. */
+/* The most repairs that are tried, because each may match the 32-bit checksum by chance. */
 enum { TRIALS_MAX = 4096 };
 
 static struct mvcc_revision revision_of(const struct state_row *row)
@@ -244,7 +244,7 @@ static bool prove(const struct mending *mending, struct state *state)
     return proof.lacking == 0;
 }
 
-/* ---- without a proof ---- */
+/* ---- recording the losses if the checksum does not match ---- */
 
 static void add_loss(const struct mending *mending, enum rescue_loss_kind kind, struct state_hole hole)
 {
@@ -256,8 +256,8 @@ static void add_loss(const struct mending *mending, enum rescue_loss_kind kind, 
                                                              : last);
 }
 
-/* Adds the parts of a hole in which rows may still be missing. *at is the position of the first row after
- * earlier holes. */
+/* Appends to `open` the parts of a hole that donors have not filled, and records them as losses. *at is the
+ * position of the first row after earlier holes. */
 static void find_open_parts(const struct mending *mending, const struct state *state, struct state_hole hole,
                             size_t *at, struct state_holes *open)
 {

@@ -9,8 +9,8 @@
 #include "rescue/loss_tracker.h"
 
 struct mend_donor {
-    const struct state_rows *keys; /* in any order */
-    const struct state *state;     /* also donates rows of the other buckets; may be NULL */
+    const struct state_rows *keys; /* the donor's rows of the bucket "key", in any order */
+    const struct state *state; /* if not NULL, the donor also supplies rows of the other buckets */
 };
 
 /* All pointers are borrowed, and must outlive the mended state. */

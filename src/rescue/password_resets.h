@@ -9,7 +9,8 @@
 #include "backend/backend.h"
 #include "fs/fs.h"
 
-/* Records the reset durably, and then puts it into the active batch. `folder` is the member's. */
+/* Records the reset durably in the member's folder `folder`, and then puts the new hash into the backend's
+ * active batch. */
 struct error *password_resets_add(struct fs *fs, const char *folder, struct backend *backend,
                                   struct bytes hash) __attribute__((warn_unused_result));
 /* Applies the recorded resets to the database at `path`, which must not be open. */

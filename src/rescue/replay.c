@@ -16,7 +16,7 @@
 enum {
     BATCH_BYTES = 32 << 20,
     COMPACTION_ROWS = 10000,
-    LOST_LEASE_TTL = 3600, /* seconds */
+    LOST_LEASE_TTL = 3600, /* seconds; the TTL with which a lost lease is granted again */
 };
 
 struct backend_options replay_backend_options(const struct rescue_options *options)
@@ -120,7 +120,7 @@ static struct error *find_attached_leases(struct mvcc_store *store, struct lease
     return NULL;
 }
 
-/* ---- entries ---- */
+/* ---- applying entries ---- */
 
 struct run {
     struct replay *replay;

@@ -18,8 +18,8 @@ struct replay {
     /* Set if entries may be missing, otherwise NULL. It records the missing entries and the keys that later
      * entries write. At the end, the outcome's key list is filled in. Requires `writes`. */
     struct loss_tracker *tracker;
-    bool keeps_rows;      /* compactions remove nothing */
-    uint64_t noted_index; /* the entry after which noted_revision is taken */
+    bool keeps_rows; /* keep all rows, even those that a replayed compaction would remove */
+    uint64_t noted_index; /* noted_revision is recorded after the entry with this index */
 
     /* Results */
     uint64_t index, applied, key_count;

@@ -23,9 +23,10 @@ struct rebuild {
     struct arena *arena;
     struct loss_tracker tracker;
     struct selection selection;
-    const struct state *newest; /* NULL: there is no state */
+    const struct state *newest; /* the database state with the highest raft index; NULL: there is none */
     uint64_t until;             /* the last entry that may be applied */
-    /* The results of replays, which donate rows to a damaged state. Their files may be unlinked already. */
+    /* The results of the exact replay and of build_rewound, which donate rows to a damaged state. Their files
+     * may be unlinked already. */
     struct state_file reference, rewound;
 };
 
@@ -176,7 +177,7 @@ static bool reaches_newest(const struct rebuild *rebuild, const struct replay *r
            replay->index >= salvaged_last_index(&rebuild->selection.entries);
 }
 
-/* ---- mending ---- */
+/* ---- mending a damaged state with rows from other sources ---- */
 
 /* Finds a revision and an index to rewind to: the log must be complete after it, and the state must have all earlier rows
  * that later entries can have seen. Returns false if there is none. */
@@ -189,7 +190,7 @@ static bool find_moment(struct rebuild *rebuild, const struct state *state, stru
     if (moment->index > 0 && moment->revision > 0 && moment->revision >= state->compacted &&
         reach_of(rebuild, moment) >= state->index)
         return true;
-    uint64_t gap = 0; /* the log leads to the state only from here on */
+    uint64_t gap = 0; /* the log has a gap after this index, so a usable moment must be later */
     for (size_t i = 0; i < rows->count; i++) {
         const struct state_change change = state_row_change(&rows->items[i]);
         if (change.is_deletion || change.revision.main < state->compacted) continue;
@@ -292,7 +293,7 @@ static struct error *write_mended(struct rebuild *rebuild, const struct state *d
     return error;
 }
 
-/* ---- pages without a tree ---- */
+/* ---- rows from loose pages, which no database tree refers to ---- */
 
 /* The rows of a damaged file that are newer than `revision`, or NULL. */
 static const struct state_rows *find_later_rows(const struct selection *selection, int64_t revision)

@@ -6,10 +6,10 @@
  *                                                         └─ no: that state is mended with rows from elsewhere
  *                                                                (mend.h). Its checksum says whether it is exact
  *
- * Nothing else counts as proof. In a result that is not exact, every key is listed unless a later entry has
- * settled its value.
+ * Nothing else counts as proof of an exact result. In a result that is not exact, every key is listed as uncertain
+ * unless a later entry has settled its value.
  *
- * The same work serves `etcdutl rescue`, the trial behind `etcdutl doctor`, and a member that repairs itself.
+ * The same work serves `etcdutl rescue`, the dry run behind `etcdutl doctor`, and a member that repairs itself.
  * It needs memory for the index of the keys, for the entries that it cannot simply apply, and 16 bytes a row.
  */
 #ifndef RESCUE_RESCUE_H
@@ -21,9 +21,10 @@
 /* Why a key is uncertain, from the most to the least alarming. */
 enum rescue_doubt {
     RESCUE_KEY_MISSING, /* the result lacks the key, but it may have existed */
-    RESCUE_KEY_GUESSED, /* its value is from an old page or from the log, and may be one that it never kept */
-    RESCUE_KEY_REPLAYED,   /* the entry that wrote it was applied to data with losses */
-    RESCUE_KEY_OUTDATED,   /* a lost change may have replaced or deleted it */
+    /* the value is from an old page or from the log, and the key may never have kept it */
+    RESCUE_KEY_GUESSED,
+    RESCUE_KEY_REPLAYED, /* the entry that wrote the key was applied to data with losses */
+    RESCUE_KEY_OUTDATED, /* a lost change may have replaced or deleted the key */
     RESCUE_KEY_UNVERIFIED, /* the key looks right, but is from a damaged file, and no checksum confirms it */
     RESCUE_DOUBTS,
 };
@@ -41,7 +42,7 @@ enum rescue_loss_kind {
 
 struct rescue_loss {
     enum rescue_loss_kind kind;
-    uint64_t first, last; /* last 0: up to the newest */
+    uint64_t first, last; /* the range of revisions or indexes; `last` 0 means up to the newest */
 };
 
 struct rescue_outcome {
@@ -49,8 +50,8 @@ struct rescue_outcome {
     int64_t revision;
     uint64_t key_count;
     bool is_exact; /* the cluster had exactly this data at that index */
-    /* The sources show that the cluster has acknowledged nothing later. Otherwise clients may have seen
-     * higher revisions. */
+    /* The sources show that the cluster has acknowledged nothing after `index`. Otherwise clients may have
+     * seen higher revisions. */
     bool is_latest;
     const char *base;      /* the file that the result starts from; NULL: the log alone */
     uint64_t replayed;     /* the number of entries applied to `base` */
@@ -60,7 +61,7 @@ struct rescue_outcome {
         size_t count;
     } losses;
     struct {
-        struct rescue_key *items; /* by doubt, then by key */
+        struct rescue_key *items; /* the uncertain keys, sorted by doubt, then by key */
         size_t count;
     } keys;
     struct {
@@ -94,7 +95,7 @@ enum rescue_verdict {
     RESCUE_USABLE,     /* the member starts, or the snapshot can be restored */
     RESCUE_REPAIRABLE, /* the member repairs its database when it starts (startup_repair.h) */
     RESCUE_NEEDED,
-    RESCUE_FENCED, /* its files are usable, but it must not join its cluster again */
+    RESCUE_FENCED, /* the member's files are usable, but it must not join its cluster again */
 };
 /* Decides what a source needs. `outcome` must come from a rescue of this source alone. */
 enum rescue_verdict rescue_judge(const struct rescue_source *source, const struct rescue_outcome *outcome);

@@ -76,7 +76,8 @@ struct reading {
     bool follows_fault;
     uint64_t commit_at_fault;
     uint64_t snapshot_index; /* the index in the last snapshot record */
-    bool is_received;        /* that snapshot replaces the entries before it, once the log goes on from it */
+    /* that snapshot came from a leader: once the log goes on from it, it replaces the uncommitted entries */
+    bool is_received;
 };
 
 static void note_fault(struct reading *reading, const char *fault)
@@ -224,7 +225,7 @@ void salvaged_log_deinit(struct salvaged_log *log)
     *log = (struct salvaged_log){0};
 }
 
-/* ---- merging ---- */
+/* ---- merging the logs of several members ---- */
 
 static bool have_parted(const struct salvaged_entries *entries, const struct salvaged_entries *other)
 {

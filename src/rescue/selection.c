@@ -16,7 +16,7 @@ const struct writes *selection_writes(struct selection *selection)
     return &selection->writes;
 }
 
-/* ---- logs ---- */
+/* ---- comparing the sources' logs ---- */
 
 static int64_t revision_of(const struct rescue_source *source)
 {
@@ -75,7 +75,7 @@ static bool has_enough_logs(struct rescue_source *const *sources, size_t count)
     return voters > 0 && logs >= (voters + 1) / 2;
 }
 
-/* ---- states ---- */
+/* ---- deciding which database states belong to the leading source's history ---- */
 
 static bool lists_member(const struct state *state, struct bytes id)
 {
@@ -124,8 +124,8 @@ static bool is_origin(struct selection *selection, const struct state *state)
            has_put(selection, state->index);
 }
 
-/* Returns an older state as a restore with a bumped revision would have left it. Only another state's checksum can
- * confirm this guess. */
+/* Returns a copy of a state from before the last restore, changed as a restore with a bumped revision would
+ * have changed it. This is a guess, which only another state's checksum can confirm. */
 static struct state raise_to_origin(const struct selection *selection, const struct state *state,
                                     struct arena *arena)
 {
@@ -200,7 +200,8 @@ static const char *find_misfit(struct selection *selection, const struct state *
         return "the log has different entries";
     if (is_all_logged && !is_logged && state->buckets[BUCKET_KEY].count > 1)
         return "the log has different entries";
-    /* A restore begins the indexes anew, so a backup from before it seems to be ahead of the log. */
+    /* A restore resets the raft index, so a backup from before the restore only seems to be ahead of the
+     * log. */
     if (state->index > salvaged_last_index(entries) && state_is_whole(state) &&
         begins_otherwise(selection, state))
         return "the log has different entries";
@@ -225,7 +226,8 @@ static void add_file(struct selection *selection, const struct state_file *file,
 {
     for (size_t i = 0; i < file->state_count; i++) {
         struct state state = file->states[i];
-        if (state.is_unplaced) state.index = UINT64_MAX; /* any entry may have made it */
+        /* the state's index is unknown, so any entry may have made its rows */
+        if (state.is_unplaced) state.index = UINT64_MAX;
         if (!is_own && i == 0 && is_origin(selection, &state) && !has_other_rows(selection, &state)) {
             state.index = selection->entries.restored_index;
             state.term = CLUSTER_FIRST_TERM;

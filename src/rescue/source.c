@@ -88,7 +88,8 @@ static struct error *read_restored(struct examination *examination, const struct
     file->states[0].term = 0;
     file->states[0].is_unplaced = restored->index == 0;
     part->revision = restored->revision;
-    for (size_t i = 0; i < restored->rivals.count; i++) /* full backups are weighed with the other files */
+    /* Only other series count as rivals here; full backups are compared later, as separate files. */
+    for (size_t i = 0; i < restored->rivals.count; i++)
         examination->source->has_rivals |= restored->rivals.points[i].series != 0;
     if (restored->notes.count > 0)
         part->detail =
@@ -123,7 +124,8 @@ static struct error *read_archive(struct examination *examination, int64_t *time
     return error;
 }
 
-/* Reads the loose snapshots with the highest revisions, and all damaged ones, whose revisions are unknown. */
+/* Reads the loose snapshots (those not named like a member's backups) with the highest revisions, and all
+ * damaged ones, whose revisions are unknown. */
 static struct error *read_loose(struct examination *examination, const struct inventory *inventory)
 {
     struct rescue_source *source = examination->source;
@@ -154,7 +156,8 @@ static struct error *read_loose(struct examination *examination, const struct in
     return NULL;
 }
 
-/* Reads the archive and the newest backups. The newest that a member has made comes first in source->files. */
+/* Reads the archive and the newest backups. Of the archive's last state and the newest backup, the later one
+ * comes first in source->files. */
 static struct error *read_backups(struct examination *examination)
 {
     struct rescue_source *source = examination->source;
@@ -243,7 +246,7 @@ static struct error *read_snap_folder(struct examination *examination)
     return NULL;
 }
 
-/* ---- the members ---- */
+/* ---- finding the cluster's members ---- */
 
 static void record_voters(struct rescue_source *source, const struct cluster *cluster)
 {

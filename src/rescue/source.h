@@ -1,8 +1,8 @@
 /* source: something that data can be rescued from, as it was found: a member's data directory, a snapshot or
- * database file, or a folder of backups with its archive. It may be ours or etcd's, and is never changed.
+ * database file, or a folder of backups with its archive. It may have been written by cetcd or etcd, and is
+ * never changed.
  *
- * While a source is open, its database is locked for reading, so no member can start on it.
- */
+ * While a source is open, its database is locked for reading, so no member can start on it. */
 #ifndef RESCUE_SOURCE_H
 #define RESCUE_SOURCE_H
 
@@ -17,7 +17,7 @@ struct rescue_part {
     enum rescue_part_kind kind;
     enum rescue_condition condition;
     const char *path;
-    const char *detail;          /* what is damaged, or what cannot be told; may be NULL */
+    const char *detail; /* what is damaged, or what could not be checked; may be NULL */
     uint64_t first_index, index; /* the range of log entries that the part covers; 0: unknown */
     int64_t revision;            /* the part's highest revision; 0: unknown, or no keys */
 };
@@ -38,8 +38,8 @@ struct rescue_source {
     const char *fence; /* why the member must not rejoin its cluster, or NULL */
     bool must_heal;    /* the member starts, but has lost part of its log (node/rejoin.c) */
     bool is_removed;   /* the member was removed from its cluster; `fence` is set, too */
-    bool has_rivals;   /* its archive has histories that the newest state does not continue */
-    bool has_v2_keys;  /* a member refuses v2 keys, and a rescue leaves them out */
+    bool has_rivals; /* the source's archive has other histories, which its newest state does not continue */
+    bool has_v2_keys; /* the data have keys of the v2 API, which a member refuses and a rescue leaves out */
     /* Why a starting member would refuse the log or lose committed entries from it, or NULL. */
     const char *log_refusal;
     bool has_usable_database; /* a member would accept the database together with the log */
@@ -48,10 +48,11 @@ struct rescue_source {
     bool has_old_database;    /* the database is intact, but older than the log's snapshot */
     struct salvaged_log log;
     bool has_diverged;        /* the member has found that its data differs from the majority's */
-    struct buf passed;        /* a line for each loose snapshot that was not read */
-    const char *passed_doubt; /* why one of those may be what the operator means, or NULL */
+    struct buf passed; /* a line for each snapshot in the folder that was skipped, and why */
+    /* a warning that a skipped snapshot may be the one that the operator means, or NULL */
+    const char *passed_doubt;
 
-    /* The rest is for src/rescue. */
+    /* The remaining fields are private to src/rescue. */
     const char *member_folder;
     struct arena *arena;
     struct {

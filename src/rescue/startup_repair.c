@@ -76,7 +76,7 @@ struct error *rescue_repair(const struct member_options *options, const struct n
     struct rescue_source *source = NULL;
     struct member locked = {0};
     *is_repaired = false;
-    /* The normal start reports why the log cannot be opened. */
+    /* If the log cannot be opened, give up silently: the normal start reports why. */
     if (!call_succeeds(lock_log(options, &locked))) return member_close(&locked);
 
     struct error *error =
@@ -85,7 +85,7 @@ struct error *rescue_repair(const struct member_options *options, const struct n
         source->fence == NULL && !source->lacks_volume && !source->has_old_database)
         error = rebuild(options, &rescue, source, is_repaired);
     rescue_source_free(source);
-    error_free(member_close(&locked)); /* nothing was written to the log */
+    error_free(member_close(&locked)); /* an error does not matter: nothing was written to the log */
     return error;
 }
 

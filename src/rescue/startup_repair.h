@@ -1,11 +1,11 @@
-/* startup_repair: the only voter of a cluster replaces its damaged or missing database by one that it rebuilds
- * (rescue.h). Any other member takes the leader's (member/repair.h): a database that matches its own checksum again may
- * still lack what the others have acknowledged.
+/* startup_repair: the only voter of a cluster replaces its damaged or missing database by one that it
+ * rebuilds (rescue.h). Any other member takes the leader's database (member/repair.h), because a database
+ * that matches its own checksum again may still lack what the other members have acknowledged.
  *
- * Rebuilding is safe if the log is sound, so that no vote and no entry is forgotten, and if the result is exact. The old
- * file is kept as "db.damaged". A crash leaves the old database, none, or the new one; the next start goes on.
- * An intact database that is too old is refused, as by etcd: somebody may have put it there to go back in time.
- */
+ * Rebuilding is safe if the log is sound, so that no vote and no entry is forgotten, and if the result is
+ * exact. The old file is kept as "db.damaged". A crash leaves the old database, none, or the new one; the
+ * next start goes on. An intact database that is too old is refused, as by etcd: somebody may have put it
+ * there to go back in time. */
 #ifndef RESCUE_STARTUP_REPAIR_H
 #define RESCUE_STARTUP_REPAIR_H
 

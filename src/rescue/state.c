@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 enum {
-    ROOTS_TRIED = 4, /* how many root pages without a meta page are read */
+    ROOTS_TRIED = 4, /* how many root pages found by scanning, rather than through a meta page, are read */
     BATCH_BYTES = 32 << 20,
 };
 

@@ -46,7 +46,7 @@ struct state {
     enum state_proof proof;
     bool has_checksum;
     uint32_t checksum; /* what the rows should add up to */
-    bool is_current;   /* a member would open this state of the file */
+    bool is_current; /* this is the state that a member would see if it opened the file */
     bool is_unplaced;  /* the state is from an archive that has no raft indexes */
     const char *path;
     const char *fault;  /* the first damage found, or NULL */
@@ -75,7 +75,7 @@ struct error *state_file_read(struct fs *fs, const char *path, struct arena *are
     __attribute__((warn_unused_result));
 void state_file_deinit(struct state_file *file);
 
-/* Whether all rows are there and, as far as anybody can tell, right. */
+/* Whether the state has all its rows, and no check shows them to be wrong. */
 bool state_is_whole(const struct state *state);
 /* Copies a state. The copy has its own arrays of rows, which point to the same bytes. */
 void state_copy(struct state *to, const struct state *from);

@@ -16,7 +16,8 @@ struct writes_put {
 };
 
 struct writes_key {
-    int64_t written_after; /* a guard up to this revision is out of date */
+    /* the key was written after this revision, so a guard with this or an older revision must fail */
+    int64_t written_after;
     UT_hash_handle hh;
 };
 

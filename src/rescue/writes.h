@@ -27,7 +27,7 @@ struct write {
     struct bytes guard_key;
 };
 
-/* The first and the last entry that put a value under a key. */
+/* The indexes of the first and the last entry that put a given value under a given key. */
 struct write_span {
     uint64_t first, last;
 };

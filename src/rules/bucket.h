@@ -1,7 +1,8 @@
-/* bucket: an allowance of one second's rate, which refills continuously.
+/* bucket: a token bucket that holds one second's worth of its rate, and refills continuously.
  *
- * A charge always succeeds, and may leave a debt. So a request of any size gets through, and the next ones wait for it.
- * Amounts are kept as the time in which the rate pays for them. Times are monotonic, in nanoseconds. */
+ * A charge always succeeds, and may leave a debt. So a request of any size gets through, and later requests
+ * wait until the debt is paid. Amounts are kept as the time that the rate needs to refill them. Times are
+ * monotonic, in nanoseconds. */
 #ifndef RULES_BUCKET_H
 #define RULES_BUCKET_H
 
@@ -15,7 +16,7 @@ struct bucket {
 
 #define BUCKET_DEBT_MAX (365 * DAY)
 
-/* `rate` is per second, and positive. */
+/* Returns the nanoseconds in which `rate` refills `amount`. `rate` is per second, and positive. */
 static inline int64_t bucket_price(uint64_t amount, int64_t rate)
 {
     double price = (double)amount / (double)rate * (double)SECOND;

@@ -18,7 +18,8 @@ bool footprint_is_health_check(const void *request)
     return bytes_equal(message_bytes(range->key), BYTES_LITERAL("health"));
 }
 
-/* The four kinds of request are one union. */
+/* Returns the request in a transaction's operation. The four kinds of request share one union, so any member
+ * will do. */
 static const void *request_of(const Etcdserverpb__RequestOp *operation)
 {
     return operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET ? NULL

@@ -17,7 +17,8 @@ enum { CHECKSUM_AT = 2, WALL_AT = 10, MESSAGE_AT = 18 };
 
 /* ---- edits ---- */
 
-/* A new edit has a higher number than any that its writer has seen. */
+/* Orders edits by number, then by writer. A new edit has a higher number than any that its writer has
+ * seen. */
 static bool is_later(struct register_edit a, struct register_edit b)
 {
     return a.number != b.number ? a.number > b.number : a.writer > b.writer;
@@ -117,7 +118,7 @@ static void insert(struct registers *registers, const char *name, struct bytes v
 static void drop(struct registers *registers, size_t at)
 {
     struct register_value *value = &registers->values[at];
-    assert(has_seen(registers, value->edit)); /* or it would come back */
+    assert(has_seen(registers, value->edit)); /* otherwise a merge would bring the value back */
     see(registers, value->edit, next_number(registers));
     free(value->name);
     buf_deinit(&value->value);
@@ -178,7 +179,7 @@ uint64_t registers_milliseconds_left(int64_t expires_at, int64_t now)
     return (uint64_t)max_int64(1, (expires_at - now) / MILLISECOND);
 }
 
-/* ---- other copies ---- */
+/* ---- exchanging and merging copies ---- */
 
 Cetcdpb__Edit *register_edit_to_message(struct register_edit edit, struct arena *arena)
 {
@@ -301,7 +302,8 @@ static bool has_other_values(const Cetcdpb__Registers *one, const Cetcdpb__Regis
     return false;
 }
 
-/* Having seen an edit means having seen all earlier ones of its writer, so their values must come along. */
+/* Marks a writer's last edit as seen, and takes that writer's values from `other`. The values must come
+ * along, because having seen an edit means having seen all earlier ones of its writer. */
 static void merge_writer(struct registers *registers, const Cetcdpb__Registers *other,
                          const Cetcdpb__Writer *writer, int64_t now)
 {
@@ -363,7 +365,8 @@ struct error *registers_merge_file(struct registers *registers, struct bytes fil
     int64_t saved_at = clamp_int64((int64_t)be64_get(file.data + WALL_AT), 0, wall);
     const Cetcdpb__Registers *other =
         (void *)message_unpack(&cetcdpb__registers__descriptor, bytes_skip(file, MESSAGE_AT), arena, NULL);
-    /* With only a note, it does not matter which cluster has left the file. */
+    /* Do not refuse a file without values or writers for being from another cluster: it holds at most a
+     * note. */
     bool is_empty = other != NULL && other->n_seen + other->n_registers == 0;
     struct error *error = is_empty ? NULL : registers_merge(registers, other, now - (wall - saved_at));
     if (error == NULL && other->cluster_id == registers->cluster_id) {

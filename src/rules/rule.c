@@ -20,8 +20,8 @@ enum { NAME_SIZE_MAX = 64, CLIENT_SIZE_MAX = 128, TEXT_SIZE_MAX = 1024, IPV6_BIT
 
 static const struct action {
     const char *name;
-    unsigned measures;  /* that it may limit, as bits */
-    const char *limits; /* the same for people */
+    unsigned measures; /* the measures that this action may limit, as bits */
+    const char *limits; /* the flags for those measures, for error messages */
 } actions[] = {
     {"unknown", 0, ""},
     [RULE_BLOCK] = {"block", 0, "no limits"},
@@ -44,7 +44,7 @@ const char *rule_measure_name(enum rule_measure measure)
 
 /* ---- addresses ---- */
 
-/* An IPv4 network is mapped into IPv6, as it is by a socket that takes both. */
+/* An address and a prefix length in bits. IPv4 is mapped into IPv6, as a dual-stack socket does. */
 struct network {
     uint8_t bytes[IPV6_BITS / 8];
     unsigned bits;
@@ -85,7 +85,7 @@ static bool matches_address(const char *address, struct bytes host)
     return rest == 0 || (network.bytes[whole] ^ client.bytes[whole]) >> (8 - rest) == 0;
 }
 
-/* ---- making one ---- */
+/* ---- building a rule ---- */
 
 Cetcdpb__Rule *rule_new(Cetcdpb__Rule__Action action, struct arena *arena)
 {
@@ -94,7 +94,8 @@ Cetcdpb__Rule *rule_new(Cetcdpb__Rule__Action action, struct arena *arena)
     return rule;
 }
 
-/* Our tools print a prefix with one of these after it. */
+/* Returns the wildcard with which a prefix ends, or NULL. Our tools print such a mark after a prefix, so
+ * users may copy it by mistake. */
 static const char *final_wildcard(struct bytes prefix)
 {
     static const char *const marks[] = {"*", "...", "…"};
@@ -171,7 +172,7 @@ char *rule_default_name(const Cetcdpb__Rule *rule, struct arena *arena)
     return arena_printf(arena, "%s-%08" PRIx32, rule_action_name(rule->action), hash);
 }
 
-/* ---- checking one ---- */
+/* ---- validating a rule ---- */
 
 static struct error *check_targets(const Cetcdpb__Rule *rule)
 {
@@ -255,7 +256,7 @@ struct error *rule_check(const Cetcdpb__Rule *rule)
     return check_limits(rule);
 }
 
-/* ---- reading one ---- */
+/* ---- printing and matching a rule ---- */
 
 int64_t rule_find_amount(Cetcdpb__Amount *const *amounts, size_t count, enum rule_measure measure,
                          int64_t otherwise)

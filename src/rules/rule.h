@@ -1,4 +1,4 @@
-/* rule: what a rule says (proto/rules.proto), as words and as a message, and whom it applies to.
+/* rule: parses, checks and prints traffic rules (proto/rules.proto), and decides which requests they match. An example:
  *
  *     cap address:10.0.0.0/8 prefix:/reports/ --bytes=50MB --keys=1000
  *
@@ -17,17 +17,17 @@
 #define RULE_CAP           CETCDPB__RULE__ACTION__CAP
 #define RULE_LIMIT_ANSWERS CETCDPB__RULE__ACTION__LIMIT_ANSWERS
 
-/* With the numbers of Amount.Measure. */
+/* What a rule can limit. The values equal those of Amount.Measure in proto/rules.proto. */
 enum rule_measure { RULE_REQUESTS, RULE_BYTES, RULE_KEYS, RULE_LEASES, RULE_CONNECTIONS, RULE_MEASURES };
 
-/* Greater than any limit, and small enough to calculate with. */
+/* Greater than any limit, yet small enough that arithmetic on it does not overflow. */
 #define RULE_UNLIMITED (INT64_MAX / 64)
 
-/* "block"; "bytes". A value from a later release is "unknown". */
+/* Return names such as "block" and "bytes", or "unknown" for a value from a later release. */
 const char *rule_action_name(Cetcdpb__Rule__Action action) __attribute__((returns_nonnull));
 const char *rule_measure_name(enum rule_measure measure) __attribute__((returns_nonnull));
 
-/* ---- making one ---- */
+/* ---- building a rule ---- */
 
 Cetcdpb__Rule *rule_new(Cetcdpb__Rule__Action action, struct arena *arena) __attribute__((returns_nonnull));
 /* Adds user:NAME, cert:NAME, address:IP[/BITS], address:unix:PATH or prefix:KEY. */
@@ -44,7 +44,7 @@ char *rule_default_name(const Cetcdpb__Rule *rule, struct arena *arena) __attrib
 /* Whether an operator may set this rule. */
 struct error *rule_check(const Cetcdpb__Rule *rule) __attribute__((warn_unused_result));
 
-/* ---- reading one, which need not have been checked ---- */
+/* ---- reading a rule, which need not have passed rule_check ---- */
 
 /* The amount of this measure, at most RULE_UNLIMITED; `otherwise` if the list has none. */
 int64_t rule_find_amount(Cetcdpb__Amount *const *amounts, size_t count, enum rule_measure measure,
@@ -62,22 +62,22 @@ static inline bool rule_limits(const Cetcdpb__Rule *rule, enum rule_measure meas
 
 /* Appends the words that follow `etcdctl rule`, without name and reason. They are safe for a shell and a terminal. */
 void rule_write(struct buf *out, const Cetcdpb__Rule *rule);
-/* The same words as a string. */
+/* Like rule_write, but returns a string. */
 const char *rule_text(const Cetcdpb__Rule *rule, struct arena *arena) __attribute__((returns_nonnull));
 
-/* Who makes a request. What a client does not have is empty. */
+/* The client that makes a request. Fields that do not apply to it are empty. */
 struct rule_client {
     struct bytes user, certificate;
     struct bytes host; /* "10.0.0.7", "[::1]" or "unix:PATH" */
 };
 
-/* Whether the rule has another target than a prefix. */
+/* Whether the rule targets a user, a certificate or an address, rather than only a prefix. */
 bool rule_names_client(const Cetcdpb__Rule *rule);
-/* Whether it has a method or a size. */
+/* Whether the rule applies only to one method (--method) or above a size (--larger-than). */
 bool rule_is_narrow(const Cetcdpb__Rule *rule);
 bool rule_matches_client(const Cetcdpb__Rule *rule, const struct rule_client *client);
-/* A rule for a method also covers its streamed form, as Range does RangeStream. NULL, an unknown method, matches only
- * rules without a method. */
+/* Whether the rule applies to this method. A rule for a method also covers its streamed form: one for Range
+ * covers RangeStream. NULL, an unknown method, matches only rules without a method. */
 bool rule_matches_method(const Cetcdpb__Rule *rule, const struct api_method *method);
 /* Whether any key of the range (api/keys.h) has the rule's prefix. */
 bool rule_matches_range(const Cetcdpb__Rule *rule, struct bytes key, struct bytes range_end);

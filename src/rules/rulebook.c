@@ -4,7 +4,8 @@
 
 #include <assert.h>
 
-/* Marks news that are checked as a whole. It is the note, since an earlier etcdctl carries no field that it lacks. */
+/* Marks a message in which all changes are checked. The mark goes into the field `note`, because an older
+ * etcdctl that relays the message drops fields that it does not know. */
 #define ALL_CHECKED "checked"
 
 static bool is_basis(const struct rulebook *book, struct auth_state state)
@@ -15,7 +16,8 @@ static bool is_basis(const struct rulebook *book, struct auth_state state)
 static void begin_provisional(struct rulebook *book, struct auth_state basis)
 {
     assert(!book->has_provisional);
-    /* Each copy is a writer of its own, or the edits of a dropped one would be mistaken for later ones. */
+    /* Give each provisional copy a new writer id, or the edits of a dropped copy would be mistaken for later
+     * ones. */
     book->provisional = (struct registers){.cluster_id = book->shared.cluster_id,
                                            .writer = book->shared.writer + 1 + book->ended_versions};
     book->basis = basis;
@@ -138,7 +140,7 @@ bool rulebook_settle(struct rulebook *book, struct auth_state current, int64_t n
     return is_kept;
 }
 
-/* ---- other members ---- */
+/* ---- exchanging changes with other members ---- */
 
 Cetcdpb__Registers *rulebook_tell(const struct rulebook *book, int64_t now, struct arena *arena)
 {
@@ -182,7 +184,7 @@ bool rulebook_doubts(const struct rulebook *book, const Cetcdpb__Registers *news
     return has_inherited;
 }
 
-/* ---- the file: that of the shared copy, with a cetcdpb.Annex ---- */
+/* ---- the file: the shared copy, with the other two in a cetcdpb.Annex ---- */
 
 static ProtobufCBinaryData file_of(const struct registers *registers, int64_t now, int64_t wall,
                                    struct arena *arena)

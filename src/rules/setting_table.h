@@ -10,7 +10,7 @@ struct setting_row {
     const char *name;
     const Cetcdpb__SettingStatus **cells; /* one for each member; NULL: unknown */
     bool is_changeable, differs;
-    bool is_notable; /* it differs, or is more than a default somewhere */
+    bool is_notable; /* the members' values differ, or some member has a non-default or ignored value */
 };
 
 struct setting_table {
@@ -20,10 +20,11 @@ struct setting_table {
 
 /* Borrows from the members' RulesResponses. */
 struct setting_table setting_table_of(void *const *responses, size_t count, struct arena *arena);
-/* NULL if it is not listed. */
+/* Returns the setting with this name, or NULL if the response does not list it. */
 const Cetcdpb__SettingStatus *setting_find(const Cetcdpb__RulesResponse *response, const char *name);
 const char *setting_source_name(const Cetcdpb__SettingStatus *status);
-/* "debug (override, 5m0s left)", or "?" for NULL. Escaped for a terminal. */
+/* Returns a text such as "debug (override, 5m0s left)", or "?" if `status` is NULL. Escaped for a
+ * terminal. */
 const char *setting_cell_text(const Cetcdpb__SettingStatus *status, struct arena *arena);
 
 #endif

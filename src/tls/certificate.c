@@ -8,7 +8,8 @@
 
 enum { SERIAL_BYTES = 16 };
 
-/* The subject's field for the name, and the extensions in OpenSSL's notation. NULL leaves one out. */
+/* For each kind of certificate: the subject field that holds its name, and its extensions in OpenSSL's
+ * notation. NULL leaves an extension out. */
 static const struct profile {
     const char *field, *usage, *purposes, *constraints, *key_id, *issuer_id;
 } profiles[] = {

@@ -21,9 +21,9 @@ struct certificate_order {
     const char *const *hosts; /* names and addresses */
     size_t host_count;
     time_t since;
-    int days; /* at most: no certificate outlives its issuer */
+    int days; /* days of validity; shortened if the certificate would outlive its issuer */
     EVP_PKEY *key;
-    X509 *issuer; /* NULL: it signs itself */
+    X509 *issuer; /* NULL: the certificate is self-signed */
     EVP_PKEY *issuer_key;
 };
 

@@ -8,11 +8,11 @@
 #include <string.h>
 
 struct dependent {
-    char client[96]; /* "web at 10.0.0.1" */
+    char client[96]; /* common name and host, such as "web at 10.0.0.1" */
     uint64_t authority;
     size_t connections;
-    uint64_t arrival;  /* the number of its last one */
-    bool has_moved_on; /* to another CA */
+    uint64_t arrival; /* the value of dependents->arrivals at the client's last connection */
+    bool has_moved_on; /* the client's last connection used a certificate of another CA */
 };
 
 static struct dependent dependent_of(uint64_t authority, const char *name, const char *address)
@@ -24,13 +24,15 @@ static struct dependent dependent_of(uint64_t authority, const char *name, const
     snprintf(dependent.client, sizeof(dependent.client), "%.44s at %.*s", name == NULL ? "(no name)" : name,
              has_host ? (int)(port - address) : (int)strlen(address), address);
 
-    /* The name may be a thief's choice, and is shown on terminals. */
+    /* Replace unprintable characters, because an attacker may have chosen the name, and it is shown on
+     * terminals. */
     for (char *at = dependent.client; *at != '\0'; at++)
         if (*at < ' ' || *at > '~') *at = '?';
     return dependent;
 }
 
-/* NULL: all have open connections. */
+/* Returns a slot for a new client: a fresh one, or that of the client that has been away longest. NULL if the
+ * table is full and all clients have open connections. */
 static struct dependent *make_room(struct dependents *dependents)
 {
     if (dependents->count < DEPENDENTS_MAX) {

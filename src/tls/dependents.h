@@ -1,8 +1,8 @@
-/* dependents: who has connected with a certificate of which CA, so that the operator can be told whom the CA's
- * retirement would shut out. That includes clients that connect only now and then.
+/* dependents: records which clients have connected with a certificate of which CA, so that the operator can
+ * be told whom the CA's retirement would shut out. That includes clients that connect only now and then.
  *
- * A client is a common name on a host. It depends on a CA until it has connected with a certificate of another one, and
- * has closed its earlier connections. One thread at a time. */
+ * A client is a common name on a host. It depends on a CA until it has connected with a certificate of
+ * another CA, and has closed its earlier connections. One thread at a time. */
 #ifndef TLS_DEPENDENTS_H
 #define TLS_DEPENDENTS_H
 
@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Beyond this, the client that has been away longest is forgotten. */
+/* The most clients that are remembered. Beyond this, the client that has been away longest is forgotten. */
 enum { DEPENDENTS_MAX = 1024 };
 
 /* Zero-initialised means empty. */

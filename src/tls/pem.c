@@ -45,7 +45,7 @@ static bool decode_block(struct bytes lines, struct buf *content)
     buf_reserve(&digits, lines.size + 1);
     while (lines.size > 0) {
         struct bytes line = cut_line(&lines);
-        if (digits.size == 0 && bytes_find_byte(line, ':') != NULL) continue; /* a header */
+        if (digits.size == 0 && bytes_find_byte(line, ':') != NULL) continue; /* skip a PEM header line */
         for (size_t i = 0; i < line.size; i++)
             if (line.data[i] != ' ' && line.data[i] != '\t' && line.data[i] != '\r')
                 buf_append_byte(&digits, line.data[i]);
@@ -77,7 +77,8 @@ bool pem_next_block(struct bytes *text, struct bytes *type, struct buf *content)
 
 /* ---- keys ---- */
 
-/* Enters the next DER item, or skips it. Returns false if there is none before `end`. */
+/* Moves *at into the next DER item if `enters` is set, or else past it. Returns false if there is no item
+ * before `end`. */
 static bool pass_item(const uint8_t **at, const uint8_t *end, bool enters)
 {
     enum { MALFORMED = 0x80 };

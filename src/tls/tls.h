@@ -36,8 +36,8 @@ enum tls_version { TLS_VERSION_DEFAULT, TLS_VERSION_1_2, TLS_VERSION_1_3 };
 enum tls_alpn {
     TLS_ALPN_NONE,
     TLS_ALPN_H2,       /* server: selects h2 if offered; client: requires h2 */
-    TLS_ALPN_HTTP1,    /* client: offers http/1.1 and the word of net/early_probe.h, and requires neither */
-    TLS_ALPN_EARLY_H2, /* client: offers h2 and that word */
+    TLS_ALPN_HTTP1, /* client: offers http/1.1 and EARLY_WORD (net/early_probe.h), and requires neither */
+    TLS_ALPN_EARLY_H2, /* client: offers h2 and EARLY_WORD */
 };
 
 /* Strings are copied. NULL and "" both mean none. Lists are separated by commas. */
@@ -47,13 +47,14 @@ struct tls_config {
     const char *key_file;
     const char *authorities_file; /* PEM: trusted CA certificates; none: the system's */
     const char *crl_file;         /* server: revoked certificates */
-    bool forbid_common_name;      /* our own certificate is unusable if it has one, also after a renewal */
+    /* our own certificate is unusable if it has a common name, also after a renewal */
+    bool forbid_common_name;
     bool require_certificate;     /* server: require a client certificate signed by a trusted authority */
     bool check_address;           /* server: the names in the client's certificate must match its address */
     bool skip_verify;             /* client: accept any certificate */
     const char *server_name;   /* client: name expected of every server, instead of the host of its address */
     const char *allowed_names; /* common names accepted in the other side's certificate */
-    const char *allowed_hostnames;     /* the other side's certificate must match one of them */
+    const char *allowed_hostnames; /* the other side's certificate must match one of these host names */
     enum tls_version minimum, maximum; /* defaults: 1.2 and the newest */
     const char *cipher_suites;         /* for TLS 1.2, by Go's names (tls_ciphers.h); none: Go's defaults */
     enum tls_alpn alpn;                /* client; a server's is chosen for each connection, by grpc/port.h */
@@ -75,8 +76,8 @@ const struct transport_security *tls_http1_security(const struct tls *tls) __att
 /* Converts "", "TLS1.2" or "TLS1.3"; returns false for any other text. "" means TLS_VERSION_DEFAULT. */
 bool tls_version_parse(const char *text, enum tls_version *version);
 
-/* Makes a handshake between the two in memory, with the files as they are now, and returns why it fails. The client
- * wants to reach `host`. Its address is not checked. Any thread. */
+/* Makes a handshake between `client` and `server` in memory, with their files as they are now, and returns
+ * why it fails. The client wants to reach `host`. The client's address is not checked. Any thread. */
 struct error *tls_test_handshake(struct tls *client, struct tls *server, const char *host)
     __attribute__((warn_unused_result));
 

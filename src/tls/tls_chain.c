@@ -29,7 +29,7 @@ enum { CHECKS_MAX = 100, CHAIN_MAX = 16 }; /* CHAIN_MAX does not count the root 
 enum { SECURITY_BITS_LEAST = 80 };
 
 struct search {
-    X509_STORE_CTX *verification; /* has the trusted certificates; NULL: `trusted` has them */
+    X509_STORE_CTX *verification; /* supplies the trusted certificates; if NULL, `trusted` does */
     STACK_OF(X509) * trusted;
     bool ignores_dates;
     const STACK_OF(X509) * shown; /* certificates sent by the other side, in any order */
@@ -144,7 +144,7 @@ static bool accept_chain(struct search *search)
     return status == X509_V_OK;
 }
 
-/* ---- the search ---- */
+/* ---- the search for a chain to a trusted root ---- */
 
 static STACK_OF(X509) * candidates(const struct search *search, const X509_NAME *name)
 {

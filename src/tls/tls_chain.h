@@ -1,5 +1,6 @@
-/* tls_chain: which certificates a member's own one relies on, and what they are good for. Reloading, metrics and the
- * tools all ask here, and get the answer from the checks that handshakes use. */
+/* tls_chain: finds the chain of CAs on which a member's own certificate relies, and checks which uses it
+ * allows. Reloading, metrics and the tools all ask here, and get the answer from the checks that handshakes
+ * use. */
 #ifndef TLS_TLS_CHAIN_H
 #define TLS_TLS_CHAIN_H
 
@@ -15,7 +16,7 @@ X509 *tls_chain_anchor(const STACK_OF(X509) * shown, const STACK_OF(X509) * trus
 /* What the other side of a connection asks of a certificate. */
 struct tls_purpose {
     bool accepts,
-        dials;        /* it is shown by the side that accepts, which takes serverAuth, or dials: clientAuth */
+        dials; /* used by the side that accepts (needs serverAuth), or that dials (clientAuth) */
     const char *host; /* the name or address that is dialed; NULL: any */
 };
 
