@@ -124,7 +124,7 @@ static struct error *read_archive(struct examination *examination, int64_t *time
     return error;
 }
 
-/* Reads the loose snapshots (those not named like a member's backups) with the highest revisions, and all
+/* Reads loose snapshots, which no member has filed in its archive: those with the highest revisions, and all
  * damaged ones, whose revisions are unknown. */
 static struct error *read_loose(struct examination *examination, const struct inventory *inventory)
 {

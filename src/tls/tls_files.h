@@ -42,7 +42,7 @@ struct error *tls_identity_use(struct tls_identity_file *identity, SSL *connecti
 struct validity tls_identity_validity(struct tls_identity_file *identity);
 /* The current certificate, and then its intermediates. */
 STACK_OF(X509) * tls_identity_chain(struct tls_identity_file *identity);
-/* NULL: it has none. The caller frees it. */
+/* Returns the current certificate's common name, which the caller frees, or NULL if it has none. */
 char *tls_identity_common_name(struct tls_identity_file *identity);
 const char *tls_identity_path(const struct tls_identity_file *identity);
 
@@ -64,7 +64,8 @@ struct error *tls_crl_parse(struct bytes data, STACK_OF(X509_CRL) * *lists)
 
 /* ---- trusted authorities ---- */
 
-/* The trusted authorities for connections (trusted_set.h). `identity` is their own certificate, or NULL; borrowed. */
+/* The CAs that one kind of connection trusts (trusted_set.h). `identity` is this member's certificate for
+ * those connections, or NULL; borrowed. */
 struct tls_authorities_file;
 struct error *tls_authorities_open(const char *path, struct tls_identity_file *identity,
                                    const char *connections, const struct logger *logger,
@@ -74,32 +75,35 @@ struct error *tls_authorities_open(const char *path, struct tls_identity_file *i
 void tls_authorities_free(struct tls_authorities_file *authorities);
 const char *tls_authorities_path(const struct tls_authorities_file *authorities);
 
-/* The next four reload changed files, so they may wait for a disk. If the file is missing or invalid, no CA is known
- * to have left it: the previous ones stay in use, and a warning is logged. */
+/* The next four functions reload changed files, so they may wait for a disk. If the CA file is missing or
+ * invalid, the previous CAs stay in use, and a warning is logged. */
 void tls_authorities_refresh(struct tls_authorities_file *authorities);
-/* Makes a server send their names to its client. */
+/* Makes a server send the trusted CAs' names to its client. */
 void tls_authorities_tell_names(struct tls_authorities_file *authorities, SSL *connection);
-/* Returns the dates of the first authority in use to expire. Sets *own to the same for the identity's file. */
+/* Returns the dates of the CA that expires first among those in use. Sets *own to the dates of the first to
+ * expire among this member's certificate and its intermediates. */
 struct validity tls_authorities_validity(struct tls_authorities_file *authorities, struct validity *own);
-/* The *in_file authorities of the file, in its order, and then those that are kept. */
+/* Returns the CAs in the file, in its order, and then those that have left it but are still trusted. Sets
+ * *in_file to the number of the former. */
 STACK_OF(X509) * tls_authorities_list(struct tls_authorities_file *authorities, int *in_file);
 
-/* The rest never waits for a disk. */
+/* The functions below never wait for a disk. */
 
 /* The authorities that may admit this certificate. */
 STACK_OF(X509) * tls_authorities_for(struct tls_authorities_file *authorities, const X509 *certificate);
 /* Notes that the authority with this trust_id has signed the other side's certificate. */
 void tls_authorities_note_use(struct tls_authorities_file *authorities, uint64_t id, const X509 *certificate);
-/* Note a client's connection and its end, as dependents.h does. */
+/* Record that a client has connected with a certificate of the CA `id`, and that its connection has ended
+ * (dependents.h). */
 size_t tls_authorities_arrive(struct tls_authorities_file *authorities, uint64_t id, const char *name,
                               const char *address);
 void tls_authorities_leave(struct tls_authorities_file *authorities, size_t ticket);
 
 /* A number that grows whenever tls_authorities_have_retired may have a new answer, for any file. */
 uint64_t tls_authorities_retirements(void);
-/* Whether to close a connection that the authority `id` has admitted: its certificate is no longer trusted, and is not
- * that of a member's stream. A file that is half written lacks CAs for a moment, so this is said only when the loss has
- * lasted for two seconds. */
+/* Whether to close a connection that the CA `id` has admitted: the certificate shown is no longer trusted,
+ * and is not that of a member's stream. A half-written CA file lacks CAs for a moment, so this returns true
+ * only when the loss has lasted for two seconds. */
 bool tls_authorities_have_retired(struct tls_authorities_file *authorities, uint64_t id,
                                   const STACK_OF(X509) * shown);
 

@@ -36,7 +36,7 @@ struct tls {
     enum tls_version minimum, maximum;
     char *server_name;  /* NULL: the host of each server's address */
     char *message;      /* "rejected connection on KIND endpoint" */
-    enum log_code code; /* of that message */
+    enum log_code code; /* the log code for `message` */
     int64_t handshake_timeout;
     const struct logger *logger;
     struct transport_security security, http1_security;
@@ -65,7 +65,7 @@ uint64_t tls_handshake_anchor(const struct tls_handshake *handshake);
 
 /* ---- trust.c ---- */
 
-/* `chain` may be NULL. */
+/* Describes how the certificate in `shown` leads to a trusted CA. `chain` is its verified chain, or NULL. */
 struct trust_path trust_path_of(const STACK_OF(X509) * chain, const STACK_OF(X509) * shown);
 
 /* ---- tls_error.c ---- */

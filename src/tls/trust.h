@@ -20,18 +20,20 @@ enum trust_reason { TRUST_IN_FILE, TRUST_FOR_OWN, TRUST_FOR_PEER, TRUST_FOR_ABSE
 
 struct trust_authority {
     uint64_t id;
-    uint64_t root; /* the highest trusted CA above it, or its own id */
-    int64_t since; /* when it became valid, in seconds since 1970 */
+    uint64_t root; /* the id of the highest trusted CA above this one, or its own id */
+    int64_t since; /* when the CA became valid, in seconds since 1970 */
     char name[65];
-    bool is_kept;      /* it has left the file */
-    bool signs_others; /* of the trusted CAs */
-    bool can_sign;     /* it is a CA that has not expired, and not a single certificate that is trusted */
+    bool is_kept; /* the CA has left the file, but is still trusted */
+    bool signs_others; /* the CA has signed another trusted CA */
+    bool can_sign; /* this is an unexpired CA, rather than a single certificate that is trusted directly */
 };
 
 /* How a certificate leads to a trusted CA. */
 struct trust_path {
-    uint64_t anchor;             /* the first trusted CA above it; 0: there is none, or no certificate */
-    struct trust_authority sent; /* its issuer, if that came with it: only id, since and name; else zero */
+    /* id of the first trusted CA above the certificate; 0: there is none, or no certificate */
+    uint64_t anchor;
+    /* the certificate's issuer, if it was sent along, with only id, since and name set; else zero */
+    struct trust_authority sent;
 };
 
 struct trust {
@@ -40,52 +42,56 @@ struct trust {
     size_t count; /* 0: there is no CA file, or it has too many */
     bool has_too_many;
     uint64_t signer;        /* the highest trusted CA above our own certificate; 0: none */
-    struct trust_path path; /* of that certificate */
-    int64_t expiry;         /* likewise */
+    struct trust_path path; /* how our own certificate leads to a trusted CA */
+    int64_t expiry; /* when our own certificate expires, in seconds since 1970 */
 };
 
-/* These numbers are the values of a metric. */
+/* The stages of replacing a CA: one root is trusted; several are; our own certificate is from the newest of
+ * them. These numbers are the values of a metric. */
 enum trust_step { TRUST_ONE, TRUST_BOTH, TRUST_REISSUED };
 
 /* Reloads changed files, so it may block. `tls` may be NULL. */
 struct trust trust_of(const struct tls *tls);
-/* How far the change to the newest CA has come, whose id is stored. */
+/* Returns how far the change to the newest root CA has come, and sets *newest to that CA's id. */
 enum trust_step trust_step(const struct trust *trust, uint64_t *newest);
 /* A hash of a CA's name and key, so it stays the same if the CA's life is extended. */
 uint64_t trust_id(const struct x509_st *authority);
-/* The path of the other side's certificate. On the transport's loop. */
+/* How the other side's certificate leads to a trusted CA. Call it on the transport's loop. */
 struct trust_path trust_path_of_peer(struct transport *transport);
 
 /* ---- CAs that have left the file. These functions never wait for a disk, and `tls` may be NULL. ---- */
 
 enum trust_use {
-    TRUST_OF_ABSENT,    /* the newest certificate that is known of a peer that is not connected */
-    TRUST_OF_CONNECTED, /* likewise, of one that is */
-    TRUST_ON_STREAM,    /* an open stream was made with it. It keeps no CA, but its connections stay open */
+    TRUST_OF_ABSENT, /* the newest known certificate of a peer that is not connected */
+    TRUST_OF_CONNECTED, /* the newest known certificate of a connected peer */
+    /* the certificate of an open peer stream: it keeps no CA trusted, but its connections stay open */
+    TRUST_ON_STREAM,
 };
 
 /* What is known about the certificate of another member. Zero-initialised means nothing. */
 struct trust_peer {
-    struct stack_st_X509 *shown; /* with its intermediates */
+    struct stack_st_X509 *shown; /* the certificate with its intermediates */
     enum trust_use use;
 };
 
-/* Replaces `shown` by what the other side of this transport has shown, if that has led to a trusted CA. On the
- * transport's loop; the transport may be NULL. */
+/* Sets peer->shown to the certificates that the other side of this transport has shown, if they have led to a
+ * trusted CA. Call it on the transport's loop; the transport may be NULL. */
 void trust_peer_note(struct trust_peer *peer, struct transport *transport);
 /* `peer` must have a certificate. Deinitialise the copy. */
 struct trust_peer trust_peer_copy(const struct trust_peer *peer, enum trust_use use);
 /* Whether both have the same certificate and intermediates. */
 bool trust_peer_equal(const struct trust_peer *a, const struct trust_peer *b);
-/* Leaves it zero. */
+/* Frees the certificates, and zeroes `peer`. */
 void trust_peer_deinit(struct trust_peer *peer);
-/* Replaces the peers whose needs count. They are copied. */
+/* Sets the peers for whose certificates a CA that has left the file stays trusted. They are copied. */
 void trust_set_peers(const struct tls *tls, const struct trust_peer *peers, size_t count);
-/* Why the CA is kept that this peer needs; TRUST_IN_FILE: it needs none that is kept. */
+/* If this peer needs a CA that has left the file, returns why that CA is still trusted; otherwise
+ * TRUST_IN_FILE. */
 enum trust_reason trust_reason_for(const struct tls *tls, const struct trust_peer *peer);
-/* Appends which CAs are kept, and why. Returns the strongest of their reasons; TRUST_RETIRED: none is kept. */
+/* Appends which CAs are still trusted although they have left the file, and why. Returns the strongest of
+ * their reasons; TRUST_RETIRED: there is no such CA. */
 enum trust_reason trust_describe_kept(const struct tls *tls, struct buf *out);
-/* Adds the clients that depend on those CAs to a list, as dependents.h does. */
+/* Appends to `list` the clients that depend on CAs that have left the file (dependents.h). */
 void trust_list_dependents(const struct tls *tls, size_t size_max, struct buf *list);
 /* Appends why the CA file could not be loaded when it was last looked at. Returns false if it could. */
 bool trust_describe_failure(const struct tls *tls, struct buf *out);

@@ -23,7 +23,8 @@ static void add(struct trusted_set *set, X509 *authority, enum trust_reason reas
     X509_add_cert(set->all, authority, X509_ADD_FLAG_UP_REF);
 }
 
-/* Keeps the CA of the earlier set that a certificate needs, if the file would refuse it. Returns whether there is one. */
+/* If the CAs in `file` would refuse the certificate `shown`, copies the CA that it needs from `before` into
+ * `set`. Returns whether there is such a CA. */
 static bool keep_for(struct trusted_set *set, const struct trusted_set *before, const STACK_OF(X509) * file,
                      const STACK_OF(X509) * shown, enum trust_reason reason)
 {

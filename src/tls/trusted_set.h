@@ -6,8 +6,8 @@
  *   - the port's own certificate, or
  *   - the certificate that a connected peer has shown last.
  *
- * Nobody knows what a peer needs that is not connected. For its sake the CA admits only the very certificate that this
- * peer has shown, which a thief of the CA's key cannot make.
+ * A peer that is not connected may or may not still need its old CA. For such a peer, the CA admits only the very
+ * certificate that the peer has shown, which a thief of the CA's key cannot make.
  *
  * A CA that nothing needs is retired: it comes back only through the file. One thread at a time. */
 #ifndef TLS_TRUSTED_SET_H
@@ -36,14 +36,16 @@ struct trusted_entry {
 
 /* Zero-initialised means empty. */
 struct trusted_set {
-    STACK_OF(X509) * all;          /* in the order of their reasons, and then in that of the file */
+    STACK_OF(X509) * all; /* the trusted CAs, sorted by trust_reason, and then in the order of the file */
     struct trusted_entry *entries; /* one for each of `all` */
-    STACK_OF(X509) * awaited;      /* the certificates that TRUST_FOR_ABSENT_PEER admits */
-    /* Of the first to expire among the own certificate and the intermediates that it needs. */
+    /* the last certificates of absent peers, which a CA kept as TRUST_FOR_ABSENT_PEER still admits */
+    STACK_OF(X509) * awaited;
+    /* The dates of the first to expire among our own certificate and the intermediates that it needs. */
     struct validity own;
 };
 
-/* Borrows the inputs. Returns whether a certificate may now be refused that was admitted before. */
+/* Rebuilds the set from `inputs`, which are borrowed. Returns whether a certificate that was admitted before
+ * may now be refused. */
 bool trusted_set_update(struct trusted_set *set, const struct trusted_inputs *inputs);
 /* The CAs that may admit this certificate. Free the list with sk_X509_pop_free. */
 STACK_OF(X509) * trusted_set_for(const struct trusted_set *set, const X509 *certificate);

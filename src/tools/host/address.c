@@ -97,7 +97,8 @@ void host_add_own_names(struct arena *arena, struct words *names)
     if (gethostname(name, sizeof(name) - 1) == 0) words_add(names, arena, bytes_from_string(name));
 }
 
-/* Whether a container runtime made this network interface. On any other, an address may be another machine's. */
+/* Whether a container runtime made this network interface. On any other interface, a neighbouring address may
+ * be another machine's. */
 static bool leads_to_containers(const char *link)
 {
     return SCAN_OVER_ANY(link, "docker", "br", "cni", "podman", "lxc", "lxd", "veth", "nerdctl") != NULL;

@@ -93,7 +93,7 @@ bool host_url_accepts(const char *url)
     return stream >= 0;
 }
 
-/* ---- The address ---- */
+/* ---- Choosing an address at which to reach a member ---- */
 
 /* Adds the addresses of the member's container: the kernel lists each before the words "/32 host LOCAL". */
 static void add_container_names(const struct host *host, const struct host_member *member,
@@ -178,7 +178,7 @@ void host_set_metrics_endpoints(const char *root, struct model *model)
     arena_free(arena);
 }
 
-/* ---- The member ---- */
+/* ---- Choosing among the local members ---- */
 
 enum scheme { PLAIN = 1 << 0, SECURE = 1 << 1 };
 

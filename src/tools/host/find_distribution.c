@@ -13,15 +13,16 @@
 
 /* In all strings, ${DIR} is the distribution's data directory. Fields that do not apply are NULL. */
 static const struct distribution {
-    const char *etc_folder;      /* this path or `folder` exists if the distribution is installed */
-    const char *program, *role;  /* the name of its process, and its first argument */
+    const char *etc_folder; /* the distribution counts as installed if this path or `folder` exists */
+    /* the name of the distribution's process, and that process's first argument */
+    const char *program, *role;
     const char *unit;            /* the prefix of its systemd unit */
     const char *variables;       /* the prefix of its environment variables */
     const char *settings;        /* its YAML configuration; drop-ins are in the same path plus ".d" */
     const char *folder;          /* the default of ${DIR} */
     const char *manifests;       /* the folder of its static pods */
     const char *marker;          /* a path that exists once a member has run */
-    const char *command, *flags; /* how it starts the member, and a file with more flags */
+    const char *command, *flags; /* the command with which it starts the member, and a file with more flags */
     const char *log;             /* its log file on hosts without systemd */
     const char *embedded;        /* the process name, if etcd is embedded in that process */
     bool has_shared_log;
@@ -173,7 +174,8 @@ static bool describe(const struct setup *setup, struct launch *launch, struct ho
     if (log != NULL) member->output_file = member->unit_output = host_path(setup->host, member->arena, log);
     if (log == NULL && member->unit[0] == 0 && row->unit != NULL)
         member->unit = arena_printf(member->arena, "%s.service", row->unit);
-    if (row->manifests != NULL) { /* it runs as a pod, but rke2-killall.sh deletes the manifest */
+    /* Treat the member as a pod even without a manifest, which rke2-killall.sh deletes. */
+    if (row->manifests != NULL) {
         member->unit = "";
         member->log_pattern = "/var/log/pods/kube-system_etcd-*/etcd/*.log";
     }

@@ -142,7 +142,9 @@ struct host_api_server host_find_api_server(const struct host *host, struct aren
         launch.arguments = command;
         launch.is_contained = launch.mounts.count > 0;
     } else {
-        struct host files; /* a file of this unit that cannot be read says nothing about the host's members */
+        /* Use a scratch host, so that an unreadable file of the API server's unit is not reported as hiding a
+         * member. */
+        struct host files;
         host_init(&files, host->root);
         host_find_service(&files, arena, "kube-apiserver", NULL, &launch, &service);
         host_deinit(&files);

@@ -31,7 +31,7 @@ static struct words read_items(struct arena *arena, const char *path)
     return items;
 }
 
-/* ---- Mounts ---- */
+/* ---- Translating a container's mounts to host paths ---- */
 
 struct mount {
     const char *device, *source, *place; /* the folder `source` of the device is mounted at `place` */

@@ -20,9 +20,10 @@ enum { FOLDERS = ARRAY_COUNT(folders) };
 struct unit {
     struct host *host;
     struct arena *arena;
-    const char *name, *prefix, *instance; /* "etcd@a.service", "etcd", "a" */
+    const char *name, *prefix, *instance; /* such as "etcd@a.service", "etcd" and "a" */
     const char *command, *directory, *output, *errors, *user;
-    struct words variables, files; /* a "-" before a file makes it optional */
+    /* Environment= and EnvironmentFile=; a "-" before a file makes it optional */
+    struct words variables, files;
 };
 
 const char *host_own_name(const struct host *host, struct arena *arena)

@@ -77,7 +77,8 @@ static void keep(struct host *host, struct host_member *member)
         arena_free(member->arena);
 }
 
-/* Returns the folder's owner: root if it does not exist, and the parent's owner if this user cannot see it. */
+/* Returns the folder's owner: root if the folder does not exist, and the parent's owner if this user may not
+ * examine the folder. */
 static struct host_user owner_of(struct arena *arena, const char *folder)
 {
     struct stat status;

@@ -21,7 +21,8 @@
 
 #include <sys/types.h>
 
-/* The variable that names the folder in which the host's files are mounted, as in a debugging container. */
+/* The environment variable that names the folder in which the host's files are mounted, as in a debugging
+ * container. */
 #define HOST_ROOT_VARIABLE "HOST_ROOT"
 
 /* Where the kubelet reads static pods, and where an operator moves a manifest to stop its pod. */
@@ -94,9 +95,10 @@ struct host_member {
     const char *log_pattern;          /* matches the container's log files; see host_glob */
     const char *program;              /* the process name, as the kernel shows it */
     enum host_installer distribution; /* k3s or RKE2; otherwise HOST_BY_HAND */
-    const char *distribution_unit, *distribution_folder; /* the folder is "" if it is the default */
+    /* the distribution's systemd unit, and its data directory ("" for the default) */
+    const char *distribution_unit, *distribution_folder;
     bool is_pod;
-    bool uses_variables; /* its place in the cluster is set by ETCD_ variables, not by flags */
+    bool uses_variables; /* the member's cluster options come from ETCD_ variables, not from flags */
     bool has_shared_log; /* other programs write to its journal or output, too */
     bool is_frozen;      /* the cgroup freezer has suspended the process */
     bool is_stopped;     /* a signal or a debugger has stopped the process */

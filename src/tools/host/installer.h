@@ -14,11 +14,11 @@ enum installer_step {
     INSTALLER_RESTART,
     INSTALLER_READ_LOG,
     INSTALLER_CHANGE_FLAG,     /* a sentence on how to change a flag */
-    INSTALLER_SETTINGS,        /* where its flags are, in words that can follow "in" */
+    INSTALLER_SETTINGS, /* where the member's flags are set, as a phrase that can follow "in" */
     INSTALLER_RENEW,           /* renews all certificates of this host, but no CA */
     INSTALLER_RESTART_CLIENTS, /* restarts the clients that must read the renewed files */
     INSTALLER_ROTATE_CA,       /* the name of a procedure in the installer's manual */
-    INSTALLER_RESTORE,         /* its own restore, which lacks only the snapshot's path at its end */
+    INSTALLER_RESTORE, /* the installer's restore command, to which the snapshot's path must be appended */
     INSTALLER_STEPS
 };
 

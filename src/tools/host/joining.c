@@ -16,9 +16,10 @@
 
 #define PROBE_TIMEOUT (2 * SECOND)
 
-/* ---- The address ---- */
+/* ---- Checking the new member's peer URL ---- */
 
-/* Replaces the name by its address, so that two spellings compare equal. Prefers IPv4. Returns false if it has none. */
+/* Replaces the URL's host name by its numeric address, so that two spellings compare equal. Prefers IPv4.
+ * Returns false if the name does not resolve. */
 static bool resolve(struct host_url *url, struct arena *arena)
 {
     struct addrinfo *found;
@@ -35,7 +36,7 @@ static bool resolve(struct host_url *url, struct arena *arena)
     return true;
 }
 
-/* What a URL shares with any of some others. */
+/* Bits for what a URL has in common with any URL of a list; see `compare`. */
 enum { SAME_SCHEME = 1, SAME_PORT = 2, SAME_ADDRESS = 4, BOTH_LOOPBACK = 8 };
 
 static unsigned compare(const struct host_url *url, char *const *others, size_t count, struct arena *arena)
@@ -54,8 +55,8 @@ static unsigned compare(const struct host_url *url, char *const *others, size_t 
 
 struct probe {
     bool is_over;
-    int status;     /* of HTTP; 0: no answer */
-    enum sign sign; /* of the error */
+    int status; /* the HTTP status; 0: no answer */
+    enum sign sign; /* the kind of error, as classified by sign_of */
 };
 
 static void on_probed(struct http1_client_request *request, const struct error *error)
@@ -93,7 +94,9 @@ static struct probe probe(const char *url, const struct client_tls_options *opti
     return result;
 }
 
-/* Usually nothing listens yet. Peers may have a CA of their own, so a TLS error counts only if no member gives it. */
+/* Probes the new peer URL, where usually nothing listens yet, and returns what is wrong with it, or NULL.
+ * Peers may have a CA of their own, so a TLS error counts only if probing the existing members does not give
+ * the same error. */
 static const char *check_listener(const char *url, const Etcdserverpb__MemberListResponse *list,
                                   const struct client_tls_options *tls, struct arena *arena)
 {
@@ -118,7 +121,8 @@ const char *joining_check_url(const char *text, const Etcdserverpb__MemberListRe
     if (*end != 0 || port < 1 || port > UINT16_MAX) return "its port is not between 1 and 65535";
     if (host_is_wildcard(url.name)) return "that address is only for listening; give the host's own";
 
-    /* Before the lookup: many hosts resolve their own name to a loopback address. */
+    /* Test for loopback before resolving the name, because many hosts resolve their own name to a loopback
+     * address. */
     bool is_loopback = host_is_loopback(url.name), resolves = resolve(&url, arena);
     unsigned with_peers = 0, with_clients = 0;
     for (size_t i = 0; i < list->n_members; i++) {
@@ -141,7 +145,7 @@ const char *joining_check_url(const char *text, const Etcdserverpb__MemberListRe
     return (with_peers & SAME_ADDRESS) != 0 ? NULL : check_listener(text, list, tls, arena);
 }
 
-/* ---- The settings ---- */
+/* ---- Writing the new member's settings ---- */
 
 static enum joining_form form_of(const struct host_member *member)
 {
@@ -170,7 +174,7 @@ enum joining_form joining_find_form(const char *root, const Etcdserverpb__Member
     return form;
 }
 
-/* A JSON string is a YAML string, too. */
+/* Quotes a text for YAML, by writing it as a JSON string, which is valid YAML too. */
 static const char *yaml_string(struct arena *arena, const char *text)
 {
     json_t *string = json_string(text);

@@ -7,16 +7,18 @@
 
 #include "rpc.pb-c.h"
 
-/* Returns why this new peer URL looks wrong from this host, or NULL. `leaving`, which may be NULL, gives up its URLs
- * first. Blocks: it looks up names, and asks the URL and a member's for /version. */
+/* Returns why this new peer URL looks wrong from this host, or NULL. `leaving`, which may be NULL, is a
+ * member whose URLs may be reused. Blocks: it looks up names, and requests /version from the URL and from the
+ * members' peer URLs. */
 const char *joining_check_url(const char *url, const Etcdserverpb__MemberListResponse *list,
                               const Etcdserverpb__Member *leaving, const struct client_tls_options *tls,
                               struct arena *arena);
 
 enum joining_form { JOINING_FLAGS, JOINING_ENVIRONMENT, JOINING_YAML, JOINING_MANIFEST, JOINING_FORMS };
 
-/* Returns the form in which this host configures one of the members; JOINING_FLAGS if it has none. Sets *place to where
- * those settings are, in words that can follow "in", or to "". `root` is as in host_init. */
+/* Returns the form (flags, variables, YAML or manifest) in which this host configures one of the listed
+ * members; JOINING_FLAGS if none is on this host. Sets *place to where those settings are, as a phrase that
+ * can follow "in", or to "". `root` is as in host_init. */
 enum joining_form joining_find_form(const char *root, const Etcdserverpb__MemberListResponse *list,
                                     struct arena *arena, const char **place);
 
@@ -25,7 +27,7 @@ struct joining_settings {
     const char *client_urls; /* "": unknown */
 };
 
-/* Returns lines that can be pasted. */
+/* Returns the new member's settings in this form, as lines that the operator can paste. */
 const char *joining_write(const struct joining_settings *settings, enum joining_form form,
                           struct arena *arena);
 

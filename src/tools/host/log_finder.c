@@ -19,7 +19,7 @@
 
 enum { FILES_MAX = 4096, PROBE_SIZE = LOG_LINE_MAX, SEEK_PRECISION = 1024 * 1024 };
 
-#define DISORDER            MINUTE /* how far the lines of a file may be out of order */
+#define DISORDER            MINUTE /* how far the timestamps of a file's lines may be out of order */
 #define JOURNAL_TIMEOUT_MIN (5 * SECOND)
 #define JOURNAL_TIMEOUT_MAX (2 * MINUTE)
 
@@ -76,7 +76,7 @@ static void note_absence(struct log_finder *finder, const char *reason)
     if (finder->absence == NULL) finder->absence = reason;
 }
 
-/* ---- One file ---- */
+/* ---- Finding and reading the wanted part of one file ---- */
 
 static void note_time(void *context, const struct log_line *line)
 {
@@ -228,7 +228,8 @@ static void read_files(struct log_finder *finder, struct log_part *files, size_t
     if (finder->wants_tail && files->source != SOURCE_CONTAINER) {
         for (uint64_t before = finder->done; count > 0 && finder->done == before;) {
             read_file(finder, &files[--count]);
-            if (finder->part.problem != NULL) break; /* an older file would tell of an older run */
+            /* do not go on to an older file, which would describe an older run */
+            if (finder->part.problem != NULL) break;
         }
         return;
     }
@@ -245,7 +246,7 @@ static void read_files(struct log_finder *finder, struct log_part *files, size_t
     }
 }
 
-/* ---- Sources ---- */
+/* ---- The logs of containers and of the journal ---- */
 
 static void add_containers(struct log_finder *finder, struct file_list *files)
 {

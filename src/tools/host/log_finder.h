@@ -16,18 +16,18 @@ struct log_part {
     int64_t modified;
     off_t size;
     bool starts_midway, begins_container;
-    const char *problem; /* why it was not read to its end, or NULL */
+    const char *problem; /* why the part was not read to its end, or NULL */
 };
 
 struct log_finder {
     const struct host *host;
     const struct host_member *member;
     struct arena *arena; /* for names and problems */
-    int64_t since;       /* some earlier lines may come, too */
+    int64_t since; /* lines from this time on are wanted; some earlier ones may come, too */
     size_t limit;        /* only about this many bytes at the end of each source are wanted */
     /* Ignores `since`, and reads only the last file with text, the last two containers, and the journal's last lines. */
     bool wants_tail;
-    int64_t tail_timeout; /* for the journal */
+    int64_t tail_timeout; /* how long to wait for journalctl if wants_tail is set */
 
     /* Receives each piece of `part`, and returns false to stop. If it is NULL, on_end gets the text, with \n at the
      * end of each line. */
@@ -39,7 +39,7 @@ struct log_finder {
     struct log_part part;
     struct buf text;
     uint64_t done;       /* the bytes read so far */
-    const char *absence; /* why the first source has no lines, in case none has any; or NULL */
+    const char *absence; /* why the first source has no lines, to show if no source has any; or NULL */
     bool has_found, is_stopped;
 };
 

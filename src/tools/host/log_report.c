@@ -8,9 +8,9 @@
 #include <math.h>
 #include <string.h>
 
-/* These limits are those of a member's own report. */
+/* These limits match those of the report that a member makes itself. */
 #define RETENTION (10 * MINUTE)
-#define CALL_SLOW 0.5 /* seconds */
+#define CALL_SLOW 0.5 /* seconds from which a call counts as slow */
 enum { RUNS_MAX = 16 };
 
 enum { OCCURRENCES_MAX = 64 };
@@ -41,14 +41,16 @@ static struct warning warning_of(const struct event *event, bool is_serving)
         return (struct warning){is_routine ? IGNORED : CAUSE, .resource = CETCDPB__RESOURCE__CLIENTS};
     }
     case EVENT_ERROR: {
-        /* Starts and changes of members come with complaints that pass by themselves. */
+        /* Errors during a start or a change of members usually pass by themselves, so they count as effects,
+         * not as causes. */
         bool passes = !is_serving || event->sign == SIGN_PEER_UNLISTED || event->sign == SIGN_CHANGE_REFUSED;
         return (struct warning){passes && (sign->places & AT_SYSTEM) == 0 ? EFFECT : CAUSE,
                                 .resource = sign->resource};
     }
     case EVENT_PEER_SILENT:
     case EVENT_DIAL_FAILS: {
-        /* This line comes once for each outage. A refused connection is a restart, which is no fault of the link. */
+        /* The member logs this line once for each outage. A refused connection is not an outage: it means
+         * that the peer restarts, which is no fault of the link. */
         bool is_outage = is_serving && event->code == LOG_CODE_PEER_DOWN && event->begin < event->end;
         return (struct warning){is_outage ? CAUSE : IGNORED, CETCDPB__RESOURCE__LINK, event->peer_id};
     }
@@ -71,8 +73,8 @@ static bool is_slow_call(const struct event *event)
                                          event->kind == EVENT_LARGE_READ);
 }
 
-/* Adds a line to a list of occurrences, newest first. Each second keeps three at most, so that a flood of lines does
- * not push out the earlier times. */
+/* Adds a line to a list of occurrences, newest first. At most three are kept per second, so that a flood of
+ * lines does not push out the earlier times. */
 static void occur(Cetcdpb__Occurrence ***list, size_t *count, const struct member_log_line *line, int64_t now,
                   struct arena *arena)
 {
@@ -124,7 +126,7 @@ static bool repeats(const struct event *event, struct warning warning, const str
 static void add_warnings(Cetcdpb__Report *report, const struct member_log *log, int64_t now,
                          struct arena *arena)
 {
-    const struct event **newest = NULL; /* of each condition */
+    const struct event **newest = NULL; /* the newest event of each condition */
     size_t count = 0;
     for (size_t i = log->count, first = run_first_line(log, log->count); i-- > first;) {
         const struct member_log_line *line = &log->lines[i];
@@ -147,7 +149,7 @@ static void add_warnings(Cetcdpb__Report *report, const struct member_log *log, 
     }
 }
 
-/* ---- Runs ---- */
+/* ---- Runs of the member's process ---- */
 
 /* Returns the run that ended before the line `next`. */
 static Cetcdpb__Run *run_before(const struct member_log *log, size_t next, struct arena *arena)
@@ -163,14 +165,16 @@ static Cetcdpb__Run *run_before(const struct member_log *log, size_t next, struc
     return run;
 }
 
-/* Adds a run for each start that follows a start or other records of the member. The oldest may begin before the log. */
+/* Adds an earlier run to the report for each start that has older records of the member before it. The oldest
+ * run may have begun before the log does. */
 static void add_runs(Cetcdpb__Report *report, const struct member_log *log, int64_t now, struct arena *arena)
 {
-    size_t next = SIZE_MAX; /* the first line of the start after line i */
+    size_t next = SIZE_MAX; /* the index of the next start after line i; SIZE_MAX: none */
     for (size_t i = log->count; i-- > 0 && report->n_runs < RUNS_MAX;) {
         const struct member_log_line *line = &log->lines[i];
         bool starts = line->event.kind == EVENT_STARTS && line->wall <= now + MINUTE;
-        /* A start logs several lines, and some come before the first that is known as a start. */
+        /* A start logs several lines, some of them before the first line that is recognized as a start. So an
+         * ordinary record belongs to an earlier run only if it is at least a second older than that line. */
         bool is_earlier_run =
             next != SIZE_MAX &&
             (line->event.kind == EVENT_SERVES || line->event.kind == EVENT_STOPS ||

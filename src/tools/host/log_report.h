@@ -1,8 +1,9 @@
-/* log_report: states what a local member's log says about its last minutes as a report (proto/conditions.proto).
+/* log_report: translates the last minutes of a local member's log into a report (proto/conditions.proto).
  *
- * The original etcd sends no reports, and our members send none while they do not answer. With this, triage judges their
- * warnings, slow calls and restarts by the same rules (tools/triage/facts/log.c and process.c). It only translates, and
- * applies no threshold to how often or how recently something happened. No I/O. */
+ * The original etcd sends no reports, and our members send none while they do not answer. With a report made
+ * from the log, triage judges their warnings, slow calls and restarts by the same rules
+ * (tools/triage/facts/log.c and process.c). This module only translates, and applies no threshold to how
+ * often or how recently something happened. No I/O. */
 #ifndef TOOLS_HOST_LOG_REPORT_H
 #define TOOLS_HOST_LOG_REPORT_H
 
@@ -10,8 +11,9 @@
 
 #include "conditions.pb-c.h"
 
-/* Returns a report in `arena` that borrows the log's texts. It has only `conditions` and `slow_calls`, which are of the
- * last run, and `runs`, `started` and `uptime`. Ages count back from `now`, in nanoseconds since 1970. */
+/* Returns a report in `arena` that borrows the log's texts. Its only fields are `conditions` and
+ * `slow_calls`, from the member's last run, and `runs`, `started` and `uptime`. Ages count back from `now`,
+ * in nanoseconds since 1970. */
 Cetcdpb__Report *log_report_of(const struct member_log *log, bool is_serving, int64_t now,
                                struct arena *arena) __attribute__((returns_nonnull));
 

@@ -19,7 +19,7 @@ enum {
 
 #define FILE_TIME_STEP (20 * MILLISECOND)
 
-/* ---- Lines ---- */
+/* ---- Parsing lines ---- */
 
 static bool is_detail(struct bytes name)
 {
@@ -101,7 +101,7 @@ void member_log_parse(struct member_log *log, struct bytes text)
     log->count = first + MEMBER_LOG_LINES_MAX;
 }
 
-/* ---- Folding ---- */
+/* ---- Folding repeated lines into one ---- */
 
 /* Returns the length of the number at the start of `text`, or 0. An IPv4 address does not count as a number. */
 static size_t number_size(const char *text)
@@ -154,7 +154,7 @@ void member_log_fold(struct member_log *log)
     log->count = kept;
 }
 
-/* ---- Sources ---- */
+/* ---- Reading the log from each of its sources ---- */
 
 /* Adds the lines that are later than those in the log: what the process printed as it died, a start that failed before
  * it could log, and systemd's messages. Trailing lines without a timestamp get the time `written`, unless that is 0. */
@@ -202,7 +202,8 @@ static void handle_part(void *context, struct bytes text)
         reading->name = part->name;
         log->lines[first].begins_container = part->begins_container && reading->earlier == 0;
     } else if (part->begins_container) {
-        log->count = reading->earlier; /* the previous container's lines must not pass for this one's */
+        /* drop the previous container's lines, which must not pass for this empty one's */
+        log->count = reading->earlier;
     }
 }
 

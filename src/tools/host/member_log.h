@@ -24,7 +24,7 @@ struct member_log_line {
     int64_t wall; /* nanoseconds since 1970; 0: not known */
     enum log_level level;
     enum member_log_author author;
-    struct event event; /* what the line means; it has no quote */
+    struct event event; /* the event that the line stands for, without a quote of the line */
     bool begins_container;
     const char *message;
     const char *error;   /* the record's "error" field, or "" */
@@ -42,7 +42,9 @@ struct member_log {
     const char *source;  /* for display: paths, or "journalctl -u etcd.service" */
     const char *problem; /* why there are no lines; or NULL */
     bool is_cut;         /* the journal was not read to its end */
-    bool is_shared;      /* the text being parsed is from k3s or k0s, and mostly about Kubernetes */
+    /* the text being parsed is a log that the member shares with k3s or k0s, and is mostly about
+     * Kubernetes */
+    bool is_shared;
 };
 
 /* Reads the member's last log lines into `log`, which must be empty. This may take seconds. */

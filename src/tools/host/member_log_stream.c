@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-/* A line in the text of a source. */
+/* The position and time of one line in the text of a source. */
 struct excerpt {
     int64_t wall;
     enum log_source source;
@@ -38,9 +38,9 @@ struct search {
     bool is_kept;
 };
 
-/* ---- Which lines count ---- */
+/* ---- Choosing the lines to keep ---- */
 
-/* A line of the kernel counts if it contains one of these texts. */
+/* A line of the kernel's log is kept if it contains one of these texts. */
 static const char *const kernel_troubles[] = {"Killed process ",
                                               "oom-kill",
                                               "I/O error",

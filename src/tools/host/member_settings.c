@@ -60,7 +60,7 @@ struct words host_setting_list(const struct host_member *member, enum host_setti
     return host_split(arena, bytes_from_string(member->settings[setting]), ',');
 }
 
-/* ---- Paths ---- */
+/* ---- Translating the member's paths into paths that this program can open ---- */
 
 /* Translates a container's path to the host's through its mounts. Returns NULL if the host cannot reach it. */
 static const char *follow_mounts(const struct launch *launch, struct arena *arena, const char *path)

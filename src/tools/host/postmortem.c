@@ -26,7 +26,7 @@ enum {
     DISK_FULL_BYTES = 64 * 1000 * 1000, /* with less space, the next WAL segment does not fit */
 };
 
-/* Clocks of the kernel and of the journal may differ a little. */
+/* How far the clocks of the kernel and of the journal may differ. */
 #define CLOCK_SLACK (5 * SECOND)
 
 /* A failure of the previous run is reported only if it is at most this old. */
@@ -51,7 +51,7 @@ static const char *ago(struct arena *arena, int64_t wall)
     return wall == 0 ? "" : arena_printf(arena, " %s ago", units_age(clock_wall() - wall).text);
 }
 
-/* ---- The kernel ---- */
+/* ---- OOM kills in the kernel's log ---- */
 
 /* The most recent OOM kill of the member. */
 struct kill {
@@ -137,7 +137,7 @@ static const char *find_kill(const struct check *check)
     return kill.wall + CLOCK_SLACK >= alive ? kill.text : NULL;
 }
 
-/* ---- The ports ---- */
+/* ---- Processes that hold the member's ports ---- */
 
 /* Describes the process that holds one of the stopped member's addresses. Returns NULL if all are free. */
 static const char *find_listener(const struct check *check, const char *addresses)
@@ -160,7 +160,7 @@ static const char *refused_address(struct arena *arena, const char *error)
     return end > start ? arena_string(arena, bytes_between(start, end)) : NULL;
 }
 
-/* ---- The disk ---- */
+/* ---- The disk and the data directory ---- */
 
 /* Reports the free space on the directory's disk. If the directory does not exist, its nearest ancestor is used. */
 static struct fact inspect_disk(struct arena *arena, const char *directory)
@@ -362,7 +362,8 @@ static const struct member_log_line *find_step(const struct check *check, enum l
     return NULL;
 }
 
-/* Finds out why a starting member cannot reach its peers. An unreachable peer is the least specific reason. */
+/* Finds out why a starting member cannot reach its peers. Of the recent warnings, the most specific wins;
+ * "peer unreachable" is the least specific. */
 static void inspect_peers(const struct check *check)
 {
     const struct member_log_line *waits = NULL, *told = find_step(check, LOG_CODE_PEER_ENDED);

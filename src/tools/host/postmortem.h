@@ -13,7 +13,7 @@ struct postmortem_subject {
     uint64_t serial, cluster_id;
     char endpoint[MODEL_TEXT], peer_url[MODEL_TEXT];
     char name[MODEL_TEXT]; /* set only if other members advertise the same endpoint */
-    bool is_silent;        /* the member does not answer, which is what needs explaining */
+    bool is_silent; /* the member does not answer, so it needs a postmortem */
     bool is_refused;       /* nothing listens at the endpoint */
     bool is_mute;          /* something listens, but has never answered like a member */
     bool is_late;          /* requests to the endpoint time out */
@@ -25,8 +25,9 @@ struct postmortem_subject {
 };
 
 struct postmortem_subject postmortem_subject_of(const struct model *model, const struct model_member *member);
-/* Appends the facts about a member that does not answer. Appends nothing if the host adds nothing to what a remote
- * client can see. `obstacle` is host_access.note if that access was incomplete, else NULL. This may take seconds. */
+/* Appends the facts about a member that does not answer. Appends nothing if the host shows no more than a
+ * remote client can see. `obstacle` says why no way to connect to a local member was found
+ * (host_access.note), or is NULL. This may take seconds. */
 void postmortem_write(const struct host *host, const struct postmortem_subject *subject, const char *obstacle,
                       struct buf *out);
 /* The context of postmortem_explain, a hook for examine_look. The hook adds the postmortems of all silent members,

@@ -109,7 +109,7 @@ int host_member_open(const struct host_member *member, const char *path)
     return -1;
 }
 
-/* The folder may be a link to a private one, so errors never reveal the name of a file in it. */
+/* The folder may be a link to a private folder, so errors never reveal the name of a file in it. */
 const char *host_member_read_folder(const struct host_member *member, const char *folder, struct arena *arena,
                                     host_file_fn *visit, void *context)
 {

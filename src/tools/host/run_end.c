@@ -37,7 +37,8 @@ bool run_has_served(const struct member_log *log, size_t start, size_t end)
     return start < end;
 }
 
-/* Returns the line's event. The process is known to be gone, so its last line may be the reason even if it fits no rule. */
+/* Returns the event of a run's last line. The process is known to be gone, so that line may be the reason
+ * even if it was not recognized as an error. */
 static struct event last_event_of(const struct member_log_line *line, bool has_exit)
 {
     struct event event = line->event;
@@ -73,7 +74,8 @@ struct run_end run_end_of(const struct member_log *log, size_t start, size_t end
         told.kind = RUN_END_ABRUPT;
     if (sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS)
         told.kind = RUN_END_STOP;
-    else if (line->error[0] == 0 && line->details[0] != 0) /* the other fields may say what it is about */
+    /* without an error field, quote the other fields */
+    else if (line->error[0] == 0 && line->details[0] != 0)
         told.cause = arena_printf(arena, "%s (%s)", line->message, line->details);
 
     for (const struct member_log_line *other = &log->lines[start]; sign == SIGN_FAILED && other < line;

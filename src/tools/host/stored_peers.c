@@ -1,5 +1,6 @@
-/* Reads the members from a data directory's snapshot and write-ahead log. The database is not needed, and may be damaged.
- * Only changes of the membership count, so no client can put an address here by writing a value. */
+/* Reads the members from a data directory's snapshot and write-ahead log. The database is not needed, and may
+ * be damaged. Only membership changes are read from the log, so a client cannot inject an address by writing
+ * a value. */
 #include "tools/host/host_internal.h"
 
 #include "cluster/cluster.h"
@@ -9,7 +10,7 @@
 
 #include <unistd.h>
 
-enum { SEGMENTS_MAX = 2 }; /* only the newest are read, at 0.1 s each */
+enum { SEGMENTS_MAX = 2 }; /* only this many of the newest WAL segments are read, as each takes 0.1 s */
 
 struct replay {
     const struct host_member *member;

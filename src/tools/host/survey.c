@@ -28,7 +28,7 @@ static void survey_log(const struct survey *survey)
 {
     int64_t now = clock_wall();
     Cetcdpb__Report *report = log_report_of(&survey->log, !survey->subject->is_silent, now, survey->arena);
-    /* The postmortem explains a member that is gone. */
+    /* Leave out the warnings and slow calls of a member that is gone, because its postmortem explains it. */
     if (survey->subject->is_refused) report->n_conditions = report->n_slow_calls = 0;
     host_report_write_log(survey->out, now, report);
 }
@@ -49,7 +49,8 @@ static void survey_start(const struct survey *survey)
     if (started < survey->renewed) ADD_FACT(HOST_STARTED, .value = (double)started / 1e9);
 }
 
-/* Our members report these themselves. The original etcd does not, and without descriptors it serves no metrics. */
+/* Adds the process's peer URLs and, if it is silent, its limit and count of open files. Our members report
+ * these themselves. The original etcd does not, and serves no metrics once it has run out of descriptors. */
 static void survey_process(const struct survey *survey)
 {
     static const char label[] = "Max open files";
@@ -67,7 +68,7 @@ static void survey_process(const struct survey *survey)
                  (double)host_glob(survey->host, survey->arena, TEXT("/proc/%d/fd/*", member->pid)).count);
 }
 
-/* ---- Whether the disk answers ---- */
+/* ---- Detecting a sync that hangs ---- */
 
 /* Returns the thread's counts of context switches if it waits for a disk, else NULL. Only root sees its system call. */
 static const char *switches_if_waiting(const struct survey *survey, const char *thread)
@@ -78,7 +79,8 @@ static const char *switches_if_waiting(const struct survey *survey, const char *
     return waits ? strstr(status, "\nvoluntary_ctxt_switches") : NULL;
 }
 
-/* The original etcd reports a sync only after it has ended. This watches its threads, and does no I/O on that disk. */
+/* Reports a thread that stays blocked on a disk, because the original etcd reports a sync only after it has
+ * ended. This only watches the member's threads in /proc, and does no I/O on that disk. */
 static void survey_threads(const struct survey *survey)
 {
     enum { LOOKS = 30, PAUSE_US = 50000 };

@@ -6,7 +6,8 @@
 
 #include "tools/host/postmortem.h"
 
-/* Returns a hash that changes when the model calls for a new survey, or 0 while it is too early for one. */
+/* Returns a hash of the model's members and of whether each answers; when it changes, a new survey is due.
+ * Returns 0 while it is too early for a survey. */
 uint64_t survey_fingerprint(const struct model *model);
 
 /* The limits of a survey. Times are nanoseconds. */
