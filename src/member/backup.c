@@ -503,8 +503,7 @@ struct error *backup_look(const struct backup_place *place, const struct backup_
     bool exists;
     *newest = 0;
     TRY(fs_exists(place->fs, place->directory, &exists));
-    /* Sync an existing directory, because a killed process may have left a backup's name that is not durable
-     * yet. */
+    /* A process that was killed may have left a name that is not durable yet. */
     TRY(exists ? fs_sync_directory(place->fs, place->directory)
                : datadir_make_folder(place->fs, place->directory));
 
