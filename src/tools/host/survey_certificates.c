@@ -1,4 +1,5 @@
-/* Checks every certificate of an installation as the other side of its connections would, and says how to renew them. */
+/* Checks each certificate of an installation the way the other end of a TLS connection would, and advises how
+ * to renew the bad ones. */
 #include "tools/host/survey_internal.h"
 
 #include "base/array.h"
@@ -20,7 +21,7 @@ enum { FILES_MAX = 32, SPARES_LISTED = 4 };
 struct file {
     const char *path;
     enum certificate_role role;
-    enum certificate_state state; /* ignores the validity dates */
+    enum certificate_state state; /* the result of all checks except that of the validity dates */
     STACK_OF(X509) * chain;
     int64_t written;
     bool is_leftover; /* neither a setting nor the installer uses this file */
@@ -31,12 +32,14 @@ struct inventory {
     struct file files[FILES_MAX];
     size_t count;
     STACK_OF(X509) * relied_on; /* the certificates in verified chains; borrowed from `files` */
-    struct tls_purpose unmet;   /* what is asked of the last certificate that lacks a usage or a name */
+    /* the usage and host name required of the last certificate found to lack one of them */
+    struct tls_purpose unmet;
 };
 
-/* ---- Reading and checking ---- */
+/* ---- Reading and checking the certificate files ---- */
 
-/* Reads a certificate file into the inventory; NULL if there is no path. A file keeps the first of its roles. */
+/* Reads a certificate file into the inventory, and returns its entry; NULL if the file is skipped, as when
+ * there is no path. A file that is added again keeps its first role. */
 static struct file *add_file(struct inventory *inventory, const char *path, enum certificate_role role)
 {
     const struct survey *survey = inventory->survey;
@@ -63,7 +66,8 @@ static struct file *add_file(struct inventory *inventory, const char *path, enum
     return file;
 }
 
-/* Whether the file verifies against the CAs; true if there are none. The dates are left to row_of. */
+/* Whether the file verifies against the CAs in `authorities`; true if there are no CAs. The validity dates
+ * are checked later, by row_of. */
 static bool verify_chain(struct inventory *inventory, const struct file *file, const struct file *authorities)
 {
     if (authorities == NULL || sk_X509_num(authorities->chain) == 0) return true;
@@ -75,7 +79,8 @@ static bool verify_chain(struct inventory *inventory, const struct file *file, c
     return is_good;
 }
 
-/* Reports a CA file that refuses the member's certificate, unless it may be a separate CA for clients. */
+/* Reports a CA file against which the member's certificate does not verify. Reports nothing if the CA file
+ * may be meant only for verifying clients. */
 static void report_unfit(const struct survey *survey, const struct file *file, enum certificate_role role,
                          const struct file *authorities)
 {
@@ -103,8 +108,9 @@ enum pair_trait {
 
 static const struct tls_purpose of_client = {.dials = true};
 
-/* Returns the purpose of a certificate that is served at these URLs. The other side needs only one of them, so the host
- * is one that the certificate names, if there is any. A URL of another host may be a proxy's, with its own certificate. */
+/* Returns the usage and host name that a certificate needs to be served at `urls`. A client needs only one
+ * working URL, so a host name that the certificate covers is preferred. URLs of other machines impose no
+ * name, because they may lead to a proxy with its own certificate. */
 static struct tls_purpose served_at(const struct survey *survey, const struct file *file, struct words urls)
 {
     struct tls_purpose purpose = {.accepts = true};
@@ -118,8 +124,10 @@ static struct tls_purpose served_at(const struct survey *survey, const struct fi
     return purpose;
 }
 
-/* Returns what the other members ask of the --peer-cert-file. They dial the URL in the member list, which the flag may
- * no longer have. Without a CA file they ask for no certificate, and may expect the name of a DNS discovery. */
+/* Returns the usage and host name that the other members require of the --peer-cert-file. They dial the URL
+ * in the member list, which may differ from --initial-advertise-peer-urls by now. Without a CA file, no name
+ * is required here: the members then request no client certificate, and may expect the name used in DNS
+ * discovery. */
 static struct tls_purpose asked_by_peers(const struct survey *survey, const struct file *file)
 {
     const char *const *settings = survey->member->settings;
@@ -145,7 +153,8 @@ static void add_pair(struct inventory *inventory, struct host_pair pair, enum ce
     struct file *file = add_file(inventory, pair.cert, role);
     if (file == NULL || ((traits & LEFTOVER) != 0 && inventory->count == known)) return;
     file->is_leftover = (traits & LEFTOVER) != 0;
-    if (file->role == CERTIFICATE_OF_CA) file->role = role; /* a self-signed certificate */
+    /* the file was added as a CA first, so it is self-signed */
+    if (file->role == CERTIFICATE_OF_CA) file->role = role;
     if (file->state > CERTIFICATE_NOT_CHECKED) return;
 
     enum tls_fit fit = tls_chain_fit(file->chain, authorities == NULL ? NULL : authorities->chain, purpose);
@@ -208,7 +217,8 @@ static void fill_inventory(struct inventory *inventory)
     const struct survey *survey = inventory->survey;
     const struct host_api_server *api = &survey->api_server;
     const char *const *settings = survey->member->settings;
-    unsigned shared = STEP(RENEW)[0] != 0 ? KNOWN_CA : 0; /* such installers give all hosts the same CAs */
+    /* installers that can renew certificates give all hosts the same CAs */
+    unsigned shared = STEP(RENEW)[0] != 0 ? KNOWN_CA : 0;
 
     const struct file *ca = add_file(inventory, settings[HOST_CA], CERTIFICATE_OF_CA);
     const struct file *peer_ca = add_file(inventory, settings[HOST_PEER_CA], CERTIFICATE_OF_CA);
@@ -230,9 +240,10 @@ static void fill_inventory(struct inventory *inventory)
     if (host_wants_certificate(survey->member)) add_clients(inventory, ca);
 }
 
-/* ---- The result ---- */
+/* ---- Reporting the certificates, with advice on renewal ---- */
 
-/* Whether the certificate at this position of a file is in use. A bundle may hold CAs that no longer are. */
+/* Whether the certificate at index `at` of a file is in use. A CA bundle may also hold CAs that nothing
+ * relies on any more. */
 static bool is_needed(const struct inventory *inventory, const struct file *file, int at)
 {
     if (file->is_leftover) return false;
@@ -284,7 +295,8 @@ static const char *extend_authority(const struct survey *survey, const struct fi
                 name, name, installer_path(survey->host, path_base_name(key), survey->arena), name);
 }
 
-/* Returns how to renew `count` CAs. `last` is the file of the last of them. */
+/* Returns advice on how to renew the `count` CAs that need it. `last` is the file that holds the last such
+ * CA. */
 static const char *authority_advice(const struct survey *survey, const struct file *last, size_t count)
 {
     if (last->state != CERTIFICATE_GOOD && last->role == CERTIFICATE_OF_CA)

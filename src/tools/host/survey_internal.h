@@ -27,12 +27,13 @@ struct survey {
 
     struct arena *arena;
     struct facts *facts;
-    struct buf *out; /* takes the report's lines other than facts */
+    struct buf *out; /* receives the lines of the host report, except those for facts */
 };
 
 /* Reports the state of each certificate and how to renew it, and sets survey->renewed. */
 void survey_certificates(struct survey *survey);
-/* Asks the peers that the member list lacks, and reports their endpoints or a split cluster. */
+/* Queries the peers that this host knows of but the member list lacks. Reports the endpoints that they name,
+ * or that the cluster has split. */
 void survey_peers(struct survey *survey);
 /* Whether the member answers, and its member list contains only itself. */
 bool survey_is_alone(const struct survey *survey);

@@ -24,7 +24,7 @@ struct query {
     const char *url;
     bool is_over;
     bool is_verified;                    /* TLS has verified the peer against the member's CA */
-    uint64_t cluster_id;                 /* 0: no answer */
+    uint64_t cluster_id; /* from the peer's answer; 0 if there was no answer */
     struct words peer_urls, client_urls; /* one entry per member in each; "" for a missing URL */
 };
 
@@ -107,7 +107,7 @@ static struct words unknown_peers(const struct survey *survey, const struct word
     return urls;
 }
 
-/* ---- Asking ---- */
+/* ---- Requesting the peers' member lists ---- */
 
 /* Whether no member list is known, so that the cluster can only be found through the peers. */
 static bool lacks_list(const struct survey *survey)
@@ -187,9 +187,10 @@ static bool lists_this_member(const struct query *query)
     return false;
 }
 
-/* Whether an answer is about this member's cluster and adds something. An address from an old configuration may
- * belong to an unrelated cluster by now, unless the API server uses it. Equal cluster ids prove nothing, since a
- * first member that starts empty computes its old id again. */
+/* Whether a peer's answer is about this member's cluster, and tells something that is not known yet. An
+ * address from an old configuration may belong to an unrelated cluster by now, unless the API server uses it.
+ * Equal cluster ids do not rule out a split, since a first member that restarts without data computes its old
+ * cluster id again. */
 static bool is_useful(const struct query *query)
 {
     const struct survey *survey = query->survey;

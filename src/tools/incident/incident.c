@@ -27,7 +27,7 @@ struct incident {
     struct arena *arena;
     struct history *history;
     struct recorder_data *recorders;
-    struct span wanted; /* widened by HISTORY_LEAD_IN */
+    struct span wanted; /* the time span of interest, widened by HISTORY_LEAD_IN at both ends */
     struct model_intent intent;
     incident_progress_fn *on_progress;
     void *context;
@@ -39,7 +39,7 @@ struct incident {
         struct postmortem_subject subject;
         uint64_t id;
         const char *label;
-        int64_t started;  /* 0: not known */
+        int64_t started; /* wall time at which the member last started; 0 if unknown */
         const char *lack; /* why the member's recorder is missing, or NULL */
     } members[MODEL_MEMBERS_MAX];
     size_t member_count;
@@ -96,7 +96,7 @@ static bool report_progress(void *context, uint64_t done, uint64_t total)
     return incident->on_progress == NULL || incident->on_progress(incident->context, done, total);
 }
 
-/* ---- Files ---- */
+/* ---- Reading logs, recorders and bundles from files ---- */
 
 static void handle_summary(void *context, const struct log_summary *summary)
 {
@@ -176,7 +176,8 @@ static void handle_file(void *context, const char *file, struct bytes content)
         read_report(incident, file, content);
 }
 
-/* Skips WAL files, which may be anywhere, and all in a data directory's "member" folder but its recorder. */
+/* Whether to skip a path: WAL files wherever they are, lost+found, and everything in a data directory's
+ * "member" folder except the flight recorder. */
 static bool skips(void *context, const char *path)
 {
     struct incident *incident = context;
@@ -206,7 +207,7 @@ const struct incident_verdict *incident_verdict(const struct incident *incident,
     return index < incident->verdict_count ? &incident->verdicts[index] : NULL;
 }
 
-/* ---- A cluster ---- */
+/* ---- Reading the recorders and local logs of a running cluster ---- */
 
 static void copy_members(struct incident *incident, const struct model *model)
 {
@@ -297,7 +298,8 @@ static bool read_local(struct incident *incident, const struct host *host, const
                                          .on_progress = report_progress});
     history_expect(incident->history, 0, NULL);
 
-    /* The member still runs, so the time since its last line is quiet and not a gap. */
+    /* The member still runs, so count the time since its last log line as covered: nothing was logged, and no
+     * log is missing. */
     if (local->pid != 0 && incident->last_line != 0 && incident->last_line < incident->now)
         history_add_member(incident->history, id, name, (struct span){incident->last_line, incident->now});
     return incident->last_line != 0 || recorder_data_count(incident->recorders) > known_before;
@@ -338,7 +340,7 @@ void incident_read_cluster(struct incident *incident, struct examination *examin
     incident_read_host(incident, host);
 }
 
-/* ---- The result ---- */
+/* ---- Building the timeline ---- */
 
 struct recorder_data *incident_recorders(struct incident *incident)
 {

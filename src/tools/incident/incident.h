@@ -1,6 +1,6 @@
-/* incident: gathers all sources of the past for one timeline (tools/triage/past/timeline.h): files, the members' flight
- * recorders, and the logs on this host. `etcdctl diagnose` and etcdtop both use it. Every call may block for seconds.
- * One thread at a time. */
+/* incident: gathers all evidence about a cluster's past into one timeline (tools/triage/past/timeline.h):
+ * given files, the members' flight recorders, and the logs on this host. `etcdctl diagnose` and etcdtop both
+ * use it. Every call may block for seconds. Only one thread may use an incident at a time. */
 #ifndef TOOLS_INCIDENT_INCIDENT_H
 #define TOOLS_INCIDENT_INCIDENT_H
 
@@ -16,7 +16,8 @@ struct incident;
 #define BUNDLE_FOLDER "etcd-bundle/"
 /* The file in a bundle that holds the diagnosis. */
 #define BUNDLE_REPORT "report.json"
-/* The suffix of a flight recorder's file. All files of a bundle are text, so that it is safe to print any of them. */
+/* The suffix of a flight recorder's file in a bundle. The file is in base64, so that every file of a bundle
+ * is text and safe to print. */
 #define BUNDLE_FLIGHT ".flight.base64"
 
 /* Reports how many bytes of the files have been read; `total` is 0 if unknown. Returns false to stop. */
@@ -25,7 +26,7 @@ typedef bool incident_progress_fn(void *context, uint64_t done, uint64_t total);
 /* `wanted` is the time span of interest; 0 and INT64_MAX leave it open. `on_progress` may be NULL. */
 struct incident *incident_new(struct span wanted, incident_progress_fn *on_progress, void *context)
     __attribute__((returns_nonnull, warn_unused_result));
-/* NULL is allowed. */
+/* Frees the incident, which may be NULL. */
 void incident_free(struct incident *incident);
 
 /* Reads logs, bundles, data directories, and folders or archives of them. Fails as log_files_read does. */
@@ -50,7 +51,7 @@ struct incident_verdict {
 
 /* Returns the verdict of the bundle with this index, or NULL past the last one. */
 const struct incident_verdict *incident_verdict(const struct incident *incident, size_t index);
-/* The recorders that were found. */
+/* Returns the flight recorder data that has been read so far. */
 struct recorder_data *incident_recorders(struct incident *incident) __attribute__((returns_nonnull));
 /* Builds the timeline; call it once, after reading. The result lives as long as the incident. */
 const struct timeline *incident_timeline(struct incident *incident) __attribute__((returns_nonnull));

@@ -1,4 +1,5 @@
-/* Finds the log record in a line, and reads the frames that the journal, Docker and others put around it. */
+/* Finds the log record in a line, and parses its frames. A frame is the prefix or JSON wrapper that the
+ * journal, Docker or another log collector puts around the line that a program wrote. */
 #include "tools/logs/log_entry.h"
 
 #include "base/array.h"
@@ -27,7 +28,7 @@ static void set_frame_time(struct log_entry *entry, const struct log_stamp *stam
     if (stamp->form != LOG_STAMP_NONE && (stamp->has_zone || !entry->frame.has_zone)) entry->frame = *stamp;
 }
 
-/* ---- Labels: frames that only name the writer ---- */
+/* ---- Labels: prefixes that only name the pod, host or file that a line came from ---- */
 
 static const char *skip_name(const char *at)
 {
@@ -51,7 +52,8 @@ static bool is_like_host(const char *at, const char *end)
     return at < end && (*at & 0x80) == 0;
 }
 
-/* Takes the origin from an unknown frame of a few words, such as stern's "kube-system etcd-node1 etcd ". */
+/* Guesses the line's origin (its pod or host) from an unknown prefix of a few words, such as stern's
+ * "kube-system etcd-node1 etcd ". Returns whether it set parser->origin. */
 static bool guess_origin(struct log_parser *parser, const char *at, const char *end)
 {
     struct bytes best = BYTES_EMPTY;
@@ -123,7 +125,7 @@ static const char *skip_label(struct log_parser *parser, const char *text)
     return name_end > text ? skip_grep(parser, text, name_end) : NULL;
 }
 
-/* ---- Frames that quote their line ---- */
+/* ---- Frames that hold the original line as a quoted JSON or CSV string ---- */
 
 /* Returns an empty buffer for the line that a frame quotes, or NULL if frames are nested too deeply. */
 static struct buf *inner_buffer(struct log_parser *parser)
@@ -190,7 +192,8 @@ static bool read_quoted(struct log_parser *parser, const char *at, const char *e
     return inner->size >= RECORD_MIN_SIZE && try_inner(parser, quote + (*quote != 0));
 }
 
-/* Takes the line that a container runtime has framed, or a piece of it. */
+/* Handles the text inside a container runtime's frame. Runtimes split long lines into pieces: the last piece
+ * is joined to the earlier ones and parsed, and any other piece becomes a LOG_ENTRY_PIECE. */
 static bool read_piece(struct log_parser *parser, struct loose_value text, bool is_last, const char *rest)
 {
     struct buf *inner = inner_buffer(parser);
@@ -211,7 +214,8 @@ static bool read_piece(struct log_parser *parser, struct loose_value text, bool 
 
 enum part { PART_DOCKER_LINE, PART_LINE, PART_TIME, PART_POD, PART_HOST, PART_PROGRAM, PART_PRIORITY, PARTS };
 
-/* Fills `parts` from a JSON object of Docker, journalctl or a log store. Nested objects supply only the origin. */
+/* Fills `parts` from a JSON object of Docker, journalctl or a log store. From nested objects, only the pod
+ * and host names are used. */
 static void find_parts(struct bytes object, size_t depth, struct loose_value parts[PARTS])
 {
     static const struct {
@@ -447,7 +451,8 @@ static const char *skip_pid(struct log_parser *parser, const struct walk *walk)
     return end;
 }
 
-/* Returns true if a record begins here, and otherwise advances. */
+/* One step of the search through a line: returns true if a record was read at walk->at, and otherwise
+ * advances walk->at. */
 static bool step(struct log_parser *parser, struct walk *walk)
 {
     const char *at = walk->at;
@@ -491,7 +496,7 @@ static void parse(struct log_parser *parser, const char *text)
         if (entry->frame.form == LOG_STAMP_NONE) entry->frame = walk.loose;
         if (parser->failures == 0) learn_label(parser, walk.body, walk.at);
 
-        /* In a table, the origin may be a later column. */
+        /* In a table such as a CSV export, the pod or host name may be in a column after the record. */
         bool is_column = *walk.at == '"' && parser->failures == 0 && entry->rest != NULL;
         if (is_column && (walk.at == scan_blanks(walk.body) || parser->origin[0] == 0) &&
             walk.end - entry->rest < LOG_NAME_SIZE)
@@ -527,7 +532,7 @@ bool log_parse_rest(struct log_parser *parser)
     const char *rest = parser->entry.rest;
     if (rest == NULL || *rest == 0) return false;
 
-    if (*rest == ',') parser->program[0] = 0; /* the next frame of an array */
+    if (*rest == ',') parser->program[0] = 0; /* a comma starts the next frame of a JSON array */
     parse_entry(parser, scan_blanks(rest));
     return parser->entry.kind == LOG_ENTRY_RECORD || parser->entry.is_framed;
 }

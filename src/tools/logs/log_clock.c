@@ -15,7 +15,7 @@ enum { YEAR_MIN = 1970, YEAR_MAX = 2200, MONTH_NAME_MAX = 16, EPOCH_DIGITS = 10,
 #define FRAME_LAG  (5 * MINUTE) /* how long after a record its frame may have been written */
 #define MEAN_MONTH (2629746 * SECOND)
 
-/* ---- Reading ---- */
+/* ---- Parsing timestamps ---- */
 
 static int number_at(const char *at, ptrdiff_t digits)
 {
@@ -186,7 +186,7 @@ const char *log_stamp_read(const char *text, struct log_stamp *stamp)
 static int64_t civil_in(int months, const struct log_stamp *stamp)
 {
     enum { DAYS_BEFORE_1970 = 719469 };
-    /* Years that begin in March have their leap day at the end. */
+    /* Count years from March, so that the leap day is the last day of the year. */
     int year = (months - 2) / 12, month = (months - 2) % 12;
     int days = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + stamp->day;
     return (days - DAYS_BEFORE_1970) * DAY + stamp->time;

@@ -35,10 +35,12 @@ struct log_zone {
 /* What is known about the year and zones of one file. Zero it, and set `modified` to the file's time. */
 struct log_clock {
     int64_t modified;
-    int64_t recent; /* the time of a line nearby; 0: none */
+    /* wall time of a nearby line, from which a missing year or month is inferred; 0 if none */
+    int64_t recent;
     bool knows_year;
     struct log_zone own, frame;
-    int64_t local_quarter, local_offset; /* caches the local zone for a quarter of an hour */
+    /* caches the local zone's UTC offset for the quarter of an hour with this number */
+    int64_t local_quarter, local_offset;
 };
 
 /* Sets the line's wall, lacks_zone and lacks_year from the timestamps of the record (`own`) and of its frame. Leaves

@@ -1,9 +1,10 @@
-/* log_entry: takes one line of text apart. Private to this folder.
+/* log_entry: parses one line of log text into its parts. Private to this folder.
  *
- * A *record* is what a logging library has written (records.c). A *frame* is what others have put around it, such as the
- * journal's "Jan 02 03:04:05 host etcd[12]: " or Docker's JSON object (frames.c). A record is looked for at every word
- * and in every quoted string, so unknown frames do no harm. Known ones add their time and origin, and are also taken off
- * *bare* text, which is no record (unstructured.c). */
+ * A *record* is what a logging library has written (records.c). A *frame* is what a log collector has put
+ * around it, such as the journal's "Jan 02 03:04:05 host etcd[12]: " or Docker's JSON object (frames.c). The
+ * parser looks for a record at every word and in every quoted string, so unknown frames do no harm. Known
+ * frames supply their time and origin, and are also stripped from *bare* text, which is text in no record
+ * format (unstructured.c). */
 #ifndef TOOLS_LOGS_LOG_ENTRY_H
 #define TOOLS_LOGS_LOG_ENTRY_H
 
@@ -15,7 +16,8 @@ enum { LOG_NAME_SIZE = 128, LOG_QUOTING_MAX = 4, LOG_LABELS_MAX = 16 };
 enum log_entry_kind {
     LOG_ENTRY_UNKNOWN,
     LOG_ENTRY_BARE,  /* not a record, but recognized, such as a stack trace */
-    LOG_ENTRY_PIECE, /* a container runtime has split a line, and `message` is not its last part */
+    /* `message` is a part of a line that a container runtime has split, and more parts follow */
+    LOG_ENTRY_PIECE,
     LOG_ENTRY_RECORD,
 };
 
@@ -32,7 +34,8 @@ struct log_entry {
     bool is_open;     /* the line ends within a JSON object */
     bool is_headless; /* the line begins within a JSON object */
     bool names_pod;   /* a log store has added the pod's name to the fields */
-    bool ends_pieces; /* the entry includes the parser's `pieces` */
+    /* the entry is the last part of a split line, and includes the earlier parts from parser.pieces */
+    bool ends_pieces;
 };
 
 /* The parser's state for one file. Initialize it with zeros. */
@@ -44,12 +47,13 @@ struct log_parser {
     struct buf unquoted[LOG_QUOTING_MAX], fields, value;
     size_t depth;        /* how many of `unquoted` are in use */
     size_t failures;     /* objects in this line that failed to parse as records */
-    bool keeps_newlines; /* the JSON frames keep each line's \n, so a text without it is a piece */
+    /* this file's JSON frames keep each line's \n, so a text without \n is a part of a split line */
+    bool keeps_newlines;
     char labels[LOG_LABELS_MAX][LOG_NAME_SIZE]; /* unknown prefixes seen before records */
     size_t label_count;
 };
 
-/* ---- frames.c ---- */
+/* ---- Parsing a line with its frames (frames.c) ---- */
 
 /* Parses a line into the parser's `entry`, `origin` and `program`. */
 void log_parse_line(struct log_parser *parser, const char *text);
@@ -57,7 +61,7 @@ void log_parse_line(struct log_parser *parser, const char *text);
 bool log_parse_rest(struct log_parser *parser);
 void log_parser_deinit(struct log_parser *parser);
 
-/* ---- records.c. Each function fills in the entry if it returns true. ---- */
+/* ---- Record formats (records.c). Each function fills in the entry if it returns true. ---- */
 
 /* Reads a JSON record of zap, and advances `json` to the end of the object. */
 bool log_read_zap(struct log_entry *entry, struct loose_json *json);
@@ -66,7 +70,7 @@ bool log_read_timed(struct log_entry *entry, const struct log_stamp *stamp, cons
 /* Reads the formats that begin with a letter, such as klog and logrus. */
 bool log_read_lettered(struct log_parser *parser, const char *text);
 
-/* ---- unstructured.c ---- */
+/* ---- Text in no record format (unstructured.c) ---- */
 
 /* Fills in the entry for a text that is no record, guessing its author and level. */
 void log_read_bare(struct log_entry *entry, const char *program, const char *text);

@@ -27,7 +27,7 @@ struct reading {
     struct arena *arena;
     struct found_file *files;
     size_t file_count;
-    void *seen; /* tsearch's tree of the files and folders */
+    void *seen; /* tsearch tree of the files and folders already found, by device and inode */
     uint64_t done, total;
     bool has_pipe, is_stopped;
 };
@@ -44,7 +44,7 @@ static bool has_at(struct bytes head, size_t offset, const char *magic)
     return head.size >= offset + strlen(magic) && memcmp(head.data + offset, magic, strlen(magic)) == 0;
 }
 
-/* ---- One file ---- */
+/* ---- Reading one file ---- */
 
 const char *log_files_why_no_log(struct bytes head)
 {
@@ -175,7 +175,8 @@ static bool is_link(const char *path)
     return lstat(path, &status) == 0 && S_ISLNK(status.st_mode);
 }
 
-/* Operators move this folder of a data directory to another disk, and leave a link. */
+/* Whether the path is the "member" folder of a data directory. A link to such a folder is followed, because
+ * operators move it to another disk and leave a link. */
 static bool is_member_folder(struct reading *reading, const char *path)
 {
     return strcmp(path_base_name(path), "member") == 0 &&

@@ -1,8 +1,9 @@
 /* log_files: reads the logs in files, folders, pipes and archives.
  *
- * Files are known by their content, not their names, and may be packed (unpack.h). Nothing is written
- * to disk. Each file ends in one call of the sink: on_file if it was claimed, or else on_end, whose `problem` says what
- * a file that is no log is instead, and how to convert it. An archive itself only gets on_end if it has a problem. */
+ * Files are recognized by their content, not their names, and may be compressed or archived (unpack.h).
+ * Nothing is written to disk. Each file ends with one call to the sink: on_file if the sink's `claims` chose
+ * the file, and otherwise on_end. For a file that is not a log, on_end's `problem` says what the file is, and
+ * how to convert it. For an archive itself, on_end is called only if there is a problem. */
 #ifndef TOOLS_LOGS_LOG_FILES_H
 #define TOOLS_LOGS_LOG_FILES_H
 
@@ -11,7 +12,8 @@
 
 enum {
     LOG_FILES_HEAD = 4096,                  /* the number of bytes that log_sink.claims sees */
-    LOG_FILES_CLAIM_MAX = 64 * 1024 * 1024, /* a larger claimed file gets on_end with a problem */
+    /* the largest file passed to on_file; a larger one gets on_end with a problem */
+    LOG_FILES_CLAIM_MAX = 64 * 1024 * 1024,
 };
 
 /* Reads the logs at these paths into the sink. "-" is standard input. Folders are read with all below them, in

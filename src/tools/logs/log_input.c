@@ -18,7 +18,7 @@
 #define BROKEN_ARCHIVE "the archive is cut off or damaged; the part before that was read"
 
 struct log_input {
-    void (*fill)(struct log_input *input); /* makes some progress, or sets has_ended */
+    void (*fill)(struct log_input *input); /* reads more input towards `window`, or sets has_ended */
     size_t start, end;                     /* the unconsumed part of `window` */
     bool has_ended;
     const char *problem;
@@ -145,7 +145,8 @@ static struct log_input *open_archive(struct log_input *outer, struct archive *a
     return input;
 }
 
-/* A v7 archive and a volume label lack the magic "ustar", but each header has a checksum. */
+/* Whether the stream begins with a tar header. A valid header checksum suffices, because a v7 archive and a
+ * volume label lack the magic "ustar". */
 static bool is_tar(struct log_input *input)
 {
     enum { HEADER_SIZE = 512, SUM_AT = 148, SUM_SIZE = 8, MAGIC_AT = 257 };
@@ -196,7 +197,8 @@ struct archive_entry *log_input_next_entry(struct log_input *input)
     return input->has_ended ? NULL : entry;
 }
 
-/* libarchive presents compressed data as an archive with one entry. */
+/* Decompresses xz, bzip2 or lz4 with libarchive, which presents compressed data as an archive with one
+ * entry. */
 static struct log_input *unpack_other(struct log_input *outer)
 {
     struct archive *archive = archive_read_new();
@@ -222,7 +224,7 @@ struct log_input *log_input_unpack(struct log_input *outer, enum log_compression
     if (is_zstd) input->zstd = ZSTD_createDStream();
     if (is_zstd ? input->zstd == NULL : inflateInit2(&input->zlib, MAX_WBITS + WITH_GZIP_HEADER) != Z_OK)
         end_with(input, strerror(ENOMEM));
-    else if (is_zstd) /* for `zstd --long` */
+    else if (is_zstd) /* allow the large windows of `zstd --long` */
         (void)ZSTD_DCtx_setParameter(input->zstd, ZSTD_d_windowLogMax,
                                      ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound);
     return input;
@@ -263,7 +265,7 @@ enum log_compression log_input_compression(struct log_input *input)
         bytes_starts_with(head, BYTES_LITERAL("\x04\x22\x4d\x18")))
         return LOG_OTHER_COMPRESSION;
 
-    /* pzstd begins with a frame that is to be skipped. */
+    /* The second magic number is that of a skippable frame, with which pzstd begins its output. */
     bool is_zstd = bytes_starts_with(head, BYTES_LITERAL("\x28\xb5\x2f\xfd")) ||
                    bytes_starts_with(head, BYTES_LITERAL("\x50\x2a\x4d\x18"));
     return is_zstd ? LOG_ZSTD : LOG_UNCOMPRESSED;

@@ -1,8 +1,8 @@
-/* log_input: a byte stream with lookahead. It reads a file, decompresses another stream, or reads the files of
- * an archive in it. It never seeks, so pipes and nested archives work like files.
+/* log_input: a byte stream with lookahead. It reads a file, decompresses another stream, or reads the entries
+ * of an archive in another stream. It never seeks, so pipes and nested archives work like files.
  *
- * libarchive reads all formats but gzip and zstd. For those it would drop what follows the compressed data and the last
- * block before damage, and it ignores gzip's checksum. */
+ * libarchive reads all formats but gzip and zstd. For these two, libarchive would drop any bytes after the
+ * compressed data, lose the last block before damage, and ignore gzip's checksum. */
 #ifndef TOOLS_LOGS_LOG_INPUT_H
 #define TOOLS_LOGS_LOG_INPUT_H
 
@@ -24,7 +24,8 @@ struct log_input;
 struct log_input *log_input_of_file(int file, bool (*on_read)(void *context, size_t size), void *context);
 /* Reads the tar or zip archive in `outer`, which it borrows. Returns NULL if `outer` begins like neither. */
 struct log_input *log_input_of_archive(struct log_input *outer);
-/* Moves on to the archive's next entry, whose content the stream then has. Returns NULL at the end, or after a problem. */
+/* Advances to the archive's next entry; the stream then yields that entry's content. Returns NULL at the end,
+ * or after a problem. */
 struct archive_entry *log_input_next_entry(struct log_input *input);
 /* Decompresses `outer`, which it borrows. Bytes after gzip or zstd data stay in `outer`. */
 struct log_input *log_input_unpack(struct log_input *outer, enum log_compression compression);

@@ -11,8 +11,9 @@
 
 /* Who has written a line. */
 enum log_author {
-    LOG_AUTHOR_MEMBER,  /* in one of etcd's formats: zap's JSON or console, capnslog, or raft's own */
-    LOG_AUTHOR_UNKNOWN, /* in no format: a panic, the loader, a script, or the prose of a ticket */
+    LOG_AUTHOR_MEMBER, /* etcd: the line is in zap's JSON or console format, capnslog's, or raft's */
+    /* the line has no known format: a panic, the loader, a script, or prose from a ticket */
+    LOG_AUTHOR_UNKNOWN,
     LOG_AUTHOR_SYSTEMD,
     LOG_AUTHOR_KERNEL,
     LOG_AUTHOR_OTHER, /* another program, such as k3s, the kubelet, an API server or etcd's client library */
@@ -21,7 +22,8 @@ enum log_author {
 struct log_line {
     const char *file; /* for display: "m1/0.log.gz", "sent.tar.gz:host/m1/log.txt", "standard input" */
     uint64_t number;  /* the line number, from 1; 0 if unknown */
-    /* Tells several members in one file apart: the journal's host name, or the prefix of kubectl or compose. */
+    /* The host or pod that the line came from, which tells several members in one file apart: the journal's
+     * host name, or the prefix of kubectl or compose. */
     const char *origin;
     int64_t wall;    /* nanoseconds since 1970. A line without a time has that of the one before it, or 0 */
     bool lacks_zone; /* neither the line nor its frame names a time zone, so `wall` assumes the local one */
@@ -30,7 +32,8 @@ struct log_line {
     const char *message; /* in capnslog, it includes the package: "wal: sync duration of 2s" */
     struct bytes fields; /* a JSON object, which may be cut off; or empty */
     const char *program; /* as the journal or syslog names it: "etcd", "k3s"; or "" */
-    bool lacks_year; /* the file names no year, so `wall` assumes the last one that fits the file's time */
+    /* the file names no year, so `wall` uses the latest year that fits the file's modification time */
+    bool lacks_year;
     /* The message had no time and level of its own. That includes capnslog's lines in the journal, which also lack
      * their package and so look like the output of a start script. */
     bool is_bare;

@@ -39,14 +39,14 @@ struct log_reader {
     struct buf row;
     uint64_t number;
     bool follows_return; /* the last row has ended with \r */
-    bool is_overlong;    /* the rest of this row is dropped */
+    bool is_overlong; /* the current row exceeds LOG_LINE_MAX, so its rest is dropped */
 
     struct buf held, joined; /* an unfinished JSON object: as zero-terminated rows, and as one line */
     uint64_t held_number;
     size_t held_count;
     bool is_pretty;
 
-    struct buf journal; /* the fields of an entry so far, as JSON */
+    struct buf journal; /* the fields collected so far of a multi-row journalctl entry, as JSON */
     uint64_t journal_number;
 
     /* The time and row number of the split line in parser.pieces. */
@@ -58,7 +58,7 @@ struct log_reader {
     struct buf message;
 };
 
-/* ---- Entries ---- */
+/* ---- Passing parsed entries to the sink ---- */
 
 static void keep_piece(struct log_reader *reader, uint64_t number)
 {
@@ -128,7 +128,7 @@ static void flush_pieces(struct log_reader *reader)
     free(text);
 }
 
-/* ---- JSON in several rows ---- */
+/* ---- Joining JSON objects that span several rows ---- */
 
 static size_t width_of(const char *row)
 {
@@ -229,7 +229,7 @@ static bool add_to_held(struct log_reader *reader, const char *row)
     return true;
 }
 
-/* ---- journalctl's export and verbose, with a row for each field ---- */
+/* ---- Parsing journalctl's export and verbose formats, which have a row for each field ---- */
 
 static void add_journal_field(struct log_reader *reader, struct bytes name, struct bytes value)
 {
@@ -275,7 +275,7 @@ static bool add_to_journal(struct log_reader *reader, const char *row)
     return cursor != NULL;
 }
 
-/* ---- Rows ---- */
+/* ---- Splitting the text into rows ---- */
 
 /* Skips e-mail quote marks (">"). Returns "" for a Markdown fence, a grep separator or a lone array bracket. */
 static const char *skip_markup(const char *row, bool is_in_object)
@@ -345,7 +345,7 @@ static void end_row(struct log_reader *reader, char ending)
     reader->number += ending != 0;
 }
 
-/* ---- Encodings ---- */
+/* ---- Detecting and decoding the text encoding ---- */
 
 static enum encoding encoding_of(struct bytes head)
 {
@@ -424,7 +424,7 @@ static struct bytes process_slice(struct log_reader *reader, struct bytes text)
     return bytes_skip(text, size);
 }
 
-/* ---- The reader ---- */
+/* ---- Creating, feeding and finishing a reader ---- */
 
 struct log_reader *log_reader_new(const char *file, int64_t modified, const struct log_sink *sink)
 {
@@ -471,7 +471,8 @@ static void on_lookahead_line(void *context, const struct log_line *line)
     lookahead->lines_with_zone += line->wall != 0 && !line->lacks_zone;
 }
 
-/* Learns from the head of the file through a lookahead, and then reads the head itself. */
+/* Reads the buffered head of the file twice: first with a lookahead reader, to learn the year, the time zones
+ * and the kind of frames, and then to emit its lines. */
 static void begin(struct log_reader *reader)
 {
     struct lookahead lookahead = {.clock = &reader->clock};

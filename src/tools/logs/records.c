@@ -52,7 +52,7 @@ static bool set_record(struct log_entry *entry, const struct log_stamp *stamp, c
     return true;
 }
 
-/* ---- zap ---- */
+/* ---- zap's JSON and console formats ---- */
 
 /* Tells a member's records from those of etcd's client library, which uses the same formats inside API servers and
  * etcdctl. */
@@ -86,7 +86,8 @@ bool log_read_zap(struct log_entry *entry, struct loose_json *json)
     }
     if (!message.is_string) return false;
 
-    /* The JSON of logrus and slog has "time" and no caller; that of Kubernetes has no level. */
+    /* Recognize other programs' JSON: logrus and slog write "time" and no caller, and Kubernetes writes no
+     * level. */
     bool has_other_time =
         stamp.form == LOG_STAMP_NONE && other_time != NULL && log_stamp_read(other_time, &stamp) != NULL;
     bool is_other = (has_other_time && caller.size == 0) || (level == NULL && stamp.form == LOG_STAMP_EPOCH);
@@ -150,7 +151,7 @@ static bool read_console(struct log_entry *entry, const struct log_stamp *stamp,
     return true;
 }
 
-/* ---- Other libraries ---- */
+/* ---- Formats of other logging libraries ---- */
 
 /* Reads "TIME W | PACKAGE: MESSAGE". */
 static bool read_capnslog(struct log_entry *entry, const struct log_stamp *stamp, const char *level)

@@ -25,7 +25,8 @@ static inline bool scan_is_in_word(char c)
     return scan_is_letter(c) || scan_is_digit(c) || (c & 0x80) != 0;
 }
 
-/* These three return the end of what they skip, which may be nothing. */
+/* scan_blanks, scan_digits and scan_to_blank return the first character that they do not skip, which may be
+ * `at`. */
 
 static inline const char *scan_blanks(const char *at)
 {

@@ -20,7 +20,7 @@ static char *name_in(const struct unpack_visitor *visitor, struct unpack_item ar
                       string_starts_with(path, "./") ? path + 2 : path);
 }
 
-/* Frees `input`. Returns what went wrong, or NULL. */
+/* Visits each entry of the archive `input`, and then frees `input`. Returns what went wrong, or NULL. */
 static const char *visit_archive(const struct unpack_visitor *visitor, struct unpack_item archive,
                                  struct log_input *input)
 {
@@ -44,10 +44,11 @@ static const char *visit_archive(const struct unpack_visitor *visitor, struct un
     return problem;
 }
 
-/* gzip keeps the time of the original file, which a copy does not reset. */
+/* Returns the modification time from a gzip header if that is earlier than `modified`, and otherwise
+ * `modified`. Unlike the file's own time, the time in the header survives copying. */
 static int64_t original_time(struct log_input *input, int64_t modified)
 {
-    enum { TIME_END = 8 }; /* it takes the second four bytes */
+    enum { TIME_END = 8 }; /* the time is in bytes 4 to 7 of a gzip header */
     if (log_input_compression(input) != LOG_GZIP) return modified;
     struct bytes head = log_input_peek(input, TIME_END);
     int64_t stored = head.size >= TIME_END ? unpack_time((int64_t)(le64_get(head.data) >> 32)) : 0;

@@ -9,16 +9,18 @@ struct unpack_item {
     const char *name; /* in an archive: the archive's name, the separator, and the path as it is stored */
     int64_t modified; /* nanoseconds since 1970; 0: unknown */
     int nesting;
-    bool is_trailer; /* it follows the compressed data of the same name */
+    bool is_trailer; /* the item is data that follows a compressed stream in the same file */
 };
 
 struct unpack_visitor {
     void *context;
     char separator;
     const char *packed_suffix; /* files whose names end like this stay packed; may be NULL */
-    /* Need not read to the end. Returns what went wrong, for on_problem, or NULL. */
+    /* Receives each unpacked file, and need not read it to the end. Returns a problem to pass to on_problem,
+     * or NULL. */
     const char *(*on_file)(void *context, struct unpack_item item, struct log_input *input);
-    void (*on_problem)(void *context, const char *name, const char *problem); /* may be NULL */
+    /* reports an unreadable item; may be NULL */
+    void (*on_problem)(void *context, const char *name, const char *problem);
     /* Receives links and devices. `original` is the earlier item that a hard link repeats, or NULL. May be NULL. */
     void (*on_special)(void *context, const char *name, const char *original);
 };

@@ -51,7 +51,8 @@ static bool is_etcd(const char *program)
     return end != NULL && !scan_is_letter(*end);
 }
 
-/* Whether a member's output may appear under this name. Docker names a container by twelve digits of its id. */
+/* Whether a member's output may appear in the journal under this program name. Docker uses the first twelve
+ * hex digits of the container's id as the name. */
 static bool may_run_member(const char *program)
 {
     return program[0] == 0 || strstr(program, "etcd") != NULL || strspn(program, "0123456789abcdef") == 12 ||

@@ -14,7 +14,8 @@
 #define PIECE_TIMEOUT   (10 * SECOND)
 #define NEEDS_ROOT_ROLE "its flight recorder needs the root role"
 
-enum { PIECES_MAX = 4 * TIER_FILES_MAX, BYTES_MAX = 32 << 20 }; /* above any real recorder's size */
+/* limits per member, above any real recorder's size */
+enum { PIECES_MAX = 4 * TIER_FILES_MAX, BYTES_MAX = 32 << 20 };
 
 enum lack { LACKS_ALL, LACKS_PART };
 

@@ -10,7 +10,7 @@ struct client;
 struct examination;
 struct flight_fetch;
 
-/* Either function may be NULL. */
+/* The callbacks of a fetch. Either may be NULL. */
 struct flight_fetch_handler {
     void *context;
     /* Reports that a member's recording is missing or, with `is_partial`, that only a part was readable. Called at
@@ -24,7 +24,8 @@ struct flight_fetch_handler {
 struct flight_fetch *flight_fetch_start(struct recorder_data *recorders, struct client *client,
                                         const struct model *model, struct span span,
                                         const struct flight_fetch_handler *handler);
-/* Nothing borrowed is used after this, and the handler is not called. NULL is allowed. */
+/* Cancels a fetch, which may be NULL. Afterwards the fetch uses nothing that it has borrowed, and does not
+ * call the handler. */
 void flight_fetch_cancel(struct flight_fetch *fetch);
 
 /* A blocking fetch from `since` to now, for use after examine_look. At the monotonic `deadline` it returns false,

@@ -12,16 +12,18 @@
 #include <math.h>
 #include <stdlib.h>
 
-/* Members take a sample at each full second. A "tick" is the model's refresh, which comes this much later. */
+/* Members take a sample at each full second. A "tick" is a refresh of the model, and comes TICK_DELAY after
+ * the full second. */
 #define TICK_DELAY (250 * MILLISECOND)
-#define OVERDUE    (2 * SECOND) /* as long as a collector waits for an answer */
+/* a sample this old is overdue; a live collector waits equally long for an answer */
+#define OVERDUE    (2 * SECOND)
 #define LEAD_IN    (MODEL_WINDOW * SECOND)
 #define TIME_MAX   (INT64_MAX / 2)
 
 enum {
     FOUNDING_MS = 15000, /* how long a new member may take to start */
-    CALM_STEPS = 240,    /* the least number of steps in a span without problems */
-    JUDGED_STEPS = 20,   /* playback_at diagnoses the last steps; the others only fill charts */
+    CALM_STEPS = 240, /* a span without problems is played in at least this many steps, of a second or more */
+    JUDGED_STEPS = 20, /* playback_at diagnoses this many final steps; earlier steps only fill the charts */
 };
 
 /* The state of a member at a tick, according to its own recording. From STALLED on, its process is running. */
@@ -29,7 +31,7 @@ enum presence {
     ABSENT,  /* the recording does not cover the tick */
     STOPPED, /* the member was between two runs */
     STALLED, /* the process stood still: its next sample is overdue */
-    HELD,    /* this second has no sample, so the previous sample stands in */
+    HELD, /* there is no sample for this second, so the previous sample is reused */
     SAMPLED, /* the member took a sample in the last second */
 };
 
@@ -78,7 +80,7 @@ static struct playback playback_of(struct recorder_data *recorders, int64_t inte
     return playback;
 }
 
-/* ---- Which members have a sample ---- */
+/* ---- Finding each member's sample at a tick ---- */
 
 static void look_up(struct player *player, int64_t tick)
 {
@@ -148,7 +150,7 @@ static const Cetcdpb__FlightSample *most_advanced(const struct playback *playbac
     return best;
 }
 
-/* Returns NULL if there is no recording of the member up to this tick. */
+/* Returns the player of the member's recording, or NULL if it has no sample up to this tick. */
 static struct player *player_of(const struct playback *playback, const struct model_member *member)
 {
     EACH_PLAYER (player, playback)
@@ -156,7 +158,7 @@ static struct player *player_of(const struct playback *playback, const struct mo
     return NULL;
 }
 
-/* ---- Members without a sample ---- */
+/* ---- Inferring the state of members that have no sample ---- */
 
 /* What the recorded members' connections show about another member. */
 struct peer_view {
@@ -193,7 +195,8 @@ static struct peer_view peer_view_of(const struct playback *playback, const stru
     return view;
 }
 
-/* Returns the failure that a live collector would have seen; `why` is NULL for an answer. Sets is_unseen. */
+/* Returns the failure that a live collector would have seen on asking this member; `why` is NULL if the
+ * member would have answered. Also sets member->is_unseen. */
 static struct model_failure failure_of(const struct playback *playback, struct model_member *member,
                                        const struct player *player)
 {
@@ -219,7 +222,7 @@ static struct model_failure failure_of(const struct playback *playback, struct m
     return (struct model_failure){MODEL_ANSWERS, "no recorder has it at this time"};
 }
 
-/* ---- One tick ---- */
+/* ---- Feeding one tick into the model ---- */
 
 static void give_reports(struct playback *playback, struct model_member *member)
 {
@@ -249,7 +252,8 @@ static void give_answers(struct playback *playback, struct model_member *member,
         return;
     }
 
-    /* A reused sample takes its indexes from `ahead`, or its member would seem to lag. */
+    /* For a reused sample, take the raft indexes from `ahead`, the most advanced member's sample. Otherwise
+     * this member would seem to lag. */
     const struct member_sample from = {model, member, player->point, player->sample};
     bool is_held = player->presence == HELD;
     if (player->sample->node_wait * MILLISECOND >= OVERDUE)
@@ -290,8 +294,9 @@ static bool advance(struct playback *playback, int64_t tick)
 
 /* ---- Playing back a span ---- */
 
-/* Returns the next tick to play for this member, or INT64_MAX if there is none. Steps end at multiples of their
- * length, so that all members' ticks coincide. */
+/* Returns the next tick to play for this member, or INT64_MAX if there is none. `calm_step` is the step
+ * length while there is no problem. Steps end at multiples of their length, so that all members' ticks
+ * coincide. */
 static int64_t next_tick_of(const struct track *track, int64_t tick, int64_t calm_step)
 {
     const struct track_point *point = track_after(track, tick);
@@ -433,7 +438,7 @@ struct model *playback_at(struct recorder_data *recorders, int64_t wall, int64_t
                        JUDGED_STEPS);
 }
 
-/* ---- Charts of the present ---- */
+/* ---- Filling a live model's charts with recorded values ---- */
 
 static void fill_ring(struct ring *ring, const struct ring *recorded)
 {
@@ -445,7 +450,8 @@ static void fill_ring(struct ring *ring, const struct ring *recorded)
 
 #define FILL(name) fill_ring(&to->name##_history, &from->name##_history)
 
-/* Fills the gaps in a member's charts. Skips the round trips, because the live diagnosis reads that chart. */
+/* Fills the gaps in a member's charts with recorded values. Leaves the chart of round-trip times alone,
+ * because the live diagnosis reads it. */
 static void fill_member(struct model_member *to, const struct model_member *from)
 {
     FILL(fsync), FILL(commit), FILL(read), FILL(write), FILL(lag), FILL(db), FILL(in_use);

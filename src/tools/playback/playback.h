@@ -1,10 +1,11 @@
-/* playback: feeds the samples of flight recorders (recorder_data.h) into triage's model, as the answers that a
- * collector would have got then. So the judge and every view work on the past as they do on the present.
+/* playback: feeds the samples of flight recorders (recorder_data.h) into triage's model, as the answers that
+ * a collector would have received at that time. The diagnosis and every view therefore work on the past as
+ * they do on the present.
  *
- * A member without a sample counts as down or as hanging only if its own recorder or the others' links show that.
- * Otherwise it is not seen (model_member.is_unseen), which is no finding. If the recorders are of several clusters,
- * each moment shows the one of which most members have samples. Times are nanoseconds since 1970.
- */
+ * A member without a sample counts as down or hanging only if its own recorder, or the other members'
+ * connections to it, prove that. Otherwise it is marked as model_member.is_unseen, which causes no finding.
+ * If the recorders come from several clusters, each moment shows the cluster in which the most members have
+ * samples. Times are nanoseconds since 1970. */
 #ifndef TOOLS_PLAYBACK_PLAYBACK_H
 #define TOOLS_PLAYBACK_PLAYBACK_H
 
@@ -27,7 +28,8 @@ struct model *playback_at(struct recorder_data *recorders, int64_t wall, int64_t
     __attribute__((returns_nonnull, warn_unused_result));
 /* Fills a live model's charts with the recorded values and elections from before it started. */
 void playback_fill_charts(struct recorder_data *recorders, struct model *model);
-/* Whether there are samples of each second at this time, and not only of each minute. */
+/* Whether the recordings around `wall` still have a sample for each second, rather than only one per
+ * minute. */
 bool playback_has_seconds(struct recorder_data *recorders, int64_t wall);
 
 #endif

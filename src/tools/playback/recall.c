@@ -11,14 +11,14 @@
 #include <stdlib.h>
 
 #define REACH                                                                                                \
-    (8 * MINUTE) /* three times of a fault with the longest pause that still counts (recurrence.h) */
+    (8 * MINUTE) /* covers three occurrences of a fault at the longest interval that counts (recurrence.h) */
 #define BUDGET SECOND
 
 struct recall {
     const struct model *live;
     int64_t deadline;
     bool is_cut;
-    struct model_episode episodes[MODEL_EPISODES_MAX]; /* with the serials of `live` */
+    struct model_episode episodes[MODEL_EPISODES_MAX]; /* member serials in these refer to `live` */
 };
 
 static bool copy_episodes(void *context, const struct model *past, int64_t step)

@@ -35,7 +35,7 @@ void recorder_data_free(struct recorder_data *recorders)
     free(recorders);
 }
 
-/* ---- Adding ---- */
+/* ---- Adding recorder files ---- */
 
 /* Decodes the first record of a chunk, which names the member. Returns NULL if it is malformed. */
 static const Cetcdpb__FlightHead *read_head(const struct chunk *chunk, struct arena *arena)
@@ -77,7 +77,7 @@ struct error *recorder_data_add_file(struct recorder_data *recorders, const char
     return scan.error;
 }
 
-/* ---- Members ---- */
+/* ---- Accessing the members' recordings ---- */
 
 size_t recorder_data_count(const struct recorder_data *recorders)
 {
@@ -114,7 +114,7 @@ void recorder_data_export(struct recorder_data *recorders, size_t index, struct 
     for (size_t i = 0; i < track->chunk_count; i++) buf_append_bytes(out, track->chunks[i].chunk.data);
 }
 
-/* ---- Events ---- */
+/* ---- Emitting recorded events as log lines ---- */
 
 /* Sorts events by time. Events within one microsecond keep their order in the chunk. */
 static int compare_events(const void *one, const void *other)

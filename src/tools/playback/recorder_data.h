@@ -17,13 +17,13 @@ struct log_sink;
 /* A member that has a recording. Valid until another file is added. */
 struct flight_member {
     uint64_t id, cluster_id;
-    const char *name;         /* printable */
+    const char *name; /* escaped, so it is safe to print */
     const struct span *spans; /* the periods with samples, oldest first; a restart begins a new one */
     size_t span_count;
 };
 
 struct recorder_data *recorder_data_new(void) __attribute__((returns_nonnull, warn_unused_result));
-/* NULL is allowed. */
+/* Frees the recordings. `recorders` may be NULL. */
 void recorder_data_free(struct recorder_data *recorders);
 
 /* Adds a copy of a recorder's file. The intact part is added even on an error. The error names the file and the

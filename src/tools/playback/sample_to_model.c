@@ -45,7 +45,8 @@ void sample_to_model_status(const struct member_sample *from, const Etcdserverpb
     status.raftindex = progress->raftindex;
     status.raftappliedindex = progress->raftappliedindex;
     model_apply_status(model, from->member->serial, &status, sample->late * MILLISECOND, now);
-    /* Gauges are not read atomically, so only two distinct samples prove that index and revision match. */
+    /* Do not let a reused sample mark the member as at rest. Gauges are not read atomically, so only two
+     * distinct samples prove that the applied index and the revision belong together. */
     from->member->is_at_rest &= now == from->point->record.wall;
 
     if (sample->lists != NULL && sample->lists->clients != NULL)
@@ -55,7 +56,7 @@ void sample_to_model_status(const struct member_sample *from, const Etcdserverpb
     model->leases = (double)sample_number(sample, SAMPLE_LEASES);
 }
 
-/* ---- Metrics ---- */
+/* ---- Converting a sample to a scrape of metrics ---- */
 
 static double element(const uint64_t *list, size_t count, size_t index)
 {
@@ -154,7 +155,8 @@ static void give_read(const struct member_sample *from)
     }
     model_apply_read(from->model, member->serial, failure, (int64_t)(fmax(0, fmin(took, 1e3)) * 1e9),
                      now->at);
-    member->experience.asked = member->experience.refused = 0; /* the member never served this read */
+    /* do not count a test read that was never sent */
+    member->experience.asked = member->experience.refused = 0;
 }
 
 void sample_to_model_metrics(const struct member_sample *from)

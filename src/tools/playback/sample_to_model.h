@@ -22,9 +22,11 @@ void sample_to_model_reports(const struct member_sample *from, int64_t now, int6
 /* Applies the member's status. `progress` is the status from which the indexes and the revision are taken. */
 void sample_to_model_status(const struct member_sample *from, const Etcdserverpb__StatusResponse *progress,
                             int64_t now);
-/* Applies the metrics; call it once per sample. A recorder makes no test reads, so the clients' reads stand in. */
+/* Applies the sample's metrics to the model; call it once per sample. A recorder makes no test reads, so
+ * their latency is estimated from the clients' reads. */
 void sample_to_model_metrics(const struct member_sample *from);
-/* Derives the most written prefixes from the client accounting at the last refresh. A live collector uses a watch. */
+/* Derives the most written prefixes from the client accounting at the last refresh. It replaces the watch
+ * with which a live collector counts writes. */
 void sample_to_model_traffic(struct model *model);
 
 #endif

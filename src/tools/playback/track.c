@@ -12,7 +12,8 @@
 
 #define THINNED_GAP_MAX (90 * SECOND)
 
-enum { DECODED_MAX = 32 << 20 }; /* bytes for one chunk; a real one needs less than a megabyte */
+/* bytes of memory allowed for decoding a chunk; a real one needs under a megabyte */
+enum { DECODED_MAX = 32 << 20 };
 
 void track_deinit(struct track *track)
 {
@@ -42,7 +43,7 @@ void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__Fl
     track->cursor.chunk = NULL;
 }
 
-/* ---- The index ---- */
+/* ---- Indexing the samples by time ---- */
 
 /* Orders chunks by the run of the process, and then by how often its wall clock had been stepped. */
 static int compare_clocks(const struct track_chunk *a, const struct track_chunk *b)
@@ -118,7 +119,7 @@ void track_index(struct track *track)
     track->is_indexed = true;
 }
 
-/* ---- Looking up ---- */
+/* ---- Looking up and decoding samples ---- */
 
 static bool is_until(const void *point, const void *wall)
 {

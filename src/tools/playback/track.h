@@ -42,7 +42,7 @@ struct track {
 };
 
 void track_deinit(struct track *track);
-/* Copies the chunk, and borrows its head. */
+/* Adds a chunk to the track. Copies the chunk, but only borrows `head`. */
 void track_add(struct track *track, const struct chunk *chunk, const Cetcdpb__FlightHead *head);
 /* Builds the points and spans. If the clock was set back and a period was recorded twice, the later pass wins. */
 void track_index(struct track *track);
@@ -53,7 +53,8 @@ const struct track_point *track_until(const struct track *track, int64_t wall);
 const struct track_point *track_after(const struct track *track, int64_t wall);
 /* Whether `later` is the very next sample that the member took after `earlier`. */
 bool track_is_next(const struct track_point *earlier, const struct track_point *later);
-/* Like track_is_next, but also true if the samples in between were only thinned out. */
+/* Like track_is_next, but also true if the samples in between are missing only because the recorder has
+ * thinned out its old samples. */
 bool track_continues(const struct track_point *earlier, const struct track_point *later);
 /* Decodes a sample, which has a status with a header, and a report; NULL if it is malformed. It is valid until the
  * next call. Samples are stored as deltas, so moving forward is cheap. */

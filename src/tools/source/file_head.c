@@ -19,7 +19,8 @@ static const uint8_t *find_meta_page(struct bytes head)
     return NULL;
 }
 
-/* If damage has taken both magic numbers, the size or the name still gives a snapshot away. */
+/* Checks the file's size and name first, since they identify a snapshot even if both magic numbers are
+ * damaged. */
 bool file_head_is_snapshot(struct fs *fs, const char *path, int64_t size)
 {
     uint8_t head[HEAD];
@@ -37,7 +38,7 @@ bool file_head_is_snapshot(struct fs *fs, const char *path, int64_t size)
 struct reading {
     const char *path;
     struct file_head head;
-    size_t size; /* read so far */
+    size_t size; /* bytes read from the file so far */
     bool is_done;
 };
 
@@ -51,7 +52,8 @@ static const char *on_file(void *context, struct unpack_item item, struct log_in
     reading->is_done = is_alone || meta != NULL;
     if (is_alone) reading->head.modified = item.modified;
 
-    /* A database begins with its page number, 0. Damage may have left only its name. */
+    /* Without a magic number, the file may still be a damaged database if it begins with page number 0, or
+     * has ".db" in its name. */
     bool may_be_database =
         start.size == 0 || start.data[0] == 0 || strstr(path_base_name(item.name), ".db") != NULL;
     if (meta != NULL) {

@@ -5,8 +5,8 @@
 #include "fs/fs.h"
 
 enum file_content {
-    FILE_UNKNOWN,  /* only unpacking all of it can tell */
-    FILE_DATABASE, /* or a tar or zip file with a database near its start */
+    FILE_UNKNOWN, /* the content cannot be determined without unpacking the whole file */
+    FILE_DATABASE, /* a database, or a tar or zip file with a database near its start */
     FILE_OTHER,
 };
 
@@ -18,7 +18,7 @@ struct file_head {
     uint64_t commits;
 };
 
-/* `path` is a regular file on the host. */
+/* Classifies the file at `path`, which must be a regular file on the host. */
 struct file_head file_head_read(const char *path);
 /* Whether a file that is not packed is a database, perhaps a damaged one. */
 bool file_head_is_snapshot(struct fs *fs, const char *path, int64_t size);

@@ -24,7 +24,7 @@ enum { UNKNOWN_MEMBER = 1, READ_SLICE = 20000 };
 /* The files of a snapshot or data directory, and what was read from them. */
 struct data_files {
     const struct opened *opened;
-    const char *copy;         /* where to apply the log; NULL: in memory */
+    const char *copy; /* path of a database copy to which the log is applied; NULL applies it in memory */
     struct datadir directory; /* all NULL for a snapshot file */
     char *database;
     struct raft_snapshot snapshot;
@@ -33,7 +33,7 @@ struct data_files {
     uint64_t member_id, cluster_id;
 };
 
-/* ---- the files ---- */
+/* ---- finding and opening the database ---- */
 
 static struct error *find_files(struct data_files *found)
 {
@@ -67,7 +67,7 @@ static struct error *open_database(const struct data_files *found, struct backen
                      path);
 }
 
-/* ---- the log ---- */
+/* ---- reading the write-ahead log ---- */
 
 static struct error *read_ids(struct data_files *found)
 {
@@ -199,16 +199,17 @@ static struct raft_memory_storage *log_after_database(const struct data_files *f
     return log;
 }
 
-/* ---- the node ---- */
+/* ---- starting the offline node ---- */
 
-/* etcd 3.4 logs passwords in the clear, and only a server or a rescue can hash them. */
+/* Set when a replayed entry has a clear-text password, as etcd 3.4 writes them. Only a server or a rescue can
+ * hash such a password, so it is left out and the user is warned. */
 static _Thread_local bool has_met_password;
 
 static void note_password(struct bytes password, const uint8_t salt[16], struct buf *hash)
 {
     (void)password;
     (void)salt;
-    buf_append_string(hash, "*"); /* it matches no password */
+    buf_append_string(hash, "*"); /* a placeholder hash that matches no password */
     has_met_password = true;
 }
 

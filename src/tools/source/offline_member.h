@@ -18,11 +18,12 @@ struct offline_member {
     struct buf warning;  /* a warning for the user, such as a missing log; may be empty */
 };
 
-/* Opens anything but backups. A member cannot start while its directory is open here. */
+/* Opens what opener_open has found, which must not be OPENED_BACKUPS. A member cannot start while its data
+ * directory is open here. */
 struct error *offline_member_open(const struct opened *opened, struct offline_member *stored)
     __attribute__((warn_unused_result));
-/* Writes the state of a data directory, with its log applied, to a new database. Appends to `warning` why that may not be
- * all that the cluster had. */
+/* Writes the state of a data directory, with its log applied, to a new database at `path`. If that state may
+ * lack some of the cluster's changes, appends the reason to `warning`. */
 struct error *offline_member_save(const struct opened *opened, const char *path, struct buf *warning)
     __attribute__((warn_unused_result));
 /* Runs the node once, and fetches what it needs from the disk. Call it again if ready->more is set. */

@@ -28,7 +28,7 @@ struct paths {
 struct folder {
     int depth;
     bool is_archive;
-    uint64_t cluster; /* that of the newest series in the outermost archive; 0: none */
+    uint64_t cluster; /* cluster id of the newest series in the outermost enclosing archive; 0 if none */
 };
 
 struct packed_file {
@@ -43,7 +43,7 @@ struct search {
     struct arena *arena;
     struct paths members, logs, archives;
     struct archive_loose *loose;
-    struct packed_file *packed; /* not unpacked yet */
+    struct packed_file *packed; /* packed files that were found but are not unpacked yet */
     size_t loose_count, packed_count, files;
 };
 
@@ -63,7 +63,7 @@ static void pass_over(struct search *search, const char *path, enum opener_reaso
     ARRAY_ADD_IN(search->arena, search->opened->passed, search->opened->passed_count, passed);
 }
 
-/* ---- what a path is ---- */
+/* ---- classifying paths ---- */
 
 static bool is_member(struct fs *fs, const char *path)
 {
@@ -83,7 +83,8 @@ static bool is_log(struct fs *fs, const char *path)
     return exists;
 }
 
-/* Whether an archive accounts for this name in its directory (archive/format/series.h). */
+/* Whether a file of this name belongs to the backup archive in whose directory it lies
+ * (archive/format/series.h). */
 static bool is_part_of_archive(const char *name, struct arena *arena)
 {
     const char *stem = arena_printf(arena, "%.*s", BACKUP_NAME_SIZE - 1, name), *suffix = name + strlen(stem);
@@ -109,7 +110,8 @@ static bool is_archive(struct search *search, const char *path)
     return count + point_count + backups.count > 0;
 }
 
-/* Adds the folder to the archives if it is one. Returns whether to search its files, which a series accounts for. */
+/* Adds the folder to search->archives if it is a backup archive. Returns whether the folder's files still
+ * need to be searched: they do not for a series, or for another cluster's archive. */
 static bool add_if_archive(struct search *search, const char *path, struct folder outer,
                            struct folder *folder)
 {
@@ -120,7 +122,8 @@ static bool add_if_archive(struct search *search, const char *path, struct folde
 
     bool is_series = count == 1 && strcmp(series->path, path) == 0;
     bool is_listed = outer.is_archive && (is_series || strcmp(path_base_name(path), SERIES_FOLDER) == 0);
-    if (count == 0 && outer.is_archive) return true; /* backups that were moved here count as loose ones */
+    /* backups moved into a subfolder count as loose snapshots */
+    if (count == 0 && outer.is_archive) return true;
     if (!is_listed && count > 0 && outer.cluster != 0 && series[count - 1].cluster != outer.cluster) {
         pass_over(search, path, OPENER_OTHER_ARCHIVE);
         return false;
@@ -148,19 +151,21 @@ static struct error *search_folder(struct search *search, const char *path, stru
             TRY(search_path(search, files.paths[i], folder));
         else if (backup_time(files.names[i]) != 0)
             error_free(
-                unpacked_fs_add(search->fs, files.paths[i])); /* the archive reports a damaged backup */
+                unpacked_fs_add(search->fs, files.paths[i])); /* the archive's reader reports damage later */
     }
     return NULL;
 }
 
-/* A link may lead anywhere, and hidden folders hold a file server's copies or a backup tool's own data. */
+/* Whether to search this folder. Links are skipped because they may lead anywhere, and hidden folders because
+ * they hold a file server's copies or a backup tool's own data. */
 static bool may_search(const char *path, struct folder outer)
 {
     struct stat status;
     if (outer.depth == 0) return true;
     if (outer.depth == DEPTH_MAX || path_base_name(path)[0] == '.') return false;
     if (outer.is_archive && strcmp(path_base_name(path), SERIES_FOLDER) == 0) return true;
-    if (stat(path, &status) != 0 || !S_ISDIR(status.st_mode)) return true; /* it was unpacked */
+    /* the folder is inside a packed file */
+    if (stat(path, &status) != 0 || !S_ISDIR(status.st_mode)) return true;
     return lstat(path, &status) == 0 && !S_ISLNK(status.st_mode) && access(path, R_OK | X_OK) == 0;
 }
 
@@ -172,7 +177,8 @@ static struct error *search_content(struct search *search, const char *path, str
     if (error_is(error, ERROR_CANCELED)) return error;
     (void)unpacked_fs_stat(search->fs, path, &status);
 
-    if (error != NULL && error->system != ENODATA) /* it may be the newest snapshot */
+    /* keep the unreadable file: it may be the newest snapshot */
+    if (error != NULL && error->system != ENODATA)
         add_loose(search, (struct archive_loose){path, unpack_time(status.st_mtime),
                                                  .problem = arena_strdup(search->arena, error->text)});
     else if (S_ISREG(status.st_mode) && file_head_is_snapshot(search->fs, path, status.st_size))
@@ -191,7 +197,8 @@ static struct error *search_content(struct search *search, const char *path, str
     return NULL;
 }
 
-/* Packed files in a folder are only listed here, since an archive may make them needless. */
+/* Searches one path. A packed file inside a folder is only added to search->packed, since a backup archive
+ * may make unpacking it unnecessary. */
 static struct error *search_path(struct search *search, const char *path, struct folder outer)
 {
     struct stat status;
@@ -210,7 +217,7 @@ static struct error *search_path(struct search *search, const char *path, struct
     return NULL;
 }
 
-/* ---- packed files ---- */
+/* ---- choosing which packed files to unpack ---- */
 
 static struct archive_place place_of(const struct search *search)
 {
@@ -224,9 +231,9 @@ static int compare_dates(const void *first, const void *second)
     return (a->head.modified < b->head.modified) - (a->head.modified > b->head.modified);
 }
 
-/* Unpacks the files that may be newer than the archives. The one with the most commits is always among them: its date
- * may be wrong, or the archive may be that of a cluster that has lost its data. So is every file whose content is
- * unknown, unless it is old and the search is quick. */
+/* Unpacks the files that may be newer than the backup archives. The database with the highest transaction id
+ * is always unpacked: its date may be wrong, or the archive may come from a cluster that has lost its data. A
+ * file of unknown content is also unpacked, unless it is old and `effort` is OPENER_QUICK. */
 static struct error *unpack_candidates(struct search *search, enum opener_effort effort)
 {
     struct packed_file *all = search->packed, *end = all + search->packed_count, *furthest = all;
@@ -266,7 +273,7 @@ static struct error *unpack_rest(void *context, struct archive_place *place)
     return NULL;
 }
 
-/* ---- what was found ---- */
+/* ---- filling in the result from what the search found ---- */
 
 static void conclude_file(struct search *search, const char *path)
 {
@@ -280,7 +287,8 @@ static void conclude_file(struct search *search, const char *path)
     free(folder);
 }
 
-/* A member's files are opened alone, even if backups were saved beside them. This names those, and unpacks nothing. */
+/* Lists the backups that lie inside a data directory as skipped, since only the member's own files are
+ * opened. Unpacks nothing. */
 static void pass_over_beside_member(struct search *search, const char *path, struct folder folder)
 {
     struct fs_listing files;
@@ -315,7 +323,8 @@ static void conclude_member(struct search *search)
     datadir_deinit(&directory);
 }
 
-/* Data directories among backups are never taken unasked, but they may show that the backups are out of date. */
+/* Fills in the result as OPENED_BACKUPS. A data directory found among the backups is never chosen
+ * automatically, but its revision is recorded, because it may show that the backups are out of date. */
 static void conclude_backups(struct search *search)
 {
     for (size_t i = 0; i < search->members.count; i++) {
@@ -368,7 +377,8 @@ static struct error *conclude(struct search *search)
     return NULL;
 }
 
-/* Finds the log in `wal`, which may be packed. Whoever reads the log reports that there is none. */
+/* Sets opened->wal to the write-ahead log in `wal`, which may be packed. A missing log is not an error here;
+ * the code that reads the log reports it. */
 static struct error *find_log(struct opened *opened, const char *wal, struct arena *arena)
 {
     struct opened log;
@@ -401,7 +411,7 @@ struct error *opener_open(const struct archive_place *names, const char *wal, en
             return NULL;
         }
 
-        /* "." or a link may stand for a folder inside a data directory. */
+        /* Resolve the path, since "." or a link may stand for a folder inside a data directory. */
         if (!is_member(search->fs, path) && realpath(path, real) != NULL && is_member(search->fs, real))
             path = arena_strdup(arena, real);
         TRY(search_path(search, path, (struct folder){0}));

@@ -16,7 +16,9 @@
 
 enum opened_kind {
     OPENED_NOTHING, /* after an error */
-    OPENED_SNAPSHOT, /* one file. If it was named directly, it may be missing or anything else: its reader will say so */
+    /* one file. If the user named it directly, it may be missing or no snapshot; the code that reads it
+     * reports that */
+    OPENED_SNAPSHOT,
     OPENED_MEMBER,  /* a data directory */
     OPENED_LOG,     /* a write-ahead log without a database */
     OPENED_BACKUPS, /* archives and snapshots to choose from. Their folder may be a data directory, too */
@@ -34,14 +36,15 @@ enum opener_reason {
     OPENER_PACKED_UNDATED,
 };
 
-/* How many packed files to unpack beside an archive, of those that are dated after its end. After a plain copy of the
- * folder, all are. The rest is unpacked only if the archive lacks the answer (archive_place.widen). */
+/* How many of the packed files beside a backup archive to unpack, among those modified after the archive's
+ * end. If the folder was copied without its file times, that is all of them. The remaining files are unpacked
+ * only if the archive lacks the requested state (archive_place.widen). */
 enum opener_effort {
-    OPENER_QUICK,    /* the latest; for looking at keys */
-    OPENER_THOROUGH, /* all */
+    OPENER_QUICK, /* only the newest such file; enough for looking at keys */
+    OPENER_THOROUGH, /* all such files */
 };
 
-/* Read all its paths through `fs`. */
+/* What opener_open has found. Access all its paths through `fs`, since they may lead into packed files. */
 struct opened {
     struct fs *fs;
     enum opened_kind kind;
@@ -56,15 +59,17 @@ struct opened {
     size_t passed_count;
 };
 
-/* Opens `names` as one source. Their fs must come from unpacked_fs_new. `wal` is the member's --wal-dir, or "". The result
- * is allocated in `arena`, and lists what was skipped after an error, too. It must not be moved. */
+/* Finds the stored data at the paths in `names`, which together form one source. names->fs must come from
+ * unpacked_fs_new. `wal` is the member's --wal-dir, or "". The result is allocated in `arena`, and lists the
+ * skipped files even after an error. `*opened` must not be moved. */
 struct error *opener_open(const struct archive_place *names, const char *wal, enum opener_effort effort,
                           struct arena *arena, struct opened *opened) __attribute__((warn_unused_result));
 
 /* Appends a line for each file that was skipped. */
 void opener_describe_passed(const struct opened *opened, struct buf *out);
 
-/* Whether the path is for the opener, rather than text. Nothing is read from a pipe, which counts as text. */
+/* Whether the path is a folder, a packed file or a database, which opener_open handles, rather than a text
+ * file. A pipe is not read, and counts as text. */
 bool opener_accepts(const char *path);
 
 #endif
