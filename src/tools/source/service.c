@@ -165,7 +165,7 @@ static void on_times(struct grpc_call *call, struct bytes message)
     grpc_call_reply(call, message_blob(&response->base));
 }
 
-/* ---- watches, which show the history ---- */
+/* ---- watch calls, through which clients read the history ---- */
 
 struct watch_call {
     struct watch_stream *stream;
@@ -260,7 +260,7 @@ static void on_run(struct loop *loop, struct loop_deferred *deferred)
     }
 }
 
-/* ---- the methods ---- */
+/* ---- the table of gRPC methods ---- */
 
 #define ASKS_NODE(id)                                                                                        \
     {                                                                                                        \
@@ -280,7 +280,8 @@ static const struct {
 static struct grpc_method rows[API_METHOD_COUNT];
 static const struct grpc_method *methods[API_METHOD_COUNT];
 
-/* Answers UNIMPLEMENTED for a method that etcd may lack, too, so that the client falls back on other calls. */
+/* Refuses, with UNIMPLEMENTED, a method that the original etcd may lack as well. That code makes the client
+ * fall back on other calls. */
 static void refuse_optional(struct grpc_call *call)
 {
     grpc_call_fail(call, GRPC_UNIMPLEMENTED, "%s does not support %s: this needs a running cluster",

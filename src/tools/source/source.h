@@ -29,8 +29,8 @@ bool source_is_archive(const struct source *source);
 /* Returns the first and the last readable revision. For an archive *oldest is 0, because older states are restored on
  * demand. */
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest);
-/* Returns lines for the user about files that were passed over, and warnings such as an unreadable log. Returns "" on all
- * later calls. */
+/* Returns lines for the user about skipped files, and warnings such as an unreadable log. Only the first call
+ * returns them; later calls return "". */
 const char *source_take_remark(struct source *source);
 
 /* Connects to the open source with this path, for client_options.dial_file. */

@@ -13,7 +13,7 @@
 
 enum { TIMES_FILE_MAX = 64 << 20 };
 
-/* ---- states ---- */
+/* ---- opening and caching states ---- */
 
 /* Restores the archive at `revision` into a temporary database, and opens that. The file is unlinked once it is
  * open, so nothing stays behind however the process ends. */
@@ -95,9 +95,10 @@ struct error *state_cache_find(struct state_cache *cache, int64_t revision, stru
     return open_state(cache, revision, spare);
 }
 
-/* ---- times ---- */
+/* ---- mapping between times and revisions ---- */
 
-/* Whether the archive has this revision in more than one history. */
+/* Whether the archive has this revision number in more than one history, as happens when a restore makes the
+ * cluster reuse revision numbers. */
 static bool is_ambiguous(const struct state_cache *cache, int64_t revision)
 {
     struct arena *arena = arena_new();
@@ -124,7 +125,8 @@ static struct error *is_readable(struct state_cache *cache, const struct archive
     error_free(error);
     if (!*readable) return NULL;
 
-    /* A compaction may have removed the last row of its own revision. */
+    /* The digest cannot be compared at the compaction revision, since the compaction may have removed that
+     * revision's last row. */
     if (moment->revision == state->oldest) {
         *readable = !is_ambiguous(cache, moment->revision);
         return NULL;
@@ -150,7 +152,8 @@ static struct error *check_history(struct state_cache *cache, const struct archi
                      moment_text(moment->time).text, arena_shell_word(arena, moment->series));
 }
 
-/* Dates the revisions as the latest state has them, since other histories may have the same numbers. */
+/* Finds the times of the requested revisions in the archive. After a restore, several histories may share a
+ * revision number, so digests from the latest state select the right history. */
 static struct error *date_in_archive(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
                                      struct arena *arena, struct time_period *periods)
 {

@@ -17,12 +17,12 @@ enum { STATE_CACHE_MAX = 4 };
 struct state_cache {
     struct opened opened;
     bool is_archive;
-    struct buf passed; /* a line for each file that the latest state does not use */
+    struct buf passed; /* for the user: a line for each file that was skipped in opening the latest state */
     struct arena *arena;
     struct cached_state {
         struct offline_member stored; /* stored.node is NULL if this slot is free */
         int64_t oldest, newest;
-        unsigned requests; /* requests in progress, which the caller counts */
+        unsigned requests; /* requests in progress, counted by the caller; a state with any is not evicted */
         uint64_t used_at;
     } states[STATE_CACHE_MAX]; /* the first state is the latest, and is always open */
     uint64_t uses;
@@ -36,8 +36,9 @@ void state_cache_close(struct state_cache *cache);
 struct error *state_cache_find(struct state_cache *cache, int64_t revision, struct cached_state **state)
     __attribute__((warn_unused_result));
 
-/* Answers a RevisionTimes request, in `arena`. ERROR_NOT_FOUND: the time is not recorded. ERROR_INVALID: the time
- * belongs to another history than the one in which its revision would be read. */
+/* Answers a RevisionTimes request; the response is allocated in `arena`. Fails with ERROR_NOT_FOUND if the
+ * time is not recorded. Fails with ERROR_INVALID if a read at that time's revision would return another
+ * history's keys, as can happen after a restore has reused revision numbers. */
 struct error *state_cache_times(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
                                 struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
     __attribute__((warn_unused_result));

@@ -23,15 +23,15 @@
 
 enum { ENTRIES_MAX = 100000, SILENCE_MILLISECONDS = 2000, ROOM_KEPT = 1 << 20 };
 
-#define UNPACKED_MAX (INT64_C(256) << 30) /* bytes from one packed file */
+#define UNPACKED_MAX (INT64_C(256) << 30) /* limit on the bytes unpacked from one packed file */
 
 struct entry {
     const char *path;
     struct entry *parent, *root; /* the root is the packed file on the host */
     struct entry *original;      /* for a hard link, the entry that has the content */
     struct stat status;
-    int descriptor;          /* -1: it has no content, or that was dropped */
-    bool is_pipe, is_broken; /* set in a root */
+    int descriptor; /* the temporary file with the content; -1 if there is none, or it was dropped */
+    bool is_pipe, is_broken; /* only in a root entry: its input is a pipe; unpacking it has failed */
     UT_hash_handle hh;
 };
 
@@ -81,7 +81,8 @@ static struct entry *find_or_add(struct unpacked_fs *self, struct entry *parent,
     return entry;
 }
 
-/* Adds an item of the current root, and the folders above it. Returns NULL after an error. */
+/* Adds an entry for a file inside the archive being unpacked (self->root), and entries for its parent
+ * folders. Returns NULL after an error. */
 static struct entry *add_item(struct unpacked_fs *self, const char *name)
 {
     if (self->error == NULL && (HASH_COUNT(self->entries) >= ENTRIES_MAX || strlen(name) >= PATH_MAX))
@@ -92,7 +93,7 @@ static struct entry *add_item(struct unpacked_fs *self, const char *name)
     struct entry *entry = self->root;
     for (struct bytes rest = bytes_from_string(name + strlen(entry->path)); rest.size > 0;) {
         struct bytes part = bytes_split(&rest, '/');
-        if (bytes_starts_with(BYTES_LITERAL(".."), part)) continue; /* "", "." or ".." */
+        if (bytes_starts_with(BYTES_LITERAL(".."), part)) continue; /* skip the components "", "." and ".." */
         char *path = mem_printf("%s/%.*s", entry->path, (int)part.size, (const char *)part.data);
         entry = find_or_add(self, entry, path);
         free(path);
@@ -112,7 +113,8 @@ static struct error *create_content(struct unpacked_fs *self, struct entry *entr
     return entry->descriptor >= 0 && unlink(name) == 0 ? NULL : error_system(errno, "create %s", name);
 }
 
-/* Leaves holes for zeros, of which a log's segments mostly consist. */
+/* Copies `input` to a new temporary file for the entry. Blocks of zeros become holes, because WAL segments
+ * consist mostly of zeros. */
 static struct error *write_content(struct unpacked_fs *self, struct entry *entry, struct log_input *input)
 {
     TRY(create_content(self, entry));
@@ -184,7 +186,7 @@ static bool on_read(void *context, size_t size)
 
 static void make_room(struct unpacked_fs *self)
 {
-    struct rlimit limit = {0}; /* each file takes a descriptor */
+    struct rlimit limit = {0}; /* raise the limit, since each unpacked file holds a descriptor */
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
         (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max});
 
@@ -256,9 +258,10 @@ struct error *unpacked_fs_add(struct fs *fs, const char *path)
     return find(self, outer) != NULL ? NULL : unpack(self, outer);
 }
 
-/* ---- the file system ---- */
+/* ---- the fs operations ---- */
 
-/* To the kernel, a missing path inside an archive leads through a file. */
+/* Reclassifies ENOTDIR as ERROR_NOT_FOUND. The kernel returns ENOTDIR for a path that is missing inside an
+ * archive, because it sees the archive as a regular file. */
 static struct error *as_missing(struct error *error)
 {
     if (error != NULL && error->system == ENOTDIR) error->kind = ERROR_NOT_FOUND;

@@ -1,5 +1,6 @@
-/* each: loops over the items of an array, for when their index does not matter. The first argument names the variable
- * that the loop declares. The others are evaluated again in each round, and the array must not move meanwhile. */
+/* each: macros that loop over the items of an array, for when the index does not matter. The first argument
+ * names the variable that the loop declares. The other arguments are evaluated again in each iteration, and
+ * the array must not move during the loop. */
 #ifndef TOOLS_TRIAGE_EACH_H
 #define TOOLS_TRIAGE_EACH_H
 
@@ -11,7 +12,7 @@
 #define EACH_OF(item, items, count)                                                                          \
     for (__typeof__(*(items)) *(item) = (items); (item) != NULL && (item) < (items) + (count); (item)++)
 
-/* The same for a list, which is a struct with `items` and `count`. */
+/* Like EACH_OF, for a struct with the fields `items` and `count`. */
 #define EACH_IN(item, list) EACH_OF (item, (list).items, (list).count)
 
 /* `item` is each of the first `count` pointers of an array, which may be NULL. */

@@ -11,16 +11,16 @@
 /* Where a text was found. The same words can mean different things in two places. */
 enum sign_place {
     AT_ENDPOINT = 1 << 0,     /* the error of our own connection or call */
-    AT_ENDPOINT_TLS = 1 << 1, /* such an error that is known to come from TLS */
+    AT_ENDPOINT_TLS = 1 << 1, /* an AT_ENDPOINT error that is known to come from TLS */
     AT_PEER = 1 << 2,         /* the error of one member's connection to another */
     AT_SYSTEM = 1 << 3,       /* the error of a member's system call */
-    AT_END = 1 << 4,          /* other fatal errors; used together with AT_SYSTEM */
+    AT_END = 1 << 4, /* a member's fatal error that is not from a system call; used together with AT_SYSTEM */
     AT_CALL = 1 << 5,         /* the error with which a member refused a client's call */
     AT_MESSAGE = 1 << 6,      /* a warning of a member that runs */
-    AT_LINE = 1 << 7,         /* a line of a log that marks a step of the run */
-    AT_UNIT = 1 << 8,         /* what systemd has done to a run */
+    AT_LINE = 1 << 7, /* a log line that marks a stage in the life of a member's process */
+    AT_UNIT = 1 << 8, /* systemd's message about what it did to the member's process */
     AT_EXIT = 1 << 9,         /* how the process exited, according to systemd */
-    AT_PAST = 1 << 15,        /* a warning that only a timeline reads */
+    AT_PAST = 1 << 15, /* a warning that is classified only for the timeline of past events */
     AT_CALLER = 1 << 10,      /* why a member has turned a caller away, in its log */
 };
 
@@ -32,7 +32,7 @@ enum effect {
     NEEDS_ROOT = 1 << 3,      /* needs etcd's root role */
     NO_START = 1 << 4,        /* the member is not to be started after this remedy */
     NEEDS_ROOM = 1 << 5,      /* needs disk space for a copy of the database */
-    CHANGES_CLUSTER = 1 << 6, /* a command without this only reads */
+    CHANGES_CLUSTER = 1 << 6, /* changes the cluster; a command without this flag only reads */
 };
 
 enum sign {

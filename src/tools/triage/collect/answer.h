@@ -19,21 +19,22 @@ enum answer_kind {
     ANSWER_USAGE, /* UsageResponse for all keys; for an original etcd, an estimate */
     ANSWER_CLIENTS,
     ANSWER_LOCAL,   /* evidence from the local host, as text in failure.why */
-    ANSWER_ALIAS,   /* MemberListResponse at a model_alias, which `serial` names */
+    /* MemberListResponse from an extra endpoint (model_alias); `serial` identifies that alias */
+    ANSWER_ALIAS,
     ANSWER_WAITING, /* Waiting: sent instead of metrics by a member that awaits a quorum */
     ANSWER_RULES,
     ANSWER_KINDS
 };
 
-/* All pointers are borrowed for the call. */
+/* The result of one request. The pointers are valid only during the call that receives the struct. */
 struct answer {
     enum answer_kind kind;
     uint64_t serial;                 /* the model's serial of the member asked; 0: any member */
     struct model_failure failure;    /* failure.why is NULL if the request succeeded */
-    const ProtobufCMessage *message; /* of the kind's type; NULL for ANSWER_METRICS */
+    const ProtobufCMessage *message; /* of the type that answer_descriptor gives; NULL for ANSWER_METRICS */
     struct bytes page;               /* the metrics page; only for ANSWER_METRICS */
-    int64_t round_trip;              /* ns */
-    int64_t now, wall;               /* when the answer arrived */
+    int64_t round_trip; /* nanoseconds from the request to the answer */
+    int64_t now, wall; /* monotonic and wall time at which the answer arrived */
 };
 
 void answer_apply(const struct answer *answer, struct model *model);

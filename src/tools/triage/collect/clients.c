@@ -62,7 +62,8 @@ static void add_rule(struct model_clients *clients, const Cetcdpb__RuleStatus *s
 static void derive_rules(struct model *model)
 {
     EACH_ROW (member, model) {
-        if (!member->is_up) member->rules = NULL; /* another release may come back in its place */
+        /* the member may come back as a release that has no rules */
+        if (!member->is_up) member->rules = NULL;
         if (member->rules == NULL) continue;
         model->clients.supports_rules = true;
         EACH_LISTED (status, member->rules, rules) add_rule(&model->clients, status);

@@ -8,17 +8,20 @@
 #include "clients.pb-c.h"
 #include "rules.pb-c.h"
 
-/* The clients that are requested from each member per round. A diagnosis of slow calls needs the light ones, too. */
+/* How many of its heaviest clients each member is asked for in a round. The second number is for diagnosing
+ * slow calls, which needs the light clients, too. */
 enum { CLIENTS_ASKED = 16, CLIENTS_ASKED_IN_TROUBLE = 1000 };
 
 struct model;
 struct model_member;
 
-/* The sums over the members that have answered (accounting/summary.h); NULL: none has. */
+/* Client statistics, summed over the members that have answered (accounting/summary.h). A sum is NULL if no
+ * member has answered. */
 struct model_clients {
     const Cetcdpb__ClientListResponse *now, *before; /* the sums at the last two refreshes */
     struct arena *now_arena, *before_arena;
-    /* The operator's rules at any member, with the sums of their counts; in now_arena. */
+    /* The traffic rules that any member has, with their counters summed over all members; allocated in
+     * now_arena. */
     Cetcdpb__RuleStatus *rules;
     size_t rule_count;
     bool supports_rules; /* a member has listed its rules, even if it has none */

@@ -23,41 +23,47 @@
 enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 
 #define USUAL_TIMEOUT     (COLLECT_TIMEOUT_SECONDS * SECOND)
-#define DELAY_TOLD        (2 * SECOND) /* less of it is not worth a word */
+/* stalls of this program that add up to less are not reported to the user */
+#define DELAY_TOLD        (2 * SECOND)
 #define ADVERTISED_PERIOD (10 * SECOND)
 /* Hashing reads the whole key space, so it is rare and skipped for large databases. */
 #define HASH_PERIOD    (60 * SECOND)
 #define HASH_BYTES_MAX (64 * 1024 * 1024)
-/* Summing up the prefixes looks at every version of every key. A look at the cluster waits for it a while. */
+/* The usage query sums up the space used under each prefix. It scans every version of every key, so it runs
+ * only once per USAGE_PERIOD. A one-shot diagnosis (model.is_glance) waits USAGE_PATIENCE for the answer. */
 #define USAGE_PERIOD      (60 * SECOND)
 #define USAGE_PATIENCE    (10 * SECOND)
 #define TRAFFIC_PERIOD    (15 * SECOND)
 #define TRAFFIC_BYTES_MAX (16 * 1024 * 1024)
-/* Members need a moment to write their metrics, and we to read them. That must not count as the round trip of
- * a status or a read, so metrics are requested when all of those have arrived, or after this time. */
+/* The longest that a round waits for the statuses and test reads before it requests the metrics. The metrics
+ * come last because producing and parsing them takes time, which must not inflate the round trips of those
+ * requests. */
 #define METRICS_PATIENCE (50 * MILLISECOND)
-/* An open connection keeps its certificate, and passes a firewall that stops new ones. So that for the metrics is
- * opened anew this often: it shows what a client finds that comes now. */
+/* How often the connection for metrics is reopened, to see what a new client would find. An open connection
+ * would hide a changed certificate, or a firewall that blocks only new connections. */
 #define RENEWAL_PERIOD (10 * SECOND)
-/* Reads wait this long at most to learn which key they may use. */
+/* The longest that test reads wait for the permission query, which tells them a key that they may read. */
 #define LEARN_PATIENCE (500 * MILLISECOND)
 
 /* One request in flight. */
 struct question {
     struct collector *collector;
     enum answer_kind kind;
-    uint64_t serial; /* of the member asked; 0: any member */
+    uint64_t serial; /* serial of the member asked; 0: any member */
     int64_t started;
-    struct delay delay;         /* our own, since then */
+    struct delay delay; /* how long this program itself has stalled since `started` */
     int64_t revision;           /* ANSWER_HASH: the revision hashed */
     struct client_call *call;   /* NULL for ANSWER_METRICS */
     struct buf cancel_reason;   /* ANSWER_STATUS: why we canceled it; empty: we did not */
-    enum model_trouble trouble; /* the kind of that reason */
-    bool was_plain;             /* ANSWER_METRICS: it was asked without TLS, before a probe took over */
-    bool is_waiting;            /* ANSWER_METRICS: the answer is that of net/early_probe.h */
-    bool is_keyless;            /* ANSWER_READ: it reads the member list */
-    bool is_over;               /* it is answered */
-    struct buf connection;      /* ANSWER_METRICS: what the connection showed, as metrics lines */
+    /* the classification of cancel_reason, or of the error that led to a TLS probe */
+    enum model_trouble trouble;
+    bool was_plain; /* ANSWER_METRICS: the request that failed before the TLS probe was sent without TLS */
+    bool is_waiting; /* ANSWER_METRICS: the member answered that it is not serving yet (net/early_probe.h) */
+    bool is_keyless; /* ANSWER_READ: the test read fetches the member list instead of a key */
+    bool is_over; /* the request has ended */
+    /* ANSWER_METRICS: certificate dates and clock offset as metrics lines; during a TLS probe, the first
+     * error */
+    struct buf connection;
     LIST_ENTRY(question) all;
 };
 
@@ -68,16 +74,19 @@ struct scraper {
     struct http1_client *http;
     bool is_plain;
     struct http1_client
-        *probe; /* to the same port, with TLS if `http` has none and the reverse; NULL: none was needed */
+        /* TLS probe of the same port: uses TLS if `http` does not, and vice versa; NULL until needed */
+        *probe;
     int64_t connect_timeout;
-    int64_t begun; /* monotonic */
+    int64_t begun; /* monotonic time at which this scraper was created */
     int64_t asked; /* monotonic; when the metrics were last requested */
     LIST_ENTRY(scraper) all;
 };
 
-/* ---- Time ---- */
+/* ---- Timeouts, and this program's own stalls ---- */
 
-/* In a session, an option from its start does not count as changed, but differs from the default. */
+/* Returns the timeout that the user gave with this flag, capped at an hour, or 0 if none was given. The value
+ * is also compared with the default, because in an interactive session a flag given at startup is not marked
+ * as changed. */
 static int64_t given_timeout(const struct flag_set *flags, const char *name)
 {
     const struct flag_value *value = flag_find(flags, name);
@@ -107,7 +116,8 @@ enum model_login collect_login(const struct client_options *options)
     return verifies ? MODEL_LOGIN_VERIFIED : MODEL_LOGIN_OPEN;
 }
 
-/* It ends after the dial timeout, so that "cannot connect" and "connected, but no answer" can be told apart. */
+/* The call timeout is longer than the dial timeout, so that "cannot connect" and "connected, but no answer"
+ * can be told apart. */
 int64_t collect_call_timeout(const struct model_intent *intent)
 {
     int64_t timeout = intent->command_timeout > 0 ? intent->command_timeout : USUAL_TIMEOUT;
@@ -156,7 +166,8 @@ void collector_excuse(struct collector *collector, int64_t waited)
     collector_clock(collector);
 }
 
-/* A dashboard that waits for nothing must not keep waking up. */
+/* Samples this program's own stalls. Stops the timer while no request is open, so that an idle dashboard does
+ * not keep waking up. */
 static void on_delay_timer(struct loop *loop, struct loop_timer *timer)
 {
     struct collector *collector = CONTAINER(timer, struct collector, delay_timer);
@@ -167,7 +178,7 @@ static void on_delay_timer(struct loop *loop, struct loop_timer *timer)
     collector->delays.sampled = 0;
 }
 
-/* Whether the failure may be nothing but our own delay. */
+/* Whether the failure is a timeout that this program's own stalls may have caused. */
 static bool is_own_timeout(struct collector *collector, const struct question *question,
                            struct model_failure failure)
 {
@@ -181,11 +192,11 @@ static bool is_own_timeout(struct collector *collector, const struct question *q
            own_stalls_explains_timeout(question->delay, took, granted);
 }
 
-/* ---- Questions ---- */
+/* ---- Tracking the requests in flight ---- */
 
 static struct question *question_new(struct collector *collector, enum answer_kind kind, uint64_t serial)
 {
-    collector_clock(collector); /* earlier delays are not this question's */
+    collector_clock(collector); /* sample stalls now, so that earlier ones are not charged to this request */
     struct question *question = mem_zalloc(1, sizeof(*question));
     *question = (struct question){.collector = collector,
                                   .kind = kind,
@@ -195,7 +206,7 @@ static struct question *question_new(struct collector *collector, enum answer_ki
     return question;
 }
 
-/* Whether the round goes on until the question is answered. */
+/* Whether a round counts as unfinished while this request is open. */
 static bool is_awaited(const struct question *question)
 {
     return question->kind != ANSWER_USAGE || question->collector->model->is_glance;
@@ -213,7 +224,7 @@ static void question_free(struct question *question)
         collector->handler.on_round(collector->handler.context);
 }
 
-/* Returns NULL if no such question is open. There is never more than one. */
+/* Returns the open request of this kind to this member, or NULL. There is never more than one. */
 static struct question *find_question(const struct collector *collector, enum answer_kind kind,
                                       uint64_t serial)
 {
@@ -296,7 +307,7 @@ bool collector_awaits(const struct collector *collector, int64_t until, bool onl
     return false;
 }
 
-/* ---- Answers ---- */
+/* ---- Handling answers ---- */
 
 static void ask_member(struct collector *collector, const struct model_member *member);
 static void ask_details(struct collector *collector, const struct model_member *member);
@@ -354,8 +365,8 @@ static bool keeps_losing_tokens(const struct collector *collector)
     return (collector->rounds_refused & 6) == 6 || (collector->rounds_refused & 3) == 3;
 }
 
-/* The client logs in again where its token is refused, and then the call may succeed. That is normal when a token has
- * expired, but not round after round. */
+/* Reports a refused login if members reject our token round after round. Single calls hide this, because the
+ * client then logs in again and retries. An occasional rejection is normal, since tokens expire. */
 static void notice_refused_tokens(struct collector *collector)
 {
     uint64_t count = client_tokens_refused(collector->client);
@@ -369,7 +380,8 @@ static void notice_refused_tokens(struct collector *collector)
                                           "etcdserver: invalid auth token, again after each new login"});
 }
 
-/* The model itself counts the linearizable reads. */
+/* Records one of our own replies, so that it can be left out of the cluster's load, and notes refusals. Test
+ * reads are not counted here, because the model counts them itself. */
 static void account_for(struct collector *collector, const struct question *question,
                         const struct client_reply *reply)
 {
@@ -400,17 +412,21 @@ static void on_reply(void *context, struct client_reply *reply)
     if (reply->error == NULL) handle_reply(collector, question, reply->response);
     if (reply->error != NULL) {
         struct model_failure failure = {failure_of_call(reply->error), failure_words(reply->error)};
-        /* A call that waits for a new connection ends with the error of the last one, which may be long past. */
+        /* Believe the metrics request if it finds that the member hangs. A gRPC call that is still waiting
+         * for a new connection fails with the previous connection's error, which may be long out of date. */
         if (failure.trouble == MODEL_REFUSED && member != NULL && !member->metrics.good &&
             member->metrics.trouble == MODEL_HANGS)
             failure = (struct model_failure){MODEL_HANGS, "context deadline exceeded"};
-        /* A deadline may fall on the start of a round, when a login has only just been asked for. */
+        /* Decide whether a slow login caused the timeout. The login's age alone does not show that, since a
+         * deadline may expire at the start of a round, just after a new login has begun. */
         int64_t now = clock_monotonic();
-        bool is_early = now - question->started < SECOND; /* so it is the login's deadline, not its own */
+        /* too soon for the call's own deadline, so the login's has expired */
+        bool is_early = now - question->started < SECOND;
         bool login_lasts = collector->is_logging_in && (now - collector->login_begun > SECOND || is_early);
         if (failure.trouble == MODEL_HANGS && (login_lasts || collector->login_was_slow))
             failure.trouble = MODEL_LOGIN_SLOW;
-        /* A member or a proxy need not know our own call. */
+        /* Treat UNIMPLEMENTED as a refusal, not a fault: a member or proxy may lack cetcd's Conditions
+         * call. */
         if (kind == ANSWER_CONDITIONS && reply->error->code == GRPC_UNIMPLEMENTED)
             failure.trouble = MODEL_FORBIDDEN;
         if (question->cancel_reason.size > 0)
@@ -420,7 +436,8 @@ static void on_reply(void *context, struct client_reply *reply)
     notice_refused_tokens(collector);
     collector_learn_access(collector);
     question->is_over = true;
-    member = model_member_by_serial(collector->model, question->serial); /* the answer may have removed it */
+    /* look up again: the answer may have removed the row */
+    member = model_member_by_serial(collector->model, question->serial);
     if (kind == ANSWER_STATUS && was_silent && member != NULL) ask_details(collector, member);
     if (kind == ANSWER_CLIENTS && member != NULL) ask_rules(collector, member);
     bool is_timed = kind == ANSWER_STATUS || kind == ANSWER_READ;
@@ -430,7 +447,7 @@ static void on_reply(void *context, struct client_reply *reply)
     question_free(question);
 }
 
-/* ---- Questions of a round ---- */
+/* ---- Sending the requests of a round ---- */
 
 /* Sends a question, unless the same one is still open; then it returns NULL. */
 static struct question *ask(struct collector *collector, enum answer_kind kind, uint64_t serial,
@@ -453,7 +470,8 @@ static struct question *ask(struct collector *collector, enum answer_kind kind, 
 static const Etcdserverpb__StatusRequest status_request = ETCDSERVERPB__STATUS_REQUEST__INIT;
 static const Etcdserverpb__MemberListRequest list_request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
 
-/* Takes the path of any client's read, but no data. A learner refuses such reads. */
+/* Sends a test read: a linearizable read that takes the same path as any client's read, but returns no data.
+ * Skips learners, which refuse such reads. */
 static void ask_read(struct collector *collector, const struct model_member *member)
 {
     const struct access *access = &collector->model->access;
@@ -467,14 +485,15 @@ static void ask_read(struct collector *collector, const struct model_member *mem
         request.count_only = true;
         ask(collector, ANSWER_READ, member->serial, member->endpoint, CLIENT_RANGE, &request.base);
     } else if (!string_starts_with(member->version, "3.4.")) {
-        /* For a user who may read no key: since etcd 3.5, the member list can be read through the leader, too. */
+        /* The user may read no key, so read the member list linearizably instead, which works since etcd
+         * 3.5. */
         Etcdserverpb__MemberListRequest request = list_request;
         request.linearizable = true;
         ask(collector, ANSWER_READ, member->serial, member->endpoint, CLIENT_MEMBER_LIST, &request.base);
     }
 }
 
-/* Also asks what it has heard from the members that do not answer us. */
+/* Requests the member's report, and the reports that it has received from members that do not answer us. */
 static void ask_conditions(struct collector *collector, const struct model_member *member)
 {
     const struct model *model = collector->model;
@@ -487,7 +506,8 @@ static void ask_conditions(struct collector *collector, const struct model_membe
     ask(collector, ANSWER_CONDITIONS, member->serial, member->endpoint, CLIENT_CONDITIONS, &request.base);
 }
 
-/* It needs the same role as the list of clients, so a refusal is not provoked again. */
+/* Requests the member's traffic rules, but only if the request for its clients has succeeded. Both need the
+ * same role, so this avoids a second refusal. */
 static void ask_rules(struct collector *collector, const struct model_member *member)
 {
     if (!member->clients.good) return;
@@ -514,7 +534,8 @@ static void on_login(void *context, struct client_reply *reply)
     collector->login_was_slow = reply->error != NULL && failure_of_call(reply->error) == MODEL_HANGS;
 }
 
-/* Calls log in by themselves. This only shows whether it is the login that they wait for. */
+/* Starts an explicit login, only to find out whether slow calls are waiting for the login. The calls do not
+ * need it, because they log in by themselves. */
 static void watch_login(struct collector *collector)
 {
     if (collector->is_logging_in) return;
@@ -523,8 +544,8 @@ static void watch_login(struct collector *collector)
     client_login(collector->client, on_login, collector);
 }
 
-/* The endpoint to ask about the whole cluster: a voter of ours that knows a leader if there is one, else any
- * member that answers. NULL if none does. */
+/* Returns the endpoint to ask about the whole cluster: preferably a voter of this cluster that knows a
+ * leader, or else any of its members that answers. NULL if none answers. */
 static const char *cluster_endpoint(const struct model *model)
 {
     const struct model_member *best = NULL;
@@ -557,8 +578,8 @@ static void ask_lists(struct collector *collector, const char *endpoint)
     ask(collector, ANSWER_LEASES, 0, endpoint, CLIENT_LEASE_LEASES, &request.base);
 }
 
-/* Releases before 3.6 return their status without a login, so only reading a key shows that one is missing. A
- * serializable read of one key costs nothing. */
+/* Tests our login with a serializable read of one key, which is cheap. The status does not show a missing
+ * login, because releases before 3.6 return it without one. */
 static void ask_access(struct collector *collector, const char *endpoint)
 {
     const struct model_fetch *access = &collector->model->key_read;
@@ -568,7 +589,7 @@ static void ask_access(struct collector *collector, const char *endpoint)
         !(is_due(&collector->access_asked, ACCESS_PERIOD) || (has_failed && access->failures == 1)))
         return;
 
-    /* There is no need to provoke a refusal that is certain. */
+    /* If the known permissions make a refusal certain, record the refusal without sending the request. */
     enum access_kind kind = collector->model->access.kind;
     if (kind == ACCESS_BY_ROLES || kind == ACCESS_NO_LOGIN) {
         const struct model_failure forbidden = {MODEL_FORBIDDEN, api_error_text(API_ERROR_PERMISSION_DENIED)},
@@ -584,7 +605,8 @@ static void ask_access(struct collector *collector, const char *endpoint)
     ask(collector, ANSWER_ACCESS, 0, endpoint, CLIENT_RANGE, &request.base);
 }
 
-/* A new one is checked at once, and all of them from time to time. */
+/* Checks where the extra endpoints (model_alias) lead: each new one at once, and all of them if `is_time` is
+ * set. */
 static void ask_aliases(struct collector *collector, bool is_time)
 {
     const struct model *model = collector->model;
@@ -595,7 +617,8 @@ static void ask_aliases(struct collector *collector, bool is_time)
 }
 
 /* Where the user's endpoint differs from the URL that the member advertises, checks that the advertised URL
- * leads to the same member. Not so for a socket, whose path means something else in each directory and container. */
+ * leads to the same member. Skips Unix sockets, whose paths depend on the working directory and the
+ * container. */
 static void ask_advertised(struct collector *collector)
 {
     struct model *model = collector->model;
@@ -648,7 +671,8 @@ static void ask_hashes(struct collector *collector)
     }
 }
 
-/* One member is asked: one of ours if possible, since it knows exactly, and the leader only if no other can answer. */
+/* Asks one member what fills the database. Prefers a cetcd member, which knows exactly, to an original etcd,
+ * which must be sampled. Among equals, prefers a follower to the leader. */
 static void ask_usage(struct collector *collector)
 {
     enum { DIRECTORIES = 1000 };
@@ -677,7 +701,7 @@ static void ask_usage(struct collector *collector)
     ask(collector, ANSWER_USAGE, asked->serial, asked->endpoint, CLIENT_USAGE, &request.base);
 }
 
-/* ---- Write traffic ---- */
+/* ---- Sampling the written keys with a brief watch ---- */
 
 static void on_write_event(void *context, struct client_event *event)
 {
@@ -694,7 +718,7 @@ static void on_write_event(void *context, struct client_event *event)
         own->is_watching = true;
         own->events += response->n_events;
     }
-    if (collector->traffic.begun == 0) return; /* already reported */
+    if (collector->traffic.begun == 0) return; /* this sample has already been passed to the model */
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__KeyValue *kv = response->events[i]->kv;
         if (kv != NULL) traffic_add(&collector->traffic, message_bytes(kv->key), kv->value.len);
@@ -703,7 +727,7 @@ static void on_write_event(void *context, struct client_event *event)
     if (collector->traffic.ended != 0) client_watch_cancel(collector->watch);
 }
 
-/* Ends the look that the previous round began, if any, and gives its result to the model. */
+/* Ends the sampling of writes that the previous round began, if any, and passes its result to the model. */
 static void finish_traffic(struct collector *collector)
 {
     struct traffic *traffic = &collector->traffic;
@@ -716,8 +740,8 @@ static void finish_traffic(struct collector *collector)
     traffic->begun = 0;
 }
 
-/* Watches all keys for a moment. The client picks any endpoint for a watch, so there is no look while some
- * endpoints belong to another cluster. */
+/* Starts a brief watch on all keys, to sample the writes. Does nothing while some endpoints belong to another
+ * cluster, because the client may pick any endpoint for a watch. */
 static void start_traffic_watch(struct collector *collector)
 {
     const struct model *model = collector->model;
@@ -733,7 +757,7 @@ static void start_traffic_watch(struct collector *collector)
     collector->watch = client_watch_start(collector->client, &options, on_write_event, collector);
 }
 
-/* Asks one member for what is the same on all. */
+/* Asks one member for the cluster-wide data: the member list, the leases, our access and the written keys. */
 static void ask_cluster(struct collector *collector)
 {
     const char *endpoint = cluster_endpoint(collector->model);
@@ -752,7 +776,7 @@ void collector_ask_lists(struct collector *collector)
     if (endpoint != NULL) ask_lists(collector, endpoint);
 }
 
-/* ---- Reads that wait for the access ---- */
+/* ---- Postponing test reads until the permissions are known ---- */
 
 void collector_release_reads(struct collector *collector)
 {
@@ -783,10 +807,11 @@ void collector_hold_reads(struct collector *collector)
     loop_timer_set(collector->loop, &collector->learning.patience, clock_monotonic() + LEARN_PATIENCE);
 }
 
-/* ---- Metrics ---- */
+/* ---- Scraping metrics over HTTP ---- */
 
-/* The member's address refused a connection for metrics, so its status request would only wait for its
- * deadline and then say less. */
+/* Cancels the member's open status request, and makes it fail with `failure`. Used when the failure is
+ * already known, since the request would otherwise wait for its deadline and then give a less precise
+ * error. */
 static void cancel_status(struct collector *collector, uint64_t serial, struct model_failure failure)
 {
     struct question *question = find_question(collector, ANSWER_STATUS, serial);
@@ -802,7 +827,7 @@ static void fail_metrics(struct collector *collector, const struct question *que
     if (is_own_timeout(collector, question, failure)) return;
 
     handle_failure(collector, question, failure);
-    /* gRPC would hide this behind its deadline. */
+    /* Fail the status request with the same connection error, which gRPC would report only as a timeout. */
     const struct model_member *member = model_member_by_serial(collector->model, question->serial);
     if (failure_is_of_connection(failure.trouble) && member != NULL && member->metrics_endpoint[0] == 0)
         cancel_status(collector, question->serial, failure);
@@ -832,8 +857,9 @@ static void on_probe_done(struct http1_client_request *request, const struct err
     question_free(question);
 }
 
-/* A port with TLS just hangs up on a plain request, and the reverse. So the question goes on the other way, as a
- * request that carries no certificate and trusts anybody. Returns false if that cannot tell more than the error does. */
+/* After a failed metrics request, probes whether only one side uses TLS, which also makes a port hang up. The
+ * probe uses TLS if the request did not, and vice versa; it sends no certificate and verifies none. Returns
+ * false, without probing, if a probe would tell no more than `error` does. */
 static bool probe_tls(struct collector *collector, struct question *question, const struct error *error)
 {
     static const struct http1_client_handler handler = {.on_done = on_probe_done};
@@ -844,7 +870,8 @@ static bool probe_tls(struct collector *collector, struct question *question, co
                        error->kind != ERROR_CANCELED && strstr(error->text, "dial ") == NULL;
     if (!has_hung_up || member == NULL || member->status.good || scraper == NULL) return false;
     if (!scraper->is_plain && failure_is_of_connection(failure_of_kind(error->kind))) return false;
-    /* With TLS 1.3 a missing certificate is refused after the handshake, and that alert is often lost. */
+    /* Probe with TLS 1.2. TLS 1.3 rejects a missing certificate only after the handshake, and that alert is
+     * often lost. */
     const struct tls_config trusting = {.role = TLS_CLIENT, .skip_verify = true, .maximum = TLS_VERSION_1_2};
     if (collector->probe_tls == NULL) error_free(tls_new(&trusting, &collector->probe_tls));
     if (collector->probe_tls == NULL || !endpoint_parse(scraper->endpoint, &endpoint)) return false;
@@ -870,8 +897,8 @@ static bool probe_tls(struct collector *collector, struct question *question, co
     return true;
 }
 
-/* Handles an answer that is no metrics page. Only the body, written by Go's HTTP server, shows that the port
- * speaks TLS. */
+/* Fails a metrics request whose HTTP status is not 200. Go's HTTP server answers plain HTTP on a TLS port
+ * with status 400, and only the body shows that the port needs TLS. */
 static void refuse_page(struct collector *collector, const struct question *question, int status,
                         struct bytes body)
 {
@@ -883,7 +910,8 @@ static void refuse_page(struct collector *collector, const struct question *ques
         fail_metrics(collector, question, (struct model_failure){MODEL_OTHER_TROUBLE, why});
 }
 
-/* Its status would only wait for the deadline. */
+/* Handles a member's answer that it is still waiting for a quorum. Also fails the member's status request at
+ * once, since that would only run into its deadline. */
 static void handle_waiting(struct collector *collector, const struct question *question, struct bytes body)
 {
     const struct model_failure failure = {MODEL_HANGS, WORDS_WAITS};
@@ -945,7 +973,7 @@ static void on_metrics_response(struct http1_client_request *request, int status
         question->is_waiting |= bytes_equal(value, BYTES_LITERAL(EARLY_TYPE));
         if (!bytes_equal(headers[i].name, BYTES_LITERAL("date")) || value.size >= sizeof(text)) continue;
         bytes_copy(text, value);
-        /* A late answer does not show when the member read its clock. */
+        /* Compute no clock offset from a slow answer: it is unclear when the member read its clock. */
         if (half_way > 1 || strptime(text, "%a, %d %b %Y %H:%M:%S", &time) == NULL) continue;
         buf_printf(&question->connection, "\n" SCRAPE_CLOCK_AHEAD " %.1f\n",
                    (double)timegm(&time) + 0.5 - here);
@@ -1028,7 +1056,8 @@ static void on_metrics_timer(struct loop *loop, struct loop_timer *timer)
     ask_all_metrics(CONTAINER(timer, struct collector, metrics_timer));
 }
 
-/* Behind a load balancer, a connection may lead to another member, whose pages the model ignores. */
+/* Whether the scraper's connection seems to lead to another member, as can happen behind a load balancer. The
+ * model ignores the metrics that come from there. */
 static bool is_astray(const struct model_member *member, const struct scraper *scraper)
 {
     return member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
@@ -1047,7 +1076,8 @@ static bool waits_for_renewal(const struct collector *collector, const struct sc
            find_question(collector, ANSWER_METRICS, scraper->serial) == NULL;
 }
 
-/* Drops the connections to members that have left the model, and those that must begin anew. */
+/* Closes the metrics connections to members that have left the model, and those that are due to be
+ * reopened. */
 static void drop_scrapers(struct collector *collector)
 {
     struct scraper *scraper = LIST_FIRST(&collector->scrapers);
@@ -1065,11 +1095,13 @@ static void ask_member(struct collector *collector, const struct model_member *m
     if (member->endpoint[0] == 0) return;
     ask(collector, ANSWER_STATUS, member->serial, member->endpoint, CLIENT_STATUS, &status_request.base);
     ask_details(collector, member);
-    /* If a member did not answer the last time, the metrics request shows sooner why. */
+    /* If the member did not answer last time, request its metrics at once: that request shows the reason
+     * sooner than the status does. */
     if (!member->is_foreign && !member->status.good) ask_metrics(collector, member);
 }
 
-/* The client logs in at its own endpoints. While those are down, it needs the members that this host has found. */
+/* Until a member list is known, adds the peers that the local survey has found to the client's endpoints. The
+ * client logs in only at its own endpoints, and the given ones may be down. */
 static void log_in_at_peers(struct collector *collector)
 {
     const struct model *model = collector->model;
@@ -1080,7 +1112,8 @@ static void log_in_at_peers(struct collector *collector)
     client_set_endpoints(collector->client, endpoints, model->member_count);
 }
 
-/* More time than usual is for members that are slow. One that all the others have lost does not get it. */
+/* Cancels an overdue status request if the other members report their links to this member as cut. Timeouts
+ * longer than usual are meant for slow members, and are not worth spending on an unreachable one. */
 static void give_up_on_lost(struct collector *collector, const struct model_member *member)
 {
     const struct model *model = collector->model;

@@ -70,7 +70,7 @@ void collector_learn_access(struct collector *collector)
 
     int64_t now = clock_monotonic(), age = now - learning->begun;
     bool is_first = learning->begun == 0 || !model->access.is_known;
-    /* After a short gap in the metrics, the next scrape shows a change soon enough. */
+    /* Tolerate a short gap in the metrics: the next scrape will show any auth change soon enough. */
     bool has_metrics = member->metrics.good ||
                        (member->metrics.answered != 0 && now - member->metrics.answered < ACCESS_PERIOD);
     bool sees_changes = has_metrics && !isnan(model_scrape(member, 0)->auth_revision);
@@ -79,7 +79,8 @@ void collector_learn_access(struct collector *collector)
                       (!sees_changes && age >= ACCESS_PERIOD);
     /* A simple token does not reveal its user's name, so retrying a failed query would not help. */
     bool is_nameless = model->access.user == NULL && collector->health_is_refused;
-    /* No permission explains a member that refuses every token, so it must not keep the queries going. */
+    /* Rate-limit queries that find no change. A member that refuses every token would otherwise trigger them
+     * endlessly, since no permission explains its refusals. */
     bool is_wanted = learning->is_wanted && (has_paused || !learning->found_no_change);
     if (!may_differ && !is_wanted && !(has_paused && learning->has_failed && !is_nameless)) return;
 

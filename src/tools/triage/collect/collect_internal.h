@@ -38,7 +38,8 @@ struct collector {
             found_no_change; /* only a refusal or failure caused the last query, and it has shown no change */
         bool has_resent_password; /* a refused password has had its one automatic retry */
         int64_t begun;
-        struct question *hold; /* keeps the round open while reads wait; otherwise NULL */
+        /* a dummy request that keeps the round open while test reads are postponed; otherwise NULL */
+        struct question *hold;
         struct loop_timer patience;
     } learning;
     bool health_is_refused; /* the user may not read "health", the default key of test reads */

@@ -6,7 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-/* One request is open at a time, so this also limits the member's work. */
+/* The time limit for sampling. Only one request is open at a time, so it also limits the member's work. */
 #define SAMPLE_LONGEST (3 * SECOND)
 
 struct sampling {

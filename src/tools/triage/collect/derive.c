@@ -1,4 +1,5 @@
-/* derive: computes what follows from the members' answers: rates, leader, alarms, sums. */
+/* derive: computes the model's derived values from the members' answers: rates, the leader, alarms and
+ * cluster totals. */
 #include "base/duration.h"
 #include "tools/triage/collect/distance.h"
 #include "tools/triage/collect/links.h"
@@ -85,7 +86,8 @@ const char *model_member_state(const struct model *model, const struct model_mem
 
     if (member->endpoint[0] == 0) return "unstarted";
     if (model_member_waits(member)) return "waits";
-    /* It runs, but its address leads to another member, as at a load balancer, or nowhere from here. */
+    /* The member runs, but its address leads to another member, as at a load balancer, or is unreachable from
+     * here. */
     if (member->is_connected && (member->advertised.good || member->trouble == MODEL_REFUSED)) return "away";
     return troubles[member->trouble];
 }
@@ -141,7 +143,8 @@ static void derive_metrics(struct model *model, struct model_member *member)
     int64_t span = now->at - last->at;
 
     member->put_rate = scrape_rate(last->puts, now->puts, span);
-    /* A read of our own can be counted here one scrape earlier than by the member. Over two intervals, that evens out. */
+    /* Also compute the rate over two intervals, and use the lower one. We may count one of our own reads a
+     * scrape earlier than the member does, which evens out over two intervals. */
     const struct scrape *before_last = model_scrape(member, member->scrape_count > 2 ? 2 : 1);
     member->range_rate = others_read_rate(last, now, span);
     if (scrape_ended(before_last, API_CLASS_READ) <= scrape_ended(last, API_CLASS_READ) &&
@@ -221,8 +224,9 @@ static void add_change_events(struct model *model, struct model_member *member)
     member->was_slow = is_slow;
 }
 
-/* Computes the database's growth since it last shrank, unless it has rested for longer than it grew, as after a bulk
- * load. Uses the trend of the last scrapes instead if that is much faster. */
+/* Computes the database's growth rate since it last shrank. The rate is unknown if the size has been constant
+ * for longer than it grew, as after a bulk load. If the last scrapes show much faster growth, their rate is
+ * used instead. */
 static void derive_growth(struct model *model, struct model_member *member)
 {
     if (!member->is_fresh) return;
@@ -260,7 +264,9 @@ static void derive_report(const struct model *model, struct model_member *member
         model_drop_report(member);
 }
 
-/* Metrics do not tell a rule's refusals from others with the same code, but a report lists only the others. */
+/* Returns a bit mask of the gRPC codes whose failures at this member are attributed to traffic rules. Metrics
+ * do not separate a rule's refusals from other errors with the same code. The member's report lists only
+ * those other errors, so a code that recurs there is left out of the mask. */
 static unsigned ruled_codes(const struct model *model, const struct model_member *member)
 {
     const Cetcdpb__Report *report = member->report;
@@ -440,7 +446,7 @@ static void derive_lag(struct model *model)
     }
 }
 
-/* ---- Alarms ---- */
+/* ---- Deriving the alarms ---- */
 
 static const char *alarm_name(int kind)
 {
@@ -511,7 +517,8 @@ static void extend_histories(struct model *model)
     }
 }
 
-/* If the leader cannot be asked from here, its followers tell whom they reach. */
+/* Whether the member is the leader, or the leader can reach it. If the leader does not answer us, the links
+ * that its followers report are used instead. */
 static bool is_connected(const struct model *model, const struct model_member *member,
                          const struct model_member *leader)
 {

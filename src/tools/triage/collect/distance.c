@@ -9,14 +9,17 @@
 
 /* Times are in seconds. */
 #define HEARTBEAT_USUAL 0.1
-#define TRIP_LONGEST    0.25 /* between continents; the default election timeout allows for little more */
-#define RETRANSMISSIONS 1.5  /* what a packet costs that is lost three times */
+/* the longest round trip that distance explains: that between continents. The default election timeout allows
+ * for little more */
+#define TRIP_LONGEST    0.25
+#define RETRANSMISSIONS 1.5 /* the delay of a packet that is lost three times */
 #define STALLS_WINDOW   15
 #define READS_LEAST     4
-/* etcd's average of its probes starts at zero, and at first shows only a small part of the two round trips of a call. */
+/* The factor by which etcd's average probe time may understate a call's latency. That average starts at zero,
+ * and at first shows only a small part of the two round trips of a call. */
 #define PROBES_UNDERSTATE 20
 
-/* ---- Between members ---- */
+/* ---- Latency between members ---- */
 
 bool distance_is_intended(const struct model *model, const struct model_member *member, double round_trip)
 {
@@ -33,7 +36,8 @@ bool distance_is_excessive(const struct model *model, const struct model_member 
            !distance_is_intended(model, a, round_trip) && !distance_is_intended(model, b, round_trip);
 }
 
-/* Returns the reported round trip, or the longest one that etcd's probes bear out; NAN: unknown. */
+/* Returns the round trip between two members from the report of `from`. For an original etcd, returns an
+ * upper bound derived from its probes. NAN if unknown. */
 static double trip_between(const struct model *model, const struct model_member *from,
                            const struct model_member *to)
 {
@@ -65,8 +69,9 @@ static double quickest_inside(const struct model_member *member)
     return experience_quickest(&member->experience) - member->experience.distance.path;
 }
 
-/* Whether only the network is left to explain a delay of the member's reads: it has shown in many reads, and in all
- * alike, and the member has no such delay of its own. A read that waits for the one before it takes twice as long. */
+/* Whether only the network can explain that the member's reads take `delay` longer: enough reads were made,
+ * all are about equally slow, and neither the member's CPU nor its disk is slow. Up to twice the quickest
+ * time counts as equally slow, since a read may wait for the one before it. */
 static bool is_delayed_on_the_way(const struct model_member *member, double delay)
 {
     const struct experience *experience = &member->experience;
@@ -82,8 +87,9 @@ static double explained_part(const struct model *model, const struct model_membe
     return distance_is_excessive(model, a, b, measured) ? 0 : fmax(0, fmin(measured, known));
 }
 
-/* A call goes to the leader, and from there to a majority. The original etcd's own measure of both is a rough average
- * since its start, and misses a link that has become slow. So our quickest reads measure them there. */
+/* Sets distance.inside, the latency of a call within the cluster: from the member to the leader, and from
+ * there to a majority. For an original etcd, both parts are estimated from our quickest test reads, because
+ * its own measurement is a rough average since its start, and misses a link that has become slow. */
 static void derive_inside(const struct model *model, struct model_member *member,
                           const struct model_member *leader)
 {
@@ -93,8 +99,8 @@ static void derive_inside(const struct model *model, struct model_member *member
     double to_leader = told_leader, to_quorum = told_quorum;
     distance->excess = 0;
     if (member->report == NULL) {
-        /* Without metrics, this may be a balancer of calls: its quickest read is the leader's, and others take twice
-         * as long. */
+        /* An endpoint without metrics may be a proxy that balances single calls. Its quickest read is then
+         * the leader's, so allow twice that for reads at followers. */
         if (member->metrics.answered == 0) {
             distance->inside = quickest < 2 * TRIP_LONGEST ? 2 * fmin(quickest, TRIP_LONGEST) : 0;
             return;
@@ -102,7 +108,8 @@ static void derive_inside(const struct model *model, struct model_member *member
         to_quorum = leader->is_up ? quickest_inside(leader) : fmin(quickest / 2, quorum_trip(model, member));
         to_leader = quickest - fmax(0, to_quorum);
 
-        /* The link is to blame if etcd's measure bears that out, or if nothing else explains the delay. */
+        /* Blame the link only as far as etcd's own probes confirm the delay, unless nothing else can explain
+         * it. */
         bool is_link = is_delayed_on_the_way(member, to_leader) && is_delayed_on_the_way(leader, to_leader);
         double proved = is_link || told_leader > to_leader ? to_leader : told_leader;
         if (distance_is_excessive(model, member, leader, proved)) distance->excess = proved;
@@ -111,9 +118,10 @@ static void derive_inside(const struct model *model, struct model_member *member
                        explained_part(model, leader, leader, to_quorum, told_quorum);
 }
 
-/* ---- From here ---- */
+/* ---- Latency from this program to the members ---- */
 
-/* No answer comes sooner than the path allows, whereas a member that stalls still gives some answers at once. */
+/* Returns the shortest recent response time of the member, as an estimate of the network path's latency. No
+ * answer is faster than the path, and even a member that stalls gives some answers at once. */
 static double quickest_answer(const struct model_member *member)
 {
     double quickest = experience_quickest(&member->experience);
@@ -122,7 +130,8 @@ static double quickest_answer(const struct model_member *member)
     return quickest;
 }
 
-/* A distance delays all answers alike. */
+/* Whether at least half of the recent round trips are close to `quickest`. That points to distance, which
+ * delays all answers equally. */
 static bool is_steady(const struct model_member *member, double quickest)
 {
     int surplus = 0;
@@ -141,15 +150,17 @@ static bool is_strained(const struct model_member *member)
     if (!member->has_metrics) return false;
     const struct scrape *now = model_scrape(member, 0),
                         *first = model_scrape(member, member->scrape_count - 1);
-    /* etcd counts any read of 0.1 s as a slow apply, even if it has only waited for distant members. */
+    /* Count slow applies only if the members are close together: etcd counts any read of 0.1 s as a slow
+     * apply, even if it has only waited for distant members. */
     bool applies_slowly =
         now->slow_applies > first->slow_applies && member->experience.distance.inside < EXPERIENCE_SLOW / 8;
     return member->cpu >= MODEL_CPU_HIGH || now->heartbeat_failures > first->heartbeat_failures ||
            applies_slowly || now->slow_read_indexes > first->slow_read_indexes;
 }
 
-/* A status or a page needs no other member. If those come late from nearly all members, and the members know of no
- * reason, the path from here loses packets. One member is proof enough only if it would report its own stalls. */
+/* Whether the network path from here seems to lose packets. That is the case if statuses or metrics, which
+ * involve no other member, arrive late from nearly all members that show no sign of strain. A single such
+ * member is evidence enough only if it sends reports, which would show its own stalls. */
 static bool is_path_unsteady(const struct model *model)
 {
     enum { LATE_LEAST = 3 };
@@ -184,7 +195,7 @@ void distance_derive(struct model *model)
         distance->jitter = is_strained(member) ? 0 : jitter;
     }
     if (leader == NULL) return;
-    /* With etcd, the spacing so far is a bound for two round trips. */
+    /* For an original etcd, model->spacing so far is an upper bound for two round trips, so halve it. */
     if (leader->report == NULL) model->spacing = fmin(model->spacing / 2, quickest_inside(leader));
     EACH_ROW (member, model) derive_inside(model, member, leader);
 }

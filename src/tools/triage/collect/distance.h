@@ -1,6 +1,6 @@
-/* distance: measures how much of a call's time is network latency, from here to a member and on to a
- * quorum. Every latency threshold is added to that (experience_limit), so that no member is blamed for where it is, or
- * for where this program runs. */
+/* distance: measures how much of a call's time is network latency, from this program to a member and from
+ * there to a quorum. That latency is added to every latency threshold (experience_limit), so that no member
+ * is blamed merely for being far from its peers or from this program. */
 #ifndef TOOLS_TRIAGE_COLLECT_DISTANCE_H
 #define TOOLS_TRIAGE_COLLECT_DISTANCE_H
 
@@ -9,7 +9,8 @@
 /* A page of metrics takes up to this many round trips: the handshakes, and TCP's slow start. */
 enum { DISTANCE_TRIPS_PER_PAGE = 8 };
 
-/* Sets model.spacing, model.detour, and experience.distance of each member. The leader must be known by then. */
+/* Sets model.spacing, model.detour, and each member's experience.distance. Call it after model.leader has
+ * been derived. */
 void distance_derive(struct model *model);
 /* Whether the operator expects this round trip, in seconds: the member is in --far-members, or its heartbeat was
  * raised to suit it. */

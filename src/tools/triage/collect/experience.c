@@ -9,11 +9,11 @@
 
 #define WINDOW       (10 * SECOND)
 #define RECENT       (3 * SECOND) /* a problem is over after this long without it */
-#define TIMED_OUT    1.3          /* seconds beyond the limit */
+#define TIMED_OUT    1.3 /* a failed read that took this many seconds beyond the slow limit has timed out */
 #define STUCK        (3 * SECOND / 2)
 #define BAD_SHARE    0.2  /* the share of bad reads or writes that is a problem */
-#define FAILED_SHARE 0.05 /* the limit for calls that fail through the member's fault */
-#define DENIED_SHARE 0.3  /* the limit for calls that fail through the client's fault */
+#define FAILED_SHARE 0.05 /* the share of calls failing through the member's fault that is a problem */
+#define DENIED_SHARE 0.3 /* the share of calls failing through the client's fault that is a problem */
 
 /* The minimum counts for a problem. A single slow call may be an election or chance. */
 enum { BAD_LEAST = 2, FAILED_LEAST = 3, DENIED_LEAST_PER_SECOND = 3 };
@@ -40,12 +40,13 @@ void experience_forget(struct experience *experience)
 double experience_limit(const struct experience *experience, enum experience_span span)
 {
     const struct distance *distance = &experience->distance;
-    /* Members work in batches, so a call first waits for half of the one before it, on average. */
+    /* Allow 1.5 times the latency between members: they work in batches, so on average a call first waits for
+     * half of the previous batch. */
     return EXPERIENCE_SLOW + ((span & EXPERIENCE_STATUS) != 0 ? distance->path + distance->jitter : 0) +
            ((span & EXPERIENCE_CALL) != 0 ? 1.5 * distance->inside : 0);
 }
 
-/* ---- Reads ---- */
+/* ---- Evaluating our test reads ---- */
 
 static int compare_doubles(const void *a, const void *b)
 {
@@ -120,7 +121,7 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
     experience->read_worst = count > 0 ? times[count - 1] : NAN;
 }
 
-/* ---- Writes and calls ---- */
+/* ---- Evaluating the clients' writes and calls, from metrics ---- */
 
 /* Returns the newest scrape that is at least `span` older than scrapes[0], or else the oldest scrape. */
 static const struct scrape *scrape_before(const struct scrape *const *scrapes, size_t count, int64_t span)
@@ -248,7 +249,7 @@ bool experience_has_waits(const struct experience *experience)
            experience->writes_are_slow || experience->writes_are_stuck;
 }
 
-/* ---- Descriptions ---- */
+/* ---- Describing the symptoms in words ---- */
 
 static void describe_reads(struct buf *out, const struct experience *experience, const char *member)
 {

@@ -1,9 +1,8 @@
-/* experience: the latency and the failures that clients see at one member. Everything else in triage starts from
- * this.
+/* experience: the latency and the failures that clients see at one member. The rest of triage starts from
+ * these symptoms.
  *
- * Reads are measured: the collector makes linearizable ones. Writes are not, since triage changes nothing. For them,
- * and for the share of calls that fail, the member's metrics tell how its real clients have fared.
- */
+ * Read latency is measured directly, with the collector's linearizable test reads. Triage never writes, so
+ * write latency and the share of failed calls come from the member's metrics about its real clients. */
 #ifndef TOOLS_TRIAGE_COLLECT_EXPERIENCE_H
 #define TOOLS_TRIAGE_COLLECT_EXPERIENCE_H
 
@@ -20,27 +19,30 @@ struct experience_read {
     bool has_failed;
 };
 
-/* The seconds that a call at a healthy member spends on its way (distance.h); 0 if unknown. */
+/* The network latency of a call at a healthy member, in seconds (distance.h); 0 if unknown. */
 struct distance {
     double path;   /* a round trip between this program and the member */
-    double jitter; /* what that path adds at times, as when it loses packets */
+    double jitter; /* the extra delay that this path sometimes adds, as when it loses packets */
     double inside; /* the round trips between members that a call needs */
-    double excess; /* with etcd, the round trip to the leader if no distance explains it */
+    /* for an original etcd: the round trip to the leader, if distance does not explain it; otherwise 0 */
+    double excess;
 };
 
 enum experience_span {
-    EXPERIENCE_STATUS = 1, /* from here to the member */
+    EXPERIENCE_STATUS = 1, /* a status request: only the path from here to the member */
     EXPERIENCE_CALL = 2,   /* as the member itself times a call: from there to a quorum */
     EXPERIENCE_READ = EXPERIENCE_STATUS | EXPERIENCE_CALL,
 };
 
-/* Times that are doubles are in seconds. NAN: unknown. */
+/* What clients experience at one member. Durations of type double are in seconds, and NAN means unknown. */
 struct experience {
     struct experience_read ring[EXPERIENCE_READS_MAX];
     size_t ring_count;       /* all reads added since experience_forget */
-    uint64_t asked, refused; /* our reads, and our failed reads, that the member's metrics include */
+    /* how many of our test reads, and of our failed ones, the member's metrics include */
+    uint64_t asked, refused;
     char read_error[100];    /* the error of the last failed read */
-    unsigned ruled_codes;    /* bit i: calls that end with code i are refused by rules, and do not count */
+    /* bit i: gRPC code i comes from traffic rules, so such calls do not count as failures */
+    unsigned ruled_codes;
     struct distance distance;
 
     /* experience_derive computes the remaining fields from about the last ten seconds. */
@@ -59,7 +61,8 @@ struct experience {
     bool calls_fail;
     int64_t bad_since; /* monotonic; when is_bad was last false, or the first derivation */
     bool is_bad;       /* any of the flags above is set */
-    bool is_doubtful;  /* not bad, but something has gone wrong once: more samples will decide */
+    /* is_bad is false, but there was an isolated failure or delay, so more samples are needed */
+    bool is_doubtful;
 };
 
 void experience_init(struct experience *experience);

@@ -52,7 +52,7 @@ enum model_trouble failure_of_words(const char *text)
         {"expired", MODEL_EXPIRED},
         {"tls: ", MODEL_TLS},
         {"x509: ", MODEL_TLS},
-        {"dial tcp", MODEL_UNREACHABLE}, /* timeout, no route */
+        {"dial tcp", MODEL_UNREACHABLE}, /* a timeout, or no route to the host */
         {"deadline exceeded", MODEL_HANGS},
     };
     for (size_t i = 0; i < ARRAY_COUNT(signs); i++)

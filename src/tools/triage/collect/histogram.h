@@ -13,16 +13,17 @@ struct histogram {
     size_t size;
 };
 
-/* Adds `count` to the bucket with this bound, which sums up the label sets of a metric. Drops NAN values, and
- * buckets past the maximum. */
+/* Adds `count` to the bucket with this upper bound, so that a metric's different label sets are summed.
+ * Ignores NAN values, and buckets beyond HISTOGRAM_BUCKETS_MAX. */
 void histogram_add(struct histogram *histogram, double bound, double count);
 /* The number of observations between the two scrapes. If a counter went backwards it was reset, and all of
  * `now` counts as new. `before` may be NULL. */
 double histogram_observed(const struct histogram *before, const struct histogram *now);
-/* The number of those observations that are certain to be above the limit. */
+/* The number of observations between the two scrapes that are certain to be above `limit`. */
 double histogram_above(const struct histogram *before, const struct histogram *now, double limit);
-/* The quantile (0 to 1) of those observations, interpolated within its bucket as Prometheus does. Above the
- * last finite bound it is that bound. NAN if there were no observations. */
+/* The quantile (0 to 1) of the observations between the two scrapes, interpolated within its bucket as
+ * Prometheus does. A quantile above the last finite bound is reported as that bound. NAN if there were no
+ * observations. */
 double histogram_quantile(const struct histogram *before, const struct histogram *now, double quantile);
 
 #endif

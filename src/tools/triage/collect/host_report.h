@@ -57,8 +57,9 @@ struct model_host {
     struct host_report_member {
         uint64_t serial;
         struct bytes lines;
-        const Cetcdpb__Report *log; /* or NULL */
-        int64_t log_read;           /* wall; the ages in `log` count back from then */
+        /* a report built from the member's log (tools/host/log_report.h), or NULL */
+        const Cetcdpb__Report *log;
+        int64_t log_read; /* wall time at which the log was read; the ages in `log` are relative to it */
     } members[MODEL_MEMBERS_MAX];
     struct model_certificate certificates[HOST_REPORT_CERTIFICATES_MAX];
     const char *endpoints[MODEL_MEMBERS_MAX];
@@ -72,7 +73,7 @@ void host_report_write_log(struct buf *out, int64_t wall, const Cetcdpb__Report 
 
 /* Parses a report. Safe with any text. */
 struct model_host *host_report_read(const char *text) __attribute__((returns_nonnull, warn_unused_result));
-/* NULL is allowed. */
+/* Frees a parsed report, which may be NULL. */
 void host_report_free(struct model_host *host);
 
 /* Return the names used in reports and JSON, such as "api-server" and "wrong-issuer". They must not change. */

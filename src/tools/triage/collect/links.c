@@ -7,16 +7,21 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define SILENCE         (3 * SECOND) /* members exchange something every two seconds, even if idle */
-#define UNACKNOWLEDGED  1000         /* ms */
-#define HANDSHAKE_VALID 12000        /* ms; two tests that time out */
+/* a link that is silent for longer is cut; even idle members exchange messages every two seconds */
+#define SILENCE         (3 * SECOND)
+/* milliseconds without a TCP acknowledgement, after which the peer's host counts as silent */
+#define UNACKNOWLEDGED  1000
+/* milliseconds for which a failed test handshake counts; covers two tests that time out */
+#define HANDSHAKE_VALID 12000
 #define LOSS_HIGH       0.05
-#define BREAKS_WINDOW   30000 /* ms */
-#define BREAKS_APART    1000  /* ms; both streams of a link break at once */
+#define BREAKS_WINDOW   30000 /* milliseconds for which a broken connection is counted */
+/* breaks within this many milliseconds count as one, since both streams of a link break at once */
+#define BREAKS_APART    1000
 
 enum {
-    LOST_LEAST = 4,  /* packets */
-    BREAKS_MANY = 3, /* one long cut breaks connections twice, at its start and at its end */
+    LOST_LEAST = 4, /* the fewest lost packets that can make a link lossy */
+    /* this many breaks make a link lossy; one long cut causes two, at its start and its end */
+    BREAKS_MANY = 3,
 };
 
 bool link_carries(enum link_state state)
@@ -30,7 +35,7 @@ const char *link_state_name(enum link_state state)
     return names[state];
 }
 
-/* ---- From a report ---- */
+/* ---- Link state from a cetcd member's report ---- */
 
 /* Returns NULL if the member has no current report of that link. */
 static const Cetcdpb__Link *told_link(const struct model_member *from, const struct model_member *to)
@@ -71,7 +76,8 @@ static struct link reported_link(const struct model *model, const struct model_m
     };
 
     bool is_open = told->send_error[0] == 0, can_dial = told->dial_error[0] == 0;
-    /* Keepalives come only over the connection that this member opens. */
+    /* Silence proves no cut if this member cannot dial the peer while it can still send: keepalives arrive
+     * only over the connection that this member opens. */
     enum sign sign = sign_of(AT_PEER, told->dial_error);
     bool is_closed_to_us =
         is_open && sign_entry(sign)->resource == CETCDPB__RESOURCE__LINK && sign != SIGN_PEER_SILENT;
@@ -94,7 +100,8 @@ static struct link reported_link(const struct model *model, const struct model_m
     /* The link is too new to judge. */
     if (can_dial && !is_open && told->silence >= told->age && !is_silent) link.state = LINK_UNKNOWN;
 
-    /* Only connections that were opened earlier keep such a link alive. */
+    /* A recent test handshake has failed, so only older connections keep the link alive. Report it as
+     * one-way. */
     if ((link.state == LINK_WHOLE || link.state == LINK_SLOW) && told->handshake_error[0] != 0 &&
         told->handshake_age < HANDSHAKE_VALID) {
         link.state = LINK_ONE_WAY;
@@ -103,9 +110,10 @@ static struct link reported_link(const struct model *model, const struct model_m
     return link;
 }
 
-/* ---- From metrics ---- */
+/* ---- Link state from an original etcd's metrics ---- */
 
-/* Whether `member` has received messages from the other one within the span. */
+/* Whether `member` has received messages from the member with the id `other` in the last `span`
+ * nanoseconds. */
 static enum model_answer hears(const struct model_member *member, uint64_t other, int64_t span)
 {
     const struct scrape *now = model_scrape(member, 0);
@@ -184,12 +192,14 @@ bool link_withholds_entries(const struct model *model, const struct model_member
          age++)
         stuck = now->at - model_scrape(follower, age)->at;
 
-    /* Heartbeats may wait behind a large packet, but TCP's acknowledgements do not. */
+    /* Accept TCP acknowledgements, too, as proof that small packets arrive, since heartbeats may be queued
+     * behind a large packet. */
     const Cetcdpb__Link *back = told_link(follower, leader);
     bool gets_small_packets = hears(follower, leader->id, stuck) == MODEL_YES ||
                               (back != NULL && back->unacknowledged == 0 && back->dial_error[0] == 0);
 
-    /* Messages count only if they passed well after it got stuck. Otherwise its disk may have stalled just then. */
+    /* Count only messages that the leader received well after the follower got stuck. Otherwise the cause may
+     * be the follower's disk, which stalled at that moment. */
     int64_t span = stuck - 3 * model->interval / 2;
     return stuck >= SILENCE / 2 && hears(leader, follower->id, span) == MODEL_YES && gets_small_packets &&
            scrape_peer(model_scrape(leader, 0), follower->id)->snapshots == 0;

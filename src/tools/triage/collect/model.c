@@ -24,7 +24,8 @@ static void set_text(char *out, size_t size, const char *text)
     snprintf(out, size, "%s", text);
 }
 
-/* A member's name is any bytes, and reports show it on terminals and in JSON. */
+/* Replaces control characters with '?'. A member's name may hold any bytes, and reports show it on terminals
+ * and in JSON. */
 static void make_harmless(char *name)
 {
     for (size_t size; *name != 0; name += size) {
@@ -89,7 +90,7 @@ const struct model_event *model_event_at(const struct model *model, size_t age)
     return &model->events[(model->event_next + MODEL_EVENTS_MAX - 1 - age) % MODEL_EVENTS_MAX];
 }
 
-/* ---- Rows ---- */
+/* ---- Adding, removing and finding member rows ---- */
 
 static struct model_member *add_member(struct model *model)
 {
@@ -128,7 +129,8 @@ bool model_same_endpoint(const char *a, const char *b)
     return same;
 }
 
-/* Gives an endpoint a row that knows nothing. The serial goes with the endpoint, as the open questions do. */
+/* Adds an empty row for an endpoint that the user gave. The caller chooses the serial, so that an endpoint
+ * can keep the serial to which its open requests refer. */
 static struct model_member *add_given(struct model *model, const char *endpoint, uint64_t serial)
 {
     struct model_member *row = add_member(model);
@@ -172,7 +174,7 @@ struct model_label model_member_label(const struct model_member *member)
     return label;
 }
 
-/* ---- Answers ---- */
+/* ---- Applying answers to the model ---- */
 
 void model_answered(struct model_fetch *fetch, int64_t now)
 {
@@ -196,7 +198,8 @@ void model_fail(struct model_fetch *fetch, struct model_failure failure)
     set_text(fetch->why, sizeof(fetch->why), failure.why);
 }
 
-/* Rows that answer for this cluster. Silent ones count, too, unless another cluster has taken an address over. */
+/* Counts the rows that belong to this cluster. Rows that no longer answer count only if `with_silent` is
+ * set. */
 static size_t count_rows(const struct model *model, uint64_t cluster_id, bool with_silent)
 {
     size_t count = 0;
@@ -234,8 +237,9 @@ bool model_member_is_foreign(const struct model *model, const struct model_membe
     return member->cluster_id != 0 && member->cluster_id != model->cluster_id;
 }
 
-/* The given endpoint no longer leads to this member, which is now asked where it advertises, or is forgotten if
- * it is not in the list. Returns the endpoint's new row; `member` itself if there is no room for one. */
+/* Detaches the user's endpoint from a member that it no longer leads to. From now on the member is asked at
+ * its advertised URL, or is removed if it is not in the member list. Returns the endpoint's new row, or
+ * `member` itself if there is no room for another row. */
 static struct model_member *release_endpoint(struct model *model, struct model_member *member)
 {
     struct model_member *row = add_given(model, member->endpoint, member->serial);
@@ -264,7 +268,7 @@ static bool is_replaced(const struct model *model)
     return false;
 }
 
-/* Only what is copied here is kept. */
+/* The reset keeps only the fields that are explicitly copied from `old` below. */
 void model_follow_endpoints(struct model *model)
 {
     if (model->is_glance || model->member_list.answered == 0 || !is_replaced(model)) return;
@@ -298,7 +302,8 @@ bool model_is_successor(const struct model *model)
     return model->first_cluster_id != 0 && model->first_cluster_id != model->cluster_id;
 }
 
-/* Within one look, only a load balancer leads to one member and then to another. */
+/* Whether the endpoint of `member` is a load balancer: it now answers as `id`, another listed member. This is
+ * assumed only in a one-shot diagnosis, which is too short for the address to have changed hands. */
 static bool leads_to_several(const struct model *model, const struct model_member *member, uint64_t id)
 {
     const struct model_member *other = model_member_by_id(model, id);
@@ -364,7 +369,7 @@ static void record_errors(struct model_member *member, const Etcdserverpb__Statu
             if (member->alarm_count < MODEL_ALARMS_MAX) member->alarms[member->alarm_count++] = alarm;
             continue;
         }
-        /* That there is no leader shows by itself. */
+        /* Skip the error "no leader", which member->leader already shows. */
         if (api_error_by_text(bytes_from_string(status->errors[i])) == API_ERROR_NO_LEADER) continue;
         size_t used = strlen(member->errors);
         snprintf(member->errors + used, sizeof(member->errors) - used, "%s%s", used > 0 ? "; " : "",
@@ -372,7 +377,8 @@ static void record_errors(struct model_member *member, const Etcdserverpb__Statu
     }
 }
 
-/* Where the endpoint is the advertised URL, each result of the status replaces what was known about that URL. */
+/* Clears the result of the separate check of the advertised URL, if `endpoint` is that same URL. The status
+ * request then supersedes that check. */
 static void forget_advertised(struct model_member *member)
 {
     if (!member->from_user || model_same_endpoint(member->endpoint, member->client_url))
@@ -385,10 +391,12 @@ static bool is_impostor(const struct model_member *member, uint64_t id)
     return !member->from_user && member->has_id && member->id != id;
 }
 
-/* Notes whether an answer that needs so many round trips was late. Returns the seconds beyond those round trips. */
+/* Records in late_answers whether an answer that needs `trips` network round trips was late. Returns the
+ * seconds that it took beyond those round trips. */
 static double time_answer(struct model_member *member, int64_t took, int trips)
 {
-    /* The distance is known only after a refresh that has had a status. From far away, the first has none. */
+    /* Use the last status's round trip until distance.path is known, which takes a refresh that has a status.
+     * For a distant member, the first refresh has none. */
     double path = isnan(ring_at(&member->round_trip_history, 0)) ? (double)member->round_trip / 1e9
                                                                  : member->experience.distance.path;
     double excess = (double)took / 1e9 - trips * path;
@@ -413,7 +421,8 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
         model_apply_advertised(model, serial, status, now);
         return;
     }
-    /* If the members cannot be asked directly either, the balancer's row stays with the first one. */
+    /* A load balancer has led to another member. If that member cannot be asked directly either, keep the
+     * balancer's row assigned to the member that answered first. */
     if (leads_to_several(model, member, status->header->member_id) &&
         !model_member_by_id(model, status->header->member_id)->status.good) {
         model_answered(&member->status, now);
@@ -423,7 +432,8 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     member = identify(model, member, status->header->member_id);
     forget_advertised(member);
     member->answers_elsewhere = 0;
-    if (member->status.good) time_answer(member, round_trip, 1); /* the first one includes the handshakes */
+    /* skip the first status, which includes the handshakes */
+    if (member->status.good) time_answer(member, round_trip, 1);
     model_answered(&member->status, now);
     member->local[0] = 0;
     member->cluster_id = status->header->cluster_id;
@@ -451,7 +461,8 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL) return;
-    /* Whoever shows the error names the member. */
+    /* Strip a leading "ENDPOINT: " from the error, since the code that displays it names the member
+     * anyway. */
     size_t size = strlen(member->endpoint);
     if (strncmp(failure.why, member->endpoint, size) == 0 && strncmp(failure.why + size, ": ", 2) == 0)
         failure.why += size + 2;
@@ -459,19 +470,20 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
     model_fail(&member->status, failure);
     member->has_lapsed &= member->status.sign != SIGN_MEMBER_WAITS;
     forget_advertised(member);
-    if (failure.trouble == MODEL_REFUSED) { /* it may come back with other data */
+    if (failure.trouble == MODEL_REFUSED) { /* the process is gone, and may restart with other data */
         member->hash = (struct model_hash){0};
         experience_forget(&member->experience);
     }
     if (!model_member_is_foreign(model, member)) return;
-    /* That it was a stranger says nothing about who answers there next. */
+    /* Forget that this endpoint led to another cluster, since a different member may answer there next. */
     if (member->listed)
         member->cluster_id = 0;
     else
         release_endpoint(model, member);
 }
 
-/* Until there is a member list, the endpoints that this host has found stand in for it. */
+/* Stores the survey of this host. Until a member list is known, also adds a row for each endpoint that the
+ * survey has found. */
 static void record_survey(struct model *model, const char *account)
 {
     host_report_free(model->host);
@@ -491,7 +503,8 @@ void model_apply_local(struct model *model, uint64_t serial, const char *account
     if (member != NULL && !member->status.good) snprintf(member->local, sizeof(member->local), "%s", account);
 }
 
-/* What the last process has counted and caused says nothing about the new one. */
+/* Records the start time of the member's process. After a restart, drops the test reads, which say nothing
+ * about the new process. */
 static void record_start(struct model *model, struct model_member *member, double started)
 {
     if (isnan(started) || (member->start_count > 0 && fabs(started - member->starts[0]) < 1)) return;
@@ -504,8 +517,9 @@ static void record_start(struct model *model, struct model_member *member, doubl
     if (member->start_count < MODEL_STARTS_MAX) member->start_count++;
 }
 
-/* With --listen-client-http-urls a member's client port has no metrics. If the user has also given the port that has
- * them, and that takes no calls, its row goes, and the member's metrics are read there. Returns whether it has. */
+/* Detects that `row` is only another member's metrics port, as with --listen-client-http-urls: the user gave
+ * it as an endpoint, it serves metrics but no gRPC, and the member's client port has no metrics. If so,
+ * removes the row, reads the member's metrics from that port from now on, and returns true. */
 static bool adopt_metrics_port(struct model *model, struct model_member *row, uint64_t server_id)
 {
     struct model_member *member = server_id == 0 ? NULL : model_member_by_id(model, server_id);
@@ -541,7 +555,8 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
         if (sender == NULL || !model_same_endpoint(sender->endpoint, member->endpoint)) return;
         member = sender;
     }
-    /* Two of its pages may then come in one round, too close together for rates. */
+    /* Ignore a page that follows the last one too closely for computing rates. A load balancer can deliver
+     * two pages of one member in a round. */
     if (scrape->server_id != 0 && member->scrape_count > 0 &&
         scrape->at - member->metrics.answered < model->interval / 8)
         return;
@@ -580,10 +595,13 @@ struct model_own *model_own_at(struct model *model, const Etcdserverpb__Response
 void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
 {
     struct model_member *member = model_member_by_serial(model, serial);
-    if (member == NULL || !member->status.asked) return; /* until then, the path is not measured */
-    /* Once the connection for calls is open, silence on it is another fault. */
+    /* the path's latency is unknown before the first status */
+    if (member == NULL || !member->status.asked) return;
+    /* If the status fails, too, after the gRPC connection was open, the fault is not slow connecting, so
+     * reset late_pages. */
     bool is_silent = member->status.failures > 0 && (member->has_lapsed || !model->is_glance);
-    bool is_late = time_answer(member, took, DISTANCE_TRIPS_PER_PAGE) >= 0.9; /* TCP tries again after 1 s */
+    /* TCP retries a connection after 1 s */
+    bool is_late = time_answer(member, took, DISTANCE_TRIPS_PER_PAGE) >= 0.9;
     member->late_pages = (uint8_t)(is_silent ? 0 : member->late_pages << 1 | is_late);
 }
 
@@ -600,7 +618,8 @@ void model_fail_metrics(struct model *model, uint64_t serial, struct model_failu
     member->scrape_count = 0;
 }
 
-/* A given endpoint that is silent and no member's, and is among this one's client URLs; NULL: there is none. */
+/* Returns the row of an endpoint that does not answer, belongs to no listed member yet, and is one of the
+ * client URLs of `listed`. NULL if there is none. */
 static struct model_member *unclaimed_row(const struct model *model, const Etcdserverpb__Member *listed)
 {
     EACH_ROW (row, model) {
@@ -610,8 +629,9 @@ static struct model_member *unclaimed_row(const struct model *model, const Etcds
     return NULL;
 }
 
-/* The row of a listed member: the one with its id, unless only the list has told its address and a given endpoint
- * is that address. */
+/* Returns the row for an entry of the member list, or NULL. That is normally the row with its id. But if that
+ * row came only from the member list and does not answer, an unclaimed row with one of the member's client
+ * URLs replaces it. */
 static struct model_member *row_of(struct model *model, const Etcdserverpb__Member *listed)
 {
     struct model_member *member = model_member_by_id(model, listed->id),
@@ -640,8 +660,9 @@ static void socket_path(const char *text, char path[MODEL_TEXT])
     endpoint_deinit(&endpoint);
 }
 
-/* The relative path of a socket counts from the member's directory, which is not ours. The socket that the user has
- * named shows where that is, if it ends in a path that is advertised. */
+/* Rewrites `url` if it is a Unix socket with a relative path, which is relative to the member's working
+ * directory and not to ours. That directory is inferred from a socket path that the user gave, if the path
+ * ends in an advertised one. */
 static void place_socket(const struct model *model, const Etcdserverpb__MemberListResponse *list,
                          char url[MODEL_TEXT])
 {
@@ -659,7 +680,8 @@ static void place_socket(const struct model *model, const Etcdserverpb__MemberLi
     }
 }
 
-/* The position among its member's client URLs of an endpoint that the user has given; SIZE_MAX: it is none of them. */
+/* Returns the index, among the member's client URLs, of the endpoint that the user gave for it; SIZE_MAX if
+ * there is no such URL. */
 static size_t given_position(const struct model *model, const Etcdserverpb__Member *listed)
 {
     const struct model_member *member = model_member_by_id(model, listed->id);
@@ -668,8 +690,9 @@ static size_t given_position(const struct model *model, const Etcdserverpb__Memb
     return SIZE_MAX;
 }
 
-/* Members list their URLs alike, so the position that the user has chosen for one is right for all. But an address of
- * loopback leads to another member only if that has no other. */
+/* Chooses one of the member's client URLs. Members tend to list their URLs in the same order, so the index
+ * that the user chose for one member is used for all. A loopback URL is chosen only if the user gave it, or
+ * the member has no other. */
 static const char *choose_url(const struct model *model, const Etcdserverpb__MemberListResponse *list,
                               const Etcdserverpb__Member *listed)
 {
@@ -724,7 +747,7 @@ static bool comes_before(const struct model_member *a, const struct model_member
     return a->name[0] != 0 && (b->name[0] == 0 || strverscmp(a->name, b->name) < 0);
 }
 
-/* Stable, so that rows without a name keep their places. */
+/* Sorts the rows by name. The sort is stable, so rows without a name keep their order. */
 static void sort_members(struct model *model)
 {
     for (size_t i = 1; i < model->member_count; i++) {
@@ -744,7 +767,7 @@ void model_apply_members(struct model *model, const Etcdserverpb__MemberListResp
     if (list->header != NULL && list->header->cluster_id != 0 && model->has_cluster_id &&
         list->header->cluster_id != model->cluster_id)
         return;
-    if (is_listed(list, 0)) { /* no member has that id */
+    if (is_listed(list, 0)) { /* only a gRPC proxy lists the id 0 */
         model_fail(&model->member_list,
                    (struct model_failure){MODEL_OTHER_TROUBLE, "a gRPC proxy lists only itself"});
         return;
@@ -779,7 +802,8 @@ void model_apply_advertised(struct model *model, uint64_t serial, const Etcdserv
     if (member == NULL || status->header == NULL) return;
     model_answered(&member->advertised, now);
     member->advertised_id = status->header->member_id;
-    /* After a restart, the first answer may come from either address. */
+    /* Switch to the advertised URL only after three answers there, since after a restart either address may
+     * answer first. */
     if (member->advertised_id != member->id || !model_member_may_have_moved(member) ||
         ++member->answers_elsewhere < 3)
         return;
@@ -795,7 +819,8 @@ void model_fail_advertised(struct model *model, uint64_t serial, struct model_fa
     if (member != NULL) model_fail(&member->advertised, failure);
 }
 
-/* A member publishes its name and client URL to its own cluster. If those differ, so do the clusters. */
+/* Whether `listed`, which has the id of `member`, is from a separate cluster. A member publishes its name and
+ * client URL to its own cluster, so a different name or URL means a different cluster. */
 static bool is_twin_of(const struct model_member *member, const Etcdserverpb__Member *listed)
 {
     char name[sizeof(member->name)];
@@ -830,7 +855,8 @@ void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb_
     alias->is_twin = false;
     for (size_t i = 0; i < list->n_members && member != NULL && member->status.good; i++)
         alias->is_twin |= list->members[i]->id == alias->id && is_twin_of(member, list->members[i]);
-    /* A load balancer may lead to another member by now, which is as good if that has an address that answers. */
+    /* Keep the alias if it is a load balancer that now leads to another member, provided that member answers
+     * at its own endpoint. */
     if (list->header != NULL) member = model_member_by_id(model, list->header->member_id);
     if (member == NULL || !member->status.good ||
         (list->header != NULL && list->header->cluster_id != member->cluster_id))
@@ -843,7 +869,8 @@ void model_fail_alias(struct model *model, uint64_t serial, struct model_failure
     if (alias == NULL) return;
     alias->is_checked = true;
     alias->is_twin = false;
-    /* A learner refuses the question. */
+    /* Release the alias only if nothing answers there. A refusal is no reason, since a learner refuses to
+     * list the members. */
     if (failure_is_of_connection(failure.trouble) || failure.trouble == MODEL_HANGS)
         release_alias(model, alias);
 }
@@ -864,7 +891,7 @@ static struct model_share share_of(struct bytes path, bool is_rest, struct usage
 
 void model_apply_usage(struct model *model, uint64_t serial, const Cetcdpb__UsageResponse *response)
 {
-    enum { LEAST_PART = 20 }; /* smaller prefixes count for the one around them */
+    enum { LEAST_PART = 20 }; /* a prefix below 1/20 of the total is counted in its parent prefix */
     struct model_usage *usage = &model->usage;
     struct arena *arena = arena_new();
     size_t count;
@@ -893,18 +920,20 @@ void model_apply_read(struct model *model, uint64_t serial, struct model_failure
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL) return;
     bool has_failed = failure.why != NULL;
-    /* A member checks permissions once the cluster has agreed to the read. */
+    /* A denied read counts as a success, because a member checks permissions only after the cluster has
+     * confirmed the read. */
     bool is_denied = has_failed && (failure.trouble == MODEL_FORBIDDEN || failure.trouble == MODEL_LOGIN);
     if (has_failed && !is_denied)
         model_fail(&member->read, failure);
     else
         model_answered(&member->read, now);
-    /* These reads have not reached the member, and its status says why. */
+    /* Do not count reads that never reached the member; its status request reports that failure. */
     if (has_failed && (failure_is_of_connection(failure.trouble) || failure.trouble == MODEL_LOGIN_REFUSED ||
                        failure.trouble == MODEL_LOGIN_SLOW))
         return;
     member->experience.refused += has_failed;
-    /* We share that limit with the other programs on this host, so it says nothing about the member. */
+    /* Ignore a read that hit the rate limit for this host. We share that limit with other programs here, so
+     * it says nothing about the member. */
     if (has_failed && member->read.sign == SIGN_OWN_RATE) return;
     experience_add_read(&member->experience, now, took, is_denied ? NULL : failure.why);
 }
@@ -933,7 +962,8 @@ static void record_report(struct model *model, const Cetcdpb__Report *report, in
     if (member != NULL) keep_report(member, report, now);
 }
 
-/* A founder with other --initial-cluster flags has computed other ids, so it is known only by its name. */
+/* Returns the row of the waiting member, or NULL. A founding member that was started with different
+ * --initial-cluster flags has computed different ids, so it is matched by name. */
 static struct model_member *listed_as(const struct model *model, const Cetcdpb__Waiting *waiting)
 {
     if (waiting->list->header->cluster_id == model->cluster_id)

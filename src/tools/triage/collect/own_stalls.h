@@ -14,12 +14,12 @@
 #define DELAY_TICK          (25 * MILLISECOND) /* the longest interval between two samples */
 #define DELAY_ALLOWANCE_MAX (20 * SECOND)
 
-/* The time lost within some span. */
+/* How long this program was stalled within some period: in total, and in the longest single stall. */
 struct delay {
     int64_t sum, longest;
 };
 
-/* Initialize it with zeros. */
+/* Measures this program's stalls between samples. Initialize it with zeros. */
 struct delay_meter {
     int64_t sampled, queued; /* the arguments of the last sample; `sampled` is 0 while idle */
     int64_t total;

@@ -17,7 +17,7 @@
 #define FIELD(field)      offsetof(struct scrape, field)
 #define PEER_FIELD(field) offsetof(struct scrape_peer, field)
 
-/* Each row sums up all samples of the metric. */
+/* Maps metric names to fields of struct scrape. A field gets the sum over all label sets of its metric. */
 static const struct {
     const char *name;
     size_t at;
@@ -102,7 +102,7 @@ const struct scrape_peer *scrape_peer(const struct scrape *scrape, uint64_t id)
 /* The row of the peer with this id; NULL if the text is no id or the table is full. */
 static struct scrape_peer *find_or_add_peer(struct scrape *scrape, struct bytes text)
 {
-    uint64_t id; /* etcd counts keepalives under 0 */
+    uint64_t id; /* may be 0, the id under which etcd counts keepalives */
     if (!text_parse_hex(text, &id)) return NULL;
     struct scrape_peer *known = (struct scrape_peer *)(uintptr_t)scrape_peer(scrape, id);
     if (known != NULL || scrape->peer_count == SCRAPE_PEERS_MAX) return known;
@@ -137,7 +137,7 @@ static void read_peer_line(struct scrape *scrape, const struct metrics_line *lin
         scrape->server_id = id;
 }
 
-/* ---- calls ---- */
+/* ---- parsing the counters of gRPC calls ---- */
 
 static void read_ended_calls(struct scrape *scrape, const struct metrics_line *line)
 {
@@ -180,7 +180,7 @@ double scrape_open(const struct scrape *scrape, enum api_class class_id)
     return call_count_open(scrape->calls.of[class_id]);
 }
 
-/* ---- histograms ---- */
+/* ---- parsing latency histograms ---- */
 
 /* The histogram to which the line belongs, or NULL. */
 static struct histogram *histogram_of(struct scrape *scrape, const struct metrics_line *line)
@@ -192,11 +192,13 @@ static struct histogram *histogram_of(struct scrape *scrape, const struct metric
     if (!is_of_grpc && !fits(line, "etcd_server_request_duration_seconds_bucket", NULL, NULL)) return NULL;
     const struct api_method *method =
         api_method_named(metrics_label(line, is_of_grpc ? "grpc_method" : "type"));
-    if (method == NULL || method->kind != GRPC_UNARY) return NULL; /* the client sets a stream's pace */
+    /* skip streams, whose duration the client decides */
+    if (method == NULL || method->kind != GRPC_UNARY) return NULL;
     if (method->class_id == API_CLASS_READ) return is_of_grpc ? &scrape->range : NULL;
     if (!api_method_has(method, API_WRITES_KEYS)) return NULL;
 
-    /* The two sources have different bounds, so only the first on the page counts. */
+    /* Two metrics measure write latency, with different buckets, so use only the one that comes first on the
+     * page. */
     if (scrape->write.size == 0) scrape->write_is_of_grpc = is_of_grpc;
     return scrape->write_is_of_grpc == is_of_grpc ? &scrape->write : NULL;
 }
@@ -234,7 +236,8 @@ static void read_version(struct scrape *scrape, const struct metrics_line *line)
     if (sscanf(text, "%3d.%3d", &major, &minor) == 2) scrape->cluster_version = major * 1000 + minor;
 }
 
-/* A member lists the ages before the days. */
+/* Notes the certificate files that have much of their lifetime left, so that read_certificate can skip them.
+ * This relies on the page listing the ages before the days left. */
 static void read_certificate_age(struct scrape *scrape, const struct metrics_line *line)
 {
     if (!fits(line, "etcd_server_certificate_age_ratio", NULL, NULL)) return;

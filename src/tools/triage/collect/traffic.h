@@ -13,12 +13,12 @@
 enum { TRAFFIC_ROWS_MAX = 48, TRAFFIC_KEY_MAX = 120 };
 
 struct traffic_row {
-    uint8_t key[TRAFFIC_KEY_MAX]; /* truncated */
+    uint8_t key[TRAFFIC_KEY_MAX]; /* the key or prefix, truncated to fit */
     size_t key_size;
     double writes, bytes;
 };
 
-/* All zeros is empty. */
+/* The writes counted during one measurement. A zeroed struct is empty. */
 struct traffic {
     int64_t begun, ended; /* monotonic; ended 0: not measured yet */
     double writes, bytes;

@@ -8,8 +8,9 @@ static double value_at(const struct scrape *scrape, size_t offset)
     return *(const double *)(const void *)((const char *)scrape + offset);
 }
 
-/* Goes back in time while every third scrape is a step. A step must start below all later values. The newest
- * scrape may be a pause: the size of a database changes only with a commit. */
+/* Walks back through the scrapes as long as at least every third one shows a rise. A rise counts only if it
+ * starts below all later values. The newest scrape need not show a rise, since a database's size changes only
+ * with a commit. */
 struct trend trend_of(const struct model_member *member, size_t offset, double least)
 {
     const struct scrape *now = model_scrape(member, 0);
