@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 enum {
-    MODEL_MEMBERS_MAX = 64, /* one bit each in a uint64_t */
+    MODEL_MEMBERS_MAX = 64, /* a set of members must fit into the bits of a uint64_t */
     MODEL_FINDINGS_MAX = 64,
     MODEL_EVIDENCE_MAX = 8,
     MODEL_TEXT = 160,
@@ -28,7 +28,7 @@ enum model_answer { MODEL_NOT_KNOWN, MODEL_YES, MODEL_NO };
 /* The summary that every view shows first. */
 struct model_verdict {
     enum model_health health;
-    enum model_answer writes, reads; /* reads: linearizable ones */
+    enum model_answer writes, reads; /* whether clients can write, and make linearizable reads */
     int spare;                       /* how many more voters may fail in the worst case; negative: unknown */
     const char *why;                 /* why the health is MODEL_UNKNOWN, in a few words; otherwise "" */
 };
@@ -47,16 +47,16 @@ struct model_finding {
     char client[16];            /* the id of the client at fault; "": none, or not known */
     bool hurts;                 /* clients are affected */
     bool is_guess;              /* `cause` only lists candidates */
-    bool is_intermittent;       /* it comes and goes, and may be gone at the moment */
-    int64_t since;              /* wall-clock time */
+    bool is_intermittent; /* the problem comes and goes, and may be absent at the moment */
+    int64_t since; /* wall time at which the problem began */
     char text[MODEL_TEXT];      /* what is wrong, in one line */
-    char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT * 2]; /* the most telling first */
+    char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT * 2]; /* the most informative line first */
     size_t evidence_count;
     char cause[MODEL_TEXT * 5];
-    char advice[MODEL_TEXT * 7];  /* one step */
+    char advice[MODEL_TEXT * 7]; /* the one step to take now */
     char more[MODEL_TEXT * 10];   /* later steps and alternatives, one on each line */
     char command[MODEL_TEXT * 6]; /* the next command, as arguments of etcdctl; "": none */
-    char check[MODEL_TEXT * 2];   /* how to see that it worked */
+    char check[MODEL_TEXT * 2]; /* how to verify that the advice has worked */
     unsigned advice_effects;      /* what following the advice entails: a set of enum effect */
     unsigned command_effects;
     /* Short texts that keep the rest of a report consistent with the finding; NULL leaves the default. */
@@ -64,16 +64,17 @@ struct model_finding {
     const char *state; /* for the faulty member's row, while the member does not answer */
 };
 
-/* Returns the first of some steps, which have one line each, and moves *steps to the next. */
+/* Returns the first line of `*steps`, which has one step of advice per line, and advances `*steps` to the
+ * next line. */
 struct bytes finding_next_step(const char **steps);
 /* Appends `before` and the steps, separated by semicolons. Without steps, it appends nothing. */
 void finding_join_steps(struct buf *out, const char *before, const char *steps);
 
-/* "HEALTHY" and so on. */
+/* Returns the name for display, such as "HEALTHY". */
 const char *model_health_name(enum model_health health);
-/* "note", "warning", "critical". */
+/* Returns "note", "warning" or "critical". */
 const char *finding_severity_name(enum model_severity severity);
-/* "link", "disk" and so on; "" if it is unspecified. */
+/* Returns the resource's name, such as "link" or "disk"; "" if it is unspecified. */
 const char *finding_resource_name(Cetcdpb__Resource resource);
 
 #endif

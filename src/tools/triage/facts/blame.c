@@ -1,5 +1,5 @@
-/* Names the client in a fact. Gathers the facts about who fills the database, and
- * about the rules that are active. */
+/* Identifies the client that is responsible for a fact. Also gathers the facts about which client fills the
+ * database, and about the active traffic rules. */
 #include "accounting/caller.h"
 #include "accounting/ledger.h"
 #include "accounting/summary.h"
@@ -8,11 +8,11 @@
 
 /* Small keys take up to this multiple of their measured bytes in the file, for row headers and half-empty pages. */
 #define FILE_OVERHEAD 4.0
-#define LEASE_BYTES   40.0 /* of a lease's row */
+#define LEASE_BYTES   40.0 /* approximate size of a lease's row in the database */
 
 enum { RECENT_SECONDS = 60 };
 
-/* ---- Rules ---- */
+/* ---- Facts about traffic rules ---- */
 
 bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *client)
 {
@@ -36,7 +36,8 @@ static bool shuts_out(const Cetcdpb__RuleStatus *status, const Cetcdpb__Client *
     return suspect_is_under(client, rule);
 }
 
-/* A block of a single client is what was meant, even if the cluster has no other. */
+/* Adds F_BLOCKS_ALL if this rule blocks nearly all active clients. A rule that blocks a single client is
+ * taken as intended, even if the cluster has no other client. */
 static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleStatus *status)
 {
     const Cetcdpb__ClientListResponse *list = on->model->clients.now;
@@ -55,9 +56,10 @@ static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleSta
 
 /* The rules that may be holding writes back. */
 struct holders {
-    const char *refusing, *delaying; /* their names */
-    double refused;                  /* calls, since the rules were set */
-    double throttled;                /* the share of the cluster's writes that falls under those that delay */
+    /* comma-separated names of the rules that refuse, and that delay calls */
+    const char *refusing, *delaying;
+    double refused; /* calls that the refusing rules have refused since they were set */
+    double throttled; /* the share of the cluster's writes that the delaying rules apply to */
 };
 
 /* The calls that rules have delayed at the member while we have watched. The first scrapes may lack the count. */
@@ -69,8 +71,9 @@ static double calls_delayed(const struct gathering *on)
     return fmax(0, on->now->rule_delays - least);
 }
 
-/* Decides whether rules refuse or delay most of the cluster's writes now, whomever they were meant for. A rule's own
- * counts include reads, so they are only upper bounds. A stray write does not count, even if there is no other. */
+/* Decides whether traffic rules now refuse or delay most of the cluster's writes, whichever clients they were
+ * meant for. A rule's own counters include reads, so they are only upper bounds. A few stray writes do not
+ * count, even if there are no other writes. */
 static void gather_held_writes(const struct gathering *on, const struct holders *rules)
 {
     enum { STRAYS_EVER = 3, STRAYS_NOW = 1 };
@@ -92,7 +95,7 @@ static void gather_held_writes(const struct gathering *on, const struct holders 
     else if (failed + delayed > fmax(STRAYS_EVER, all / 2))
         ADD_FACT(on, RULES_SLOW_WRITES, .value = (failed + delayed) / all, .text = rules->delaying);
     else if (failed + rules->throttled * all >= all / 2)
-        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* too few writes to tell */
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* keep watching: too few writes so far to decide */
 }
 
 void gather_rules(const struct gathering *on)
@@ -128,7 +131,7 @@ void gather_rules(const struct gathering *on)
             ADD_FACT(each, RULES_PROBLEM, .text = each->member->rules->problem);
 }
 
-/* ---- Naming the client ---- */
+/* ---- Naming the client that is responsible for a load ---- */
 
 const struct gathering *gather_place(const struct gathering *on, const Cetcdpb__Client *client,
                                      enum measure_id id)
@@ -161,7 +164,8 @@ struct fact_client gather_blamed(const struct gathering *on, struct suspect susp
 
 struct fact_client gather_cause(const struct gathering *on, enum measure_id id, double amount)
 {
-    /* The clients' rates are averages over seconds, so they show only a part of a load that has just begun. */
+    /* Require only a fraction of `amount`: the clients' rates are averaged over METER_SECONDS, so they
+     * understate a load that has just begun. */
     double least = SUSPECT_SHARE * amount / METER_SECONDS;
     return gather_blamed(on, suspect_find(on->model->clients.now, id, least, on->arena), id);
 }
@@ -173,7 +177,8 @@ struct fact_client gather_heaviest(const struct gathering *on, enum measure_id i
 
 /* ---- Who fills the database ---- */
 
-/* `by` is the measure that has shown the suspect, and `held` is what it fills the database with. */
+/* Describes the suspect as the client that fills the database, and adds F_FILLED. `by` is the measure that
+ * identified the suspect. `held` is what it fills the database with: live keys, history or leases. */
 static struct filler filler_of(const struct gathering *on, struct suspect suspect, enum measure_id by,
                                enum measure_id held)
 {
@@ -189,7 +194,7 @@ static struct filler filler_of(const struct gathering *on, struct suspect suspec
              .text = TEXT("%s has stored %s%s", suspect_name(suspect, on->arena), what,
                           suspect.client->connection_count == 0 ? ", and has left" : ""));
 
-    /* History is left by whoever writes now. */
+    /* For history, describe the client by its current writes, since those create the history. */
     return (struct filler){held, gather_blamed(on, suspect, held == MEASURE_HISTORY ? MEASURE_IN : by)};
 }
 
@@ -206,7 +211,8 @@ static struct filler find_writer(const struct gathering *on)
     if (suspect.client == NULL || measure_of(suspect.client->load, MEASURE_STORED) < least)
         return FILLER_UNKNOWN;
 
-    /* New keys that are soon deleted, as in a queue, leave only history, too. */
+    /* Count the growth as live keys only if the new keys stay. Keys that are soon deleted, as in a queue,
+     * leave only history. */
     const Cetcdpb__RequestKind *row = summary_main_prefix(suspect.client, MEASURE_STORED, 0.5);
     const Cetcdpb__Load *load = row != NULL ? row->load : suspect.client->load;
     bool adds_keys = load->per_minute->created_bytes > load->per_minute->stored_bytes / 2 &&
@@ -214,12 +220,14 @@ static struct filler find_writer(const struct gathering *on)
     return filler_of(on, suspect, MEASURE_STORED, adds_keys ? MEASURE_LIVE : MEASURE_HISTORY);
 }
 
-/* Finds who holds the most, if that is at least so many bytes. */
+/* Finds the client whose live keys, history or leases take the most space, if that is at least `least`
+ * bytes. */
 static struct filler find_holder(const struct gathering *on, double least)
 {
     static const enum measure_id kinds[] = {MEASURE_LIVE, MEASURE_HISTORY, MEASURE_LEASES};
     const Cetcdpb__ClientListResponse *list = on->model->clients.now;
-    /* Members know the owners of only so many leases. */
+    /* Members track the owners of at most LEDGER_LEASES_MAX leases. Beyond that, scale up to the cluster's
+     * total. */
     double lease = LEASE_BYTES * (list->load->leases >= LEDGER_LEASES_MAX
                                       ? fmax(1, on->model->leases / (double)list->load->leases)
                                       : 1);
@@ -245,7 +253,8 @@ struct filler gather_filler(const struct gathering *on, bool is_growing)
     const struct filler writer = find_writer(on);
     if (writer.held != MEASURES) return writer;
 
-    /* A writer that has stopped accounts for the growth if it holds more than there was before. */
+    /* No current writer explains the growth. Blame one that has stopped, if it holds more than the database's
+     * size before the growth. */
     double grown = member->growth * (double)member->growth_span / 1e9;
     return find_holder(on, (double)member->db_size - grown + SUSPECT_SHARE * grown);
 }

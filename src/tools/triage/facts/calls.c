@@ -1,10 +1,10 @@
 /* Gathers the facts on how calls fare at each member, and where their time goes. */
 #include "tools/triage/facts/gather_internal.h"
 
-#define CALLS_SLOW  0.3 /* seconds beyond the limit of one call, on average */
-#define SHARE_LARGE 0.4 /* a large share of the calls' total time */
-#define WAIT_LONG   1.0 /* seconds */
-#define CPU_LOW     0.3 /* as a fraction of one core */
+#define CALLS_SLOW  0.3 /* a mean call time this many seconds above experience_limit is slow */
+#define SHARE_LARGE 0.4 /* a resource is named if it takes at least this share of the calls' total time */
+#define WAIT_LONG   1.0 /* a single test read of more seconds than this is worth reporting */
+#define CPU_LOW     0.3 /* a member that uses less than this share of one core counts as idle */
 
 /* Returns the second slowest of the recent Status calls, since the slowest may be chance. Status needs neither a
  * peer nor the disk, so this measures the member's responsiveness. */
@@ -31,11 +31,13 @@ static void gather_symptoms(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     const struct experience *experience = &member->experience;
-    /* The mean includes the calls that a rule delays on purpose. */
+    /* Ignore the mean call time while a throttle is active, since it includes the calls that are delayed on
+     * purpose. */
     bool has_mean =
         member->waits.source == WAITS_MEASURED && member->waits.calls >= 1 && !gather_is_throttled(on, NULL);
     double mean = has_mean ? waits_service(&member->waits) / member->waits.calls : 0;
-    /* Our members remember such waits themselves, and count them. */
+    /* Report a single long read only for a member without a report. A cetcd member records and counts such
+     * waits itself. */
     if (on->report == NULL && !experience->is_bad &&
         experience->read_worst > fmax(WAIT_LONG, experience_limit(experience, EXPERIENCE_READ)))
         ADD_FACT(on, WAITED, .value = experience->read_worst);
@@ -48,7 +50,8 @@ static void gather_symptoms(const struct gathering *on)
         ADD_FACT(on, SLOW,
                  .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));
 
-    /* A pause of etcd's that ends before our first read shows only in the first status, with its handshakes. */
+    /* Check the round trips of the statuses, too. If an original etcd pauses and resumes before our first
+     * read, only the first status shows that, and its time includes the handshakes. */
     bool was_late = HAS(on, ORIGINAL) && ring_max(&member->round_trip_history, MODEL_WINDOW) >
                                              EXPERIENCE_SLOW + (double)on->model->detour / 1e9;
     if (experience->is_doubtful || (was_late && !experience->is_bad))
@@ -112,7 +115,8 @@ static void gather_time(const struct gathering *on)
         all < EXPERIENCE_SLOW / 4 * fmin(waits->calls, 10))
         return;
 
-    /* etcd's waits are estimated, and a follower that gets no entries makes no syncs either. */
+    /* Do not blame a follower's disk on an estimate alone. The original etcd's waits are estimated, and a
+     * follower that receives no entries also makes no syncs. */
     if (wait == WAIT_LOG && waits->source == WAITS_ESTIMATED && !(on->member->fsync > MODEL_FSYNC_SLOW) &&
         !HAS(on, DISK_HANGS) && !HAS(on, LEADER))
         return;

@@ -156,7 +156,7 @@ size_t facts_member_count(const struct facts *facts)
     return facts->member_count;
 }
 
-/* ---- As text ---- */
+/* ---- Writing and parsing facts as text ---- */
 
 void facts_write(const struct facts *facts, struct buf *out)
 {

@@ -1,16 +1,16 @@
-/* facts: what is known about a cluster at one moment, such as "the disk of m1 is slow". Facts are the input of the
- * judge (judge/judge.h), which turns them into findings.
+/* facts: what is known about a cluster at one moment, such as "the disk of m1 is slow". Facts are the input
+ * of the judge (judge/judge.h), which turns them into findings.
  *
- * A fact has a subject, which is a member or the whole cluster, and a kind from facts.def. A subject has at most one
- * fact of a kind. Thresholds are applied where facts are gathered (gather.h), so the judge asks only whether a fact
- * exists.
+ * A fact has a subject, which is a member or the whole cluster, and a kind from facts.def. A subject has at
+ * most one fact of a kind. Thresholds are applied where facts are gathered (gather.h), so the judge asks only
+ * whether a fact exists.
  *
- * Not all facts weigh the same. Each kind declares its standing and what would contradict it, and the present and the
- * past are judged by these alike.
+ * Each kind declares how strong it is as evidence (enum standing), and which other kinds contradict it. The
+ * diagnosis of the present and the timeline of the past both use these declarations.
  *
- * Judging needs no model, clock or network. Facts can be written as text and read again, which is how evidence from
- * the local host is recorded and how tests replay a fault. Any thread.
- */
+ * Judging needs no model, clock or network. Facts can be written as text and read again, which is how
+ * evidence from the local host is recorded and how tests replay a fault. Any thread may call these
+ * functions. */
 #ifndef TOOLS_TRIAGE_FACTS_FACTS_H
 #define TOOLS_TRIAGE_FACTS_FACTS_H
 
@@ -43,7 +43,7 @@ static inline size_t mask_first(uint64_t members)
 enum layer {
     LAYER_ROOT,
     LAYER_TLS,       /* our own handshake fails */
-    LAYER_RUNS,      /* restarts */
+    LAYER_RUNS, /* a member's process restarts */
     LAYER_PROCESSOR, /* the process stands still */
     LAYER_DISK,
     LAYER_STORAGE, /* a member's complaints about its files, descriptors or memory */
@@ -53,7 +53,7 @@ enum layer {
     LAYER_JOINING,
     LAYER_QUORUM,
     LAYER_PATH,    /* a member runs, but not for clients */
-    LAYER_DOWN,    /* a member does not serve */
+    LAYER_DOWN, /* a member does not serve clients */
     LAYER_SILENCE, /* a member does not answer, for no known reason */
     LAYER_SPACE,
     LAYER_LOAD,
@@ -61,7 +61,7 @@ enum layer {
     LAYER_BUSY,  /* a resource is used up, but it is not known by whom */
     LAYER_ELECTIONS,
     LAYER_LAG,
-    LAYER_VICTIMS, /* single clients fail */
+    LAYER_VICTIMS, /* the calls of individual clients fail */
     LAYER_LOGGED,
     LAYER_SHARED, /* clients suffer at most members */
     LAYER_FAILS,  /* calls fail */
@@ -70,7 +70,7 @@ enum layer {
     LAYER_PROBE, /* one of triage's own requests fails */
     LAYER_HINT,
     LAYER_CONTEXT, /* background that is no problem by itself */
-    LAYER_DOUBT,   /* asks to keep watching, for as many rounds as the fact's value */
+    LAYER_DOUBT, /* no problem yet: asks to keep watching for as many rounds as the fact's value */
 };
 
 enum fact_unit { UNIT_NONE, UNIT_COUNT, UNIT_EXACT, UNIT_BYTES, UNIT_SECONDS, UNIT_AGE, UNIT_SHARE };
@@ -81,21 +81,23 @@ enum fact_trait {
     CONFIRMS = 1 << 1,   /* the fact shows where calls spend their time, so its cause ranks first */
     IN_TRANSIT = 1 << 2, /* the fact is about the link to `others`, so either end can explain it */
     FALLS = 1 << 4,      /* a lower value is worse */
-    RECORDED = 1 << 5,   /* this and the next two set the fact's standing; without them it is measured */
+    /* RECORDED, INFERRED and FORECAST set the enum standing; without them it is STANDING_MEASURED */
+    RECORDED = 1 << 5,
     INFERRED = 1 << 6,
     FORECAST = 1 << 7,
     CALLS_FAIL = 1 << 8,   /* the subject's clients fail while the fact holds */
     MEMBER_DOWN = 1 << 9,  /* the fact's subject is not running */
-    BY_LINES = 1 << 10,    /* each line of the log is one occurrence */
-    BY_OPERATOR = 1 << 11, /* its text names a rule or setting, and each has its own episode */
+    BY_LINES = 1 << 10, /* each log line counts as a separate occurrence of the fact */
+    /* the text names a rule or setting, and each one gets its own episode in the timeline */
+    BY_OPERATOR = 1 << 11,
 };
 
-/* The order of evidence, strongest first. */
+/* How strong a fact is as evidence, strongest first. */
 enum standing {
-    STANDING_RECORDED, /* a member or its host says that it happened: a stop, a freeze, an alarm, a new member */
+    STANDING_RECORDED, /* a member or its host has stated it: a stop, a freeze, an alarm, a new member */
     STANDING_MEASURED, /* a time or a count that is bad in itself: a slow sync, a call that failed */
     STANDING_INFERRED, /* concluded from rates or from silence, which may have other reasons */
-    STANDING_FORECAST, /* harm that may come. It is no incident before it has */
+    STANDING_FORECAST, /* harm that may come; it counts as an incident only once it has happened */
 };
 
 enum { FACT_AGAINST_MAX = 4 };
@@ -115,7 +117,7 @@ struct fact_type {
     enum fact_unit unit;
     unsigned traits;
     const char *sentence; /* the evidence to show, as a template of judge/phrase.h; "" hides it */
-    enum fact_kind against[FACT_AGAINST_MAX]; /* what contradicts it */
+    enum fact_kind against[FACT_AGAINST_MAX]; /* the kinds of fact that contradict this one */
 };
 
 struct fact {
@@ -127,7 +129,7 @@ struct fact {
     uint64_t others;  /* the set of other members that the fact concerns */
     int degree;       /* adjusts the severity: -1 for mild, 1 for grave */
     double age;       /* seconds for which the fact is known to have held */
-    double lasts;     /* of a fault that recurs: seconds until it is over if it does not; otherwise 0 */
+    double lasts; /* for a recurring fault: seconds after which it is over unless it recurs; otherwise 0 */
     /* The responsible client: its name, such as "alice at 10.0.0.7 (grpc-go)", its id, and its kinds of requests. */
     struct fact_client {
         const char *name, *id, *requests;
@@ -140,11 +142,12 @@ const struct fact_type *fact_type(enum fact_kind kind) __attribute__((returns_no
 /* Returns the kind with this name, or F_NONE. */
 enum fact_kind fact_kind_named(struct bytes name);
 enum standing fact_standing(enum fact_kind kind);
-/* Whether `claim` must be dropped if `seen` holds at the same time: it is against the claim, and is about the same
- * member, the cluster, or the only other end of the claim's link. */
+/* Whether the fact `seen` refutes the fact `claim`. That requires that the claim's type lists the kind of
+ * `seen` in `against`, and that `seen` is about the same member, the cluster, or the only other end of the
+ * claim's link. */
 bool fact_contradicts(const struct fact *seen, const struct fact *claim);
 
-/* The facts and their texts live as long as the arena. */
+/* Creates an empty set of facts. The set and its texts live as long as the arena. */
 struct facts *facts_new(struct arena *arena) __attribute__((returns_nonnull));
 /* Adds a fact, replacing the subject's fact of that kind. Texts may be NULL. Each is copied as one line; a long one
  * is cut in the middle, since an error ends with its cause. The caller may change the result's numbers and

@@ -3,7 +3,8 @@
 
 #include <stdlib.h>
 
-/* Chooses where the member's recent past comes from. */
+/* Sets on->recent, the source of the member's recent warnings and slow calls: its own report, or else its log
+ * on this host. */
 static void find_recent(struct gathering *on)
 {
     const struct model_host *host = on->model->host;

@@ -36,7 +36,8 @@
 /* The values of AWAIT_ facts: for how many rounds it is worth watching to settle a doubt. */
 enum { PATIENCE_SOME = 3, PATIENCE_LOAD = 5, PATIENCE_MOST = 8 };
 
-/* The subject on which facts are being gathered. */
+/* The context for gathering facts about one subject, which is a member or the cluster. Functions call it
+ * `on`. */
 struct gathering {
     const struct model *model;
     struct facts *facts;
@@ -46,10 +47,12 @@ struct gathering {
     const struct gathering *all, *cluster;
     /* The remaining fields are zero if the subject is the cluster. */
     const struct model_member *member;
-    const Cetcdpb__Report *report;          /* NULL if there is no current one */
+    const Cetcdpb__Report *report; /* the member's current report, or NULL */
     double report_age;                      /* seconds since the member's last report was made */
-    const struct host_report_member *local; /* what this host shows of it; NULL if it is elsewhere */
-    /* Its warnings, slow calls and earlier runs: `report`, or else what its log on this host says, or else empty. */
+    /* the member's part of the survey of this host; NULL if it runs elsewhere */
+    const struct host_report_member *local;
+    /* The member's recent warnings, slow calls and earlier runs. They come from `report`, or else from its
+     * log on this host; otherwise this is an empty report. */
     const Cetcdpb__Report *recent;
     double recent_age;
     const struct scrape *now, *first; /* the newest and the oldest metrics; NULL if there are none */
@@ -65,7 +68,7 @@ const struct gathering *gather_by_id(const struct gathering *on, uint64_t id)
 /* Returns the seconds between the oldest and the newest metrics. */
 double gather_span(const struct gathering *on);
 const char *gather_age(const struct gathering *on, double seconds);
-/* Adds a part to a list; `list` may be NULL. */
+/* Returns `list` with the separator and `part` appended, or just `part` if `list` is NULL. */
 const char *gather_join(const struct gathering *on, const char *list, const char *separator,
                         const char *part);
 /* A flag's value in the member's report; NULL: unknown. */
@@ -76,21 +79,24 @@ enum sign gather_sign(const Cetcdpb__Condition *condition);
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds);
 /* Returns the detail of the newest warning with this sign, however old, or NULL. */
 const char *gather_logged_detail(const struct gathering *on, enum sign sign);
-/* Returns why TLS keeps failing with this peer, by the log of a member that sends no report; "": it logs no reason. */
+/* Returns why TLS keeps failing with `peer`, according to the log of a member that sends no report. Returns
+ * "" if the log gives no reason. */
 const char *gather_logged_refusal(const struct gathering *on, const struct gathering *peer);
-/* Whether clients suffer at any member. */
+/* Whether calls are slow or failing at any member. */
 bool gather_has_symptoms(const struct gathering *on);
 
-/* Returns the client that causes a large share of this measure; all NULL if none does. */
+/* Returns the client that causes a large share of the load `id`. All fields are NULL if no client does. */
 struct fact_client gather_heaviest(const struct gathering *on, enum measure_id id);
-/* The same for an amount that is known from elsewhere: the client's own load must account for it. */
+/* Like gather_heaviest, but the client's own load must also account for `amount`, a total that is known from
+ * another source. */
 struct fact_client gather_cause(const struct gathering *on, enum measure_id id, double amount);
-/* Names a suspect that is known to cause the load by this measure. */
+/* Describes, for a fact, a suspect that is known to cause the load `id`. */
 struct fact_client gather_blamed(const struct gathering *on, struct suspect suspect, enum measure_id id);
-/* Returns the member that gets most of the client's load by this measure, or else the cluster. */
+/* Returns the member that receives most of the client's load `id`, or the cluster if that is unknown. */
 const struct gathering *gather_place(const struct gathering *on, const Cetcdpb__Client *client,
                                      enum measure_id id);
-/* Whether an operator's throttle holds the client back, or with NULL anybody. */
+/* Whether a throttle rule has delayed or refused calls and applies to `client`. NULL stands for any
+ * client. */
 bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *client);
 
 struct filler {
@@ -98,7 +104,8 @@ struct filler {
     struct fact_client client;
 };
 #define FILLER_UNKNOWN ((struct filler){.held = MEASURES})
-/* Returns who is measured to account for the growth of the member's database, or else for its size. Adds F_FILLED. */
+/* Returns the client that accounts for the growth of the member's database or, unless `is_growing`, for its
+ * size. Adds F_FILLED if there is such a client. */
 struct filler gather_filler(const struct gathering *on, bool is_growing);
 
 /* How often something has occurred in the last seconds. */
@@ -107,7 +114,7 @@ struct tally {
     double seconds, longest; /* the total and the longest duration */
     double share;            /* the total as a fraction of the window */
 };
-/* Counts the occurrences that took at least `least` seconds. */
+/* Counts the occurrences in the last `window` seconds that took at least `least` seconds. */
 struct tally gather_tally(Cetcdpb__Occurrence *const *recent, size_t count, double window, double least);
 /* Counts the times that the member's process stood still for at least `least` seconds. All zeros without a report. */
 struct tally gather_stalls(const struct gathering *on, double window, double least);

@@ -75,7 +75,8 @@ static bool gather_faults(const struct gathering *on)
         return true;
     }
 
-    /* Clients may know the member by another name than the one that it advertises. */
+    /* Treat the fault as mild if some clients may still get in. With a wrong name, they may use another name
+     * than the one that the member advertises. */
     bool spares_some = worst->role == CERTIFICATE_OF_CLIENT ||
                        (worst->role == CERTIFICATE_OF_SERVER && worst->state == CERTIFICATE_WRONG_NAME);
     ADD_FACT(on, HOST_CERTS_BAD, .text = text, .degree = spares_some ? -1 : 0,
@@ -93,7 +94,8 @@ static void gather_unused(const struct gathering *on)
     const struct fact *refusal = FACT_OF(on, TLS_EXPIRED);
     const struct fact *unfit = FACT_OF(on, HOST_CA_UNFIT);
     if (started == NULL) return;
-    if (unfit != NULL && unfit->value > started->value) { /* a restart would load that file */
+    /* the process still has the old CA, but a restart would load the changed file */
+    if (unfit != NULL && unfit->value > started->value) {
         if (!HAS(on, CA_DROPPED))
             ADD_FACT(on, CA_DROPPED,
                      .text =

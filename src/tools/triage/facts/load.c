@@ -7,27 +7,28 @@
 #include "tools/triage/facts/gather_internal.h"
 
 #define BUSY_SHARE       0.2   /* the share of a member's time that makes it busy */
-#define CALL_EXPENSIVE   1e-3  /* seconds of the node's time */
-#define READ_CPU         5e-4  /* seconds of etcd's CPU that an ordinary read takes at most */
-#define CALL_CPU         3e-3  /* and any other ordinary call, with its events */
-#define READ_HIGH        5e6   /* bytes to one client */
-#define READ_LARGE       200e3 /* bytes of an answer */
-#define EVENT_LARGE      20e3  /* bytes */
-#define SENT_HIGH        20e6  /* bytes to all clients */
+#define CALL_EXPENSIVE   1e-3 /* a call that takes this many seconds of the node's time is expensive */
+#define READ_CPU         5e-4 /* the most CPU seconds that an ordinary read takes in the original etcd */
+/* the most CPU seconds for any other ordinary call, including its watch events */
+#define CALL_CPU         3e-3
+#define READ_HIGH        5e6 /* bytes per second of large answers to one client that count as heavy reading */
+#define READ_LARGE       200e3 /* an answer of this many bytes is large */
+#define EVENT_LARGE      20e3 /* the largest plausible mean size of a watch event, in bytes */
+#define SENT_HIGH        20e6 /* bytes per second to all clients that merit a warning even without symptoms */
 #define RECEIVED_HIGH    5e6
-#define HOT_BYTES        500e3 /* bytes written to one key */
-#define ERRORS_HIGH      0.7   /* errors of one kind of request that suggest a retry loop */
+#define HOT_BYTES        500e3 /* bytes written per second that make a key hot */
+#define ERRORS_HIGH      0.7 /* errors per second of one kind of request that suggest a retry loop */
 #define COMPACTIONS_HIGH 0.2
 enum {
-    SEVERAL = 4,      /* so many refusals in about ten seconds are worth reporting */
-    GRANTS_HIGH = 30, /* leases granted to one client */
+    SEVERAL = 4, /* this many refusals in about ten seconds are worth reporting */
+    GRANTS_HIGH = 30, /* leases granted to one client per second that count as too many */
     GRANTS_MANY = 100,
     EXPIRIES_MANY = 50,
     LOGINS_MANY = 3,
     CONNECTIONS_MANY = 15,
-    OPEN_SOME = 10, /* connections of one client at one member */
+    OPEN_SOME = 10, /* a client with more connections to one member than this is checked for a leak */
     OPEN_MANY = 200,
-    PAUSE_LONGEST = 10, /* seconds between the heavy calls of a client that is still at work */
+    PAUSE_LONGEST = 10, /* the most seconds between the heavy calls of a client that still counts as active */
     LEAK_STEPS = 3,
     LEAK_SCRAPES = 5,
     CALLS_MANY = 1000,
@@ -35,19 +36,19 @@ enum {
     SLOW_WATCHERS_MANY = 100,
     WATCHERS_MANY = 2000,
     WATCHERS_GAINED = 50,
-    BACKLOG_SOME = 16384,   /* bytes of events */
-    LOCK_WAITERS_MANY = 10, /* a few waiters are normal: standby copies of a program */
+    BACKLOG_SOME = 16384, /* bytes of unsent watch events that are a reason to keep watching */
+    LOCK_WAITERS_MANY = 10, /* fewer waiters for a lock are normal, such as standby copies of a program */
     LOCK_HELD_LONG_MS = 10000,
 };
 
-/* ---- Naming the client ---- */
+/* ---- Iterating over clients ---- */
 
 /* Loops over the clients in the list, except etcdtop and diagnose themselves. */
 #define EACH_CLIENT(each, list)                                                                              \
     EACH_LISTED (each, list, clients)                                                                        \
         if (!caller_is_dashboard(bytes_from_string((each)->caller->agent)))
 
-/* ---- Refusals ---- */
+/* ---- Refused calls ---- */
 
 /* Classifies a gRPC code that blames the request. Returns SIGN_NONE for codes that blame the member. */
 static enum sign sign_of_code(uint32_t code)
@@ -85,8 +86,9 @@ static void add_refusal(const struct gathering *on, const Cetcdpb__Refusal *refu
                  .sign = sign_of(AT_CALL, refusal->error));
 }
 
-/* Finds writes that are refused again and again among many that succeed, at the original etcd, which keeps no accounts.
- * Reads are left out, since health checks and our own probes are refused as a matter of course. */
+/* For the original etcd, which has no per-client statistics: finds writes that are refused again and again
+ * among many that succeed. Reads are left out, since health checks and our own test reads are routinely
+ * refused. */
 static void gather_counted_refusals(const struct gathering *on)
 {
     const struct model_member *member = on->member;
@@ -161,16 +163,17 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
            most->code != GRPC_UNAUTHENTICATED && class_id != API_CLASS_REVOKE;
 }
 
-/* ---- At one member ---- */
+/* ---- Load at one member ---- */
 
-/* Whether a rise has lasted too long for a client that starts or reconnects. Any rise is worth watching. */
+/* Whether a value has risen for longer than a client that starts or reconnects would explain. Any rise at all
+ * also asks to keep watching. */
 static bool is_leak(const struct gathering *on, struct trend trend)
 {
     if (trend.steps > 0) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
     return trend.steps >= LEAK_STEPS && trend.scrapes >= LEAK_SCRAPES;
 }
 
-/* Returns the client in another list, or NULL. */
+/* Finds the entry with the id of `client` in `list`; NULL if there is none. */
 static const Cetcdpb__Client *same_client(const Cetcdpb__ClientListResponse *list,
                                           const Cetcdpb__Client *client)
 {
@@ -187,8 +190,8 @@ static bool has_new_connection(const struct model_clients *clients, const Cetcdp
     return before != NULL && client->connection_count > before->connection_count;
 }
 
-/* The accounts see a connection only from its first call on, so they tell whose it is, but not when it was opened.
- * The member's descriptors do. */
+/* Detects a client that leaks connections. The client statistics show whose connections they are, but see
+ * each one only from its first call on. The growth is therefore measured by the member's open descriptors. */
 static void gather_connections(const struct gathering *on)
 {
     const struct model_clients *clients = &on->model->clients;
@@ -197,7 +200,8 @@ static void gather_connections(const struct gathering *on)
     EACH_CLIENT (each, clients->now) {
         const Cetcdpb__Client *here = same_client(on->member->last_clients, each);
         if (here == NULL || here->connection_count <= most || !has_new_connection(clients, each)) continue;
-        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* it may leak in bursts */
+        /* keep watching, since the client may leak in bursts */
+        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
         if (!is_leak(on, open)) continue;
         most = here->connection_count;
         ADD_FACT(on, CONNECTIONS_GROW, .value = (double)most, .text = units_count(open.rate).text,
@@ -224,8 +228,8 @@ static void gather_watchers(const struct gathering *on)
                  .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
 }
 
-/* Returns the share of a core that the member uses beyond what ordinary calls would take. It is the only measure of
- * slow reads that etcd 3.5 has. */
+/* Returns the share of a core that the member uses beyond what ordinary calls would take. With etcd 3.5, no
+ * other measure shows slow reads. */
 static double excess_cpu(const struct gathering *on)
 {
     double cpu = RATE(on, cpu);
@@ -250,7 +254,8 @@ static double time_of_heavy_requests(const struct gathering *on)
     return share;
 }
 
-/* Expensive requests count by their time, however few they are. They are a note until calls are slow. */
+/* Reports expensive requests by the time that they take, however few they are. The fact is only a note unless
+ * calls are slow (`hurts`). */
 static void gather_heavy_requests(const struct gathering *on, bool hurts)
 {
     double share = time_of_heavy_requests(on);
@@ -266,7 +271,8 @@ static void gather_heavy_requests(const struct gathering *on, bool hurts)
         return;
     }
 
-    /* A call is counted only when it ends, so a short look can fall into one, or between two. */
+    /* Keep watching if a heavy call may be in progress, or if such calls have been frequent since the start.
+     * A call is counted only when it ends, so a short observation can miss it. */
     double open = call_count_open(call_counts_with(&on->now->calls, API_READS_KEYS | API_WRITES_KEYS)),
            uptime = model_uptime(on->model, on->member);
     bool is_in_one = open > 0 && is_working;
@@ -275,7 +281,7 @@ static void gather_heavy_requests(const struct gathering *on, bool hurts)
     if (is_in_one || are_usual) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 
-/* Gathers the loads of many cheap calls or events, which are reported only while calls are slow. */
+/* Gathers facts about floods of cheap calls or watch events. It is called only while calls are slow. */
 static void gather_floods(const struct gathering *on)
 {
     double reads = RATE(on, calls.of[API_CLASS_READ].ended), writes = 0;
@@ -312,7 +318,8 @@ void gather_member_load(const struct gathering *on)
     gather_heavy_requests(on, hurts);
     if (hurts) gather_floods(on);
 
-    /* A throttled client still connects and asks to log in, at the pace of the rule's refusals. */
+    /* Do not report the logins or connections of a client that a rule already throttles, unless calls are
+     * slow. Such a client keeps reconnecting each time the rule refuses it. */
     enum measure_id knocks = logins > 0 ? MEASURE_ADMISSION : MEASURE_CONNECTIONS;
     const Cetcdpb__Client *client = suspect_find(on->model->clients.now, knocks, 0, on->arena).client;
     if (!hurts && client != NULL && gather_is_throttled(on, client)) return;
@@ -330,7 +337,7 @@ void gather_member_load(const struct gathering *on)
                  .client = gather_cause(on, MEASURE_CONNECTIONS, member->waits.connections));
 }
 
-/* ---- In the cluster ---- */
+/* ---- Load on the whole cluster ---- */
 
 /* Whether the client's slow watchers fail to catch up. A watcher that asked for old revisions also lags, but its
  * backlog shrinks. */
@@ -395,8 +402,9 @@ static bool pauses_between_large_calls(const Cetcdpb__Client *client)
             (double)total->node_nanoseconds / 1e9 >= calls * BUSY_SHARE * METER_SECONDS);
 }
 
-/* Large reads count by their bytes and time, however few they are. One list or two, as before a watch, are no
- * fault (recurrence.h), and a throttled reader's load comes in bursts. So those are notes, unless others suffer. */
+/* Reports a client's large reads by their bytes and time, however few they are. Unless other clients suffer,
+ * two cases are only notes: one or two lists, as before a watch (recurrence.h), and a throttled reader, whose
+ * load comes in bursts. */
 static void gather_large_reads(const struct gathering *on, const Cetcdpb__Client *client)
 {
     const struct reads reads = large_reads(client->requests, client->n_requests);
@@ -408,13 +416,14 @@ static void gather_large_reads(const struct gathering *on, const Cetcdpb__Client
                   .degree = reads.calls_ever < RECURRENCE_TIMES || gather_is_throttled(on, client) ? -1 : 0,
                   .text = TEXT("%s range requests/s, with answers of %s each", units_count(reads.calls).text,
                                units_bytes(reads.bytes / reads.calls).text)});
-    /* The next call may make it a fault. */
+    /* Keep watching if one more large call would make this a recurring fault. */
     if (reads.calls_ever == RECURRENCE_TIMES - 1 ||
         (measure_of(client->load, MEASURE_CALLS) == 0 && pauses_between_large_calls(client)))
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 
-/* Leases that are soon revoked again are only cheap calls. Those that stay pile up. */
+/* Returns the degree for F_LEASE_GRANTS: mild (-1) if nearly all leases are soon revoked again, since those
+ * cost only cheap calls and do not pile up. */
 static int degree_of_grants(const struct gathering *on)
 {
     EACH_MEMBER (each, on)
@@ -455,8 +464,9 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
               (struct fact){.kind = F_WATCH_AHEAD, .value = (double)load->awaited_revision});
 }
 
-/* The metrics do not tell answers from events or snapshots. The member's accounts do; without them, the bytes count
- * only if neither can account for them. */
+/* Returns the bytes per second that the member sends as answers to large reads. Its client statistics show
+ * that directly. The metrics do not separate answers from watch events or snapshots, so their total counts
+ * only if neither can explain it. */
 static double sent_to_readers(const struct gathering *on)
 {
     const Cetcdpb__ClientListResponse *list = on->member->last_clients;
@@ -478,15 +488,15 @@ static struct fact_client reader_of(const struct gathering *on, double bytes)
     return gather_blamed(on, suspect, MEASURE_OUT);
 }
 
-/* The reads of clients between two scrapes. */
+/* Returns the number of clients' reads between two scrapes, without our own. */
 static double reads_between(const struct scrape *before, const struct scrape *after)
 {
     return fmax(0, (scrape_ended(after, API_CLASS_READ) - after->own_reads) -
                        (scrape_ended(before, API_CLASS_READ) - before->own_reads));
 }
 
-/* Returns a size that the largest answer had at least. It takes each interval alone, since the many small reads of a
- * long time would hide a few enormous ones. */
+/* Returns a lower bound for the size of the member's largest answer. Each interval between scrapes is
+ * examined alone, since over a longer time many small reads would hide a few enormous ones. */
 static double largest_answer(const struct model_member *member)
 {
     double size = 0;
@@ -497,7 +507,8 @@ static double largest_answer(const struct model_member *member)
     return size;
 }
 
-/* The bytes a second that the member has sent from its start until we began to watch, unless they were events. */
+/* Returns the mean bytes per second that the member sent from its start until we began to watch; 0 if watch
+ * events can explain them. */
 static double usually_sent(const struct gathering *on)
 {
     if (on->first->watch_events * EVENT_LARGE > on->first->sent) return 0;
@@ -519,7 +530,8 @@ static void gather_sent(const struct gathering *on)
         if (sender == NULL || sent_to_readers(each) > sent_to_readers(sender)) sender = each;
     }
 
-    /* A short look can fall between two lists, or onto the only one. */
+    /* Compare with the long-term average, since a short observation may fall between two large lists, or
+     * catch the only one. */
     bool is_usual = usual >= READ_HIGH / 2, is_proved = is_usual || gather_has_symptoms(on);
     if (is_usual && sent < fmax(READ_HIGH, usual / 2)) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
     if (sender == NULL || sent < READ_HIGH || answers == 0 || size < READ_LARGE) return;

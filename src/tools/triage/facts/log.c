@@ -1,6 +1,6 @@
-/* Gathers facts from a member's recent warnings and slow calls, which reveal intermittent problems that a look of a few
- * seconds would miss. They come from its report or from its log, and nothing here asks which (gathering.recent).
- * Times are in seconds, and ages count back from the last refresh. */
+/* Gathers facts from a member's recent warnings and slow calls, which reveal intermittent problems that a few
+ * seconds of observation would miss. They come from the member's report or from its log, and this file treats
+ * both alike (gathering.recent). Times are in seconds, and ages count back from the last refresh. */
 #include "base/duration.h"
 #include "tools/triage/facts/gather_internal.h"
 
@@ -9,10 +9,11 @@
 enum {
     REPORTED_WINDOW = 60,
     REPEATED_WINDOW = 10,
-    SYNC_LATE = 1,        /* etcd logs no shorter one */
+    SYNC_LATE = 1, /* a sync this long counts as slow; etcd logs no shorter one */
     FILES_MISSED = 35,    /* a member whose files are gone stops within this time */
     AFTERMATH = 30,       /* failed calls are remembered this long after a repair */
-    OUTVOTED_REPEATS = 4, /* a member repeats that this often while it has its former database */
+    /* an outvoted member repeats its warning within this time, as long as it keeps its former database */
+    OUTVOTED_REPEATS = 4,
     DISPUTE_REPEATS = 70, /* a member whose data still differs warns again within this time */
 };
 
@@ -21,7 +22,8 @@ static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
     return gather_tally(condition->recent, condition->n_recent, seconds, 0).count;
 }
 
-/* Returns for how long a warning goes on if it does not recur (recurrence.h). */
+/* Returns the seconds for which a recurring warning still counts as ongoing if it does not recur
+ * (recurrence.h). */
 static double lasts_of(const Cetcdpb__Condition *condition)
 {
     struct recurrence times = {0};
@@ -122,7 +124,8 @@ static void gather_fitness(const struct gathering *on)
         ADD_FACT(on, NEVER_HEALS);
 }
 
-/* Whether the sign tells the state of a member's data, which has facts of its own. */
+/* Whether the sign describes the state of a member's data. Such signs have their own facts, and are not
+ * treated as warnings. */
 static bool is_of_data(enum sign sign)
 {
     return sign == SIGN_UNFIT || sign == SIGN_HEALED || sign == SIGN_DAMAGE_RECURS ||
@@ -136,7 +139,8 @@ static bool predates_renewal(const struct gathering *on, double age)
     return HAS(on, HOST_RENEWED) && on->wall - age < FACT_OF(on, HOST_RENEWED)->value;
 }
 
-/* Adds the fact for a warning. Of several with one kind, those about storage go first, and then the newest. */
+/* Adds the fact for a warning. If the member already has a fact of this kind, a warning about storage wins,
+ * and otherwise the newer one. */
 static void add_warning(const struct gathering *on, enum fact_kind kind, enum sign sign,
                         const Cetcdpb__Condition *condition, double age)
 {
@@ -157,17 +161,17 @@ static void add_warning(const struct gathering *on, enum fact_kind kind, enum si
 static void gather_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
     enum sign message = gather_sign(condition), sign = sign_of_condition(condition, words_of(on, condition));
-    /* A member reports these two until they are resolved, so they need no time. */
+    /* A member reports these two conditions until they are resolved, so their age is irrelevant. */
     if (message == SIGN_RESTORED_APART || message == SIGN_STARTED_EMPTY)
         ADD_FACT_OF_KIND(on, message == SIGN_STARTED_EMPTY ? F_STARTED_EMPTY : F_RESTORED_APART,
                          .text = condition->detail);
     if (is_of_data(message) || condition->n_recent == 0) return;
     if (sign == SIGN_LOG_LOST && gather_logged(on, SIGN_LOG_DAMAGED, INFINITY) != NULL)
-        return; /* it has started over */
+        return; /* the member has dropped its damaged log itself, which is reported separately */
 
     enum fact_kind kind = kind_of(condition, sign);
     double age = on->recent_age + condition->recent[0]->age / 1e3;
-    if (kind == F_CA_DROPPED && condition->detail[0] != 0) { /* 0.7.0 gives no detail */
+    if (kind == F_CA_DROPPED && condition->detail[0] != 0) { /* cetcd 0.7.0 sends no detail */
         ADD_FACT(on, CA_DROPPED, .sign = sign, .text = condition->detail);
         ADD_FACT(on, CA_KEPT);
     } else if (kind != F_NONE && !((message == SIGN_REJECTS_CLIENT || message == SIGN_REJECTS_PEER) &&
@@ -191,7 +195,8 @@ static bool is_peer_refusal(const struct gathering *on, const Cetcdpb__Condition
            lasts_of(condition) > 0 && !predates_renewal(on, logged_age(on, condition));
 }
 
-/* Returns the members that a warning can be about: by its id, or by the caller's address, with which its detail begins. */
+/* Returns the set of members that a warning may be about, identified by the peer id, or else by the caller's
+ * address at the start of the warning's detail. */
 static uint64_t peers_in(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
     const char *detail = condition->detail,
@@ -213,7 +218,8 @@ const char *gather_logged_refusal(const struct gathering *on, const struct gathe
     return "";
 }
 
-/* Adds what only a log tells about peers. A refusal that names one member is the error of that link instead. */
+/* Adds the facts about peers that only a log shows. A TLS refusal that identifies exactly one member is
+ * skipped here, since it becomes the error of the link to that member. */
 static void gather_peer_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
     const char *words = words_of(on, condition);
@@ -225,8 +231,8 @@ static void gather_peer_warning(const struct gathering *on, const Cetcdpb__Condi
         add_warning(on, F_HOST_PEER_TLS, sign_of(AT_PEER, words), condition, logged_age(on, condition));
 }
 
-/* Finds a disk that stalls again and again, however quick it is meanwhile. A process that stands still has slow syncs,
- * too, so those do not count. */
+/* Finds a disk that stalls again and again, even if it is fast in between. Slow syncs during which the whole
+ * process stood still are not the disk's fault, and do not count. */
 static void gather_slow_syncs(const struct gathering *on)
 {
     const Cetcdpb__Condition *slow = gather_logged(on, SIGN_SLOW_SYNC, INFINITY);
@@ -241,7 +247,8 @@ static void gather_slow_syncs(const struct gathering *on)
         longest = fmax(longest, took);
         first = fmax(first, age + took);
     }
-    /* One burst is a slow disk, which the metrics show while it lasts. */
+    /* Require several separate bursts. A single burst means a slow disk, which the metrics show while it
+     * lasts. */
     if (times.bursts >= RECURRENCE_TIMES && recurrence_lasts(&times, 0) > 0)
         ADD_FACT(on, DISK_STALLS, .value = longest, .age = first, .lasts = recurrence_lasts(&times, 0),
                  .sign = SIGN_SLOW_SYNC,
@@ -319,7 +326,8 @@ static size_t find_slow_periods(const struct gathering *on, struct period period
     return kept;
 }
 
-/* Returns for how long the slow periods go on if no other comes. */
+/* Returns the seconds for which the slow periods still count as an ongoing problem if no further one
+ * occurs. */
 static double periods_last(const struct gathering *on, const struct period *periods, size_t count)
 {
     struct recurrence times = {0};
@@ -401,7 +409,8 @@ void gather_slow_periods(const struct gathering *on)
         if (names != NULL) ADD_FACT(at, SPELL_SIGN, .text = names, .sign = signs[k]);
     }
 
-    /* Members also count the calls that a rule has delayed. */
+    /* Without another known cause, do not treat the slow periods as ongoing while a throttle is active:
+     * members also count the calls that a rule has delayed. */
     if (names == NULL && gather_is_throttled(on, NULL)) lasts = 0;
     ADD_FACT(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = lasts > 0,
              .lasts = lasts, .text = TEXT("calls were slow from %s", times));

@@ -8,8 +8,10 @@
 
 #include <stdio.h>
 
-#define CLOCK_OFF      2.0           /* seconds; the Date header has a resolution of one second */
-#define AFTER_ELECTION (15 * SECOND) /* for this long, any member's fault may have affected all clients */
+/* a clock offset of this many seconds is reported; the Date header's resolution is one second */
+#define CLOCK_OFF      2.0
+/* for this long after an election, any member's fault may have affected all clients */
+#define AFTER_ELECTION (15 * SECOND)
 #define SUCCESSOR_NEWS (10 * MINUTE)
 enum { LEARNER_CLOSE = 1000 };
 
@@ -107,7 +109,8 @@ static void gather_foreign_members(const struct gathering *on)
     }
 
     for (size_t i = 1; i < model->member_count; i++) {
-        const struct model_member *a = model->members[i - 1], *b = model->members[i]; /* sorted by name */
+        /* rows are sorted by name, so duplicates are adjacent */
+        const struct model_member *a = model->members[i - 1], *b = model->members[i];
         const struct gathering *at = &on->all[a->is_up ? i : i - 1];
         if (!a->listed || !b->listed || a->name[0] == 0 || strcmp(a->name, b->name) != 0) continue;
         ADD_FACT(at, SAME_NAME, .text = TEXT("%s and %s", a->peer_url, b->peer_url));
@@ -144,7 +147,7 @@ static void gather_split(const struct gathering *on)
              .others = UINT64_MAX, .text = TEXT("one side is %s, and the other is %s", names[0], names[1]));
 }
 
-/* "1 of 3 done", for a change that is made on one member after the other. */
+/* Returns a text such as "1 of 3 done", for a change that is made on one member after another. */
 static const char *progress_text(const struct gathering *on, size_t done)
 {
     size_t all = 0;
@@ -157,8 +160,8 @@ static struct scrape_rotation rotation_of(const struct gathering *on, size_t sid
     return on->member->is_up && on->now != NULL ? on->now->rotations[side] : (struct scrape_rotation){0};
 }
 
-/* Reports the first step of a CA's replacement that only some members have taken. If all are alike, they may trust
- * several CAs on purpose. */
+/* Reports the first step of a CA rotation that only some members have taken. Reports nothing if all members
+ * are at the same step, since they may trust several CAs on purpose. */
 static bool gather_rotation(const struct gathering *on, size_t side)
 {
     static const char *const steps[] = {"trust the new CA", "reissue the certificates", "drop the old CA"};
@@ -190,7 +193,7 @@ static int minor_of(const char *version)
     return sscanf(version, "%4d.%3d", &major, &minor) == 2 ? major * 1000 + minor : 0;
 }
 
-/* NULL: it is unknown, or the member is etcd. */
+/* Returns the member's cetcd release, or NULL if that is unknown or the member is the original etcd. */
 static const char *release_of(const struct gathering *on)
 {
     return on->member->is_up && on->now != NULL && !on->now->is_written_in_go ? on->now->release : NULL;

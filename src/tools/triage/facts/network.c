@@ -11,9 +11,9 @@
 /* Times are in seconds. */
 enum { CONNECTING = 3, STARTING = 30, LAG_HIGH = 5000, ELECTIONS_MANY = 4, ELECTIONS_WINDOW = 600 };
 
-/* ---- One member ---- */
+/* ---- One member's replication and client links ---- */
 
-/* Whether the member knows this program, and no other client, at that address. */
+/* Whether this program is the only client that the member sees at the address `host`. */
 static bool is_own_address(const struct gathering *on, const char *host)
 {
     const Cetcdpb__ClientListResponse *list = on->member->last_clients;
@@ -38,8 +38,9 @@ static const struct gathering *neighbor_at(const struct gathering *on, const cha
     return NULL;
 }
 
-/* This program is a client, too. What its own path explains is no fault of the cluster. And responses that are lost
- * on their way to another member's host show a fault of the link to that member. */
+/* Gathers the faults of the links between the member and its clients. This program is a client, too, and
+ * faults on its own path are not blamed on the cluster. Responses that are lost on the way to another
+ * member's host count as a fault of the link to that member. */
 static void gather_client_links(const struct gathering *on)
 {
     const struct distance *own = &on->member->experience.distance;
@@ -84,7 +85,8 @@ static void gather_snapshots(const struct gathering *on, const struct gathering 
                  .text = TEXT("%s: %s", failure->message, failure->detail));
 }
 
-/* Our first request for a report starts the member's tests. With TLS, or after a failure, they are worth a wait. */
+/* Gathers the results of the member's test handshakes with its peers. Our first request for a report starts
+ * these tests. If the peers use TLS, or a test has failed, asks to wait for fresh results. */
 static void gather_handshakes(const struct gathering *on)
 {
     double oldest = 0;
@@ -95,14 +97,16 @@ static void gather_handshakes(const struct gathering *on)
     }
     if (oldest == 0) return;
 
-    ADD_FACT(on, LINKS_TESTED, .value = oldest + on->report_age + 1); /* links are measured each second */
+    /* +1, since links are measured once a second */
+    ADD_FACT(on, LINKS_TESTED, .value = oldest + on->report_age + 1);
     bool is_secure = strncasecmp(on->member->peer_url, "https:", strlen("https:")) == 0;
     if ((is_secure || has_failed) && on->member->is_up &&
         oldest > (double)(on->model->now - on->model->watched_since) / 1e9)
         ADD_FACT(on, AWAIT_HANDSHAKES, .value = PATIENCE_SOME);
 }
 
-/* Tells of a distance that makes calls slow, since the limits on time leave it out. */
+/* Reports network latency that is high enough to make calls slow. It needs its own fact, because the latency
+ * thresholds allow for distance. */
 static void gather_distance(const struct gathering *on)
 {
     const struct distance *distance = &on->member->experience.distance;
@@ -115,7 +119,8 @@ static void gather_distance(const struct gathering *on)
     ADD_FACT(on, FAR, .value = sum,
              .text = TEXT("%s from here, and %s between members", units_seconds(distance->path).text,
                           units_seconds(distance->inside).text));
-    ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_LOAD); /* a stall looks the same at first */
+    /* keep watching: at first, a stall looks like distance */
+    ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_LOAD);
 }
 
 void gather_replication(const struct gathering *on)
@@ -157,8 +162,9 @@ void gather_replication(const struct gathering *on)
             ADD_FACT(on, AWAIT_PEERS, .value = PATIENCE_MOST);
     }
 
-    /* A candidate starts over at the election timeout, so the timeout must be well above a round trip. If it suits
-     * some majority, a member that is farther away has a slow link. */
+    /* Report an election timeout below three round trips, since a candidate starts over before the votes
+     * arrive. If the timeout suits some majority, it is not at fault: a member that is farther away merely
+     * has a slow link. */
     const char *timeout = gather_setting(on, "election-timeout");
     double tolerated = timeout == NULL ? INFINITY : strtod(timeout, NULL) / 1e3 / 3;
     if (nearest > tolerated && !(model->spacing <= tolerated) &&
@@ -166,9 +172,9 @@ void gather_replication(const struct gathering *on)
         ADD_FACT(on, TIMER_SHORT, .value = nearest, .text = timeout);
 }
 
-/* ---- Links ---- */
+/* ---- Attributing faults of links between members ---- */
 
-/* What one member has to say about its link to another. */
+/* One member's view of its link to another member. */
 struct complaint {
     const struct gathering *by, *about;
     struct link link;
@@ -262,7 +268,8 @@ static struct edge *edge_of(const struct mesh *mesh, const struct gathering *fro
     return &mesh->edges[from->subject * mesh->size + to->subject];
 }
 
-/* Returns the members `among` to which its link has a fault of a kind from `first` to `last`. */
+/* Returns the set of members in `among` whose link with this member has a fault of a kind from `first` to
+ * `last`. */
 static uint64_t faulty_links(const struct mesh *mesh, const struct gathering *on, enum fact_kind first,
                              enum fact_kind last, uint64_t among)
 {
@@ -285,8 +292,8 @@ static const struct gathering *culprit_of(const struct complaint *said, const st
                : NULL;
 }
 
-/* Scores how likely a member is to cause the faults, which then show on all its links. On a tie, prefer one whose
- * clients suffer, and then a follower. */
+/* Scores how likely this member is to be the cause of the link faults, mainly by how many of its links have
+ * one. On a tie, a member whose clients suffer scores higher, and then a follower. */
 static int suspicion(const struct mesh *mesh, const struct gathering *on, uint64_t among)
 {
     int links = 0;
@@ -378,16 +385,17 @@ static void add_link_fault(const struct mesh *mesh, const struct gathering *on, 
     if (!is_dialed && new_peer_urls(on) != NULL) ADD_FACT(on, MOVED, .text = new_peer_urls(on));
 }
 
-/* Whether our own connections to the member have failed for a while, too. That is no fault of a single link. */
+/* Whether our own connections to the member have also failed for a while. The fault then lies with the
+ * member's whole network, not with a single link. */
 static bool has_dropped_out(const struct model_member *member)
 {
     return member->status.answered != 0 && member->experience.distance.jitter == 0 &&
            (member->has_lapsed || member->late_pages != 0);
 }
 
-/* Attributes the faulty links to the most suspect member, and the remaining ones to the next. One cause shows in
- * different ways on a member's links, so it gets them all, under the most specific kind. If all links have a fault, all
- * members get it. */
+/* Attributes the faulty links to the most suspect member, then the remaining ones to the next suspect, and so
+ * on. One cause can show differently on each of a member's links, so they become one fact of the most
+ * specific kind. If every link is faulty, every member gets the fact. */
 static void blame(const struct mesh *mesh, const struct gathering *on, enum fact_kind first,
                   enum fact_kind last, uint64_t *left)
 {
@@ -412,7 +420,8 @@ static void blame(const struct mesh *mesh, const struct gathering *on, enum fact
         uint64_t links = faulty_links(mesh, worst, first, last, among),
                  all_links = among & ~facts_bit(worst->subject);
         if (links != all_links && first == F_LINK_CUT) {
-            /* Watch on: links recover one by one from an outage, and a stuck follower takes seconds to show. */
+            /* Keep watching: links recover one by one after an outage, and a stuck follower takes seconds to
+             * show. */
             ADD_FACT(worst, AWAIT_ANSWER, .value = PATIENCE_LOAD);
             if (has_dropped_out(worst->member)) {
                 fault = F_LINK_LOSSY;
@@ -467,7 +476,7 @@ static void gather_mesh(const struct gathering *on)
     blame(&mesh, on, F_LINK_SLOW, F_LINK_SLOW, &left);
 }
 
-/* ---- Elections ---- */
+/* ---- Detecting frequent elections ---- */
 
 static double count_recent(const struct model *model, const int64_t ring[MODEL_ELECTIONS_MAX], size_t count)
 {

@@ -9,7 +9,8 @@
 #define NEARLY_ALL       0.9 /* the share of the descriptor or memory limit that counts as full */
 #define STARTED_TOGETHER 1.0
 #define STALLED_SHARE    0.25
-#define STALLED_SUSPECT  0.08 /* enough if clients suffer, and the other members stall much less */
+/* share of time stalled that counts as starvation if clients suffer and other members stall much less */
+#define STALLED_SUSPECT  0.08
 enum {
     RESTARTS_RAPID =
         120, /* several restarts within this time leave a member unreliable, whatever their reason */
@@ -22,7 +23,7 @@ enum {
     STALLS_WINDOW = 10,
     FREEZES_WINDOW = 60,
     THROTTLED_PERCENT = 50,
-    PAGE_FAULTS_MANY = 100, /* per second */
+    PAGE_FAULTS_MANY = 100, /* page faults per second that count as paging */
     ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
     ELECTION_LEAST_MS = 250,
     LOG_WAIT_LONG_MS = 3000,
@@ -40,7 +41,7 @@ static enum sign sign_of_end(const char *words)
     return sign == SIGN_NONE ? SIGN_FAILED : sign;
 }
 
-/* ---- Ends and starts ---- */
+/* ---- Exits and restarts ---- */
 
 /* Reports the fatal error that the member sent to its peers. If its ports are open, the error is normally outdated
  * and is ignored. */
@@ -53,7 +54,8 @@ static void gather_last_words(const struct gathering *on, const char *words)
     if (!is_closed && !is_locked_out && (dead == NULL || sign_of(AT_PEER, dead->text) != SIGN_PEER_REFUSES))
         return;
     ADD_FACT(on, LAST_WORDS, .value = on->report_age, .age = on->report_age, .text = words, .sign = sign);
-    if ((sign_entry(sign)->effects & NO_START) == 0 && !HAS(on, START_HINT)) /* its host knows better */
+    /* keep a hint from the local host, which is more specific */
+    if ((sign_entry(sign)->effects & NO_START) == 0 && !HAS(on, START_HINT))
         ADD_FACT(on, START_HINT, .text = "start it again");
     const char *list = sign == SIGN_WRONG_PEERS ? gather_initial_cluster(on, "ITS-NAME") : NULL;
     if (list != NULL) ADD_FACT(on, INITIAL_CLUSTER, .text = list);
@@ -76,7 +78,8 @@ static void gather_end(const struct gathering *on, const Cetcdpb__Report *last)
     if (!last->is_stopping) ADD_FACT(on, ENDED_SILENTLY, .value = on->report_age);
 }
 
-/* A member that has just gone may be in a planned restart. Only ours record that, but etcd is worth a short wait, too. */
+/* Asks to keep watching if a member has only just stopped answering, since it may be in a planned restart.
+ * Only cetcd members announce their stop, but an original etcd also gets a short wait. */
 static void gather_absence(const struct gathering *on)
 {
     const struct model *model = on->model;
@@ -106,7 +109,8 @@ struct restarts {
     const Cetcdpb__Run *last; /* how the previous run has ended; NULL: not known */
 };
 
-/* Counts the restart before those counted so far. Returns false if it is too long before them. */
+/* Counts one more restart, `age` seconds ago and older than those counted so far. Returns false, without
+ * counting it, if the gap to them exceeds MODEL_RESTART_PERIOD_MAX. */
 static bool count_restart(struct restarts *restarts, double age, bool is_crash)
 {
     if (age - restarts->span > MODEL_RESTART_PERIOD_MAX) return false;
@@ -151,7 +155,8 @@ static struct restarts seen_restarts(const struct gathering *on)
     return restarts;
 }
 
-/* Takes the source that knows most. */
+/* Counts the member's restarts from the best source: its report, or else its log or its metrics, whichever
+ * shows more. */
 static struct restarts restarts_of(const struct gathering *on)
 {
     if (on->member->last_report != NULL) return told_restarts(on->member->last_report, on->report_age);
@@ -170,7 +175,8 @@ static void gather_restarts(const struct gathering *on)
     const struct restarts restarts = restarts_of(on);
     const Cetcdpb__Run *run = restarts.last;
     double count = (double)restarts.all, uptime = restarts.uptime;
-    /* Start times alone do not tell a crash from a stop, but no plan restarts a member twice while we watch. */
+    /* Without a record of how the runs ended, a crash cannot be told from a stop. Two rapid restarts then
+     * count as a loop, since no planned work restarts a member twice while we watch. */
     bool are_many = run == NULL ? restarts.rapid >= 2 && member->start_count >= 2
                                 : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
     bool has_reason = run != NULL && restarts.crashes > 0 && run->end >= CETCDPB__RUN__END__FAILED;
@@ -201,7 +207,7 @@ static void gather_restarts(const struct gathering *on)
                  .sign = run->end == CETCDPB__RUN__END__FAILED ? sign_of_end(run->error) : ends[run->end]);
 }
 
-/* ---- Resources ---- */
+/* ---- Shortages of descriptors, memory and CPU ---- */
 
 static void gather_descriptors(const struct gathering *on)
 {
@@ -287,7 +293,7 @@ void gather_process(const struct gathering *on)
                  .text = units_percent(gather_stalls(on, FREEZES_WINDOW, 0).share).text);
 }
 
-/* ---- Settings ---- */
+/* ---- Settings that differ between members ---- */
 
 /* The members that have the same value of a setting, and their shortest and longest uptime. */
 struct camp {
@@ -309,7 +315,7 @@ static struct camp camp_of(const struct gathering *on, const char *name)
     return camp;
 }
 
-/* The largest camp, or on a tie the first. */
+/* Returns the largest group of members that share a value of the setting; on a tie, the first such group. */
 static struct camp usual_camp(const struct gathering *on, const char *name)
 {
     struct camp usual = {.members = 0};
@@ -318,14 +324,17 @@ static struct camp usual_camp(const struct gathering *on, const char *name)
     return usual;
 }
 
-/* Whether an odd value is more likely a typo or a missed raise than the start of a change, and would harm the others. */
+/* Whether `value` is so low, compared with the other members' `usual`, that it is more likely a typo or a
+ * missed increase than the start of a rollout, and would harm the others if copied. */
 static bool is_too_low(const char *name, double value, double usual)
 {
     if (strcmp(name, "election-timeout") == 0) return value < fmin(usual, ELECTION_LEAST_MS);
     return (string_starts_with(name, "max-") || string_starts_with(name, "quota-")) && value < usual;
 }
 
-/* Members that were started last are ahead in a rollout. All flags go together, as one timer alone may be refused. */
+/* Reports the settings in which this member differs from most others, and which side should change. Members
+ * that were started last are assumed to be ahead in a rollout. All differing flags are advised together,
+ * since changing only one of the two timers may be refused. */
 static void gather_differences(const struct gathering *on)
 {
     const char *values = NULL, *forward = NULL, *back = NULL;
@@ -348,7 +357,7 @@ static void gather_differences(const struct gathering *on)
         values = gather_join(on, values, "; ",
                              TEXT("--%s is %s there, and %s elsewhere", name, own.value, usual.value));
         const char *rest =
-            strcmp(name, "auth-token") == 0 ? " (with the same options)" : ""; /* they are not reported */
+            strcmp(name, "auth-token") == 0 ? " (with the same options)" : ""; /* reports omit the options */
         forward = gather_join(on, forward, " ", TEXT("--%s=%s%s", name, own.value, rest));
         back = gather_join(on, back, " ", TEXT("--%s=%s%s", name, usual.value, rest));
     }
@@ -356,7 +365,8 @@ static void gather_differences(const struct gathering *on)
 
     uint64_t done = is_ahead ? own.members : usual.members, left = is_ahead ? usual.members : own.members;
     ADD_FACT(on, SETTING_VALUES, .text = values);
-    /* A limit that may already hurt is not spread, even if most members have it. */
+    /* Do not advise copying a lower limit that may already be causing trouble, even if most members have
+     * it. */
     bool hurts = HAS(on->cluster, ALARMED) || MEMBERS_WITH(on, QUOTA_HIGH) != 0 || gather_has_symptoms(on);
     if (!is_ahead && lowers && hurts) return;
     ADD_FACT(on, SETTING_TO_DO, .text = is_ahead ? forward : back, .others = left);

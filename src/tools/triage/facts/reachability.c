@@ -60,7 +60,8 @@ static const char *words_of(const struct model_fetch *fetch)
 /* Classifies a failed Status. If the port has never answered one, its HTTP pages may show what kind of port it is. */
 static enum sign sign_at(const struct model_member *member)
 {
-    if (member->status.sign == SIGN_UNFIT) return SIGN_UNFIT; /* it has refused the login */
+    /* the member has refused our login because it is unfit */
+    if (member->status.sign == SIGN_UNFIT) return SIGN_UNFIT;
     if (member->trouble != MODEL_OTHER_TROUBLE || member->status.answered != 0 || member->advertised.good)
         return member->status.sign;
     if (member->metrics.good)
@@ -83,7 +84,8 @@ static void gather_listeners(const struct gathering *on, const char *url, enum m
     if (listens == MODEL_NO && trouble == MODEL_REFUSED) ADD_FACT(on, LISTENS_NOT, .text = listeners);
 }
 
-/* Reports an advertised URL that does not lead to the member. Only gather_position can excuse that. */
+/* Reports an advertised client URL that does not lead to the member. gather_position may later overrule this,
+ * if this program is outside the members' network. */
 static void gather_advertised(const struct gathering *on, const struct model_fetch *fetch)
 {
     const struct model_member *member = on->member;
@@ -207,7 +209,8 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
 static void gather_peer_view(const struct gathering *on, const struct peer_view *said)
 {
     const struct model_member *member = on->member;
-    /* If it has served us though its own row has never had an answer, a load balancer has led there. */
+    /* A member that has served us, although its own endpoint has never answered, was reached through a load
+     * balancer. */
     bool serves = member->status.answered == 0 && member->own.served != 0 && !said->is_lost &&
                   on->model->now - member->own.served < MODEL_WINDOW * on->model->interval;
     if (serves || is_heard(on, said)) ADD_FACT(on, RUNS);
@@ -297,11 +300,12 @@ void gather_reachability(const struct gathering *on)
         return;
     }
     gather_silence(on);
-    /* Skip the postmortem of a removed member. It ignores the member list, and would advise starting the member. */
+    /* Skip the postmortem of a removed member: a postmortem ignores the member list, and would advise
+     * starting the member. */
     if (member->listed || !model_has_informant(on->model)) take_postmortem(on, member->local);
 }
 
-/* ---- The cluster ---- */
+/* ---- Logins, stray endpoints, and this program's position in the network ---- */
 
 static void gather_login(const struct gathering *on, const struct model_fetch *fetch, const char *where,
                          int degree)
@@ -401,10 +405,11 @@ static void gather_strays(const struct gathering *on)
     }
 }
 
-/* Whether this program runs outside the network for which the members advertise their URLs, as behind a tunnel or a
- * load balancer. It does if it reaches nothing but the way in that the user gave. If that is an advertised URL, the
- * other hosts must be out of reach, and not refuse us. On a member's host it is inside, unless that member's own URL
- * has no route there, as with a container. */
+/* Whether this program runs outside the network in which the members' advertised URLs work, as behind a
+ * tunnel or a load balancer. That is assumed if only the user's own endpoint answers. If that endpoint is an
+ * advertised URL, the other hosts must also be unreachable, rather than refuse the connection. On a member's
+ * host, the program counts as inside, unless there is no route to that member's own URL, as with a
+ * container. */
 static bool is_outside(const struct gathering *on)
 {
     uint64_t listed = MEMBERS_WITH(on, LISTED),
@@ -416,16 +421,17 @@ static bool is_outside(const struct gathering *on)
             (listed & MEMBERS_WITH(on, REFUSES)) == 0);
 }
 
-/* Whether anything but our own failure to reach the member speaks against it: the user expects it to answer, its own
- * flags are wrong, or its other clients are cut off. */
+/* Whether there is evidence against the member besides our own failure to reach it: the user gave its
+ * endpoint, its flags are wrong, or its other clients are cut off. */
 static bool is_at_fault(const struct gathering *on)
 {
     return (HAS(on, GIVEN) && !HAS(on, ANSWERS)) || HAS(on, LISTENS_NOT) || HAS(on, URL_OF_COPY) ||
            HAS(on, CLIENTS_GONE) || HAS(on, CLIENTS_DEAF);
 }
 
-/* Decides what a failure to reach a member means. It is a fault, unless this program is outside. Then the member is
- * vouched for by its peers, or has served us through a load balancer, or else nothing is known of it. */
+/* If this program is outside the members' network, adds F_OUT_OF_REACH, so that our failure to reach a member
+ * does not count as its fault. The member is then known to run only if its peers hear from it, or it has
+ * served us through a load balancer; otherwise it gets F_UNVOUCHED. */
 static void gather_position(const struct gathering *on)
 {
     if (!is_outside(on)) return;
@@ -439,7 +445,7 @@ static void gather_position(const struct gathering *on)
         ADD_FACT(on, OUTSIDE);
         if (is_untold) ADD_FACT(each, UNVOUCHED);
     }
-    /* Each new connection through a load balancer tries another of its backends. */
+    /* Keep watching, since each new connection through a load balancer may reach another member. */
     if (HAS(on, OUTSIDE))
         ADD_FACT(on, AWAIT_BACKENDS,
                  .value = MEMBERS_WITH(on, UNVOUCHED) != 0 ? PATIENCE_MOST : PATIENCE_LOAD);

@@ -4,8 +4,10 @@
 #include "tools/triage/facts/gather_internal.h"
 
 #define MIB             (1024.0 * 1024)
-#define WRITE_VERY_SLOW 0.25 /* seconds */
-#define WITHOUT_SYNC    1.5  /* seconds; must not exceed the silence after which a link is blamed */
+#define WRITE_VERY_SLOW 0.25 /* a sync or commit of more seconds than this is very slow */
+/* seconds without a sync after which a disk hangs; must not exceed the silence after which a link is
+ * blamed */
+#define WITHOUT_SYNC    1.5
 #define BUSY_SHARE      0.2  /* the share of time spent defragmenting that matters */
 #define QUOTA_NEARLY    0.95
 #define QUOTA_HALF      0.5
@@ -16,13 +18,14 @@
 #define LIVE_MOSTLY     0.75        /* the share of the data at which live keys are the cause */
 #define HISTORY_WORTH   0.10        /* the share of the data at which a compaction helps */
 #define HISTORY_LARGE   0.25        /* the share of the quota at which a long history is reported */
-#define SPACE_LOW       (256 * MIB) /* four WAL segments */
+#define SPACE_LOW       (256 * MIB) /* less free disk space than this, four WAL segments, is reported */
 #define SPACE_LAST      (64 * MIB)
 enum {
-    SLOWER_THAN_OTHERS = 3, /* a factor, relative to the fastest member */
-    HISTORY_LONG = 10000,   /* revisions */
+    /* a disk is singled out if it is this many times slower than the fastest member's */
+    SLOWER_THAN_OTHERS = 3,
+    HISTORY_LONG = 10000, /* more uncompacted revisions than this are a long history */
     RECORD_BYTES = 48,      /* what a version of a key takes in the file, besides key and value */
-    INODES_LOW = 10000,     /* applies only below a twentieth of all inodes */
+    INODES_LOW = 10000, /* fewer free inodes are low, provided that they are also under a twentieth of all */
     INODES_LAST = 10,
     /* The remaining limits are in seconds. */
     BULK_LOAD_LONGEST = 300,
@@ -32,7 +35,7 @@ enum {
     SHIP_WAIT_MAX = 900,
 };
 
-/* ---- Disks ---- */
+/* ---- Disk speed and free disk space ---- */
 
 /* Infers a hanging disk at the original etcd, which does not report one: it receives entries, syncs none, and lags. */
 static double seconds_without_sync(const struct gathering *on)
@@ -53,7 +56,8 @@ static double seconds_without_sync(const struct gathering *on)
                              *first = scrape_peer(since, leader->member->id);
     bool is_behind =
         on->now->proposals_pending > 0 || leader->now->proposals_committed > on->now->proposals_applied;
-    /* A follower with a hanging disk sends only keepalives; one on a bad link answers all that gets through. */
+    /* Tell a hanging disk from a bad link: with a hanging disk a follower sends only keepalives, whereas on a
+     * bad link it answers every message that gets through. */
     bool receives = leader == on ? on->model->voters == 1
                                  : first != NULL && link_has_traffic(leader->member, member) &&
                                        link_may_be_stalled(on->model, member) &&
@@ -76,7 +80,8 @@ static void gather_speed(const struct gathering *on)
     EACH_MEMBER (each, on)
         if (each != on && each->member->is_up) quickest = fmin(quickest, each->member->fsync_typical);
 
-    if (member->fsync > 1) ADD_FACT(on, SYNC_TOO_SLOW); /* votes miss the default election timeout */
+    /* syncs this slow make votes miss the default election timeout */
+    if (member->fsync > 1) ADD_FACT(on, SYNC_TOO_SLOW);
     if (member->fsync_typical > MODEL_FSYNC_SLOW) {
         if (!(member->fsync_typical < SLOWER_THAN_OTHERS * quickest))
             ADD_FACT(on, DISK_SLOW, .value = member->fsync_typical,
@@ -122,11 +127,13 @@ void gather_disk(const struct gathering *on)
 
     if (now == NULL) return;
     if (member->is_up && !HAS(on, DISK_HANGS)) gather_speed(on);
-    /* Without a report or a log, only the counts since its start show the stalls between two looks. */
+    /* Without a report or a log, only the fsync histogram since the member's start shows stalls that happened
+     * while we were not watching. */
     double stalls = histogram_above(NULL, &now->fsync, 1);
     if (stalls >= RECURRENCE_TIMES && on->recent == on->cluster->recent)
         ADD_FACT(on, HAS_STALLED, .value = stalls, .text = gather_age(on, model_uptime(on->model, member)));
-    /* cetcd members serve while they defragment, so it matters only if their clients suffer. */
+    /* Report a defragmentation only if the member is silent or slow, since cetcd members keep serving during
+     * it. */
     if ((now->defragmenting > 0 || RATE(on, defragmented) >= BUSY_SHARE) && !member->disk_hangs &&
         (!member->is_up || HAS(on, SLOW)))
         ADD_FACT(on, DEFRAGMENTS);
@@ -208,7 +215,8 @@ static void gather_hashes(const struct gathering *on)
         if (listed > 1 && answers[MODEL_YES] == listed) ADD_FACT(on, HASHES_AGREE);
     }
 
-    /* Members are hashed one after the other, so writes in between would make equal data look different. */
+    /* Advise hashing at a fixed revision unless nobody writes: members are hashed one after another, so
+     * writes in between would make equal data look different. */
     ADD_FACT(on, HASH_REVISION, .text = TEXT("%" PRId64, is_at_rest ? 0 : common));
     if (differ) ADD_FACT(on, HASHES, .text = hashes);
     if (corrupt != NULL)
@@ -217,7 +225,7 @@ static void gather_hashes(const struct gathering *on)
         ADD_FACT(odd != NULL ? odd : on, HASH_ODD);
 }
 
-/* ---- Space ---- */
+/* ---- Database size and quota ---- */
 
 static double quota_of(const struct model_member *member)
 {
@@ -241,8 +249,9 @@ static double history_of(const struct gathering *on)
     return history;
 }
 
-/* Adds the fact that says what keeps the data in use above `room` bytes, or none if that is not measured. `grows_by` is
- * what the clients' accounts show to be growing, or MEASURES. */
+/* Adds the fact that names what keeps the size in use above `room` bytes: leases, history or live keys. Adds
+ * no such fact if the measurements do not tell. `grows_by` is what the client statistics show to be growing,
+ * or MEASURES if unknown. */
 static void gather_contents(const struct gathering *on, double room, enum measure_id grows_by)
 {
     const struct model_usage *usage = &on->model->usage;
@@ -294,7 +303,7 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
         ADD_FACT(on, SNAPSHOT_OPEN);
 
     gather_contents(on, room, HAS(on, FILLS) || held == MEASURE_LEASES ? held : MEASURES);
-    /* If the history stays, a few free pages are soon used up again. */
+    /* Require more free pages if history is filling the database, since a few would soon be used up again. */
     if (FACT_OF(on, CONTENTS)->value < room &&
         free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_MUCH : FREE_WORTH))
         ADD_FACT(on, PAGES_FREE, .value = free_part(member));
@@ -343,7 +352,8 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         gather_remedies(on, fmin(with_room, MODEL_QUOTA_HIGH), filler.held);
     } else if (used >= MODEL_QUOTA_HIGH || is_soon) {
         const struct filler filler = gather_filler(on, is_soon);
-        /* A flood begins like a bulk load, so it is only a note until it has lasted, or room is short. */
+        /* Fast growth may be a bulk load that ends by itself, so it is only a note until it has lasted long,
+         * or the quota is getting close. */
         double short_from = left < BULK_LOAD_LONGEST * SECOND ? QUOTA_HALF : MODEL_QUOTA_HIGH;
         bool may_end = used < short_from && member->growth_span < BULK_LOAD_LONGEST * SECOND;
         if (may_end) ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
@@ -393,7 +403,8 @@ static void gather_space(const struct gathering *on)
             emptiest = each;
     }
 
-    /* A member that may run, but does not answer here, may be full. One that is dead raises no alarm again. */
+    /* Note the members whose size is unknown: one that runs but does not answer here may be full. Dead
+     * members are left out, since they cannot raise the alarm again. */
     uint64_t unseen = MEMBERS_WITH(on, LISTED) &
                       ~(MEMBERS_WITH(on, ANSWERS) | MEMBERS_WITH(on, DEAD) | MEMBERS_WITH(on, UNSTARTED));
     if (unseen != 0) ADD_FACT(on, UNMEASURED, .others = unseen);

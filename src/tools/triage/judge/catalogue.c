@@ -39,7 +39,7 @@ static const struct row rows[] = {
 #include "tools/triage/catalogue/space.def"
 #include "tools/triage/catalogue/split.def"
 #include "tools/triage/catalogue/symptoms.def"
-/* Those about the past come last. */
+/* The findings about the past come last. */
 #include "tools/triage/catalogue/past.def"
 };
 

@@ -45,7 +45,8 @@ enum { ROW_NEEDS_MAX = 3, ROW_UNLESS_MAX = 3, ROW_SHOWS_MAX = 7 };
 
 #define LAYER(name) (1U << LAYER_##name)
 
-/* These layers are not taken from replayed findings, which keep them for minutes, but from events, which are exact. */
+/* The layers for which the past is reconstructed from recorded events, which are exact. Findings in these
+ * layers are ignored in playback, because a finding lingers for minutes after its event. */
 #define LAYERS_OF_EVENTS                                                                                     \
     (LAYER(RUNS) | LAYER(JOINING) | LAYER(QUORUM) | LAYER(DOWN) | LAYER(ELECTIONS) | LAYER(PAST) |           \
      LAYER(PROBE))

@@ -12,8 +12,9 @@
 #include <sys/param.h>
 
 #define READ_INTERVAL (150 * MILLISECOND)
-#define WATCH_LONGEST (9 * SECOND)        /* no further round begins after this */
-#define ROUND_LONGEST (400 * MILLISECOND) /* answers that come later count for the next round */
+#define WATCH_LONGEST (9 * SECOND) /* the usual time after which no further round begins */
+/* how long a round waits for answers; later ones count for the next round */
+#define ROUND_LONGEST (400 * MILLISECOND)
 #define DELAY_MADE_UP (40 * SECOND)       /* the most by which our own stalls extend the examination */
 #define WAIT_UNTOLD   (2 * SECOND)        /* after this time, the user is told what we are waiting for */
 
@@ -157,9 +158,11 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
         if (informed == 1) first = clock_monotonic();
 
         int64_t own = collector_clock(examination->collector), lost = clock_monotonic() - own;
-        /* Scripts take HEALTHY as leave to stop the next member, so a restart is watched to its end. */
+        /* Keep watching a restarting member until it is back, for up to a minute, because scripts take
+         * HEALTHY as permission to stop the next member. */
         bool awaits_return = facts_having(model->facts, F_AWAIT_RETURN) != 0 && next - begun < MINUTE;
-        /* Only a second long wait tells a recurring fault from a single event. */
+        /* After one long wait, keep watching for a second one, which would show a recurring fault rather than
+         * a single event. */
         bool awaits_repeat = facts_having(model->facts, F_WAITED) != 0 && !model->is_decided &&
                              next - begun < 2 * WATCH_LONGEST;
         bool is_late = next - begun > time_limit(examination, informed, lost);
@@ -177,11 +180,11 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
     }
 }
 
-/* ---- Pages ---- */
+/* ---- Fetching an HTTP page from every member ---- */
 
 struct visit {
     const struct model *model;
-    uint64_t serial; /* of the member, which a late member list may remove meanwhile */
+    uint64_t serial; /* the member's serial, not a pointer, since a late member list may remove its row */
     examine_page_fn *take;
     void *context;
     bool is_over;

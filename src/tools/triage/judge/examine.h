@@ -11,10 +11,10 @@ struct examination;
 /* Borrows the options for the lifetime of the examination. */
 struct error *examine_open(const struct client_options *options, int64_t interval,
                            struct examination **examination) __attribute__((warn_unused_result));
-/* NULL is allowed. */
+/* Closes the examination, which may be NULL. */
 void examine_close(struct examination *examination);
 
-/* Either function may be NULL. */
+/* Callbacks for examine_look. Either may be NULL. */
 struct examine_hooks {
     void *context;
     /* Called before each refresh to add evidence. Returns how long it waited for other programs or hosts. */
@@ -23,7 +23,7 @@ struct examine_hooks {
 };
 
 void examine_look(struct examination *examination, const struct examine_hooks *hooks);
-/* Valid until examine_close. */
+/* The examination's model, client and loop. They are valid until examine_close. */
 struct model *examine_model(const struct examination *examination) __attribute__((returns_nonnull));
 struct client *examine_client(const struct examination *examination) __attribute__((returns_nonnull));
 struct loop *examine_loop(const struct examination *examination) __attribute__((returns_nonnull));

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* ---- Evidence ---- */
+/* ---- Writing a finding's evidence ---- */
 
 static void add_evidence(struct model_finding *finding, const char *line)
 {
@@ -74,12 +74,14 @@ static const struct fact_client *client_of(const struct facts *facts, const stru
     return NULL;
 }
 
-/* ---- Advice ---- */
+/* ---- Writing a finding's advice ---- */
 
-/* What keeps a step safe in the cluster's present state. */
+/* A precaution that makes a piece of advice safe in the cluster's current state. */
 struct safeguard {
-    const char *step;    /* as a step of its own; {others} are the missing voters. NULL: none is needed */
-    const char *lead_in; /* as the first words of the advice. NULL: the advice has to wait for `step` */
+    /* the precaution as a separate step, in which {others} are the missing voters; NULL if none is needed */
+    const char *step;
+    /* the precaution as a prefix of the advice; NULL if `step` must be completed first */
+    const char *lead_in;
     enum next next;
 };
 
@@ -108,7 +110,8 @@ static struct safeguard safeguard_of(const struct phrase *phrase, const struct m
     if (is_needed && voters == 2)
         return (struct safeguard){.step = "plan an outage for any restart, since two voters cannot spare one",
                                   .lead_in = "with two voters, plan an outage: "};
-    /* A member whose links are at fault would never get a yes. */
+    /* Require `member ok-to-stop`, except for a fault of the member's links, with which that command would
+     * never agree. */
     if (is_needed && voters > 2 && verdict->reads == MODEL_YES &&
         (fact_type(phrase->lead->kind)->traits & IN_TRANSIT) == 0)
         return (struct safeguard){
@@ -125,7 +128,8 @@ static unsigned advise(struct model_finding *finding, const struct phrase *phras
     return phrase_write(finding->more + used, sizeof(finding->more) - used, phrase, sentence);
 }
 
-/* Writes the steps, led by whatever they have to wait for. Returns the command of the first. */
+/* Writes the steps of advice, preceded by any precaution that they need. Returns the command that goes with
+ * the first step. */
 static enum next write_steps(const struct phrase *phrase, const struct model_verdict *verdict,
                              const struct row *row, struct model_finding *finding)
 {
@@ -143,7 +147,8 @@ static enum next write_steps(const struct phrase *phrase, const struct model_ver
         return NEXT_NONE;
     }
 
-    /* With that flag, any start that the advice leads to could found a second cluster. */
+    /* Have --force-new-cluster removed first from any member that the advice may start, since a start with
+     * that flag could create a second cluster. */
     uint64_t may_start = (first & STOPS_MEMBER) != 0 || HOLDS(NO_QUORUM) ? UINT64_MAX : ~HAVING(ANSWERS);
     const struct fact forced = {.others = HAVING(HOST_FORCED) & may_start},
                       missing = {.others = verdict_missing(facts)};
@@ -168,7 +173,7 @@ static enum next write_steps(const struct phrase *phrase, const struct model_ver
     return must_wait || forced.others != 0 ? NEXT_NONE : now.lead_in != NULL ? now.next : row->next;
 }
 
-/* ---- The command ---- */
+/* ---- Writing a finding's next command ---- */
 
 /* Adds --endpoints where needed: a client skips an endpoint that is down, but not one that accepts the call and
  * cannot serve it. Returns false if no endpoint can take the command. */
@@ -208,12 +213,14 @@ static size_t first_to_stop(const struct phrase *phrase)
     return members != 0 ? mask_first(members) : FACTS_CLUSTER;
 }
 
-/* Returns whether there is a command that can run now. */
+/* Writes finding->command, if there is a command that can run in the cluster's current state. Returns whether
+ * it did. */
 static bool write_command(const struct phrase *phrase, const struct model_verdict *verdict, enum next next,
                           struct model_finding *finding)
 {
     const struct facts *facts = phrase->facts;
-    /* A note reports no harm, so it is no reason to risk any. A healthy cluster has only notes. */
+    /* Suggest no command that changes the cluster for a mere note, which reports no harm. This also covers a
+     * healthy cluster, which has only notes. */
     if (finding->severity == MODEL_NOTE && (catalogue_next(next)->effects & CHANGES_CLUSTER) != 0)
         next = NEXT_NONE;
     if (next == NEXT_DEFRAG && HOLDS(DEFRAG_ENDPOINTS)) next = NEXT_DEFRAG_SOME;
@@ -247,7 +254,8 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
     advise(finding, phrase, "\n[`etcdctl client get {$client}` shows all that the client does]");
     phrase_fold(finding->more);
 
-    /* The repair of a leader can wait until another member leads. */
+    /* If the faulty member is the leader, advise moving the leadership first; the repair becomes a later
+     * step. */
     if (write_command(phrase, verdict, next, finding) && next == NEXT_HAND_OVER) {
         strcpy(finding->advice, "send its clients to the other members, then move the leadership away from "
                                 "it until it is repaired");

@@ -105,8 +105,9 @@ static bool any_fault_spreads(const struct judge_state *state)
            2 * mask_count(faulty & HAVING(VOTER)) >= mask_count(HAVING(VOTER));
 }
 
-/* Whether calls are refused for a specific reason that `cause` cannot explain. A load provokes at most one. A delay
- * or an outage lets leases and tokens expire, and history be compacted. */
+/* Whether `effect` is a refusal of calls for a specific reason that `cause` cannot explain. A load explains
+ * only overload, rate limits and its row's explains_error. A delay or an outage explains only expired leases
+ * and tokens, and compacted history. */
 static bool is_unrelated(const struct match *cause, const struct match *effect)
 {
     enum sign sign = effect->key->sign;
@@ -171,7 +172,8 @@ static void note_symptom(struct match *cause, const struct fact *symptom)
     }
 }
 
-/* Whether the effect was there first. Facts of one member are exempt: its newest crash stands for the earlier ones. */
+/* Whether `cause` began too long after `effect` to have caused it. Facts about the same member are exempt,
+ * since its newest crash also stands for earlier ones. */
 static bool came_later(const struct fact *cause, const struct fact *effect)
 {
     return cause->subject != effect->subject && cause->age > 0 &&
@@ -238,7 +240,8 @@ static struct judge_rank rank_of(const struct judge_state *state, const struct m
     /* A guess that affects clients ranks as a warning, so that it cannot outrank a proven cause that affects them. */
     if (rank.is_guess && match->hurts) rank.severity = MODEL_WARNING;
 
-    /* An alarm cannot be dealt with before the quorum is back. Wrong data harms clients though no call fails. */
+    /* An alarm ranks highest only if it alone blocks writes, since it cannot be dealt with before the quorum
+     * is back. Any other critical finding counts as some harm even if no call fails, as with wrong data. */
     if ((fact_type(match->lead->kind)->traits & CALLS_FAIL) != 0)
         rank.harm = is_only_alarmed(state) ? HARM_ALL_WRITES : HARM_SOME;
     else if (match->hurts)
@@ -246,7 +249,8 @@ static struct judge_rank rank_of(const struct judge_state *state, const struct m
     else if (rank.severity == MODEL_ALERT && rank.standing != STANDING_FORECAST)
         rank.harm = HARM_SOME;
 
-    /* The calls' measured waits can prove what was inferred, and a guess is inferred whatever it rests on. */
+    /* An inferred cause ranks as measured if the calls' measured waits confirm it. A guess ranks at best as
+     * inferred, whatever facts it rests on. */
     if (rank.standing == STANDING_INFERRED && match->is_confirmed) rank.standing = STANDING_MEASURED;
     if (rank.standing < STANDING_INFERRED && match->row->is_guess) rank.standing = STANDING_INFERRED;
     return rank;
@@ -292,7 +296,7 @@ void judge_say_end(struct model_finding *finding, double lasts)
              "if it does not happen again, this finding ends in about %s",
              units_age((int64_t)(ceil(fmin(lasts, 1e9)) * 1e9)).text);
 
-    /* It comes second, so that the short report shows it. */
+    /* Insert the line as the second piece of evidence, so that the short report shows it. */
     size_t at = finding->evidence_count > 0, count = MIN(finding->evidence_count + 1, MODEL_EVIDENCE_MAX);
     memmove(finding->evidence[at + 1], finding->evidence[at],
             (count - at - 1) * sizeof(finding->evidence[0]));
@@ -324,7 +328,8 @@ static void write_findings(struct judge_state *state, struct judgement *judgemen
 
 /* ---- The final judgement ---- */
 
-/* Whether any warning is the cluster's fault. A missing login of this tool is not, nor is its position. */
+/* Whether any warning is the cluster's fault. Warnings that this tool lacks a login, or is outside the
+ * members' network, are not. */
 static bool blames_cluster(const struct judge_state *state)
 {
     EACH_OF (match, state->matches, state->count)

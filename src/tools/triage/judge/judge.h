@@ -19,16 +19,18 @@ struct judgement {
     struct model_finding findings[MODEL_FINDINGS_MAX];
     size_t finding_count;
     bool is_decided;          /* the first finding explains why clients suffer, so watching can stop */
-    unsigned patience;        /* the rounds of polling that an open question is worth; 0 without one */
-    char awaited[MODEL_TEXT]; /* describes that question, to follow "waiting for " */
+    /* how many rounds of polling are worthwhile to settle an open doubt; 0 if there is none */
+    unsigned patience;
+    char awaited[MODEL_TEXT]; /* what that doubt waits for; completes the phrase "waiting for " */
     const char *broken;       /* an invariant that did not hold, and was enforced; NULL: all did */
 };
 
 void judge(struct facts *facts, struct judgement *judgement);
-/* Has a warning about a fault that recurs say when it ends, `lasts` seconds from now. Does nothing unless that is positive. */
+/* For a warning about a recurring fault, adds a line saying that the finding ends in `lasts` seconds unless
+ * the fault recurs. Does nothing unless `lasts` is positive. */
 void judge_say_end(struct model_finding *finding, double lasts);
 
-/* ---- The rules of step 2, for a timeline ---- */
+/* ---- The matching and ranking rules of judge.c, which the timeline of the past also uses ---- */
 
 struct row;
 
@@ -41,13 +43,15 @@ struct judge_roles {
 /* Returns the first row of the catalogue that applies to a fact, which must be the lead fact of some row. */
 const struct row *judge_best_row(const struct facts *facts, const struct fact *lead)
     __attribute__((returns_nonnull));
-/* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. What was recorded is not blamed
- * on an inference or on the network, nor a refusal that names its reason on a load or a delay. */
+/* Whether `cause`, interpreted by the catalogue's `row`, can have led to `effect`. A recorded event is never
+ * blamed on an inferred fact or on the network. A refusal that names its own reason is not blamed on an
+ * unrelated load or delay. */
 bool judge_explains(const struct judge_roles *roles, const struct row *row, const struct fact *cause,
                     const struct fact *effect);
 
-/* A cause starts before its effect. Returns the seconds by which it may still seem to start later: records are dated
- * as well as clocks agree, but a silence or a rate takes time to show. */
+/* Returns the seconds by which a cause may seem to begin after its effect, and still count as the cause. A
+ * recorded event is off only by the difference between clocks, but a silence or a rate takes time to
+ * detect. */
 static inline int judge_lateness(enum fact_kind cause)
 {
     return fact_standing(cause) == STANDING_RECORDED ? 2 : 10;
@@ -56,10 +60,12 @@ static inline int judge_lateness(enum fact_kind cause)
 /* What a finding or an episode is ranked by, in this order. */
 struct judge_rank {
     double
-        harm; /* to clients; 0: none. Any measure that is the same for all, such as seconds of failed calls */
+        /* harm to clients, in any unit shared by the items compared, such as seconds of failed calls; 0:
+         * none */
+        harm;
     enum model_severity severity;
     bool is_guess;
-    enum standing standing; /* of the cause */
+    enum standing standing; /* how strong the evidence for the cause is */
 };
 
 /* Negative if `a` comes first, positive if `b` does, and 0 for a tie. */

@@ -24,8 +24,9 @@ struct match {
 
 /* Decides whether clients can write and read. judge.c later lowers the health according to the findings. */
 struct model_verdict verdict_of(struct facts *facts);
-/* A member that is cut off knows only its side. Unless half of the voters or the leader are seen, this turns a "no"
- * into "not known". It comes last: the health and the advice go by the side that is seen. */
+/* Turns a "no" for reads and writes into "not known", unless we see half of the voters or the leader: members
+ * that are cut off know only their own side. Call it last, so that the health and the advice still reflect
+ * the side that we see. */
 void verdict_limit(const struct facts *facts, struct model_verdict *verdict);
 /* The voters that do not take part at the moment. */
 uint64_t verdict_missing(const struct facts *facts);

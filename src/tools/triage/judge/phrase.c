@@ -202,7 +202,7 @@ unsigned phrase_write(char *out, size_t size, const struct phrase *phrase, const
 void phrase_fold(char *advice)
 {
     char *out = advice;
-    size_t words = 0; /* on the current line */
+    size_t words = 0; /* words on the current output line */
     for (const char *at = advice; *at != 0;) {
         size_t gap = strspn(at, "\t\n ");
         bool may_join = gap == 2 && at[0] == '\t' && at[1] == ' ';

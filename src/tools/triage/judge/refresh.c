@@ -62,7 +62,8 @@ static enum layer layer_of(const struct model_finding *finding)
     return fact_type(catalogue_find(finding->code)->needs[0])->layer;
 }
 
-/* Whether a remembered cause goes before a present finding: a note, or a guess about a symptom that it explains. */
+/* Whether the remembered, intermittent `cause` ranks above the current `finding`. It does if `finding` is a
+ * note, or a guess about a symptom that `cause` explains. */
 static bool goes_before(const struct model_finding *cause, const struct model_finding *finding)
 {
     return finding->severity == MODEL_NOTE ||
@@ -71,9 +72,9 @@ static bool goes_before(const struct model_finding *cause, const struct model_fi
             catalogue_explains(catalogue_find(cause->code), layer_of(finding)));
 }
 
-/* Returns the finding for an episode, which is inserted if it is absent at the moment. Returns NULL instead if another
- * warning at that member explains it or has its resource, since one fault can show in several ways: a lossy link looks
- * cut at times. */
+/* Returns the model's finding for an episode, and inserts it if the fault is absent at the moment. Returns
+ * NULL instead if another warning about that member explains it or concerns the same resource, since one
+ * fault can show in several ways: a lossy link looks cut at times. */
 static struct model_finding *finding_of(struct model *model, const struct model_episode *episode,
                                         double lasts)
 {
@@ -119,7 +120,8 @@ static void show_if_intermittent(struct model *model, const struct model_episode
 
 void model_recall(struct model *model, const struct model_episode *episode)
 {
-    /* The members' reports count restarts and elections exactly, and tell the planned ones from the others. */
+    /* Ignore guesses, and findings such as restarts and elections. The members' reports count those exactly,
+     * and tell the planned ones from the others. */
     if ((LAYERS_OF_EVENTS >> layer_of(&episode->finding) & 1) != 0 || episode->finding.is_guess) return;
     struct model_episode *own = episode_of(model, &episode->finding);
     *own = *episode;

@@ -5,10 +5,11 @@
 
 #include "tools/triage/collect/model.h"
 
-/* Updates the verdict and the findings. A finding that still holds keeps the time at which it began. A finding that
- * comes and goes stays until its next time is overdue (recurrence.h). */
+/* Updates the verdict and the findings. A finding that still holds keeps the time at which it began. An
+ * intermittent finding stays until its next occurrence is overdue (recurrence.h). */
 void model_refresh(struct model *model, int64_t now, int64_t wall);
-/* Adds a finding that the model would remember if it had been watching for longer. It takes effect at once. */
+/* Adds a past episode of a finding, as if the model had been watching for longer. The findings are updated at
+ * once. */
 void model_recall(struct model *model, const struct model_episode *episode);
 
 #endif

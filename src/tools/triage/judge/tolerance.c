@@ -5,7 +5,7 @@
 #include "tools/triage/judge/judge_internal.h"
 #include "tools/triage/judge/phrase.h"
 
-/* ---- Who counts ---- */
+/* ---- Which voters can be counted on ---- */
 
 static int quorum_of(const struct facts *facts)
 {
@@ -26,7 +26,7 @@ static uint64_t counting(const struct facts *facts, uint64_t without, bool trust
         for (size_t i = 0; i < facts_member_count(facts); i++) {
             uint64_t links = verdict_others(facts, i, F_LINKS_UNSOUND) |
                              (trusts_unknown ? 0 : verdict_others(facts, i, F_LINKS_UNKNOWN));
-            /* Links to members that are left out decide a tie. */
+            /* Break a tie by the number of bad links to members that are already excluded. */
             int bad = MODEL_MEMBERS_MAX * mask_count(among & links) + mask_count(links);
             if ((among & facts_bit(i)) == 0 || (among & links) == 0 || bad <= most) continue;
             most = bad;
@@ -44,7 +44,7 @@ int tolerance_spare(const struct facts *facts)
     return certain > 0 ? certain : possible > 0 ? -1 : 0;
 }
 
-/* ---- Stopping members ---- */
+/* ---- Deciding whether members may be stopped ---- */
 
 /* Adds a sentence about a member. The fact `why`, which may be NULL, follows as evidence. */
 static void say(const struct facts *facts, struct words *list, size_t member, const char *sentence,
@@ -118,7 +118,7 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
         .may_stop = HOLDS(NO_QUORUM) || verdict_is_split(facts) ? MODEL_NO : MODEL_NOT_KNOWN};
     if (verdict->reads != MODEL_YES || verdict_is_split(facts) || !HOLDS(MEMBERS_KNOWN)) return answer;
 
-    /* Of a member that neither answers nor reports, nobody knows whether it has caught up. */
+    /* Count only on members that answer or report; nobody knows whether the others have caught up. */
     answer.remaining = counting(facts, stopped | ~(HAVING(ANSWERS) | HAVING(LINKS_TESTED)), false);
     answer.quorum = quorum_of(facts);
     answer.may_stop = mask_count(answer.remaining) >= answer.quorum                 ? MODEL_YES

@@ -13,10 +13,10 @@ int tolerance_spare(const struct facts *facts);
 
 struct tolerance_answer {
     enum model_answer may_stop;
-    int quorum;             /* 0: unknown */
-    uint64_t remaining;     /* the voters that certainly count afterwards */
+    int quorum; /* the number of voters needed; 0: unknown */
+    uint64_t remaining; /* the voters that can certainly be counted on after the stop */
     bool awaits_links;      /* the state of some link may soon be known, so ask again */
-    struct words reasons;   /* sentences */
+    struct words reasons; /* sentences that explain the answer */
     struct words unchecked; /* sentences on what cannot be known; they do not change the answer */
 };
 
@@ -27,8 +27,8 @@ struct tolerance_answer {
  * acts on it must first test the remaining voters, and call tolerance_confirm. */
 struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict,
                                            uint64_t stopped, double watched, struct arena *arena);
-/* Counts only on those of the remaining voters that have just been seen `storing` a new entry. If they are no quorum, a
- * yes becomes unknown. */
+/* Narrows answer->remaining to the voters in `storing`, which have just been seen to store a new log entry.
+ * If these are fewer than a quorum, a yes becomes unknown. */
 void tolerance_confirm(const struct facts *facts, uint64_t storing, struct tolerance_answer *answer,
                        struct arena *arena);
 

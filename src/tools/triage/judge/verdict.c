@@ -139,7 +139,8 @@ struct model_verdict verdict_of(struct facts *facts)
         verdict.spare = 0;
     }
 
-    /* It then depends on who asks. */
+    /* If traffic rules refuse most writes, whether a write works depends on the client, so report it as
+     * unknown. */
     bool refuses_all = HOLDS(BLOCKS_ALL) || (HOLDS(RULES_STOP_WRITES) && HAVING(WRITES_COMMIT) == 0);
     if (refuses_all && verdict.writes == MODEL_YES) verdict.writes = MODEL_NOT_KNOWN;
 

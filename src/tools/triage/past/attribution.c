@@ -14,7 +14,7 @@ enum { NAME_MAX_SIZE = 63, URL_MAX_SIZE = 255 };
 
 #define DISORDER (2 * SECOND) /* threads write their lines at most this far out of order */
 
-/* ---- While the lines are read ---- */
+/* ---- Identifying writers while the lines are read ---- */
 
 void attribution_add(struct writers *writers, struct writer writer)
 {
@@ -128,7 +128,8 @@ static struct writer *learn_id(struct writers *writers, struct writer *writer, c
     event->names_writer = id != 0;
     if (id == 0) return writer;
 
-    /* A member that starts with a new ID was wiped or replaced, but its operator sees it as the same member. */
+    /* A new ID gets a new writer, which inherits the name: a member that starts with a new ID was wiped or
+     * replaced, but its operator sees it as the same member. */
     struct writer *former = writer;
     if (writer->id != 0 && writer->id != id) writer = find_writer(writers, line, id);
     if (writer == NULL) return NULL;

@@ -16,10 +16,11 @@ enum { WRITERS_MAX = 4096, WRITERS_URLS_MAX = 256 };
 /* A stretch of one file that comes from one member. No string is NULL. */
 struct writer {
     const char *file, *origin;
-    uint64_t id;          /* 0: not known */
-    const char *name;     /* "": not known */
-    int64_t first, last;  /* the times of the member's own lines; 0 if all are from other programs */
-    int64_t before_pause; /* the time of the last line before a pause, or 0 */
+    uint64_t id; /* the member's ID; 0: not known */
+    const char *name; /* the member's name; "": not known */
+    /* times of the member's first and last line; 0 if all lines are from other programs */
+    int64_t first, last;
+    int64_t before_pause; /* time of the last line before the latest gap of a second or more; 0 if none */
     int64_t shift;        /* added to the times to correct the time zone */
     bool has_lines;       /* there are lines of the member itself, perhaps without times */
     bool lacks_zone;
@@ -59,8 +60,8 @@ uint64_t attribution_caller(struct writers *writers, const struct log_line *line
 
 /* Gives each writer its member. Call it once, after the last line. */
 void attribution_match(struct writers *writers);
-/* After attribution_match, returns the member with this ID, and adds it if it is new. FACTS_CLUSTER for 0, and beyond
- * the limit. */
+/* Returns the index of the member with this ID, and adds the member if it is new. Returns FACTS_CLUSTER for
+ * the ID 0, or if the table is full. Call it after attribution_match. */
 size_t attribution_member(struct writers *writers, uint64_t id);
 
 #endif

@@ -1,8 +1,10 @@
-/* coverage: what the logs and recorders cover, and so what their silence can prove.
+/* coverage: tracks which times the logs and recorders cover for each member, and so what the absence of a
+ * line proves.
  *
- * A healthy member logs closed connections, refused dials and elections whenever a peer starts or stops. Such lines are
- * a fault only because no start or stop goes with them, and a missing line proves nothing where its log is missing too.
- * So a state is carried forward only as far as coverage_reach, and all facts pass coverage_qualify_fact. */
+ * A healthy member logs closed connections, refused dials and elections whenever a peer starts or stops. Such
+ * lines indicate a fault only if no start or stop goes with them, and that cannot be known where the peer's
+ * log is missing. So a member's state is assumed to continue only as far as coverage_reach, and every fact
+ * goes through coverage_qualify_fact. */
 #include "tools/triage/past/history_internal.h"
 
 #define EDGE_UNSEEN MINUTE /* the shortest gap that is reported */
@@ -54,7 +56,8 @@ static bool is_awaited_no_more(const struct history *history, size_t member, int
            history_first(history, EVENT_PEER_UP, ANY_MEMBER, member, time, soon) != NULL;
 }
 
-/* Whether what was seen of a fact agrees with an orderly restart. A span without an end has only a minimum length. */
+/* Whether the observed part of a fact is consistent with an orderly restart. If its end was not seen, its
+ * span is only a minimum length. */
 static bool fits_restart(const struct history *history, const struct timed_fact *timed)
 {
     int64_t begin = timed->span.begin;
@@ -62,13 +65,14 @@ static bool fits_restart(const struct history *history, const struct timed_fact 
     enum fact_kind kind = timed->fact.kind;
     if (kind == F_WAS_KILLED || kind == F_LINK_FAILED || span_length(timed->span) >= RESTART_DURATION_MAX)
         return false;
-    /* A short excerpt need not mention the other members. */
+    /* Check the quorum only if the logs are long enough to have named all members. */
     bool knows_members = begin > history->seen.begin + EDGE_UNSEEN || history->events[EVENT_STARTS].count > 0;
     if (kind == F_WAS_STOPPED) return !knows_members || downtime_of_quorum(history, timed->span) < 0;
     if (kind != F_WAS_MISSED ||
         history_first(history, EVENT_PEER_CLOSES, ANY_MEMBER, member, begin, begin) == NULL)
         return true;
-    /* Its peers saw it go. A member that restarts hands over its leadership first, and comes back. */
+    /* The peers saw the member close its connections. That fits a restart only if it came back and was not
+     * the leader, since a restarting leader hands over first. */
     return timed->has_ended && leaders_at(history, begin) != member;
 }
 
@@ -86,7 +90,8 @@ void coverage_qualify_fact(const struct history *history, struct timed_fact *tim
                                 : timed->context == F_FIT_AGAIN;
     if (timed->event == NULL || !needs_evidence[kind]) return;
 
-    /* A member that is down logs nothing, so the time just before counts. */
+    /* For a recorded stop or kill, coverage just before it is enough, since a member that is down logs
+     * nothing. */
     bool is_end = fact_standing(kind) == STANDING_RECORDED;
     timed->lacks_evidence =
         !coverage_includes(history, member, is_end ? (struct span){span.begin, span.begin} : span);
@@ -94,7 +99,8 @@ void coverage_qualify_fact(const struct history *history, struct timed_fact *tim
         timed->lacks_evidence &=
             !coverage_includes(history, member, (struct span){span.begin - 2 * SAMPLE_LAG, span.begin});
     bool is_cut = timed->lacks_evidence || coverage_reach(history, member, span.end) < span.end + SAMPLE_LAG;
-    /* Lines without the level info were picked by somebody, who would have left out a mere restart. */
+    /* Assume a routine restart only if the log includes the info level. A log without it is a hand-picked
+     * excerpt, and nobody would have picked a mere restart. */
     timed->may_be_routine =
         is_cut && fits_restart(history, timed) && history_is_complete(history, timed->event->member);
 }
