@@ -5,7 +5,8 @@
 #include <string.h>
 
 #define BURSTS_APART 3.0
-#define BURST_RAPID  10.0 /* three occurrences within this time count even as one burst */
+/* three occurrences within this time are a fault even if they form a single burst */
+#define BURST_RAPID  10.0
 #define BURST_LASTS  5.0
 #define PAUSE_GROWTH                                                                                         \
     1.25 /* of the last two pauses together; covers gRPC's backoff, which grows by 1.6 and has jitter */

@@ -1,5 +1,6 @@
-/* downtime: works out when each member was down, and how its run had ended. Its own log tells the reason. A process that
- * is killed logs nothing, so then the time comes from the other members, whose connections to it close at once. */
+/* downtime: works out when each member was down, and how its process had ended. The member's own log gives
+ * the reason. A process that is killed logs nothing, so the time of a kill comes from the other members,
+ * whose connections to it close at once. */
 #include "tools/triage/past/history_internal.h"
 
 #include "base/search.h"
@@ -11,7 +12,8 @@
 #define RESTART_GAP  (15 * MINUTE) /* in a rolling restart: the longest downtime, and the longest pause */
 #define PROBE_PERIOD (35 * SECOND) /* the longest gap between complaints about a member that is down */
 
-/* Notes a change of members once, however many log it. Skips the old changes that a starting member logs again. */
+/* Records a membership change once, however many members log it. Skips the old changes that a starting member
+ * logs again. */
 static void follow_membership(struct history *history, const struct event *event)
 {
     if (history_is_of_start(history, event)) return;
@@ -30,7 +32,7 @@ static void follow_membership(struct history *history, const struct event *event
     }
 }
 
-/* ---- From the member's own log ---- */
+/* ---- Downtime from a member's own log ---- */
 
 /* One run of a member's process, from a start to its end. */
 struct run {
@@ -82,7 +84,8 @@ static bool has_sample_at(const struct run *run, int64_t time)
     return false;
 }
 
-/* Returns when the member served again after this start, or the time of the start if something held it up. */
+/* Returns when the member served clients again after this start. Returns the time of the start itself if the
+ * member did not come up directly, as when it had to wait for a quorum. */
 static int64_t time_back(const struct history *history, const struct event *start)
 {
     const struct event *serves = history_first(history, EVENT_SERVES, start->member, ANY_MEMBER, start->end,
@@ -115,7 +118,8 @@ static void end_run(const struct run *run, const struct event *next)
     struct absence absence = {
         {run->ended, until}, run->member, F_HAS_FAILED, .has_ended = next != NULL, .event = end};
 
-    /* Ignore an exit if the member kept logging: the kernel or systemd may mean another etcd on the host. */
+    /* Ignore a logged exit if the member kept logging afterwards: the kernel or systemd may have meant
+     * another etcd on the host. */
     int64_t last_line = next != NULL ? next->end - (int64_t)(next->value * 1e9)
                                      : history->writers.members[run->member].seen.end;
     if (end != NULL && end->kind == EVENT_EXITS && history_is_complete(history, run->member) &&
@@ -165,13 +169,13 @@ static void advance_run(struct run *run, const struct event *event)
     if (event->kind == EVENT_STARTS ? !is_same_start : serves_again) {
         end_run(run, event);
         const struct event *complaint =
-            run->end.complaint; /* in a loop of starts, one event spans all of them */
+            run->end.complaint; /* may carry over: in a restart loop, one merged event spans all runs */
         *run = (struct run){.history = run->history, .member = run->member, .start = event};
         if (complaint != NULL && complaint->end > event->end) ending_add(&run->end, complaint);
     } else if (is_step && record != NULL && record->kind != EVENT_STOPS &&
                event->end > run->ended + START_DURATION_MAX) {
         if (record->kind != EVENT_EXITS || event->kind == EVENT_EXITS)
-            end_run(run, event); /* the start in between is not in the log */
+            end_run(run, event); /* a second end; the start in between is missing from the log */
         run->end.record = NULL;
     }
     if (run->end.record == NULL) run->ended = event->end;
@@ -199,7 +203,7 @@ static void follow_runs(struct history *history)
     for (size_t i = 0; i < history->writers.member_count; i++) end_run(&runs[i], NULL);
 }
 
-/* ---- From the others' logs ---- */
+/* ---- Downtime from the other members' logs ---- */
 
 static bool ends_before(const void *item, const void *key)
 {
@@ -242,7 +246,7 @@ int64_t downtime_of_quorum(const struct history *history, struct span span)
         voters += is_voter(history, i, span.begin);
         if ((down & facts_bit(i)) != 0) span.end = span.begin + downtime_within(history, i, span, 0);
     }
-    /* Logs that mention only two members most likely miss a third. */
+    /* Assume three voters if the logs mention only two, since they most likely miss the third. */
     return down != 0 && 2 * mask_count(down) >= (voters == 2 ? 3 : voters) ? span_length(span) : -1;
 }
 
@@ -265,7 +269,8 @@ static void note_missing(const struct history *history, const struct event *even
     if (span.begin > history->listed[event->peer].end - START_BURST) return;
 
     struct event state = *event;
-    state.is_state |= is_newcomer(history, event); /* it is missing until it is first heard */
+    /* a new member counts as missing until it is first heard from */
+    state.is_state |= is_newcomer(history, event);
     span = history_outage(history, &state);
     /* Ignore failed connections just after a start, since members do not all start at the same instant. */
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer, span.begin,
@@ -301,7 +306,7 @@ static void find_unseen(struct history *history)
     free(found.items);
 }
 
-/* ---- Facts ---- */
+/* ---- Turning downtimes into facts ---- */
 
 /* Whether a downtime looks planned. A stop after a failed health check does not: the check probably caused it. */
 static bool may_be_planned(const struct history *history, const struct absence *absence)
@@ -334,7 +339,8 @@ static size_t count_rolling(const struct history *history, const struct absence 
 
 static void conclude(struct history *history, const struct absence *absence, enum fact_kind kind)
 {
-    if (kind == F_MEMBER_WENT && history->listed[absence->member].end != INT64_MAX) return; /* told already */
+    /* follow_membership has added this fact */
+    if (kind == F_MEMBER_WENT && history->listed[absence->member].end != INT64_MAX) return;
     struct timed_fact *timed = history_conclude(history, kind, absence->event, absence->span);
     timed->fact.subject = absence->member;
     timed->fact.others = absence->kind == F_WAS_MISSED ? facts_bit(absence->event->member) : 0;

@@ -21,7 +21,8 @@ static enum weight weight_of(const struct event *event)
 static bool tells_more(const struct event *event, const struct event *earlier)
 {
     if (earlier == NULL) return true;
-    /* What follows a fatal error at once is its stack trace. A later error is from a start that was not logged. */
+    /* Let a later error replace a fatal one only after a pause: it then comes from a new start that was not
+     * logged. Lines that follow at once are the fatal error's stack trace. */
     bool is_later = earlier->kind == EVENT_FAILS && event->end > earlier->end + ENDING_DURATION_MAX;
     if (is_later && weight_of(event) >= UNKNOWN_ERROR && event->kind != EVENT_EXITS) return true;
     if (weight_of(event) != weight_of(earlier)) return weight_of(event) > weight_of(earlier);
@@ -35,7 +36,8 @@ void ending_add(struct ending *run, const struct event *event)
     run->has_served |= event->kind == EVENT_SERVES;
     if (weight_of(event) != NOTHING && tells_more(event, run->record)) run->record = event;
 
-    /* Once a member serves, unknown messages in its log are common. */
+    /* An unknown logged error may be fatal only before the member serves; afterwards such messages are
+     * common. */
     bool may_be_fatal = event->kind == EVENT_OTHER_ERROR ? event->is_printed || !run->has_served
                                                          : event->kind == EVENT_ERROR && is_known(event);
     const struct event *former = run->complaint;

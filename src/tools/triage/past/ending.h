@@ -1,7 +1,9 @@
-/* ending: picks the event that shows how one run of a member ended, for the timeline and for the local postmortem.
+/* ending: picks the event that best shows how one run of a member ended, for the timeline and for the local
+ * postmortem.
  *
- * The evidence counts in this order: systemd or the kernel, if they prevented or cut short the run; the member's fatal
- * error; a signal that it logged; and its exit status. If that names no reason, its last complaint may. */
+ * From strongest to weakest, the evidence is: a message from systemd or the kernel that it prevented or cut
+ * short the run; the member's fatal error; a signal that the member logged; and its exit status. If that
+ * evidence names no reason, the member's last logged error may be used instead. */
 #ifndef TOOLS_TRIAGE_PAST_ENDING_H
 #define TOOLS_TRIAGE_PAST_ENDING_H
 
@@ -10,7 +12,7 @@
 
 #define ENDING_DURATION_MAX (3 * SECOND) /* lines that are further apart are not about the same end */
 
-/* What the events of a run have shown so far. It begins as zeros, and borrows the events. */
+/* The evidence so far about the end of one run. Initialize it with zeros. It borrows the events. */
 struct ending {
     const struct event *record;    /* the most informative record of the end, or NULL */
     const struct event *complaint; /* an error that may have been fatal, or NULL */

@@ -24,8 +24,8 @@ enum {
     LARGE_READ_KEYS = 10000,
 };
 
-#define MILD_SECONDS  1.0   /* the default election timeout */
-#define DELAY_LONGEST 86400 /* seconds */
+#define MILD_SECONDS  1.0 /* shorter delays are mild; equals the default election timeout */
+#define DELAY_LONGEST 86400 /* cap, in seconds, on a delay read from a log line */
 /* etcd logs that a peer does not answer only after it has waited for about this long. */
 #define STREAM_TIMEOUT  (4 * SECOND)
 #define REQUEST_TIMEOUT (7 * SECOND)
@@ -51,7 +51,7 @@ struct classifier {
         unsigned result;
     } cache[CACHE_SIZE];
     struct buf error, field;
-    struct buf learners; /* of the last configuration, as raft logs them: in decimal */
+    struct buf learners; /* the learners' IDs from the last logged raft configuration, in decimal */
 };
 
 struct classifier *classifier_new(void)
@@ -67,7 +67,7 @@ void classifier_free(struct classifier *classifier)
     free(classifier);
 }
 
-/* ---- Matching ---- */
+/* ---- Matching messages against patterns ---- */
 
 static bool has(const char *text, const char *patterns)
 {
@@ -206,7 +206,7 @@ static double number_after(const char *text, const char *label)
     return at == NULL ? 0 : (double)strtoull(at + strlen(label), NULL, 10);
 }
 
-/* ---- Kinds that depend on the error ---- */
+/* ---- Refining an event's kind by its error text ---- */
 
 /* Classifies a call's error. Returns EVENT_NONE if the call has not failed in a way that matters. */
 static enum event_kind kind_of_failure(struct classifier *classifier, const char *error, enum sign *sign)
@@ -239,7 +239,7 @@ static void read_slow_call(struct classifier *classifier, const struct log_line 
              number_after(result, "response_count:") >= LARGE_READ_KEYS)
         event->kind = EVENT_LARGE_READ;
     else if (!event->is_mild && names_keys && strcmp(FIELD("", "response size"), "0") == 0)
-        event->kind = EVENT_FAILED_CALL; /* even an empty response has a header */
+        event->kind = EVENT_FAILED_CALL; /* size 0 means failure, since even an empty response has a header */
     event->is_mild &= event->kind != EVENT_QUOTA && event->kind != EVENT_CORRUPT;
 }
 
@@ -265,7 +265,7 @@ static void read_peer_failure(struct classifier *classifier, const char *error, 
                sign_entry(event->sign)->resource == CETCDPB__RESOURCE__CERTIFICATES) {
         event->kind = EVENT_PEER_REFUSES;
     } else if (event->sign != SIGN_PEER_HANGS_UP || has(error, "failed to write|failed to heartbeat")) {
-        event->kind = EVENT_NONE; /* a write notices a closed connection only seconds later */
+        event->kind = EVENT_NONE; /* ignore it: a write notices a closed connection only seconds later */
     } else if (event->kind == EVENT_DIAL_FAILS) {
         event->kind = EVENT_PEER_SILENT;
     }
@@ -337,12 +337,14 @@ static void read_details(struct classifier *classifier, const struct log_line *l
     case EVENT_PEER_REFUSES:
         event->sign = SIGN_PEER_FOREIGN;
         if (!has(line->message, "got "))
-            event->peer_id = peer_of(classifier, line); /* "got" precedes cluster IDs */
+            /* a message with "got" has cluster IDs, not a peer's */
+            event->peer_id = peer_of(classifier, line);
         break;
     case EVENT_REJECTS:
     case EVENT_REJECTS_PEER:
     case EVENT_REJECTS_CLIENT:
-        /* A caller that hangs up was not refused. One that shows no certificate may be a health check or a scanner. */
+        /* Ignore a caller that just hangs up, since it was not refused. A caller without a certificate is
+         * only a mild event, since it may be a health check or a scanner. */
         event->sign =
             has(error, "does not match any") ? SIGN_PEER_NAME_MISSING : find_sign(classifier, AT_PEER, error);
         event->is_mild = event->sign == SIGN_PEER_SCHEME || has(error, "didn't provide");
@@ -389,7 +391,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
     }
 }
 
-/* ---- Lines by their author ---- */
+/* ---- Classifying lines from members, clients and the host ---- */
 
 /* Turns any warning into an EVENT_ERROR if its error shows that the host lacks a resource. */
 static void read_shortage(struct classifier *classifier, const char *error, struct event *event)
@@ -453,7 +455,7 @@ static void read_client(struct classifier *classifier, const struct log_line *li
         field_of(line, (const char *const[]){"error", NULL}, &classifier->error, line->message);
     event->kind = kind_of_failure(classifier, error, &event->sign);
     if (event->sign == SIGN_COMPACTED || has(error, "context canceled"))
-        event->kind = EVENT_NONE; /* both are routine */
+        event->kind = EVENT_NONE; /* compactions and cancellations are routine */
     if (!has(error, "authentication handshake failed") || !has(error, "x509|certificate")) return;
     event->kind = EVENT_REJECTS_CLIENT;
     event->sign = find_sign(classifier, AT_PEER, error);

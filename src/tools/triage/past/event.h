@@ -10,8 +10,9 @@
 
 enum event_kind {
     EVENT_NONE,
-    /* The first kinds happen at a single instant. */
-    EVENT_NEW_ERROR, /* a complaint that fits no rule, and was not made for a while */
+    /* The kinds before EVENT_FIRST_REPEATING happen at a single instant. */
+    /* a warning or error that matches no known message, and was not logged for a while before */
+    EVENT_NEW_ERROR,
     EVENT_STARTS,    /* `value` is the seconds since the previous line, or 0 without one */
     EVENT_SERVES,
     EVENT_STOPS,  /* an orderly stop on a signal */
@@ -27,12 +28,14 @@ enum event_kind {
     EVENT_MEMBER_REMOVED,
     EVENT_QUOTA_ENDS,
     EVENT_CORRUPT_ENDS,
-    EVENT_UNFIT, /* the sign is the cause */
+    EVENT_UNFIT, /* `sign` says why the member is unfit */
     EVENT_FIT,
     EVENT_LOG_DAMAGED,
     EVENT_RULE_CHANGES,
     EVENT_OVERRIDE,
-    EVENT_LEARNERS, /* only the classifier sees it: before 3.6, nothing else says that a new member is a learner */
+    /* lists the learners; used only inside the classifier, since before 3.6 no other line says that a new
+     * member is a learner */
+    EVENT_LEARNERS,
     /* The remaining kinds repeat while a problem lasts, so lines that follow closely merge into one event. */
     EVENT_NO_LEADER,
     EVENT_FIRST_REPEATING = EVENT_NO_LEADER,
@@ -67,7 +70,7 @@ enum event_kind {
 
 struct event {
     enum event_kind kind;
-    enum log_code code; /* of its row in messages.def, also for a line without a code */
+    enum log_code code; /* the code of its row in messages.def, even if the line carries no code */
     enum sign sign;     /* the class of the line's error */
     bool is_mild;       /* a delay too short to fail a call or to cause an election */
     bool is_state;      /* logged once, but holds until the peer is up or the alarm is disarmed */
@@ -81,7 +84,7 @@ struct event {
     uint64_t peer_id;   /* the peer that the event is about, or 0 */
     uint64_t line;      /* the number of the line with the longest delay, or else of the first */
     char *quote;        /* the message and error of that line */
-    uint32_t topic;     /* for a complaint that fits no rule: a hash of its words; otherwise 0 */
+    uint32_t topic; /* for an unknown warning or error: a hash of its words; otherwise 0 */
     uint32_t name;      /* a hash of the name of the traffic rule or setting that it is about; otherwise 0 */
     uint32_t writer;
     uint8_t member, peer; /* member indexes, set by history_close; FACTS_CLUSTER if none or unknown */

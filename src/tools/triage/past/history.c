@@ -16,7 +16,8 @@ enum {
     LOOSE_LINES_MAX = 1000,
 };
 
-#define JOIN_GAP    (10 * SECOND) /* etcd repeats most complaints every five to seven seconds */
+/* repeated lines up to this far apart merge; etcd repeats most complaints every five to seven seconds */
+#define JOIN_GAP    (10 * SECOND)
 #define THINNED_GAP (90 * SECOND) /* the gap between repeated lines that a flight recorder keeps */
 #define SAME_MOMENT (300 * MILLISECOND)
 #define ZONE_STEP   (15 * MINUTE)
@@ -51,7 +52,7 @@ void history_free(struct history *history)
     free(history);
 }
 
-/* ---- Input ---- */
+/* ---- Adding lines, members and notes ---- */
 
 void history_add_note(struct history *history, const char *format, ...)
 {
@@ -234,7 +235,7 @@ void history_add_line(struct history *history, const struct log_line *line)
     add_event(history, &event, line);
 }
 
-/* ---- Closing ---- */
+/* ---- Closing the history: time zones, members and duplicates ---- */
 
 static int compare_terms(const void *first, const void *second)
 {
@@ -431,7 +432,7 @@ void history_close(struct history *history)
                          history->timeline.reading.problems - NOTES_MAX);
 }
 
-/* ---- Queries ---- */
+/* ---- Searching events by time ---- */
 
 int history_compare_spans(const void *first, const void *second)
 {

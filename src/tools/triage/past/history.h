@@ -18,7 +18,7 @@ struct model;
 
 /* The timeline will include only what overlaps `wanted`. 0 and INT64_MAX leave its ends open. */
 struct history *history_new(struct span wanted) __attribute__((returns_nonnull, warn_unused_result));
-/* NULL is allowed. */
+/* Frees the history, which may be NULL. */
 void history_free(struct history *history);
 /* How long before the wanted span the sources should begin, so that a cause is not cut off. */
 #define HISTORY_LEAD_IN (10 * MINUTE)
@@ -28,7 +28,8 @@ void history_add_summary(struct history *history, const struct log_summary *summ
 /* Attributes the next lines to this member, even if they do not name it, until a call with a NULL name. `id` may be
  * 0. */
 void history_expect(struct history *history, uint64_t id, const char *name);
-/* Adds a member, and a span in which it is known to have run, or all zeros. */
+/* Adds a member that is known from another source than its log. `ran` is a span in which it is known to have
+ * run, or all zeros. */
 void history_add_member(struct history *history, uint64_t id, const char *name, struct span ran);
 /* Records when the sources were collected. A problem whose lines stop before then counts as over. */
 void history_add_end(struct history *history, int64_t time);

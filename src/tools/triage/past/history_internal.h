@@ -13,10 +13,10 @@
 
 enum { HISTORY_OPEN_EVENTS = 1024, HISTORY_TOPICS = 16381, ANY_MEMBER = FACTS_SUBJECTS };
 
-enum { FIRST_TERM = 2 }; /* in which a new cluster elects its first leader */
+enum { FIRST_TERM = 2 }; /* the term in which a new cluster elects its first leader */
 
 #define START_DURATION_MAX   MINUTE        /* how long it may take to start all members by hand */
-#define RESTART_DURATION_MAX (20 * SECOND) /* how long its peers may miss a member that is restarted */
+#define RESTART_DURATION_MAX (20 * SECOND) /* the longest absence that an ordinary restart explains */
 
 /* Sorts a list by time. Its items must begin with a struct span. */
 #define SORT_BY_SPAN(list) history_sort((list).items, (list).count, sizeof(*(list).items))
@@ -45,7 +45,7 @@ struct timed_fact {
 struct absence {
     struct span span;
     size_t member;
-    enum fact_kind kind, context; /* as in its timed_fact */
+    enum fact_kind kind, context; /* the fact kinds for the resulting timed_fact */
     int64_t silence;              /* after an unlogged end: the time from the last line to the next start */
     bool has_ended;
     const struct event *event;
@@ -54,8 +54,10 @@ struct absence {
 struct history {
     struct arena *arena;
     struct span wanted, seen;
-    struct span_list covered[FACTS_SUBJECTS]; /* by each member's sources; sorted, without overlaps */
-    struct span listed[FACTS_SUBJECTS]; /* from each member's addition, or 0, to its removal, or INT64_MAX */
+    /* the times that each member's logs and recorder cover; sorted, without overlaps */
+    struct span_list covered[FACTS_SUBJECTS];
+    /* when each member was in the cluster; begin is 0, and end INT64_MAX, if not seen */
+    struct span listed[FACTS_SUBJECTS];
     int64_t votes_from[FACTS_SUBJECTS];
     int64_t collected; /* when the sources were collected; 0 if unknown */
     struct classifier *classifier;
@@ -70,8 +72,9 @@ struct history {
     } events[EVENT_KINDS];        /* sorted by their beginning once the history is closed */
     int64_t longest[EVENT_KINDS]; /* the longest duration of an event, which bounds searches by time */
     size_t event_count, events_dropped;
-    uint32_t open[HISTORY_OPEN_EVENTS]; /* hashed indexes of the events that a line may extend */
-    int64_t last_said[HISTORY_TOPICS];  /* when an error that fits no rule was last logged, by its topic */
+    /* a hash table of indexes of the events into which a new line may be merged */
+    uint32_t open[HISTORY_OPEN_EVENTS];
+    int64_t last_said[HISTORY_TOPICS]; /* when each unknown error was last logged, indexed by its `topic` */
     size_t loose_lines;
     bool has_member_lines, lacks_year, is_closed;
 
@@ -113,9 +116,11 @@ bool history_has(const struct history *history, enum event_kind kind, size_t mem
 struct span history_outage(const struct history *history, const struct event *event);
 /* Whether the member's starts and stops are visible, so that a quiet log means that it ran. */
 bool history_is_complete(const struct history *history, size_t member);
-/* Whether the event's member had yet to serve in its run, or its log begins too late to rule that out. */
+/* Whether the event was logged while its member was starting, before it first served clients. Also true if
+ * the log begins too late to rule that out. */
 bool history_is_of_start(const struct history *history, const struct event *event);
-/* Whether a failure to reach a peer lay between a start and `up`, the first contact soon after it. `up` may be NULL. */
+/* Whether a failure to reach a peer is only a normal part of starting: it lies between the member's start and
+ * `up`, its first contact with that peer soon afterwards. `up` may be NULL. */
 bool history_awaits_peer(const struct history *history, const struct event *event, const struct event *up);
 /* Adds a fact about the event's member, with the event's numbers and quote. The caller may change the result until
  * the next fact is added. */
@@ -128,12 +133,14 @@ void leaders_conclude(struct history *history);
 void link_faults_conclude(struct history *history);
 void warnings_conclude(struct history *history);
 
-/* Fills in `covered` and all `seen`, once the writers have their members. */
+/* Fills in history->covered, and the `seen` spans of the history and of each member. Call it after
+ * attribution_match. */
 void coverage_find(struct history *history);
-/* Returns until when the sources of `member` go on from `time` without a gap; at least `time`. ANY_MEMBER stands for
- * those whose logs are complete. */
+/* Returns the time up to which the member's logs and recorder continue from `time` without a gap; at least
+ * `time`. ANY_MEMBER stands for all members whose logs are complete. */
 int64_t coverage_reach(const struct history *history, size_t member, int64_t time);
-/* Whether the member's own log shows that it ran in the middle of the span, unless an absence says otherwise. */
+/* Whether the member's own complete log covers the middle of the span. The member then ran at that time,
+ * unless an absence says otherwise. */
 bool coverage_includes(const struct history *history, size_t member, struct span span);
 /* Sets the fact's has_ended, lacks_evidence and may_be_routine. */
 void coverage_qualify_fact(const struct history *history, struct timed_fact *timed);
@@ -145,7 +152,8 @@ void coverage_describe(struct history *history, struct timeline *timeline);
 int64_t downtime_within(const struct history *history, size_t member, struct span span, int64_t margin);
 /* Returns the set of voters that were down at this time. */
 uint64_t downtime_voters(const struct history *history, int64_t time);
-/* Returns for how long, from the beginning of the span, the members that were down left no quorum; or -1. */
+/* Returns for how long from the start of the span too many voters were down for a quorum; -1 if there was a
+ * quorum. */
 int64_t downtime_of_quorum(const struct history *history, struct span span);
 /* Whether a rejected connection came from a peer. Before 3.6, etcd does not log the port. */
 bool link_faults_is_of_peer(const struct history *history, const struct event *rejection);

@@ -76,7 +76,8 @@ static void add_complaint(const struct history *history, const struct event *eve
                                            event->end - SECOND, event->end + SAME_FAULT / 2);
     if (up != NULL) complaint.span.end = max_int64(up->end, complaint.span.end);
 
-    /* Probes are rare and late. The writer's time without a leader dates a cut link better. */
+    /* Date a cut link by the time that the complaining member had no leader, if there is one. Failed probes
+     * are logged rarely and late. */
     const struct event *campaign = campaign_in(history, event->member, span_of(event));
     if (complaint.kind == F_LINK_FAILED && campaign != NULL) {
         if (campaign->begin > event->begin - SAME_FAULT)
@@ -89,8 +90,8 @@ static void add_complaint(const struct history *history, const struct event *eve
         ARRAY_ADD(complaints->items, complaints->count, complaint);
 }
 
-/* Whether the member led during the last moments before that time. A leader that is deposed may be elected again, and
- * its followers then lose it although their links are good. */
+/* Whether the member was the leader without interruption just before `time`. A deposed leader may be elected
+ * again, and its followers then lose their leader although their links are good. */
 static bool was_in_office(const struct history *history, size_t member, int64_t time)
 {
     return leaders_at(history, time - SECOND) == member &&
@@ -117,7 +118,7 @@ static void add_campaign(const struct history *history, const struct event *even
     ARRAY_ADD(complaints->items, complaints->count, complaint);
 }
 
-/* The complaints of one kind and time. */
+/* The complaints of one kind that are close together in time. */
 struct group {
     struct span span;
     uint64_t accusers[FACTS_SUBJECTS], partners[FACTS_SUBJECTS];
@@ -125,7 +126,7 @@ struct group {
     uint64_t awake;            /* the members that kept logging, and so were not stalled */
     bool has_dial;             /* a connection attempt failed, so not even the peer's kernel answered */
     const struct event *event; /* the most informative event; NULL if the group is empty */
-    const struct event *against[FACTS_SUBJECTS]; /* the first that accuses each member */
+    const struct event *against[FACTS_SUBJECTS]; /* for each member, the first event that accuses it */
 };
 
 /* Rates how informative an event is. An alert or a timeout says little, and the other side logs the reason. */
@@ -148,7 +149,8 @@ static void join(struct group *group, const struct complaint *complaint)
     group->partners[complaint->accused] |= facts_bit(complaint->other);
     group->partners[complaint->other] |= facts_bit(complaint->accused);
     group->writers |= facts_bit(event->member);
-    /* A member that was paused complains too, but only when it wakes up. */
+    /* Count the member as awake only if it complained throughout the fault. A paused member complains too,
+     * but only once it resumes. */
     bool lasts = complaint->span.end - event->end > LASTING || span_length(span_of(event)) > ECHO;
     if (event->kind == EVENT_NO_LEADER || (lasts && event->begin < group->span.begin + LASTING))
         group->awake |= facts_bit(event->member);
@@ -202,7 +204,8 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     *group = (struct group){0};
 }
 
-/* A downtime at one end contradicts a recorder's network fault: for a moment, a restart looks like a cut link. */
+/* Whether one end of a network fault from a recorder was down at the time. That refutes the fault, since for
+ * a moment a restart looks like a cut link. */
 static bool lacks_an_end(const struct history *history, const struct timed_fact *timed)
 {
     enum layer layer = fact_type(timed->fact.kind)->layer;

@@ -54,14 +54,16 @@ static void record(const struct step *step, const struct fact *fact, const struc
     bool falls = (fact_type(fact->kind)->traits & FALLS) != 0;
     bool has_come_true = (falls && fact->degree > 0) || (finding != NULL && finding->hurts);
     int degree = fact_standing(fact->kind) == STANDING_FORECAST && !has_come_true ? -1 : 0;
-    if (degree < 0 && fact->client.name[0] == 0) return; /* a forecast is kept only to tell who caused it */
+    /* keep a mere forecast only if it names the client */
+    if (degree < 0 && fact->client.name[0] == 0) return;
 
     size_t subject = subject_of(step, fact->subject), count = history->facts.count;
     for (size_t i = 0; i < history->ongoing_count; i++) {
         struct timed_fact *timed = &history->facts.items[history->ongoing[i]];
         if (timed->fact.kind != fact->kind || timed->fact.subject != subject || timed->fact.degree != degree)
             continue;
-        if (fact->kind == F_STOOD_STILL && fact->value != timed->fact.value) continue; /* another freeze */
+        /* a different length means a separate freeze */
+        if (fact->kind == F_STOOD_STILL && fact->value != timed->fact.value) continue;
         timed->span.end = step->span.end;
         bool is_surer =
             finding != NULL && (timed->row == NULL || (timed->row->is_guess && !finding->is_guess));

@@ -99,7 +99,7 @@ static const char *say(struct builder *builder, const struct phrase *phrase, con
     return arena_strdup(builder->history->arena, text);
 }
 
-/* ---- Which fact explains which ---- */
+/* ---- Linking each fact to its cause ---- */
 
 /* Drops each fact that another contradicts for most of its time. */
 static void drop_contradicted(struct history *history)
@@ -120,7 +120,8 @@ static bool fits_in_time(const struct node *cause, const struct node *effect)
 {
     struct span a = cause->timed->span, b = effect->timed->span;
     if (b.begin > a.end + AFTERMATH || b.end < a.begin - NOTICED_LATE / 2) return false;
-    if (is_mild(effect) && 2 * span_overlap(a, b) > span_length(b)) return true; /* noise has no beginning */
+    /* a mild effect has no clear beginning, so overlap is enough */
+    if (is_mild(effect) && 2 * span_overlap(a, b) > span_length(b)) return true;
     bool is_dated = effect->timed->event != NULL && !is_guess(cause) && !is_of_link(effect);
     int64_t lateness = is_dated ? judge_lateness(fact_of(cause)->kind) * SECOND : NOTICED_LATE;
 
@@ -149,14 +150,14 @@ static bool explains(const struct builder *builder, const struct node *cause, co
     return judge_explains(&roles, cause->row, fact_of(cause), fact_of(effect));
 }
 
-/* Rates a cause of this effect. Each criterion outweighs all that follow it. */
+/* Scores how well `cause` fits as the cause of `effect`. Each criterion outweighs all that follow it. */
 static int closeness(const struct node *cause, const struct node *effect)
 {
     int64_t delay = effect->timed->span.begin - cause->timed->span.begin;
     size_t subject = fact_of(effect)->subject;
     const bool criteria[] = {!is_mild(cause),
                              llabs(delay) < AFTERMATH &&
-                                 layer_of(cause) < LAYER_BUSY, /* a fault with which the effect began */
+                                 layer_of(cause) < LAYER_BUSY, /* a real fault that began with the effect */
                              delay <= 10 * MINUTE,
                              !is_guess(cause),
                              fact_of(cause)->subject == subject,
@@ -196,7 +197,7 @@ static void find_causes(struct builder *builder)
     }
 }
 
-/* ---- Which causes are one episode ---- */
+/* ---- Grouping root causes into episodes ---- */
 
 static Cetcdpb__Resource resource_of(const struct node *node)
 {
@@ -256,7 +257,7 @@ static void find_episodes(struct builder *builder)
     }
 }
 
-/* ---- An episode's numbers ---- */
+/* ---- Computing an episode's severity and impact ---- */
 
 /* An episode whose texts are not written yet. */
 struct draft {
@@ -276,7 +277,8 @@ static bool is_better_lead(const struct node *a, const struct node *b)
                                               : span_length(a->timed->span) > span_length(b->timed->span);
 }
 
-/* A member that is down or stands still cannot record what its clients suffer, so that time itself counts. */
+/* Adds one fact's impact on clients to the episode. A member that is down or frozen cannot log its clients'
+ * failures, so the duration of the freeze, or of a lost quorum, counts as failure time itself. */
 static void add_harm(const struct history *history, struct episode *episode, const struct node *node,
                      struct span_list *failures)
 {
@@ -390,7 +392,7 @@ static struct judge_rank rank_of(const struct draft *draft)
 {
     const struct episode *episode = &draft->episode;
     if (episode->severity == MODEL_NOTE) return (struct judge_rank){0};
-    /* A fatal error ends calls of which its member can log nothing. */
+    /* Add some harm for a fatal error, since it aborts calls that its member can no longer log. */
     int64_t harm = episode->failed_for + (fact_of(draft->lead)->kind == F_HAS_FAILED ? ONSET : 0);
     return (struct judge_rank){(double)harm, episode->severity, is_guess(draft->lead),
                                episode->is_symptom ? STANDING_INFERRED : standing_of(draft->lead)};
@@ -405,7 +407,7 @@ static int compare_drafts(const void *first, const void *second)
     return order != 0 ? order : compare_int64(a->episode.span.begin, b->episode.span.begin);
 }
 
-/* ---- An episode's texts ---- */
+/* ---- Writing an episode's texts ---- */
 
 /* Whether two facts share a line in the episode's list of steps. Causes and downtimes get a line for each member.
  * Each kind of effect gets one line for all members. */
@@ -439,7 +441,8 @@ static int compare_steps(const void *first, const void *second)
     return compare_int64(a->span.begin, b->span.begin);
 }
 
-/* Adds steps for the unknown errors that are new when an incident begins; to a known cause, only those just before. */
+/* Adds steps for unknown errors that first appear when an incident begins. If the incident's cause is known,
+ * only errors from just before it are added. */
 static size_t add_new_errors(struct history *history, const struct episode *episode,
                              struct episode_step *steps, size_t count)
 {
@@ -509,7 +512,8 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
         phrase_of(builder, timed, timed->fact.subject == FACTS_CLUSTER ? 0 : episode.members);
     episode.title = timed->title != NULL ? timed->title : say(builder, &phrase, row->text);
     episode.cause = timed->title != NULL ? timed->cause : say(builder, &phrase, row->cause);
-    if (episode.is_symptom && layer_of(draft->lead) < LAYER_PROBE) /* later layers quote their error */
+    /* from LAYER_PROBE on, the cause is a quoted error */
+    if (episode.is_symptom && layer_of(draft->lead) < LAYER_PROBE)
         episode.cause =
             arena_printf(builder->history->arena, "%s; nothing that was seen shows the cause", episode.cause);
     episode.is_advice_for_later = !episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE);
@@ -520,7 +524,8 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
     phrase_fold(steps);
     episode.advice = steps;
 
-    /* A failure counts if it is near, because logs repeat it only every few seconds. */
+    /* Count failures that are merely near the episode, too, because logs repeat a failure only every few
+     * seconds. */
     episode.is_calm = true;
     EACH_IN (span, builder->failures)
         episode.is_calm &= span_overlap(*span, episode.span) < -NOTICED_LATE / 2;

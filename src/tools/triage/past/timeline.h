@@ -24,11 +24,12 @@ struct episode_step {
 
 /* A root cause with its effects. The texts are never NULL, and may quote untrusted input. */
 struct episode {
-    struct span span, cause_span; /* times are at most 0 if the log has none */
+    /* of the whole episode, and of its cause; times are at most 0 if the log has none */
+    struct span span, cause_span;
     const char *code;             /* the code of the cause's row in the catalogue */
     const char *title, *cause;
     const char *advice;           /* one step on each line */
-    bool is_advice_for_later;     /* it applies only if this happens again */
+    bool is_advice_for_later; /* the advice applies only if the problem happens again */
     enum model_severity severity; /* MODEL_ALERT: calls failed. Above MODEL_NOTE, it is an incident */
     Cetcdpb__Resource resource;
     uint64_t members; /* the members at fault; bit i is timeline.members[i] */
@@ -39,7 +40,7 @@ struct episode {
     /* The impact on clients. */
     uint64_t failing, absent;   /* the members at which calls failed, and those that were down */
     uint64_t missing;           /* other voters that were already down when calls began to fail */
-    bool has_failures, is_calm; /* calm: no call suffered meanwhile, whatever the cause */
+    bool has_failures, is_calm; /* is_calm: no call failed or was slow during the episode, for any reason */
     int64_t failed_for;
     double longest_wait; /* seconds; 0: no slow call is known */
     bool has_waits, has_election;
@@ -48,7 +49,7 @@ struct episode {
 };
 
 struct timeline_member {
-    const char *name; /* if the name is unknown: the host, the file or the ID */
+    const char *name; /* the member's name or, if that is unknown, its host, file or ID */
     uint64_t id;      /* 0: not known */
     struct span seen; /* the span of the member's own lines; all zeros if none has a time */
     bool has_lines;

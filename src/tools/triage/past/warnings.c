@@ -64,7 +64,8 @@ static void conclude_unfit(struct history *history, const struct event *event)
                               fit != NULL
                                   ? fit->end
                                   : min_int64(end, coverage_reach(history, event->member, event->end))};
-    /* As in the present, a database that hangs with its whole disk is no finding of its own. */
+    /* Skip a hung database if the whole disk hung, which is reported instead. The live diagnosis does the
+     * same. */
     if (event->sign == SIGN_UNFIT_HUNG && has_disk_hung(history, event->member, span)) return;
     history_conclude(history, F_WAS_UNFIT, event, span)->context = fit != NULL ? F_FIT_AGAIN : F_NONE;
 }
@@ -107,7 +108,8 @@ static void conclude_error(struct history *history, const struct event *event)
     }
 }
 
-/* A starting member logs the rules and overrides that it has stored. Those logged before are no change. */
+/* Whether this line only repeats, unchanged, a rule or override that was logged before. A starting member
+ * logs all those that it has stored. */
 static bool is_repeated_by_start(const struct history *history, const struct event *change)
 {
     if (!history_has(history, EVENT_STARTS, change->member, change->begin - PASSING, change->begin))

@@ -8,7 +8,7 @@
 
 struct json_field {
     const char *name;
-    json_t *value; /* the object takes it over */
+    json_t *value; /* ownership passes to the object */
 };
 
 /* Adds an array of fields to the object, and returns the object. */

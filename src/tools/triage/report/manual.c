@@ -14,7 +14,8 @@ static void say(struct buf *out, const char *sentence)
     buf_append_string(out, line);
 }
 
-/* Prints nothing for NULL. Returns the effects of the sentence's steps. */
+/* Appends a labelled sentence from the catalogue, or nothing if it is NULL. Returns the effects of the
+ * sentence's steps. */
 static unsigned say_part(struct buf *out, const char *label, const char *sentence)
 {
     char text[MODEL_TEXT * 10];
@@ -59,7 +60,7 @@ static bool has_id(const struct row *row, const char *id, int size)
     return catalogue_id_size(row->code) == size && strncmp(row->code, id, (size_t)size) == 0;
 }
 
-/* Codes that a release has printed, and the findings that cover them now. */
+/* Maps codes that earlier releases printed to the findings that have replaced them. */
 static const struct {
     const char *released, *current;
 } merged_codes[] = {
@@ -78,7 +79,7 @@ bool manual_explain(const char *code, struct buf *out)
 {
     code = current_code(code);
     size_t start = out->size;
-    /* The finding itself comes before its variants. */
+    /* Make two passes, so that the row with exactly this code is printed before its variants. */
     for (size_t i = 0; i < 2 * catalogue_size(); i++) {
         const struct row *row = catalogue_row(i % catalogue_size());
         bool is_itself = strcmp(row->code, code) == 0;

@@ -229,7 +229,7 @@ static void say_member(const struct model *model, const struct model_member *mem
         buf_printf(&line, "  read %s",
                    member->experience.cannot_read ? "fails"
                                                   : units_seconds(member->experience.read_typical).text);
-    /* One or two failed calls may be our own logins. */
+    /* Show failures only from three calls on, since one or two failed calls may be our own logins. */
     if (member->is_up && member->experience.failed_share * member->experience.calls > 2.5)
         buf_printf(&line, "  %s of calls fail (%s)", units_percent(member->experience.failed_share).text,
                    grpc_code_name(member->experience.failed_code));
@@ -248,7 +248,7 @@ static void say_member(const struct model *model, const struct model_member *mem
 size_t report_certificate(const struct model_certificate *certificate, struct buf *out)
 {
     const struct iso_time end = iso_time_of_seconds(certificate->ends, 0, ISO_UTC);
-    /* The first ten characters are the date. */
+    /* Print only the date, which is the first ten characters of the ISO time. */
     buf_printf(out, "%-10.10s %-13s %-10s ", certificate->ends == 0 ? "?" : end.text,
                certificate_state_name(certificate->state), certificate_role_name(certificate->role));
     size_t path = out->size;

@@ -19,7 +19,7 @@ void report_command(const char *command, const struct report_program *program, s
 /* Lists the blind spots of the diagnosis, such as "nothing was written just now, so a slow or hanging disk would not
  * show". Call it with the indexes 0, 1, 2 and so on: it returns one sentence each time, and then NULL. */
 const char *report_limit(const struct model *model, size_t index);
-/* Says what the members withhold from this user; NULL: nothing. */
+/* Returns a sentence on what the members withhold from this user for lack of the root role, or NULL. */
 const char *report_withheld(const struct model *model);
 /* The heading of the table of certificates. */
 #define REPORT_CERTIFICATES "certificates on this host, and when they end"

@@ -1,4 +1,4 @@
-/* The model as JSON, for scripts. */
+/* Writes the diagnosed model as JSON, for scripts. */
 #include "base/iso_time.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
@@ -25,7 +25,7 @@ static json_t *hex(bool known, uint64_t value)
     return known ? json_sprintf("%" PRIx64, value) : json_null();
 }
 
-/* Texts come from the network; invalid UTF-8 becomes null. */
+/* Returns a JSON string, or JSON null for invalid UTF-8, which texts from the network may contain. */
 static json_t *string(const char *text)
 {
     json_t *value = json_string(text);

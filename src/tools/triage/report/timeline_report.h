@@ -1,5 +1,6 @@
-/* timeline_report: a timeline as text for people, in local time, and as JSON for scripts, in UTC. The functions for
- * single parts append no newline, and do not escape what others have written; etcdtop lays those out itself. */
+/* timeline_report: writes a timeline as text for people, in local time, and as JSON for scripts, in UTC. The
+ * timeline_write_* functions append no newline and do not escape untrusted text, because etcdtop lays out
+ * their results itself. */
 #ifndef TOOLS_TRIAGE_REPORT_TIMELINE_REPORT_H
 #define TOOLS_TRIAGE_REPORT_TIMELINE_REPORT_H
 
