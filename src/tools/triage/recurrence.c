@@ -9,7 +9,7 @@
 #define BURST_RAPID  10.0
 #define BURST_LASTS  5.0
 #define PAUSE_GROWTH                                                                                         \
-    1.25 /* of the last two pauses together; covers gRPC's backoff, which grows by 1.6 and has jitter */
+    1.25 /* overdue after this times the last two pauses' sum; covers gRPC's backoff (1.6, with jitter) */
 #define PAUSE_LONGEST 150.0 /* the longest backoff of a gRPC client */
 
 static void push(double times[RECURRENCE_TIMES], double time)
