@@ -40,12 +40,13 @@ struct snap_metrics {
         .db_save_duration = METRIC_HISTOGRAM(100000000, 10),                                                 \
     }
 
-/* Borrowed for the call. */
+/* What the functions below need from their caller. They keep no pointer to it after they return. */
 struct snap_options {
     struct fs *fs;
     const struct logger *logger;
     struct snap_metrics *metrics;   /* may be NULL */
-    uint64_t (*now)(void *context); /* nanoseconds; NULL: durations are not measured */
+    /* a clock in nanoseconds, for the metrics; NULL: durations are not measured */
+    uint64_t (*now)(void *context);
     void *now_context;
 };
 
@@ -92,10 +93,11 @@ struct error *snap_receive_database(const struct snap_options *options, const ch
 struct error *snap_release_databases(const struct snap_options *options, const char *directory,
                                      uint64_t index) __attribute__((warn_unused_result));
 
-/* These return new strings. */
+/* Build the path of a .snap file, or of a received database image. The caller frees the string. */
 char *snap_path(const char *directory, uint64_t term, uint64_t index) __attribute__((warn_unused_result));
 char *snap_database_path(const char *directory, uint64_t index) __attribute__((warn_unused_result));
-/* These accept only names made by the functions above. */
+/* Parse the names of those two kinds of file. Return false for any name that snap_path or snap_database_path
+ * would not produce. */
 bool snap_parse_name(const char *name, uint64_t *term, uint64_t *index);
 bool snap_parse_database_name(const char *name, uint64_t *index);
 

@@ -18,10 +18,12 @@
 #include <stdlib.h>
 
 enum {
-    IDLE_FRACTION = 512, /* no next segment is prepared before this fraction of a segment was written */
-    FILLED_FRACTION = 4, /* a filled segment is used up to this fraction before the next one is filled */
+    IDLE_FRACTION = 512, /* the next segment is prepared only after 1/512 of a segment was written */
+    FILLED_FRACTION = 4, /* a quarter of a zero-filled segment is used before the next one is zero-filled */
     RECORD_EXTRA = 64,   /* bytes; enough for the frame around any data, or for the record of a hard state */
-    LARGE_SYNC = 256 << 10, /* bytes; beside so many, a commit of the file system's journal costs little */
+    /* bytes per sync from which zero-filling does not pay: the file system's journal commit then costs little
+     * in comparison */
+    LARGE_SYNC = 256 << 10,
 };
 
 /* Warn if a sync takes longer. */
@@ -29,14 +31,14 @@ static const uint64_t SLOW_SYNC_NANOSECONDS = SECOND;
 
 struct wal {
     struct wal_options options;
-    char *directory;              /* where the log is, or will be after wal_publish */
-    char *build;                  /* folder in which it is built; NULL after wal_publish */
+    char *directory; /* the log's folder; before wal_publish, the folder that it will move to */
+    char *build; /* temporary folder of a new log; NULL after wal_publish */
     bool fills;                   /* `directory` already exists and is kept: `build` is inside it */
-    struct wal_segments segments; /* the segments that are held; the last one is written to */
-    struct wal_writer writer;     /* of the last segment */
-    bool is_unchanged;            /* it was opened, and wal_resume has not been called yet */
+    struct wal_segments segments; /* the open segments; the last one is written to */
+    struct wal_writer writer; /* appends to the last segment */
+    bool is_unchanged; /* the log was opened, and wal_resume has not been called yet */
     bool unsynced;                /* something was written after the last sync */
-    uint64_t unsynced_time;       /* nanoseconds that those writes took */
+    uint64_t unsynced_time; /* nanoseconds spent in writes since the last sync */
     uint32_t chain;
     struct buf metadata;
     struct raft_hard_state state; /* last saved state */
@@ -45,18 +47,21 @@ struct wal {
     uint64_t synced;              /* `written` at the last sync */
     uint64_t usual_sync;          /* moving average of the bytes in a sync */
     struct wal_spare *next;       /* the next segment; NULL: not prepared */
-    unsigned next_count;          /* number prepared so far; the names alternate */
-    bool is_next_begun;           /* wal_begin_next has returned one that was not taken back yet */
-    bool is_next_missed;          /* the last one could not be made */
+    unsigned next_count; /* number of segments prepared so far; selects "0.tmp" or "1.tmp" */
+    bool is_next_begun; /* a spare from wal_begin_next has not yet come back through wal_take_next */
+    /* preparing the next segment failed; wal_begin_next does not retry until the log moves to a new
+     * segment */
+    bool is_next_missed;
     bool is_filled;               /* the current segment was filled with zeros before use */
-    bool is_copy_on_write;        /* its file system is of that kind */
-    uint64_t allocated;           /* its size before it was written to */
+    bool is_copy_on_write; /* the current segment is on a copy-on-write file system */
+    uint64_t allocated; /* the current segment's file size when writing to it began */
     enum write_mode { MODE_NOT_LOGGED, MODE_UNKNOWN, MODE_CACHED, MODE_DIRECT } logged_mode;
     char *failure; /* text of the first failure; nothing is written after it */
     enum error_kind failure_kind;
     struct wal_inventory inventory;
-    struct wal_position snapshot; /* the newest that was saved, or from which the log was opened */
-    uint64_t renewed_from;        /* during a renewal, the sequence number of the segment that it has begun */
+    struct wal_position snapshot; /* the newest snapshot that was saved, or from which the log was opened */
+    /* during a renewal (wal_scrub.h), the sequence number of the fresh segment that the renewal started */
+    uint64_t renewed_from;
 };
 
 static struct wal_segment *tail_of(const struct wal *wal)
@@ -115,7 +120,8 @@ static void observe(const struct wal *wal, struct metric_histogram *histogram, u
     if (wal->options.now != NULL) metric_observe(histogram, took);
 }
 
-/* Makes the last segment the one that is written. Without syncs, only the page cache can make writes fast. */
+/* Starts writing to the last segment at `offset`. Uses direct I/O unless that is disabled or syncs are off:
+ * without syncs, only the page cache can make writes fast. */
 static struct error *start_writing(struct wal *wal, uint64_t offset)
 {
     const struct wal_segment *tail = tail_of(wal);
@@ -131,7 +137,8 @@ static bool may_fill(const struct wal *wal)
     return !wal->options.no_sync && !wal->options.no_zero_fill && !wal->is_copy_on_write;
 }
 
-/* Only a write shows whether the file system accepts direct I/O. */
+/* Logs whether direct I/O and zero-filling are in effect, when that first becomes known or changes. Called
+ * after a write, because only a write shows whether the file system accepts direct I/O. */
 static void log_mode(struct wal *wal)
 {
     enum write_mode mode = fs_file_is_direct(tail_of(wal)->file) ? MODE_DIRECT : MODE_CACHED;
@@ -163,14 +170,16 @@ static struct error *write_pending(struct wal *wal)
     return NULL;
 }
 
-/* The time of a sync includes its writes, because that is where direct I/O waits for a slow disk. */
+/* Writes the pending frames and syncs the segment. The measured sync time includes the preceding writes,
+ * because with direct I/O it is the writes that wait for a slow disk. */
 static struct error *write_and_sync(struct wal *wal)
 {
     TRY(write_pending(wal));
     if (wal->options.no_sync) return NULL;
     uint64_t start = now(wal);
     struct error *error = fs_file_sync_data(tail_of(wal)->file);
-    if (error != NULL && error->system != 0) { /* its text has the name under which the file was created */
+    /* the error names the file as it was created; use its current path */
+    if (error != NULL && error->system != 0) {
         struct error *named = error_system(error->system, "wal: sync %s: fdatasync", tail_of(wal)->path);
         error_free(error);
         return named;
@@ -217,7 +226,7 @@ static void append_entry(struct wal *wal, const struct raft_entry *entry)
     wal->last_index = entry->index;
 }
 
-/* The records at the start of every segment. */
+/* Appends the CRC and metadata records that begin every segment. */
 static void append_head(struct wal *wal)
 {
     wal_record_append(&wal->writer.frames, WAL_CRC, BYTES_EMPTY, &wal->chain);
@@ -236,7 +245,8 @@ static char *spare_path(const struct wal *wal, unsigned number)
     return mem_printf("%s/%u.tmp", folder_of(wal), number);
 }
 
-/* While another thread has one segment, all others use the second name. */
+/* Describes a new spare segment, named "0.tmp" and "1.tmp" in turn. While another thread is preparing a spare
+ * under one name, all further spares use the other name. */
 static struct wal_spare *new_spare(struct wal *wal)
 {
     struct wal_spare *spare = mem_zalloc(1, sizeof(*spare));
@@ -247,7 +257,8 @@ static struct wal_spare *new_spare(struct wal *wal)
     return spare;
 }
 
-/* Filling doubles the bytes that go to the disk. That pays only for small syncs, and if the segment will be used. */
+/* Whether to zero-fill the next segment. Filling doubles the bytes that go to the disk, so it pays only if
+ * syncs are small and the segment is likely to be used. */
 static bool is_worth_filling(const struct wal *wal)
 {
     return may_fill(wal) && wal->usual_sync < LARGE_SYNC &&
@@ -337,8 +348,8 @@ static void offer_purge(const struct wal *wal)
     if (wal->options.on_purgeable != NULL) wal->options.on_purgeable(wal->options.purge_context);
 }
 
-/* The truncation of the old segment needs no sync of its own: a reader accepts zeros behind the last
- * record. */
+/* Syncs and truncates the current segment, and starts the next one. The truncation needs no sync of its own,
+ * because a reader accepts zeros after the last record. */
 static struct error *cut(struct wal *wal)
 {
     TRY(write_and_sync(wal));
@@ -367,7 +378,9 @@ static struct error *cut(struct wal *wal)
 
 /* --- saving --- */
 
-/* Called before about `size` bytes are saved. On a full disk a segment cannot grow, but the next one has its space. */
+/* Called before about `size` bytes are saved. Starts a new segment if the scrub has asked for a renewal, or
+ * if the bytes fit only into the prepared segment: on a full disk the current segment cannot grow, but the
+ * prepared one already has its space. */
 static struct error *make_room(struct wal *wal, uint64_t size)
 {
     if (wal->inventory.renewal_index == WAL_RENEWAL_UNKNOWN) {
@@ -550,9 +563,10 @@ static struct error *remove_segments(struct fs *fs, const char *directory)
     return error;
 }
 
-/* The folder may be a mount point or a link, or have an owner and permissions that somebody has set. So
- * its content is replaced, not the folder. The first segment is moved last, because it makes the others
- * a valid log. */
+/* Moves the new segments from the build folder into the log's existing folder, replacing the segments there.
+ * The folder itself is kept, because it may be a mount point or a link, or have an owner and permissions that
+ * somebody has set. The first segment is moved last, because the log is valid only once that segment is
+ * present. */
 static struct error *move_segments(struct wal *wal)
 {
     struct fs *fs = wal->options.fs;
@@ -582,15 +596,16 @@ static struct error *fill(struct wal *wal)
         error_free(remove_segments(fs, wal->directory));
         return error;
     }
-    error_free(fs_remove_tree(fs, wal->build)); /* it is empty; if this fails, the next start removes it */
+    /* the build folder is empty; if this fails, the next start removes it */
+    error_free(fs_remove_tree(fs, wal->build));
     free(wal->build);
     wal->build = NULL;
     rename_segments(wal);
     return NULL;
 }
 
-/* If it is unknown whether the move became durable, the log must not be found after a restart: it has no
- * members yet. */
+/* Syncs the new log and moves it into place. If the move cannot be made durable, the log is removed again: it
+ * lists no cluster members yet, so a restart must not find it. */
 static struct error *publish(struct wal *wal)
 {
     struct fs *fs = wal->options.fs;
@@ -730,7 +745,8 @@ struct error *wal_recover(const struct wal_options *options, const char *directo
 
 /* --- releasing and closing --- */
 
-/* A restart needs nothing before the cut any more. But etcd reads all segments, so the damaged one must go. */
+/* Finishes a renewal by removing the segments from before it, which a restart no longer needs. The damaged
+ * segment cannot simply stay, because etcd reads all segments. */
 static void retire_damaged(const struct wal *wal)
 {
     uint64_t damaged = wal->inventory.damaged;

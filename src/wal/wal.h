@@ -38,7 +38,8 @@ struct wal;
 struct wal_spare;
 
 enum {
-    WAL_SEGMENT_SIZE = 64000000, /* bytes; exceeded by one save, unless the next segment is ready */
+    /* target size in bytes; the last save may overshoot it, unless the next segment is already prepared */
+    WAL_SEGMENT_SIZE = 64000000,
     WAL_PENDING_MAX = 4 << 20,   /* bytes collected in memory before they are written */
 };
 
@@ -54,12 +55,12 @@ struct wal_metrics {
         .write_duration = METRIC_HISTOGRAM(MILLISECOND, 14)                                                  \
     }
 
-/* Borrowed until the log is closed. */
+/* The log copies this struct. What its pointers refer to must stay valid until the log is closed. */
 struct wal_options {
     struct fs *fs;
     const struct logger *logger;
     struct wal_metrics *metrics;    /* may be NULL */
-    uint64_t (*now)(void *context); /* nanoseconds from any start; NULL: durations are not measured */
+    uint64_t (*now)(void *context); /* a nanosecond clock for the metrics; NULL: nothing is timed */
     void *now_context;
     uint64_t segment_size; /* 0: WAL_SEGMENT_SIZE; tests use smaller ones */
     bool no_sync;          /* --unsafe-no-fsync */
@@ -85,8 +86,9 @@ struct wal_snapshots {
 };
 void wal_snapshots_deinit(struct wal_snapshots *snapshots);
 
-/* Limits the memory for reading a long log. While the entries have more than `bytes` of data, the oldest lose
- * theirs, up to index `up_to` and except those that are needed. Zero-initialised: all keep their data. */
+/* Limits the memory used for reading a long log. While the entries hold more than `bytes` of data, the reader
+ * frees the data of the oldest entries, up to index `up_to`, except where `is_needed` returns true. If the
+ * struct is all zeros, every entry keeps its data. */
 struct wal_thinning {
     uint64_t up_to;
     uint64_t bytes;
@@ -99,7 +101,7 @@ struct wal_content {
     struct raft_hard_state hard_state;
     struct raft_entries entries;  /* consecutive; the first one follows the requested snapshot */
     bool torn;                    /* the log ended in an incomplete record */
-    struct wal_thinning thinning; /* may be set before reading */
+    struct wal_thinning thinning; /* input: the caller may set this before reading, to limit memory */
     uint64_t thinned;             /* the entries up to this index may have lost their data; 0: none */
 };
 void wal_content_deinit(struct wal_content *content);
@@ -110,7 +112,7 @@ void wal_content_deinit(struct wal_content *content);
 struct error *wal_exists(struct fs *fs, const char *directory, bool *exists)
     __attribute__((warn_unused_result));
 
-/* A new log is built here if its folder already exists. */
+/* The subfolder in which a new log is built if the log's folder already exists. */
 #define WAL_BUILD_INSIDE "new.tmp"
 
 /* Creates a log with one segment, which contains the metadata and the position (0, 0).
@@ -135,7 +137,7 @@ struct error *wal_open(const struct wal_options *options, const char *directory,
  * after its segment was copied durably to NAME.broken. A log that is ready stays as it is. The next write
  * logs whether direct I/O and zero-filling are in effect. */
 struct error *wal_resume(struct wal *wal) __attribute__((warn_unused_result));
-/* Combines both steps. */
+/* Calls wal_open and then wal_resume. */
 struct error *wal_recover(const struct wal_options *options, const char *directory, uint64_t index,
                           uint64_t term, struct wal **wal, struct wal_content *content)
     __attribute__((warn_unused_result));
@@ -170,7 +172,7 @@ struct error *wal_sync(struct wal *wal) __attribute__((warn_unused_result));
  * that was only allocated may be returned again, to be filled. */
 struct wal_spare *wal_begin_next(struct wal *wal);
 void wal_take_next(struct wal *wal, struct wal_spare *spare);
-/* Does all of this on the calling thread. */
+/* Prepares the next segment on the calling thread, in place of the three calls above. */
 struct error *wal_prepare(struct wal *wal) __attribute__((warn_unused_result));
 
 /* --- releasing and closing --- */

@@ -10,7 +10,8 @@ struct wal_segment {
     uint64_t index; /* index of the first entry that may be in it, from its name */
     char *path;
     struct fs_file *file;     /* NULL: not open */
-    struct wal_digest digest; /* of what wal_read_segments has read, and what was written since */
+    /* checksum of the bytes that wal_read_segments has read, and of those written since */
+    struct wal_digest digest;
 };
 
 struct wal_segments {
@@ -33,7 +34,7 @@ struct error *wal_segments_list(struct fs *fs, const struct logger *logger, cons
  * `index`, and all later ones. */
 struct error *wal_segments_select(struct wal_segments *segments, const char *directory, uint64_t index)
     __attribute__((warn_unused_result));
-/* With `lock`, opens them for appending and locks each. */
+/* Opens the segments. With `lock`, opens them for appending and locks each. */
 struct error *wal_segments_open(struct fs *fs, struct wal_segments *segments, bool lock)
     __attribute__((warn_unused_result));
 

@@ -16,18 +16,23 @@ struct wal_position {
 struct wal_inventory {
     struct fs *fs;
     const char *directory;
-    pthread_mutex_t lock;           /* guards the next two */
-    struct wal_segments segments;   /* without paths and files */
-    struct wal_position snapshot;   /* index 0: none */
+    pthread_mutex_t lock; /* guards `segments` and `snapshot` */
+    struct wal_segments segments; /* the segments that a restart needs; `path` and `file` are not set */
+    struct wal_position snapshot; /* the snapshot that a restart needs; index 0: none */
     _Atomic uint64_t newest;        /* the sequence number of the last segment */
-    _Atomic uint64_t renewal_index; /* only the scrub changes it while it is 0, otherwise only the writer */
-    uint64_t damaged; /* a sequence number, or WAL_NO_SEGMENT for the .snap file; set before renewal_index */
+    /* see wal_scrub_renewal_index. While it is 0, only the scrub changes it; otherwise only the writer
+     * does */
+    _Atomic uint64_t renewal_index;
+    /* sequence number of the damaged segment, or WAL_NO_SEGMENT if the .snap file is damaged; set before
+     * renewal_index */
+    uint64_t damaged;
 };
 
 struct wal_inventory *wal_inventory_of(struct wal *wal);
 void wal_inventory_init(struct wal_inventory *inventory, struct fs *fs, const char *directory);
 void wal_inventory_deinit(struct wal_inventory *inventory);
-/* Adds or updates the newest segment. It must have its name, and be synced as far as its digest goes. */
+/* Adds or updates the newest segment. Its file must already have its final name, and be synced up to
+ * digest.size. */
 void wal_inventory_note(struct wal_inventory *inventory, const struct wal_segment *segment);
 /* Forgets the segments before `sequence`, and the former snapshot. Call it before their files can be removed. */
 void wal_inventory_release(struct wal_inventory *inventory, uint64_t sequence, struct wal_position snapshot);

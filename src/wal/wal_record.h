@@ -50,7 +50,8 @@ enum { WAL_SECTOR = 512, WAL_FRAME_HEADER = 8, WAL_NOTE_SIZE = 5 };
 /* Appends a frame. If data.data is NULL, the record has no data field. Updates *chain, the current CRC,
  * unless the type is WAL_CRC, which stores it. */
 void wal_record_append(struct buf *out, enum wal_record_type type, struct bytes data, uint32_t *chain);
-/* The same for data that is encoded in place: exactly `size` bytes between begin and end. */
+/* Like wal_record_append, for data that the caller encodes straight into `out`. Append exactly `size` bytes
+ * between the two calls, and pass the result of the first as `mark`. */
 size_t wal_record_begin(struct buf *out, size_t size);
 void wal_record_end(struct buf *out, size_t mark, size_t size, enum wal_record_type type, uint32_t *chain);
 
@@ -84,8 +85,8 @@ struct wal_decoder {
     const struct wal_source *sources;
     size_t count;
     size_t current;  /* index of the current source */
-    uint64_t offset; /* end of the last valid record in it */
-    size_t place;    /* number of its records returned so far */
+    uint64_t offset; /* end of the last valid record in the current source */
+    size_t place; /* records returned so far from the current source */
     uint32_t chain;
     struct buf window; /* the bytes of the source from window_offset on */
     uint64_t window_offset;

@@ -8,16 +8,18 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { STEP_MAX = 4 << 20 }; /* bytes */
+enum { STEP_MAX = 4 << 20 }; /* the most bytes that one step reads */
 
 struct wal_scrub {
     struct wal_inventory *inventory;
     const char *snap_directory;
-    /* As it was when its reading began; following its growth might never end. */
+    /* The segment being read, as it was when reading began. Following its growth might never end. */
     struct wal_segment segment;
     struct wal_digest read;
     uint64_t next_sequence;
-    uint64_t last_sequence; /* the newest when the pass began, so that it ends even if the writer is faster */
+    /* the newest segment when the pass began; the pass stops there, so that it ends even if the writer is
+     * faster */
+    uint64_t last_sequence;
 };
 
 struct wal_scrub *wal_scrub_new(struct wal *wal, const char *snap_directory)
@@ -124,7 +126,7 @@ static struct error *check_snapshot(const struct wal_scrub *scrub, struct buf *m
     return NULL;
 }
 
-/* Returns false at the end of a pass. */
+/* Moves on to the next segment of the pass. Returns false at the end of a pass. */
 static bool begin_segment(struct wal_scrub *scrub)
 {
     if (scrub->next_sequence == 0) scrub->last_sequence = scrub->inventory->newest;

@@ -27,7 +27,8 @@ struct wal_scrub_progress {
     bool ends_pass;
 };
 
-/* A log has at most one scrub. Both arguments are borrowed. It may be freed after the log, but not used. */
+/* Creates the log's scrub; a log has at most one. Both arguments are borrowed. After the log is closed, the
+ * scrub may still be freed, but no longer used. */
 struct wal_scrub *wal_scrub_new(struct wal *wal, const char *snap_directory)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Accepts NULL. */

@@ -35,7 +35,8 @@ struct error *wal_writer_start(struct wal_writer *writer, struct fs_file *segmen
     return got == size ? NULL : error_new(ERROR_CORRUPT, "the segment was truncated while it was open");
 }
 
-/* Returns the blocks to write. They need moving only if the buffer has moved as it grew. */
+/* Returns the data to write, aligned in memory and padded with zeros to whole blocks. The data has to be
+ * moved only if the buffer was reallocated as it grew. */
 static struct bytes whole_blocks(struct wal_writer *writer)
 {
     size_t size = writer->frames.size - writer->block, padding = gap_to_block(size);

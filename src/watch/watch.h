@@ -69,10 +69,10 @@ struct watch_message {
     /* Not a response (size 0) but the last message: the client sends requests without reading.
      * Close the stream. */
     bool overflow;
-    bool is_aborted;   /* like overflow, after watch_stream_abort */
-    bool is_history;   /* its events were read from the store, for a watcher that was behind */
-    bool is_merged;    /* it has several revisions of a synced watcher */
-    bool is_compacted; /* it ends a watcher whose revision is compacted */
+    bool is_aborted; /* also a last message without a response, sent by watch_stream_abort */
+    bool is_history; /* the events were read from the store, for a watcher that was behind */
+    bool is_merged; /* the message holds several revisions for a synced watcher */
+    bool is_compacted; /* the message cancels a watcher whose revision is compacted */
     uint8_t head_size;
     uint8_t head[WATCH_HEAD_MAX];
     size_t size; /* total size of head and parts, to report to watch_delivered */
@@ -116,12 +116,14 @@ struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *
 struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows, bool *more)
     __attribute__((warn_unused_result));
 
-/* A slice cannot stop within a revision. So a caller that must not wait for the disk calls this first, under
- * backend_set_residency. It chooses the watchers of the next slice, and ends the slice before the first revision that
- * lacks a page. If that leaves nothing, the watchers are set aside until watch_hub_fetched, and others go on.
+/* Plans the next slice of catching up so that it reads only cached pages. A slice cannot stop within a
+ * revision, so a caller that must not wait for the disk calls this first, under backend_set_residency. It
+ * chooses the slice's watchers, and ends the slice before the first revision that needs an uncached page. If
+ * that leaves nothing, those watchers are set aside until watch_hub_fetched, and other watchers go on.
  *
- * `fetches_max` limits how often the same watcher is set aside in a row; with 0, this time does not count. After
- * WATCH_NO_SLICE, call watch_hub_run with no rows. Otherwise call it next, with the same `max_rows`. */
+ * `fetches_max` limits how often in a row the same watcher is set aside; with 0, this call does not count
+ * towards the limit. After WATCH_NO_SLICE, call watch_hub_run with `max_rows` 0. Otherwise call watch_hub_run
+ * next, with the same `max_rows`. */
 enum watch_dry_run { WATCH_NO_SLICE, WATCH_SLICE_CACHED, WATCH_SLICE_UNCACHED };
 enum watch_dry_run watch_hub_dry_run(struct watch_hub *hub, size_t max_rows, unsigned fetches_max);
 void watch_hub_fetched(struct watch_hub *hub);
@@ -146,8 +148,8 @@ struct mail *watch_hub_take(struct watch_hub *hub);
 struct watch_stats {
     size_t streams;
     size_t watchers;      /* as in etcd, compacted ones count until they are cancelled */
-    size_t slow_watchers; /* unsynced */
-    size_t queued_bytes;  /* not yet taken */
+    size_t slow_watchers; /* the watchers that are unsynced */
+    size_t queued_bytes; /* of responses not yet taken by watch_hub_take */
     size_t unsent_bytes;  /* not yet delivered, including queued ones */
     uint64_t events;      /* put into responses since the hub was created */
 };
@@ -167,7 +169,7 @@ void watch_hub_abort_streams(struct watch_hub *hub);
 /* Cancels all watchers as if the store had been compacted, so that their clients read the keys again. */
 void watch_hub_void(struct watch_hub *hub);
 
-/* `bytes` (watch_message.size) of messages taken earlier were sent to the client. */
+/* Reports that `bytes` (the sum of watch_message.size) of messages taken earlier were sent to the client. */
 void watch_delivered(struct watch_stream *stream, size_t bytes);
 
 /* The content of a WatchCreateRequest. `key` and `range_end` are as the client sent them: an empty key means
@@ -182,7 +184,7 @@ struct watch_create {
     bool fragment;
     bool no_put;
     bool no_delete;
-    bool is_void; /* it is canceled at once, as by watch_hub_void */
+    bool is_void; /* cancel the watcher at once, as watch_hub_void does */
 };
 
 /* Creates a watcher and sends exactly one response: created, and also canceled with a reason if the request

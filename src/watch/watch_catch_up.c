@@ -12,7 +12,7 @@ struct slice {
     size_t max_rows;
     size_t rows;
     int64_t scanned_to; /* last revision visited */
-    bool stopped;       /* before the newest row */
+    bool stopped; /* the scan ended before it reached the newest row */
     size_t hungry;      /* number of watchers that can still take events */
     struct watcher_list watchers;
     struct watcher_list batches;
@@ -20,9 +20,10 @@ struct slice {
     struct error *error;
 };
 
-/* Takes watchers from the head of the queue. Those that need no scan change their state at once. The first
- * other one determines where the scan starts. Watchers that need a revision within reach of this scan join
- * it; the others stay in the queue. */
+/* Chooses the watchers of a slice from the head of the queue, and returns the revision at which the scan
+ * starts, or 0. Watchers that need no scan change their state at once. The first watcher that needs a scan
+ * determines the start. Watchers that need a revision within reach of this scan join it; the rest stay in the
+ * queue. */
 static int64_t choose_watchers(struct slice *slice)
 {
     struct watch_hub *hub = slice->hub;
@@ -169,7 +170,7 @@ struct dry_run {
     struct watch_hub *hub;
     size_t rows, max_rows;
     int64_t scanned_to;
-    int64_t missed; /* the first revision that lacks a page; 0: none */
+    int64_t missed; /* the first revision that needs an uncached page; 0: none */
 };
 
 static void note_catching_prev_kv(void *context, struct watch_group *group)
@@ -179,7 +180,8 @@ static void note_catching_prev_kv(void *context, struct watch_group *group)
     *(bool *)context |= watcher != NULL;
 }
 
-/* Stops where feed_row does at the latest. */
+/* Checks that the previous value which feed_row would read for this row is cached. Never stops earlier than
+ * feed_row would. */
 static bool dry_run_row(void *context, const struct mvcc_row *row)
 {
     struct dry_run *dry_run = context;
@@ -208,7 +210,7 @@ static int64_t last_cached(struct watch_hub *hub, size_t max_rows)
     struct error *error =
         mvcc_scan(hub->store, (struct mvcc_revision){plan->from, 0}, plan->to, dry_run_row, &dry_run);
     if (error_is(error, ERROR_WOULD_BLOCK) && dry_run.missed == 0) dry_run.missed = dry_run.scanned_to;
-    error_free(error); /* the slice meets any other error again */
+    error_free(error); /* ignored here: the real scan will run into any other error again */
     return dry_run.missed == 0 ? plan->to : dry_run.missed - 1;
 }
 

@@ -12,8 +12,8 @@
 #include "watch/watch_index.h"
 
 enum {
-    WATCH_CATCH_UP_WATCHERS = 512,   /* served by one slice, at most */
-    WATCH_CATCH_UP_REVISIONS = 1000, /* in one response, at most */
+    WATCH_CATCH_UP_WATCHERS = 512, /* the most watchers that one slice serves */
+    WATCH_CATCH_UP_REVISIONS = 1000, /* the most revisions in one response */
 };
 
 enum watcher_state {
@@ -26,7 +26,8 @@ enum watcher_state {
     WATCHER_COMPACTED, /* in stream->compacted */
 };
 
-/* What every event needs comes first, in two cache lines. */
+/* One watch of a key or range. The fields used for every event come first, so that they fit in two cache
+ * lines. */
 struct watcher {
     TAILQ_ENTRY(watcher) group_link; /* group->synced or group->catching */
     struct watch_stream *stream;
@@ -34,28 +35,28 @@ struct watcher {
      * next revision, or a start in the future. */
     int64_t min_revision;
     enum watcher_state state;
-    bool waits; /* its batch is in stream->due or stream->held */
+    bool waits; /* the batch is waiting in stream->due or stream->held */
     bool progress_notify;
     bool prev_kv;
     bool fragment;
     bool no_put;
     bool no_delete;
-    bool batch_is_open; /* it is counted in stream->batch_count */
-    bool had_events;    /* since the stream's last progress */
-    uint8_t fetches;    /* that were begun for its next revision */
+    bool batch_is_open; /* the batch can still grow, and is counted in stream->batch_count */
+    bool had_events; /* the watcher got events since the stream's last progress notification */
+    uint8_t fetches; /* how often in a row the watcher was set aside to wait for uncached pages */
 
     /* The response that is being built. Its bytes are included in stream->unsent_bytes. */
     struct watch_message *batch;
     size_t batch_capacity;
     size_t batch_revisions;
     int64_t batch_last;      /* revision of the last part */
-    size_t batch_last_parts; /* parts and bytes before that revision */
+    size_t batch_last_parts; /* the batch's part count and size before revision batch_last */
     size_t batch_last_bytes;
 
     /* The batch of a synced watcher may wait for later revisions. */
     int64_t complete_to;    /* the last revision of the waiting batch */
     uint64_t sent_position; /* where the watcher's previous response ends in the stream */
-    uint64_t held_until;    /* it is in stream->held while stream->deliveries is below this */
+    uint64_t held_until; /* the watcher stays in stream->held while stream->deliveries is below this */
     TAILQ_ENTRY(watcher) waiting_link;
 
     int64_t id;
@@ -73,17 +74,17 @@ struct watch_stream {
     void *owner;
     struct watcher *watchers; /* by id; iterated in order of creation */
     int64_t next_id;
-    bool has_given_ids; /* the client has chosen one, so next_id may be in use */
+    bool has_given_ids; /* the client has chosen a watch id itself, so next_id may be in use */
     size_t synced_count;
     int64_t latest_start; /* latest start revision that any watcher asked for */
     size_t batch_count;   /* watchers whose batch can still grow */
     struct watcher_list blocked;
-    struct watcher_list due;  /* their batches wait for watch_hub_take */
-    struct watcher_list held; /* their batches wait for watch_delivered */
+    struct watcher_list due; /* watchers whose batches wait for watch_hub_take */
+    struct watcher_list held; /* watchers whose batches wait for watch_delivered */
     uint64_t deliveries;      /* calls of watch_delivered */
     int64_t notified;         /* the last revision that one of its synced watchers got */
     bool is_throttled;        /* the full window has held a watcher back, and not all are synced again */
-    bool owes_progress;       /* the client asked for progress during that time */
+    bool owes_progress; /* the client asked for progress while is_throttled was set */
 
     struct watcher_list compacted; /* oldest first */
     size_t compacted_count;
@@ -96,12 +97,16 @@ struct watch_stream {
     struct mail *first, *last; /* responses that were not taken yet */
     size_t queued_bytes;
     size_t unsent_bytes; /* bytes queued, taken but not delivered, or in open batches */
-    size_t memory;       /* its part of that, since streams share events */
-    uint64_t backlog;    /* about how many responses that would be without merging, for synced watchers */
+    /* memory charged to this stream for its unsent events; an event shared with other streams counts only in
+     * part */
+    size_t memory;
+    /* roughly how many undelivered responses the synced watchers would have without merging */
+    uint64_t backlog;
     bool overflowed;
 
-    /* An upper bound for undelivered responses to requests: bytes queued before the mark, and after it.
-     * Positions count all bytes ever queued or delivered. */
+    /* Bookkeeping for the limit on undelivered responses to requests. The positions count all bytes ever
+     * queued or delivered. `control_before` and `control_since` are the bytes of such responses queued before
+     * and after `mark_position`; their sum is an upper bound for the undelivered ones. */
     uint64_t queued_position, delivered_position, mark_position;
     size_t control_before, control_since;
 
@@ -110,7 +115,7 @@ struct watch_stream {
 
     TAILQ_ENTRY(watch_stream) link;
     TAILQ_ENTRY(watch_stream) ready_link; /* hub->ready, if is_ready */
-    bool is_ready;                        /* the next watch_hub_take looks at it */
+    bool is_ready; /* the next watch_hub_take will visit this stream */
 };
 
 TAILQ_HEAD(watch_stream_list, watch_stream);
@@ -130,7 +135,7 @@ struct watch_hub {
     int64_t revision; /* the store's revision at the last notification */
     struct watch_index index;
     struct watch_stream_list streams;
-    struct watch_stream_list closed; /* their watchers are still being freed */
+    struct watch_stream_list closed; /* closed streams whose watchers are still being freed */
     struct watch_stream_list ready;
     struct watcher_list unsynced, deferred, fetching;
     struct watch_plan next_slice; /* from watch_hub_dry_run */
@@ -159,7 +164,7 @@ void watch_event_deinit(struct watch_event *event);
 enum watch_added {
     WATCH_ADDED,
     WATCH_FILTERED,
-    WATCH_FULL, /* left_out is the revision to continue from */
+    WATCH_FULL, /* the window is full; the watcher continues from watcher->left_out */
 };
 /* Adds the event to the watcher's batch. A new revision is only begun if the stream's window is not full. */
 struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event,

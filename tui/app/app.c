@@ -117,7 +117,7 @@ bool app_succeeds(struct app *app, enum model_severity severity, struct error *e
 
 void app_copy(struct app *app, struct bytes text, const char *format, ...)
 {
-    /* Terminals drop a longer text without a word. */
+    /* Terminals silently drop a longer text. */
     enum { COPY_MAX = 512 * 1024 };
     if (text.size > COPY_MAX) {
         app_message(app, MODEL_WARNING, "not copied: it is %s, and terminals accept at most %s",
@@ -133,9 +133,10 @@ void app_copy(struct app *app, struct bytes text, const char *format, ...)
     app_message(app, MODEL_NOTE, "copied %s", what);
 }
 
-/* ---- Life ---- */
+/* ---- Creating, resetting and freeing the app ---- */
 
-/* A setting such as raft.sort must begin with the name of a view that has a table. */
+/* Reports unknown settings. A setting such as raft.sort must begin with the name of a view that has a
+ * table. */
 static void check_view_names(struct settings *settings)
 {
     for (size_t i = 0; i < settings->count; i++) {
@@ -207,7 +208,8 @@ static void drop_answer(struct view *view, struct app *app, const char *const *a
     app_message(app, MODEL_NOTE, "not done");
 }
 
-/* What the user is still typing must not turn into keys of a view. Only a command line is still of use. */
+/* Reopens a prompt after a reset, so that the rest of what the user is typing is not taken for a view's
+ * shortcuts. A command line stays usable; any other input is dropped. */
 static void go_on_typing(struct app *app, bool is_command, struct bytes text)
 {
     const struct app_field field = {.label = "the cluster or user has changed, so this is dropped",
@@ -232,7 +234,7 @@ void app_reset(struct app *app, const struct model *model, bool read_only)
 
     if (app->asking_run != NULL) app_decline_run(app);
 
-    /* What is not named here does not survive. */
+    /* Only the fields listed here survive the reset. */
     struct app kept = {.model = model,
                        .present = model,
                        .edges = app->edges,
@@ -262,7 +264,7 @@ void app_reset(struct app *app, const struct model *model, bool read_only)
     buf_deinit(&typed);
 }
 
-/* ---- What comes in ---- */
+/* ---- Refreshes, requests and answers ---- */
 
 void app_tick(struct app *app)
 {
@@ -291,7 +293,7 @@ void app_set_place(struct app *app, const char *place, bool is_paused)
     app->is_paused = is_paused;
 }
 
-/* Besides the views, the command line makes requests. */
+/* Requests come from the views, by index, and from the command line's Tab completion. */
 enum { ASKER_COMPLETION = VIEW_COUNT, ASKERS };
 
 /* Request ids are unique across all views, so that an answer reaches its view even if another one is shown by

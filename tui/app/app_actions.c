@@ -1,5 +1,5 @@
-/* Decides which binding a key has, and whether it can run. The footer, the menus, the help page and the key itself all
- * ask here. The keys of a pane are here, too. */
+/* Finds the binding of a key, and decides whether the binding can run. The footer, the menus, the help page
+ * and key dispatch all use these functions. The key bindings of the details pane are here, too. */
 #include "tui/app/app_internal.h"
 
 #include "base/array.h"
@@ -63,7 +63,7 @@ static void run_copy_line(struct view *view, struct app *app)
     app_copy(app, bytes_from_string(text), "%s", text);
 }
 
-/* They come before all others while the pane has the focus. */
+/* These bindings take precedence over all others while the pane has the focus. */
 static const struct binding in_pane[] = {
     BINDING_FOLLOW,
     {{'y'}, "y", "copy", "copy the selected line", BINDING_BOTTOM, .run = run_copy_line},
@@ -87,7 +87,8 @@ struct table {
     size_t count;
 };
 
-/* The tables of the visible view, in the order in which a key is looked up. */
+/* Collects the visible view's tables of bindings, in the order in which a key is looked up. Returns their
+ * number. */
 static size_t tables_of(const struct app *app, struct table tables[TABLES_MAX])
 {
     const struct view *view = app_current(app);
@@ -120,7 +121,8 @@ const struct binding *app_binding_of(const struct app *app, uint32_t key)
     return binding;
 }
 
-/* The first of its keys that no other binding has taken, as an index; BINDING_KEYS_MAX if there is none. */
+/* Returns the index of the binding's first key that nothing else has taken; BINDING_KEYS_MAX if there is
+ * none. */
 static size_t first_free_key(const struct app *app, const struct binding *binding)
 {
     bool takes_text = app_current(app)->type->on_typed_key != NULL;
@@ -169,7 +171,7 @@ bool app_only_moves(const struct binding *binding)
            binding->run == view_page_down || binding->run == view_first || binding->run == view_last;
 }
 
-/* ---- Whether it can run ---- */
+/* ---- Whether a binding can run ---- */
 
 struct obstacle app_prohibition_of(const struct app *app, const struct binding *binding)
 {
@@ -219,7 +221,7 @@ static bool is_of_visible_view(const struct app *app, const struct binding *bind
 
 void app_run_binding(struct app *app, const struct binding *binding)
 {
-    /* The footer and a menu may be older than the view, or than the focus. */
+    /* The binding may come from a footer or menu that was built before the view or the focus changed. */
     if (!is_of_visible_view(app, binding)) {
         app_message(app, MODEL_NOTE, "%s: it does not apply here any more", binding->label);
         return;

@@ -1,6 +1,6 @@
-/* Runs etcdctl commands for the app, and keeps them in its log (run.h). A command that only reads shows its output in the
- * pager. Any other runs as a job (app.h), whose result appears in the status line. While either takes long, it has a
- * panel. */
+/* Runs etcdctl commands for the app, and keeps them in its log (run.h). A command that only reads shows its
+ * output in the pager. Any other command runs as a job (app.h), whose result appears in the status line. A
+ * slow command of either kind also gets a progress panel. */
 #include "tui/app/app_internal.h"
 
 #include "base/duration.h"
@@ -23,7 +23,7 @@ static struct view *pager_of(struct app *app)
     return app_view(app, &view_pager);
 }
 
-/* ---- Which run is meant ---- */
+/* ---- Finding runs in the log ---- */
 
 const struct run_log *app_runs(const struct app *app)
 {
@@ -48,7 +48,8 @@ bool app_awaits_secret(const struct app *app)
 {
     for (size_t i = 0; i < app->runs.count; i++) {
         const struct run *run = app->runs.items[i];
-        /* One that runs apart may go on for hours after its question. */
+        /* A run with its own session may go on for hours after its question, so stop waiting once it has
+         * asked. */
         if (run->state == RUN_ACTIVE && run->job.asks_secret && !(run->is_apart && run->has_asked))
             return true;
     }
@@ -91,7 +92,7 @@ void app_show_run(struct app *app, struct run *run)
     open_page(app, run, 0);
 }
 
-/* The run of the panel, or else the one that has ended last; or NULL. */
+/* Returns the run shown in the panel, or else the run that ended last; or NULL. */
 static struct run *latest_run(const struct app *app)
 {
     struct run *run = foremost_run(app, true);
@@ -233,7 +234,7 @@ void app_remember_command(struct app *app, const char *line)
         return;
     }
 
-    /* The history loses the same lines as the log. */
+    /* Remove the lines that supply the password from the command history, as well as from the log of runs. */
     conceal_sources(app, line);
     struct buf secret = {0};
     buf_append_string(&secret, line);
@@ -379,7 +380,8 @@ static bool begin_question(struct app *app, struct run *run)
     return true;
 }
 
-/* Opens the pager on what the command has printed since its last question, because this one refers to it. */
+/* Opens the pager on what the command has printed since its last question, because the new question refers to
+ * that output. */
 static void borrow_page(struct app *app, struct run *run)
 {
     run->borrows_page = paged_run(app) != run && run->output.size > run->answered_at;
@@ -387,7 +389,7 @@ static void borrow_page(struct app *app, struct run *run)
     if (paged_run(app) == run) view_pager_set_asking(pager_of(app), true);
 }
 
-/* Returns the run that has asked. */
+/* Closes the open question, and returns the run that asked it. */
 static struct run *end_question(struct app *app)
 {
     struct run *run = app->asking_run;
@@ -491,10 +493,11 @@ static bool join_lines(struct bytes text, struct buf *out)
     return lines <= RESULT_LINES;
 }
 
-/* Tells the end of a run whose output the user does not see, without taking the screen for it. */
+/* Reports in the status line that a run has ended whose output is not on the screen. Does not open the
+ * pager. */
 static void mention_end(struct app *app, const struct run *run)
 {
-    /* While other commands run, Ctrl-O belongs to the panel. */
+    /* While other commands run, Ctrl-O shows their output instead, so point the user to :commands. */
     const char *where = run_log_count_active(&app->runs) == 0 ? "Ctrl-O" : ":commands";
     struct bytes last = run_last_lines(run, 1);
     if (run->state == RUN_FAILED)
@@ -543,7 +546,7 @@ static void end_job(struct app *app, struct run *run, const struct app_outcome *
 
 static enum run_state state_after(const struct run *run, const struct app_outcome *outcome)
 {
-    /* A line may go on after a question that was declined. */
+    /* A command line may still succeed after one of its questions was declined. */
     if (run->ends_as == RUN_STOPPED || (run->ends_as == RUN_DECLINED && outcome->status != SHELL_OK))
         return run->ends_as;
     if (outcome->status != SHELL_OK) return RUN_FAILED;
@@ -566,7 +569,8 @@ void app_run_ends(struct app *app, struct run *run, struct app_outcome outcome)
     outcome.output = buf_bytes(&output);
     outcome.is_declined = run->ends_as == RUN_DECLINED;
 
-    /* The journal and the dry run are those of the main session. */
+    /* The undo journal and dry-run mode belong to the main session, so a run with its own session affects
+     * neither. */
     outcome.can_undo = outcome.can_undo && !run->is_apart;
     if (!run->is_apart) {
         app->is_dry = outcome.is_dry;

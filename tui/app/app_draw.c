@@ -12,7 +12,7 @@ static void draw_button(struct canvas *canvas, int y, const struct button *butto
     canvas_text(canvas, button->end - (int)strlen(button->label), y, STYLE_KEY_LABEL, button->label);
 }
 
-enum { BUTTON_GAP = 2 }; /* wider than the blank between a key and its label */
+enum { BUTTON_GAP = 2 }; /* columns between key hints; wider than the blank between a key and its label */
 
 /* Adds a key hint to the bottom line if it fits into *room, and subtracts its width. */
 static void add_button(struct app *app, const struct binding *binding, const char *label, int *room)
@@ -161,7 +161,8 @@ static int draw_completeness(const struct app *app, struct canvas *canvas, int y
     return y;
 }
 
-/* Draws the view on a lower canvas, and then moves its body down to make room for the row of its siblings. */
+/* Draws the view on a shortened canvas, and then moves its body down to make room for the row that lists the
+ * current tab's views. */
 static void draw_view(struct app *app, struct canvas *canvas)
 {
     int rows = app_sibling_rows(app);
@@ -198,7 +199,7 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
         view_draw_verdict(canvas, app->model, false);
 
     app_draw_tabs(app, canvas);
-    /* A prompt grows over the panel, but the status line stays clear of it. */
+    /* A tall prompt covers the run panel, but the status line is drawn above the panel. */
     int top = run_panel_draw(&panel, canvas, canvas->height - 1), y = draw_bottom_line(app, canvas);
     y = draw_status(app, canvas, app->mode == MODE_VIEW ? top : y);
     int above = draw_completeness(app, canvas, y < top ? y : top);

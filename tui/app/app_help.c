@@ -14,7 +14,8 @@ static void append_entry(struct buf *out, const char *name, const char *text)
     buf_append_byte(out, '\n');
 }
 
-/* The keys that move are the same in all views, so the page lists them only once. */
+/* Lists either the bindings common to all views or the visible view's own. Cursor keys are left out: they are
+ * the same in all views, so the page lists them only once. */
 static void append_bindings(struct app *app, bool are_common, struct buf *out)
 {
     const struct binding *bindings[APP_BINDINGS_MAX];

@@ -139,7 +139,8 @@ static void enter_secret(struct app *app)
     buf_clear(text);
 }
 
-/* Whether the typed line means nothing to the menu or the shell, as a password at the wrong prompt. */
+/* Whether neither the menu nor the shell recognizes the typed line, as when a password is typed at the wrong
+ * prompt. */
 static bool is_stray(struct app *app)
 {
     const struct menu *menu = &app->menu;
@@ -344,7 +345,7 @@ static void handle_paste(struct app *app, const char *text)
     paste_into_prompt(app, text);
 }
 
-/* ---- Input that is typed ahead of a password's prompt ---- */
+/* ---- Holding input that is typed before a password prompt opens ---- */
 
 static void hold(struct app *app, const struct input *input)
 {

@@ -65,13 +65,13 @@ struct completion {
 
 enum { TRAIL_MAX = 64 }; /* beyond this, the earliest steps are forgotten */
 
-/* A view on the trail. */
+/* One view on the trail, the stack of views that leads to the visible one (app_trail.c). */
 struct step {
     struct view *view;
-    bool is_followed;    /* a reference has led here */
-    struct arena *arena; /* for the rest; NULL while that is empty */
-    const char *crumb;   /* the object whose reference has led on from here */
-    /* Where the view was when a later step took it over. */
+    bool is_followed; /* the user came here by following a link in a pane */
+    struct arena *arena; /* holds the data of the fields below; NULL until it is needed */
+    const char *crumb; /* breadcrumb text: the object whose link led to the next step */
+    /* The view's position, saved when a later step reused the same view, and restored on the way back. */
     struct place place;
     const char *filter;
     struct pane_position pane;
@@ -81,7 +81,7 @@ enum { HELD_INPUTS_MAX = 1024 };
 
 /* What was typed while a command was about to ask for a password. */
 struct held_input {
-    struct input items[HELD_INPUTS_MAX]; /* it owns their pasted texts */
+    struct input items[HELD_INPUTS_MAX]; /* their pasted texts are copies, owned by this struct */
     size_t next, count;
 };
 
@@ -124,15 +124,15 @@ struct app {
     bool question_is_command;
     int64_t question_number; /* the number that the user must type to confirm */
     struct run_log runs;
-    struct run *asking_run; /* whose question is open; or NULL */
-    uint64_t ended_run;     /* the number of the one that has ended last */
+    struct run *asking_run; /* the run whose question is open; or NULL */
+    uint64_t ended_run; /* the number of the run that ended last */
     struct app_identity identity;
     char badge[64]; /* "root@prod [dry run]", for the bottom line */
     bool is_dry;
 
     char message[MODEL_TEXT * 4]; /* the text of the status line; "": none */
     enum model_severity message_severity;
-    int64_t message_age; /* nanoseconds */
+    int64_t message_age; /* nanoseconds since the message was set */
 
     struct button buttons[BUTTONS_MAX], tabs[VIEW_COUNT];
     size_t button_count, tab_count;
@@ -166,18 +166,20 @@ void app_draw_trail(const struct app *app, struct canvas *canvas);
 
 /* The view that the bar highlights: the visible one, or the one that it was opened from. */
 const struct view_type *app_marked_view(const struct app *app);
-/* The view that a tab's key opens: its first one, or the one after the visible one. NULL for other keys. */
+/* The view that a tab's digit opens: the tab's first view or, if that tab is already shown, its next view.
+ * NULL for other keys. */
 const struct view_type *app_view_of_digit(const struct app *app, uint32_t key);
 /* The key of the view's tab, in app_scratch. */
 const char *app_digit_of(struct app *app, const struct view_type *type);
 void app_step_in_bar(struct app *app, bool goes_back);
-/* 1 if a row below the bar lists the views of the tab; otherwise 0. A view does not know of that row. */
+/* Returns 1 if a row below the bar lists the current tab's views, otherwise 0. The views' own coordinates
+ * ignore that row. */
 int app_sibling_rows(const struct app *app);
-/* Also notes where the tabs are, for clicks. */
+/* Draws the bar of tabs, and records their positions for mouse clicks. */
 void app_draw_tabs(struct app *app, struct canvas *canvas);
 
-/* Returns the key bindings that all views share. A key is looked up in those of a pane that has the focus, the view's own,
- * those of all lists, these, and last among the shortcuts that open views. */
+/* Returns the key bindings that all views share. A key is looked up in this order: the bindings of a focused
+ * pane, of the view, of all lists, these common bindings, and last the shortcuts that open views. */
 const struct binding *app_common_bindings(size_t *count);
 bool app_is_common(const struct binding *binding);
 /* Returns the binding of the key, or NULL if it has none. */
@@ -193,8 +195,8 @@ bool app_only_moves(const struct binding *binding);
 
 /* Why an action cannot run. */
 struct obstacle {
-    const char *brief;    /* NULL: it can */
-    const char *sentence; /* follows the action's label in the status line; NULL: `brief` does */
+    const char *brief; /* the reason in a few words; NULL if the action can run */
+    const char *sentence; /* shown after the action's label in the status line; NULL: `brief` is shown */
     enum model_severity severity;
 };
 
@@ -208,7 +210,7 @@ const char *app_label(const struct app *app, const struct binding *binding);
 /* Runs the binding, or says why it cannot. */
 void app_run_binding(struct app *app, const struct binding *binding);
 
-/* The parts of the bindings that follow a reference and that move into the pane. */
+/* Callbacks of two bindings: following the highlighted link, and moving the focus into the pane. */
 void app_follow_line(struct view *view, struct app *app);
 const char *app_why_not_follow(const struct view *view);
 const char *app_follow_label(const struct view *view);
@@ -240,16 +242,17 @@ void app_decline_run(struct app *app);
 /* The active run that keeps other commands from starting; or NULL. */
 const struct run *app_blocking_run(const struct app *app);
 struct run_panel app_run_panel(const struct app *app);
-/* The rows that this panel takes from the view. */
+/* The rows that the run panel takes from the view. */
 int app_panel_rows(const struct app *app);
-/* For the bindings of the panel. */
+/* Callbacks of the run panel's keys, Ctrl-O and Ctrl-Y. */
 void app_show_output(struct view *view, struct app *app);
 const char *app_why_no_output(const struct view *view);
 void app_copy_settings(struct view *view, struct app *app);
 const char *app_why_no_settings(const struct view *view);
 
 bool app_is_past(const struct app *app);
-/* What follows the name of something that is not available in the past. */
+/* Returns the end of a message such as "watch is not available in the past", to append to the feature's
+ * name. */
 const char *app_past_refusal(const struct app *app);
 /* If the past is shown, tells the user that `what` is not available, and returns true. */
 bool app_refuses_in_past(struct app *app, const char *what);

@@ -18,7 +18,7 @@ enum rank {
     RANK_HELP,
     RANK_HELP_ELSEWHERE,
     RANK_TYPO,
-    RANK_CANNOT_RUN, /* such an action is listed with the reason */
+    RANK_CANNOT_RUN, /* an action that cannot run now; it is listed with the reason */
     RANK_INCOMPLETE, /* a command line that will fail */
     RANK_NONE,
 };

@@ -53,7 +53,7 @@ static struct stream *add_stream(struct app *app, struct stream *stream)
 
 static bool has_range(const struct stream *stream, struct access_range range)
 {
-    /* No key is empty, so a range from there begins with the lowest key. */
+    /* No key is empty, so treat an empty start key like the lowest possible key. */
     struct bytes own = stream->key.size > 0 ? buf_bytes(&stream->key) : KEY_OPEN_END;
     return bytes_equal(own, range.key.size > 0 ? range.key : KEY_OPEN_END) &&
            bytes_equal(buf_bytes(&stream->range_end), range.end);

@@ -6,7 +6,7 @@
 enum {
     TAB_VIEWS = 4,
     WIDTH_FOR_NAMES = 80,
-    WIDTH_FOR_GAPS = 90, /* of two blanks between the tabs */
+    WIDTH_FOR_GAPS = 90, /* from this screen width on, two blanks separate the tabs */
 };
 
 static const struct view_type *const tabs[][TAB_VIEWS] = {
@@ -24,7 +24,7 @@ static const char *const names[] = {"overview", "triage", "keys",  "watch", "cli
                                     "members",  "raft",   "users", "leases"};
 static const char digits[] = "123456789";
 
-/* A slot is a position in that table, counted row by row. */
+/* A slot is a position in `tabs`, counted row by row. */
 enum { TABS = ARRAY_COUNT(tabs), SLOTS = TABS * TAB_VIEWS };
 
 /* Returns SLOTS for a view that no tab lists. */
@@ -35,14 +35,14 @@ static size_t slot_of(const struct view_type *type)
     return slot;
 }
 
-/* NULL if the slot is empty, or its view cannot be shown now. */
+/* Returns the view in this slot; NULL if the slot is empty, or its view cannot be shown now. */
 static const struct view_type *view_in(const struct app *app, size_t slot)
 {
     const struct view_type *type = tabs[slot / TAB_VIEWS][slot % TAB_VIEWS];
     return type != NULL && app_can_show(app, type) ? type : NULL;
 }
 
-/* Returns the tab's first view from this position on, and then from its beginning; or NULL. */
+/* Returns the tab's first available view from `position` on, wrapping around; or NULL. */
 static const struct view_type *view_from(const struct app *app, size_t tab, size_t position)
 {
     const struct view_type *type = NULL;
@@ -93,7 +93,7 @@ int app_sibling_rows(const struct app *app)
     return app->height >= HEIGHT_LEAST && slot < SLOTS && view_from(app, slot / TAB_VIEWS, slot + 1) != type;
 }
 
-/* Returns the column behind it. */
+/* Draws one tab, and returns the column at which the next tab starts. */
 static int draw_tab(struct app *app, struct canvas *canvas, struct button tab, bool is_current)
 {
     tab.end = tab.x + canvas_put(canvas, tab.x, tab.y, 1, STYLE_KEY, tab.key);

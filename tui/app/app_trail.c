@@ -78,7 +78,8 @@ static void return_to_top(struct app *app)
     *step = (struct step){.view = view, .is_followed = step->is_followed};
 }
 
-/* A view that cannot be sent back to a place is on the trail only once. */
+/* Pushes the view onto the trail. If the view is already there, its earlier step saves the position; if the
+ * view cannot restore a position, that step is removed instead. */
 static void add_step(struct app *app, struct view *view, bool is_followed)
 {
     for (size_t i = app->depth; i-- > 0;)
@@ -119,7 +120,7 @@ void app_follow(struct app *app, struct place place)
     if (from->view->pane != NULL && pane_height(from->view->pane, app->width) > 0)
         from->crumb = arena_strdup(arena_of(from), from->view->pane->title);
 
-    place = place_copy(place, app->scratch); /* it may be part of the view that is about to change */
+    place = place_copy(place, app->scratch); /* `place` may point into the view that is about to change */
     add_step(app, view, true);
     if (view->type->go != NULL) send_view(app, view, place, "");
     if (view->pane != NULL) view->pane->at.has_focus = false;
@@ -150,7 +151,7 @@ void app_prune_trail(struct app *app)
 
 /* ---- Breadcrumbs ---- */
 
-/* Writes the way from this step on. The visible view writes its own name. */
+/* Writes the breadcrumbs from step `first` on, except the visible view, which draws its own name. */
 static void write_crumbs(const struct app *app, size_t first, struct buf *out)
 {
     for (const struct step *step = &app->trail[first]; step < &app->trail[app->depth - 1]; step++) {
@@ -165,7 +166,7 @@ void app_draw_trail(const struct app *app, struct canvas *canvas)
 {
     enum { NAME_LEAST = 12 }; /* columns for the name of the visible view */
     struct buf crumbs = {0};
-    /* The first view is always there, and is only worth naming if a reference has led away from it. */
+    /* The home view is on every trail, so name it only if the user left it by following a link. */
     write_crumbs(app, app->depth > 1 && !app->trail[1].is_followed, &crumbs);
 
     int room = canvas->width - VIEW_VERDICT_WIDTH - NAME_LEAST;

@@ -3,9 +3,9 @@
 #include <sys/param.h>
 
 enum {
-    BESIDE_LEAST = 120, /* columns of the screen */
+    BESIDE_LEAST = 120, /* the narrowest body that has the pane beside the table */
     PANE_WIDTH_LEAST = 44,
-    BELOW_LEAST = 10, /* rows of the body */
+    BELOW_LEAST = 10, /* the lowest body that has the pane below the table */
     CHART_HEIGHT_LEAST = 6,
     TABLE_HEIGHT_LEAST = 6,
 };
@@ -17,7 +17,8 @@ int frame_table_width(struct panel body, int wish, const struct pane *pane)
     return is_beside ? MAX(wish, body.width / 2) : body.width;
 }
 
-/* If the two do not fit above each other, the table keeps its share, or all that the pane leaves. */
+/* Returns the table's height when the pane is below it. If both do not fit, the table gets a fixed share of
+ * the body, or all that the pane leaves if that is more. */
 static int table_height_above(int body, struct frame_request wish, int pane)
 {
     if (body < BELOW_LEAST) return body;

@@ -9,24 +9,26 @@
 
 enum { FRAME_TOP = 2 }; /* the rows of the top line and the bar of tabs */
 
-/* What a view would like to have. Sizes include the frames. */
+/* The sizes that a view asks for. They include the borders. */
 struct frame_request {
     int table_width, table_height;
     int value_height; /* rows below the pane's lines, for pane_rest */
     bool has_charts;
-    bool favours_pane; /* if the two do not fit above each other, the table keeps only a few rows */
+    bool favours_pane; /* if table and pane do not both fit vertically, the table keeps only a few rows */
 };
 
 /* Zero-initialised is valid. A part of height 0 is not shown. */
 struct frame {
     struct panel table, charts;
-    int pane_height; /* the most that was needed at this size, so that moving through the rows moves no frame */
+    /* the greatest pane height needed so far at this width, so that the borders stay put while the selection
+     * moves */
+    int pane_height;
     struct panel body;
 };
 
 /* The width that frame_layout gives to a table. */
 int frame_table_width(struct panel body, int wish, const struct pane *pane);
-/* Also lays out the pane. */
+/* Divides `body` among the table, the pane and the charts, and calls pane_layout. */
 void frame_layout(struct frame *frame, struct panel body, struct frame_request wish, struct pane *pane);
 /* After frame_layout: leaves the charts at most this height, and gives the other rows to what is above them. */
 void frame_limit_charts(struct frame *frame, int height, struct pane *pane);

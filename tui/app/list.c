@@ -133,7 +133,7 @@ static void fill(struct list *list, const struct model *model)
 
 /* ---- Filtering ---- */
 
-/* Every cell counts, also one that a narrow screen leaves out. */
+/* Matches the filter against all cells of the row, including those that a narrow screen leaves out. */
 bool list_passes(const struct list *list, const struct row *row, const struct filter *filter)
 {
     struct buf text = {0};
@@ -178,7 +178,7 @@ static void filter_rows(struct list *list)
 
 struct family {
     size_t first, size;
-    bool has_value; /* the others stay at the end in both directions */
+    bool has_value; /* rows without a value sort last in both directions */
     double number;
     const char *text;
     int direction;

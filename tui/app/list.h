@@ -29,7 +29,7 @@ struct column {
     enum column_kind kind;
     int rank;                 /* on a narrow screen, the highest ranks are left out first; 0: never */
     const char *help;         /* for the help page */
-    const char *former_title; /* which older settings have; or NULL */
+    const char *former_title; /* an earlier title, which saved settings may still use; or NULL */
 };
 
 enum cell_state { CELL_VALUE, CELL_UNKNOWN, CELL_REFUSED };
@@ -45,9 +45,9 @@ struct cell {
 
 void cell_text(struct cell *cell, enum style style, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* A NAN is unknown. */
+/* Shows `text`, and sorts by `number`. If `number` is NAN, the cell is shown as unknown. */
 void cell_number(struct cell *cell, double number, struct unit_text text);
-/* Any bytes. */
+/* Shows a key, which may contain any bytes. */
 void cell_key(struct cell *cell, struct bytes key);
 /* The value could not be fetched, or not yet. */
 void cell_unknown(struct cell *cell);
@@ -57,18 +57,19 @@ void cell_refused(struct cell *cell);
 /* ---- Rows ---- */
 
 struct row {
-    struct bytes id;   /* tells it from the other rows, also after a refresh; places refer to it */
-    const void *item;  /* for the list's own functions. It is valid during a layout, a draw and a key */
+    struct bytes id; /* identifies the row across refreshes; places refer to it */
+    const void *item; /* passed to the list's callbacks; valid during a layout, a draw or a key press */
     struct bytes name; /* what y copies, and what commands get; empty: the id */
     struct bytes more; /* further text that the filter searches; may be empty */
-    bool is_child;     /* it stays below the row before it, and passes the filter with that one */
+    /* the row stays below the preceding row when sorted, and passes the filter together with it */
+    bool is_child;
 };
 
 struct list;
 
 struct list_type {
     const char *title; /* of the table; NULL: the view's name */
-    const char *none;  /* what a complete list without rows says */
+    const char *none; /* the text shown if the list is complete and has no rows */
     const struct column *columns;
     size_t column_count;
     /* For a ranking: the selection stays on the top row, whichever that is, until the user moves it. Only for a
@@ -93,10 +94,11 @@ enum { LIST_NOTES_MAX = 8 };
 struct list {
     struct view view;
 
-    /* For the list's own functions. */
+    /* The list's callbacks may read the next four fields. */
     const struct model *model;
     struct arena *arena; /* is emptied before `fill` */
-    struct buf scope;    /* of the place that the view was sent to, such as the client of a page */
+    /* the scope of the place that the view was sent to, such as the client that a page shows */
+    struct buf scope;
     struct buf subject;  /* the name of the row on which the last action began, for use after a prompt */
 
     /* `fill` may set these. They begin as the list_type says, or as zero. */
@@ -104,11 +106,12 @@ struct list {
     const struct column *columns;
     size_t column_count;
     int figure_height;
-    bool selects_last; /* for a list that follows its end */
+    bool selects_last; /* always select the last row, for a list that grows at its end */
     bool
-        is_filtered; /* a long list has left out what list_passes refuses, and keeps that from frame to frame */
+        /* `fill` has already applied list_passes, as a long list does to keep the result between frames */
+        is_filtered;
 
-    /* The browser's own. */
+    /* Private to the list browser. */
     struct completeness completeness;
     const char *remark;
     struct list_note {
@@ -120,12 +123,12 @@ struct list {
     size_t row_count, row_capacity, unfiltered_count;
     struct selection window;
     struct buf selected; /* the id that the selection follows */
-    bool is_awaited;     /* that row has not been listed yet */
+    bool is_awaited; /* the row `selected` has not appeared in the list yet */
     bool has_moved;
     struct list_mark *marks;
-    size_t sort; /* column + 1; 0: the natural order */
+    size_t sort; /* the sort column's index + 1; 0: the natural order */
     bool descends;
-    uint32_t hidden; /* columns, a bit for each */
+    uint32_t hidden; /* bit mask of the columns that the user has hidden */
     struct list_width {
         int whole, least;
         bool has_content;
@@ -147,9 +150,9 @@ void list_note(struct list *list, enum style style, const char *format, ...)
 
 /* ---- For actions and requests ---- */
 
-/* NULL if there are no rows. An action with BINDING_ROW always has one. */
+/* Returns the selected row; NULL if there is none. An action with BINDING_ROW always has one. */
 const struct row *list_selected(const struct view *view);
-/* The item of that row, or NULL. */
+/* Returns the selected row's item, or NULL. */
 const void *list_item(const struct view *view);
 /* The nth row on the screen, or NULL. */
 const struct row *list_visible(const struct view *view, size_t nth);

@@ -12,10 +12,10 @@
 #include <sys/param.h>
 
 enum {
-    TEXT_LEAST = 20, /* columns that a text keeps before other columns are left out */
+    TEXT_LEAST = 20, /* the width that a text column keeps before other columns are left out */
     BAR_LEAST = 5,
     BAR_MOST = 11,
-    MARGINS = 4, /* of a frame, with the blanks inside it */
+    MARGINS = 4, /* columns taken by the frame and the blanks inside it */
 };
 
 static bool is_hidden(const struct list *list, size_t column)
@@ -101,7 +101,8 @@ static void choose_columns(struct list *list, struct panel inside)
         fitted[column] = (struct table_column){spec->title, list->widths[column].least, 0,
                                                spec->kind >= COLUMN_NUMBER ? TABLE_RIGHT : TABLE_LEFT,
                                                is_out ? INT_MAX : spec->rank};
-        /* A gauge that may be left out is worth more with its bar than the columns that rank after it. */
+        /* Reserve room for the bar of an optional gauge: the bar matters more than the columns that rank
+         * after it. */
         if (spec->kind == COLUMN_GAUGE && spec->rank > 0) fitted[column].width += BAR_LEAST + 1;
         if (fitted[column].rank > 0) continue;
         room -= fitted[column].width + 1;
@@ -120,7 +121,8 @@ static void choose_columns(struct list *list, struct panel inside)
     table_layout(&list->table, fitted, list->column_count, inside.x, inside.width);
 }
 
-/* What the chosen columns leave goes to a second blank between them, then to the names, the texts, and the bars. */
+/* Positions the chosen columns. Spare width goes first to a second blank between columns, then to names, then
+ * to texts, and last to the gauges' bars. */
 static void place_columns(struct list *list, struct panel inside)
 {
     struct table_layout *table = &list->table;
@@ -154,7 +156,8 @@ static int write_notes(const struct list *list, struct canvas *canvas, struct pa
     return rows;
 }
 
-/* A row that a reference has led to may be gone, or not yet listed. Another row must not pass for it. */
+/* Fills the pane when a link has led to a row that is gone or not listed yet, so that the user does not
+ * mistake another row for it. */
 static void describe_awaited(struct list *list)
 {
     struct buf id = {0};
@@ -206,7 +209,7 @@ static void layout_page(struct list *list, struct panel body)
 
 static void layout_table(struct list *list, struct panel body)
 {
-    /* The columns of the tallest possible window decide whether the pane fits beside it. */
+    /* Measure the columns as if the table had the full height, to decide whether the pane fits beside it. */
     struct selection window = list->window;
     selection_fit(&list->window, list->row_count, (size_t)MAX(body.height - PANEL_FRAME - 1, 1));
     measure_columns(list);
@@ -238,7 +241,8 @@ void list_layout(struct view *view, const struct model *model, int width, int he
     struct panel body = {0, FRAME_TOP, width, MAX(height - FRAME_TOP, 0)};
     size_t rows_before = list->row_count;
     list_arrange(list, model);
-    /* Columns narrow again when the screen changes, or most rows go. */
+    /* Let the columns shrink again when the screen's width changes, or when more than half of the rows have
+     * gone. */
     if (width != list->frame.body.width || list->row_count < rows_before / 2)
         memset(list->widths, 0, sizeof(list->widths));
     describe(list);

@@ -1,4 +1,4 @@
-/* The keys that all lists have, and the settings that they leave. */
+/* The key bindings that all lists have, and the saved settings for sort order and columns. */
 #include "tui/app/list.h"
 
 #include "base/array.h"
@@ -116,7 +116,8 @@ static void remember_sort(struct list *list, struct app *app)
     const char *value = list->sort == 0 ? NULL
                                         : app_format(app, "%s%s", list->columns[list->sort - 1].title,
                                                      list->descends ? " down" : "");
-    /* A column that only this cluster has would be a mistake in the settings. */
+    /* Do not save a sort by columns that exist only for this cluster: the next start would report the setting
+     * as invalid. */
     remember(list, "sort", list->columns == list->view.type->list->columns ? value : NULL);
     if (value == NULL)
         app_message(app, MODEL_NOTE, "not sorted");
@@ -129,7 +130,7 @@ static void run_sort(struct view *view, struct app *app)
     struct list *list = list_of(view);
     do list->sort = (list->sort + 1) % (list->column_count + 1);
     while (list->sort > 1 && (list->hidden >> (list->sort - 1) & 1) != 0);
-    /* Numbers are first sorted from the largest, names from the first. */
+    /* Number columns start in descending order, text columns in ascending order. */
     list->descends = list->sort > 0 && list->columns[list->sort - 1].kind >= COLUMN_NUMBER;
     remember_sort(list, app);
 }
@@ -153,7 +154,7 @@ static bool is_named(const char *title, struct bytes name)
            strncasecmp(title, (const char *)name.data, name.size) == 0;
 }
 
-/* Returns column_count if there is none of this name. */
+/* Returns the index of the column with this title, or column_count if there is none. */
 static size_t find_column(const struct list *list, struct bytes name)
 {
     size_t at = 0;
@@ -218,7 +219,8 @@ static const char *setting(const struct list *list, struct settings *settings, c
     return settings_get(settings, name);
 }
 
-/* Reads a column's name, which "up" or "down" may follow. Returns false if it is none. */
+/* Sets the sort order from a column's name, optionally followed by "up" or "down". Returns false if there is
+ * no such column. */
 static bool read_sort(struct list *list, const char *text)
 {
     const char *last = strrchr(text, ' ');

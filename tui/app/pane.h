@@ -15,16 +15,17 @@
 #include "tui/screen/panel.h"
 
 struct pane_line {
-    const char *label; /* NULL: the text takes the whole width; "": it continues the line above */
+    const char *label; /* NULL: the text takes the whole width; "": the text continues the line above */
     const char *text;
     enum style style;
     struct place target; /* where Enter leads */
     bool is_command;     /* Enter puts the text on the command line */
 };
 
-/* What the user has done in a pane. It lasts for as long as the pane describes the same object. */
+/* The selection, scrolling and focus of a pane. They are kept for as long as the pane describes the same
+ * object. */
 struct pane_position {
-    uint64_t subject; /* a hash of that object's id */
+    uint64_t subject; /* a hash of the described object's id */
     struct selection rows;
     bool has_focus;
 };
@@ -37,7 +38,8 @@ struct pane {
     size_t line_count, line_capacity;
     struct pane_position at;
     bool is_page;     /* there is no table, so the focus cannot leave the pane */
-    bool keeps_enter; /* set by a description: Enter has another use in this row, and follows nothing */
+    /* set while describing a row in which Enter has another use, and so follows no reference */
+    bool keeps_enter;
 
     /* Set by pane_layout. A row is a line, or a part of a wrapped one. */
     struct panel panel;
@@ -56,7 +58,7 @@ void pane_deinit(struct pane *pane);
 void pane_begin(struct pane *pane, const struct app *app, struct bytes id);
 /* The title also names the object in the breadcrumbs. A pane without a title is not shown. */
 void pane_title(struct pane *pane, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Stands at the right end of the top edge. */
+/* Sets the text at the right end of the pane's top edge. */
 void pane_remark(struct pane *pane, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Adds a line, unless its text is empty. The text may have several lines. */
 void pane_say(struct pane *pane, const char *label, enum style style, const char *format, ...)
@@ -85,7 +87,7 @@ void pane_draw(const struct pane *pane, struct canvas *canvas);
 /* The line that Enter acts on: the selected one if the pane has the focus, else the first reference; or NULL. */
 const struct pane_line *pane_current(const struct pane *pane);
 bool pane_line_is_actionable(const struct pane_line *line);
-/* Selects the first reference. */
+/* Gives the pane the focus, and selects its first visible reference. */
 void pane_focus(struct pane *pane);
 /* Selects the line at this position of the screen. Returns false if there is none. */
 bool pane_click(struct pane *pane, int x, int y);

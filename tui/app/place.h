@@ -16,7 +16,7 @@ struct place {
     struct bytes id;              /* of the selected row; empty: the first one */
     size_t top;        /* the first visible row; the view corrects it if that hides the selected one */
     bool is_prefix;    /* the row stands for all keys that begin with its id */
-    struct bytes memo; /* what else the view needs to come back here; only that view can read it */
+    struct bytes memo; /* any further state that the view needs to return here, in the view's own format */
 };
 
 struct place place_copy(struct place place, struct arena *arena);
@@ -30,7 +30,7 @@ struct place place_of_lease(int64_t id, struct arena *arena);
 struct place place_of_member(uint64_t serial, struct arena *arena);
 struct place place_of_finding(const struct model_finding *finding, struct arena *arena);
 struct place place_of_client(const char *id);
-/* A row of any list. */
+/* The place of the row `id` in any list view. */
 struct place place_in(const struct view_type *list, const char *id);
 
 #endif

@@ -21,10 +21,10 @@ struct pending {
     enum client_rpc rpc;
     int64_t sent_at;
     struct buf name;          /* the user or role that the request is about */
-    int64_t revision;         /* that a range has asked for */
-    bool may_lack_leases;     /* it is a range without values */
-    bool is_for_leases;       /* it repeats such a range, whose answer was `listed` */
-    struct key_answer listed; /* without its keys */
+    int64_t revision; /* the revision that a range request asked for */
+    bool may_lack_leases; /* the request is a keys-only range, whose response may omit the leases */
+    bool is_for_leases; /* the request repeats a keys-only range, to get the leases */
+    struct key_answer listed; /* the answer to the first range, without its keys */
 };
 
 struct requester {
@@ -119,7 +119,8 @@ static int compare_keys(const void *a, const void *b)
                          message_bytes((*(Mvccpb__KeyValue *const *)b)->key));
 }
 
-/* Delivers the keys that have come with their leases as the answer to the first request. */
+/* Delivers the keys of the repeated range, which now have their leases, as the answer to the original
+ * request. */
 static void deliver_with_leases(struct pending *pending, const struct key_answer *answer)
 {
     Mvccpb__KeyValue **sorted = mem_zalloc(answer->kv_count + 1, sizeof(Mvccpb__KeyValue *));
@@ -180,8 +181,9 @@ static bool omits_leases(const struct model *model)
     return false;
 }
 
-/* Such a member does tell the leases if it has to sort by value. That order would spoil the limit, so the keys that
- * were listed are asked for again, at the same revision. Returns false if the answer needs no second request. */
+/* Repeats a keys-only range if the member may have omitted the leases. Such a member does report leases when
+ * it has to sort by value. That order would change which keys fall within the limit, so the second request
+ * covers just the keys already listed, at the same revision. Returns false if no second request is needed. */
 static bool ask_for_leases(struct pending *pending, const struct key_answer *answer)
 {
     const struct requester *requester = pending->requester;

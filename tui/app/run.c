@@ -10,7 +10,7 @@
 
 enum {
     OUTPUT_MAX = 8 * 1024 * 1024,
-    OUTPUT_KEPT = 128 * 1024, /* after the run has ended and another has begun */
+    OUTPUT_KEPT = 128 * 1024, /* bytes of output that an ended run is cut down to, once another run starts */
 };
 
 /* ---- One run ---- */

@@ -7,14 +7,14 @@
 #include "tui/app/app.h"
 
 enum {
-    RUNS_MAX = 100,       /* in the log */
-    RUNS_ACTIVE_MAX = 16, /* at the same time */
+    RUNS_MAX = 100, /* the most runs that the log keeps */
+    RUNS_ACTIVE_MAX = 16, /* the most commands that may run at the same time */
 };
 
 enum run_state {
     RUN_ACTIVE,
     RUN_DONE,
-    RUN_CONFLICT, /* it was a transaction whose comparisons failed */
+    RUN_CONFLICT, /* a transaction whose comparisons failed */
     RUN_FAILED,
     RUN_STOPPED,
     RUN_DECLINED, /* the user has not confirmed it */
@@ -22,29 +22,29 @@ enum run_state {
 
 struct run {
     uint64_t number;    /* counts from 1 */
-    struct app_job job; /* it has a title. Its strings are in `arena` */
+    struct app_job job; /* a copy of the job, always with a title. Its strings are in `arena` */
     struct arena *arena;
-    struct view *view; /* that has started it; NULL after a change of the cluster or user */
+    struct view *view; /* the view that started the run; NULL after a change of the cluster or user */
 
     enum run_state state;
     enum run_state ends_as; /* RUN_STOPPED or RUN_DECLINED if the user has ended it; else RUN_ACTIVE */
-    bool is_apart;          /* it has a session of its own, so other commands can run meanwhile */
-    bool is_slow;           /* it has been working for more than a moment, so it gets the panel */
-    bool has_asked;         /* it has put a question to the user */
-    bool owns_page;         /* it was started for its page, so leaving that page stops it */
-    bool borrows_page;      /* its page is open only to show what a question is about */
+    bool is_apart; /* the run has its own session, so other commands can run meanwhile */
+    bool is_slow; /* the run has taken long enough to be shown in the panel */
+    bool has_asked; /* the run has asked the user a question */
+    bool owns_page; /* the run was started to show its output in the pager, so leaving the pager stops it */
+    bool borrows_page; /* the pager is open only to show what a question is about */
 
-    /* In nanoseconds. The first two are 0 until the run is timed. */
-    int64_t wall;    /* its start, since 1970 */
-    int64_t started; /* on the monotonic clock */
-    int64_t slow_at; /* 0: to be set when it is timed next */
+    /* Times in nanoseconds. `wall` and `started` are 0 until app_time_runs first sees the run. */
+    int64_t wall; /* start time, since 1970 */
+    int64_t started; /* start time on the monotonic clock */
+    int64_t slow_at; /* when is_slow becomes true; 0: the next app_time_runs sets it */
     int64_t elapsed;
 
-    struct buf bash;          /* what it has run, as a line for bash; empty: there is none */
+    struct buf bash; /* the equivalent command line for bash; may be empty */
     struct buf output;        /* the oldest lines are dropped if it grows large */
     size_t answered_at;       /* the size of the output when the user last answered a question */
     struct buf progress;      /* one line, or empty */
-    struct shell_steps steps; /* their count is 0 if it has none. They are in `steps_arena` */
+    struct shell_steps steps; /* the command's steps, if it reports any; their texts are in `steps_arena` */
     struct arena *steps_arena;
 };
 
@@ -59,12 +59,12 @@ void run_log_deinit(struct run_log *log);
 /* Adds an active run with a copy of the job. To make room, it drops the oldest run that has ended, and shortens the
  * output of older ones. */
 struct run *run_log_add(struct run_log *log, const struct app_job *job) __attribute__((returns_nonnull));
-/* NULL if the log does not have it. */
+/* Returns the run with this number, or NULL if the log does not have it. */
 struct run *run_log_find(const struct run_log *log, uint64_t number);
 size_t run_log_count_active(const struct run_log *log);
 
 void run_add_output(struct run *run, struct bytes text);
-/* Drops the output and the line for bash, and the title if that was typed. */
+/* Removes what may reveal a secret: the output, the line for bash, and the title of a typed command. */
 void run_conceal(struct run *run);
 /* Copies the steps. */
 void run_set_steps(struct run *run, const struct shell_steps *steps);

@@ -8,8 +8,8 @@
 enum {
     ROWS_MAX = 40,
     OUTPUT_ROWS = 3,
-    OTHER_RUNS = 2, /* that are named; further ones are counted */
-    MARK_WIDTH = 2, /* in front of a step */
+    OTHER_RUNS = 2, /* how many other running commands get a row; further ones are only counted */
+    MARK_WIDTH = 2, /* columns for the mark in front of a step */
     SETTINGS_INDENT = 4,
     MARGINS = 4, /* the frame, and a blank inside it at each side */
 };
@@ -18,15 +18,15 @@ struct row {
     struct bytes text;
     enum style style;
     int indent;
-    const char *mark;        /* or NULL */
-    const struct run *timed; /* whose elapsed time stands at the right; or NULL */
+    const char *mark; /* glyph in front of the text, or NULL */
+    const struct run *timed; /* the run whose elapsed time is shown at the right; or NULL */
 };
 
 /* The content of the panel. The texts are borrowed from the runs. */
 struct rows {
     struct row items[ROWS_MAX];
     int count;
-    int room;    /* how many there may be */
+    int room; /* the most rows that may be added */
     bool is_cut; /* something did not fit */
 };
 
@@ -49,7 +49,8 @@ static struct bytes next_line(struct bytes *text)
     return line;
 }
 
-/* Settings lose the indent of their first line, and continue on the next row wherever the width ends. */
+/* Adds rows for the settings that a command shows. Removes the first line's indent from all lines, and breaks
+ * long lines at the panel's edge. */
 static void add_settings(const struct run_panel *panel, struct rows *rows, const char *settings)
 {
     int columns = panel->width - MARGINS - SETTINGS_INDENT;
@@ -73,7 +74,8 @@ static void add_detail(const struct run_panel *panel, struct rows *rows)
     if (steps->settings != NULL) add_settings(panel, rows, steps->settings);
 }
 
-/* If rows are short, the current step and its detail stay, and the steps that are furthest from it go. */
+/* Adds rows for the command's steps. If not all fit, keeps the current step with its detail, and drops the
+ * steps furthest from it. */
 static void add_steps(const struct run_panel *panel, struct rows *rows)
 {
     const struct shell_steps *steps = &panel->run->steps;
@@ -107,7 +109,7 @@ static void add_output(const struct run_panel *panel, struct rows *rows)
     while (text.size > 0) add_row(rows, (struct row){next_line(&text), .style = STYLE_NORMAL});
 }
 
-/* Adds a row for the newest of the other runs, and returns how many get none. */
+/* Adds a row for each other slow command, newest first, while there is room. Returns how many got no row. */
 static int add_others(const struct run_panel *panel, struct rows *rows)
 {
     int unnamed = 0;
@@ -121,7 +123,7 @@ static int add_others(const struct run_panel *panel, struct rows *rows)
     return unnamed;
 }
 
-/* Returns the number of running commands that have no row. */
+/* Fills `rows` with the panel's content. Returns the number of running commands that have no row. */
 static int choose_rows(const struct run_panel *panel, struct rows *rows)
 {
     const struct run *run = panel->run;
@@ -173,7 +175,7 @@ static void draw_frame(const struct run *run, struct canvas *canvas, struct pane
     snprintf(status, sizeof(status), "%s%s", run->ends_as != RUN_ACTIVE ? "stopping  " : step,
              run_elapsed_text(run).text);
 
-    /* The status has its place first, and the title gets the rest. */
+    /* Draw the status first; the title gets the remaining width. */
     struct panel left = area;
     int x = panel_draw(canvas, area, STYLE_TITLE, "");
     left.width = panel_remark_right(canvas, area, x, STYLE_NORMAL, status) + 1;

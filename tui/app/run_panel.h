@@ -11,14 +11,14 @@
 struct run_panel {
     const struct run_log *log;
     const struct run *run; /* NULL: there is no panel */
-    bool is_on_page;       /* the view above shows output itself, and needs the room */
+    bool is_on_page; /* the view above already shows the output, so the panel leaves it out */
     const struct glyphs *glyphs;
     int width, height_most;
 };
 
-/* The rows that it takes, with its frame; 0 if it is not shown. */
+/* Returns the panel's height, including its frame; 0 if the panel is not shown. */
 int run_panel_height(const struct run_panel *panel);
-/* Draws it above row `y`, and returns its first row. */
+/* Draws the panel above row `y`, and returns the panel's first row. */
 int run_panel_draw(const struct run_panel *panel, struct canvas *canvas, int y);
 
 #endif

@@ -16,7 +16,8 @@
 
 enum { OUTPUT_HIGH = 1024 * 1024 }; /* the command waits while more than this is unread */
 
-/* What the session wants from the loop's thread. It waits at least until the handler has returned. */
+/* A request from the session's thread to the loop's thread. The session waits at least until the handler has
+ * returned. */
 struct request {
     enum {
         REQUEST_CONFIRM,
@@ -35,10 +36,10 @@ struct request {
     bool is_passed, is_answered, is_yes;
 };
 
-/* What a session has to show, and the loop's thread has not yet taken. */
+/* Output that a session has produced, and the loop's thread has not yet taken. */
 struct news {
     struct buf output, bash, progress;
-    bool has_progress; /* an empty line is news, too */
+    bool has_progress; /* `progress` was updated, possibly to an empty line */
 };
 
 struct session {
@@ -48,19 +49,19 @@ struct session {
     pthread_t thread;
 
     /* Used by the thread while it runs: */
-    struct shell origin; /* only what shell_inherit reads */
+    struct shell origin; /* the settings to connect with; only the fields that shell_inherit reads are set */
     struct flag_set origin_flags;
     struct shell shell;
     struct repl_frontend face;
     struct repl *repl; /* NULL: there were no descriptors left */
     struct repl_line line;
-    struct arena *arena; /* has the line */
+    struct arena *arena; /* holds the strings of `line` */
     struct repl_outcome outcome;
 
     pthread_mutex_t mutex; /* protects the fields below */
     pthread_cond_t changed;
     struct news news;
-    struct request *request; /* or NULL */
+    struct request *request; /* the request that the session's thread is waiting on, or NULL */
     bool stopping, closing, ended;
 };
 
@@ -73,7 +74,7 @@ struct runner {
     struct session *sessions[SESSIONS]; /* NULL: a free place */
 };
 
-/* ---- The face, on the session's thread ---- */
+/* ---- Callbacks of the shell's frontend, on the session's thread ---- */
 
 static void write_output(void *context, struct bytes text)
 {
@@ -171,7 +172,8 @@ static enum app_place place_of(const struct line_statement *statement, struct ar
         return APP_FORM;
     if (line.command != &command_watch || is_redirected(statement)) return APP_HERE;
 
-    /* A stream has the dashboard's format and connection. */
+    /* A stream uses the dashboard's format and connection, so a watch with global flags runs as an ordinary
+     * command. */
     for (size_t i = 0; i < line.flags.count; i++)
         if (line.flags.values[i].inherited && line.flags.values[i].changed) return APP_HERE;
     return APP_WATCH;
@@ -208,7 +210,7 @@ static void *run_thread(void *context)
 {
     struct session *session = context;
 
-    /* A program after | may end before it has read everything. */
+    /* Block SIGPIPE, because a program after | may exit before it has read everything. */
     sigset_t signals;
     sigemptyset(&signals);
     sigaddset(&signals, SIGPIPE);
@@ -250,7 +252,8 @@ static void pass_request(struct session *session, const struct request *request)
     const struct runner_handler *handler = &session->runner->handler;
     struct run *run = session->run;
     char program[] = "/bin/sh", option[] = "-c";
-    /* A switch has happened already, so the screen must follow. */
+    /* A stopping session's requests are dropped, except for a switch of cluster or user: that has already
+     * happened, so the screen must follow. */
     if (session->stopping && request->kind != REQUEST_SWITCH) return;
 
     switch (request->kind) {
@@ -319,7 +322,7 @@ static void on_wake_closed(uv_handle_t *handle)
     free(handle->data);
 }
 
-/* A command that is running must have been stopped. */
+/* Frees the session. If a command is running, the caller must have stopped it first. */
 static void session_free(struct session *session)
 {
     if (session == NULL) return;
@@ -335,7 +338,8 @@ static void session_free(struct session *session)
     uv_close((uv_handle_t *)&session->wake, on_wake_closed);
 }
 
-/* The handler may start the next command. The outcome points into the session, so that is freed last. */
+/* Reports the end of a run to the handler, which may start the next command. A separate session is freed only
+ * afterwards, because `outcome` points into it. */
 static void end_run(struct session *session, struct repl_outcome outcome)
 {
     struct runner *runner = session->runner;
@@ -402,7 +406,8 @@ static struct session *session_new(struct runner *runner, bool is_main)
     return session;
 }
 
-/* Makes a session that connects as the main one does now. It borrows texts from that, which keeps them to its end. */
+/* Makes a separate session with the main session's current connection settings. It borrows strings from the
+ * main session, which keeps them until it is freed. */
 static struct session *session_new_apart(struct runner *runner, const struct repl_line *line)
 {
     struct session *from = runner->sessions[MAIN], *session = session_new(runner, false);
@@ -479,7 +484,7 @@ void runner_start(struct runner *runner, struct run *run, const struct repl_line
     session_start(run->is_apart ? session_new_apart(runner, line) : session, run, line);
 }
 
-/* NULL if the run has ended. */
+/* Returns the session that executes the run, or NULL if the run has ended. */
 static struct session *session_of(const struct runner *runner, const struct run *run)
 {
     for (size_t i = 0; i < SESSIONS; i++)
@@ -527,7 +532,7 @@ static enum app_place place_of_line(const char *text, struct arena *arena)
     if (script.count == 0) return script.open == 't' ? APP_FORM : APP_HERE;
 
     const struct line_statement *only = &script.statements[0].line;
-    if (uses_variables(only)) return APP_HERE; /* only the session knows them */
+    if (uses_variables(only)) return APP_HERE; /* only the session knows the variables' values */
     enum app_place place = only->parts != NULL && !is_redirected(only) ? APP_FORM : place_of(only, arena);
     return is_valid || place == APP_FORM ? place : APP_HERE;
 }

@@ -18,19 +18,21 @@ struct runner;
 
 struct runner_handler {
     void *context;
-    /* It gets the command's output, questions and watches. runner_answer and runner_send_text answer the questions. */
+    /* Receives the command's output, questions and watches. runner_answer and runner_send_text answer the
+     * questions. */
     struct app *app;
     void (*on_change)(void *context); /* the app has something new to draw */
     void (*on_end)(void *context, struct run *run, struct repl_outcome outcome);
     /* These run an editor, or etcdctl for a statement, on the terminal. runner_answer tells whether it succeeded. */
     void (*on_editor)(void *context, struct run *run, char **arguments);
     void (*on_terminal)(void *context, struct run *run, const struct line_statement *statement);
-    /* The main session has another cluster or user. Its shell may be read during the call, and what its options point to
-     * until runner_free. */
+    /* Called when the main session has switched to another cluster or user. `shell` may be read only during
+     * the call, but what its options point to stays valid until runner_free. */
     void (*on_switch)(void *context, struct run *run, const struct shell *shell);
 };
 
-/* The session begins where `prepared` and its flags point (shell_inherit). Both are borrowed. */
+/* The main session starts with the connection settings of `prepared` and `flags` (shell_inherit). Both are
+ * borrowed. */
 struct runner *runner_new(struct loop *loop, const struct shell *prepared, const struct flag_set *flags,
                           bool utf8, const struct runner_handler *handler)
     __attribute__((returns_nonnull, warn_unused_result));
@@ -39,22 +41,22 @@ void runner_free(struct runner *runner);
 /* Starts the run with this line, which is copied, and sets its is_apart. The main session must be idle, and fewer than
  * RUNS_ACTIVE_MAX runs active. If it cannot start, on_end is called at once. */
 void runner_start(struct runner *runner, struct run *run, const struct repl_line *line);
-/* These three do nothing if the run has ended. */
+/* runner_stop, runner_answer and runner_send_text do nothing if the run has ended. */
 void runner_stop(struct runner *runner, const struct run *run);
 void runner_answer(struct runner *runner, const struct run *run, bool yes);
 /* Passes the text that the command has asked for. */
 void runner_send_text(struct runner *runner, const struct run *run, struct bytes text);
 
-/* Whether a typed line is run for what it prints. */
+/* Whether a typed line is run mainly for its output, which then belongs in the pager. */
 bool runner_wants_page(const char *line);
-/* The words, quoted as in a line that a view puts together. */
+/* Joins the words into a command line, quoted like the lines that views build. */
 const char *runner_quote(const struct words *words, struct arena *arena);
-/* Where a typed line goes. */
+/* Decides where a typed line runs: here, on the terminal, in the transaction form, or as a stream. */
 enum app_place runner_place(const char *line);
 
 /* Whether the line may change something in the cluster. */
 bool runner_writes(const char *line);
-/* Whether it is a command with as many words as that takes. */
+/* Whether the line holds a known command with a valid number of arguments. */
 bool runner_is_complete(const char *line);
 
 /* The stream for a `watch` command line; NULL with the reason if it is invalid. */

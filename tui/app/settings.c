@@ -125,7 +125,7 @@ struct error *settings_save(const struct settings *settings)
     struct error *error = output_file_open(&file, settings->path, 0);
     for (size_t i = 0; error == NULL && i < settings->count; i++) {
         const char *value = settings->items[i].value;
-        const char *quote = strchr(value, '#') != NULL ? "\"" : ""; /* or it would begin a comment */
+        const char *quote = strchr(value, '#') != NULL ? "\"" : ""; /* an unquoted # would begin a comment */
         fprintf(file.stream, "%s = %s%s%s\n", settings->items[i].name, quote, value, quote);
     }
     if (error == NULL) error = output_file_close(&file, NULL);

@@ -28,7 +28,8 @@ void short_names_add(struct short_names *names, struct bytes key);
 void short_names_add_text(struct short_names *names, struct bytes text);
 /* The width of the longest name. */
 int short_names_width(const struct short_names *names);
-/* The width that they need without what may go first, which for keys is the shared directories. */
+/* The width of the longest name without the directories that all keys share, which are the first part to be
+ * dropped. */
 int short_names_least_width(const struct short_names *names);
 /* Call this before drawing keys. It drops as much of their shared directories as this width calls for. */
 void short_names_fit(struct short_names *names, const struct glyphs *glyphs, int width);

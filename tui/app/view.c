@@ -15,7 +15,7 @@
 enum {
     FAR = 1 << 24,    /* more rows than any view has */
     TITLE_LEAST = 24, /* columns of the top line that a long verdict leaves to the view */
-    GAP = 2,          /* blank columns between the two */
+    GAP = 2, /* blank columns between the view's title and the verdict */
 };
 
 const struct view_type *const view_types[VIEW_COUNT] = {
@@ -95,7 +95,8 @@ void view_reload(struct view *view, struct app *app)
     if (view->type->reload != NULL) view->type->reload(view, app);
 }
 
-/* The end of the text names the key that goes on, so a long text loses what stands before that. */
+/* Draws a completeness text with its progress bar, and frees `text`. The key hint at the end always stays
+ * visible, so a long text is cut before the hint. */
 static void draw_state(struct canvas *canvas, int x, int y, int width,
                        const struct completeness *completeness, struct buf *text)
 {
@@ -237,13 +238,14 @@ static const char *answer_name(enum model_answer answer)
     return names[answer];
 }
 
-/* Then the tolerance is the news, and the title matters more than saying so. */
+/* Whether both reads and writes work, outside a report. The verdict then stresses the failure tolerance, and
+ * is shortened rather than cut into the view's title. */
 static bool serves(const struct model_verdict *verdict, bool is_report)
 {
     return !is_report && verdict->writes == MODEL_YES && verdict->reads == MODEL_YES;
 }
 
-/* Writes the verdict. `words` sets the length, from 0 to 2. */
+/* Writes the verdict. `words` is the level of detail, from 0 (health only) to 2 (everything). */
 static void say_verdict(const struct model_verdict *verdict, const struct glyphs *glyphs, int words,
                         bool is_report, struct buf *out)
 {

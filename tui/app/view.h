@@ -39,22 +39,23 @@ enum { BINDING_KEYS_MAX = 4 };
 
 /* An action of a view, and its keys. */
 struct binding {
-    uint32_t keys[BINDING_KEYS_MAX]; /* unused ones are INPUT_NONE; without any, only menus have it */
+    /* unused slots are INPUT_NONE; an action without keys is reached only through menus */
+    uint32_t keys[BINDING_KEYS_MAX];
     const char *shown;               /* the keys as text: "F1 ?" */
     const char *label;               /* for the bottom line: "help" */
     const char *help;                /* a sentence for the help page; NULL: another binding explains it */
     unsigned flags;
     void (*run)(struct view *view, struct app *app);
-    /* Optional: why it cannot run now, as a static text such as "this member is not a learner"; NULL if it can. That
-     * answer governs the footer, the menu, the help page and the key, so `run` need not check again. It is only asked
-     * if the flags allow the action. */
+    /* Optional: returns why the action cannot run now, as a static text such as "this member is not a
+     * learner", or NULL if it can. The footer, the menu, the help page and key dispatch all obey the answer,
+     * so `run` need not check again. Called only if the flags allow the action. */
     const char *(*why_not)(const struct view *view);
     /* Optional: the label in the current state, such as "resume" for "pause". */
     const char *(*relabel)(const struct view *view);
 };
 
-/* Rows for tables of bindings. They give the same keys to what all views do. Arguments after the flags are `run` and
- * further fields of the binding. */
+/* Entries for tables of bindings, so that add, edit, delete and copy have the same keys in all views. The
+ * arguments after the flags are `run` and further fields of the binding. */
 #define LIST_ADD(help, flags, ...)                                                                           \
     {                                                                                                        \
         {'a'}, "a", "add", help, BINDING_BOTTOM | BINDING_ANYWHERE | (flags), .run = __VA_ARGS__             \
@@ -95,26 +96,28 @@ struct view_type {
     const char *name;       /* for the title, the bottom line, the settings and the command line (:name) */
     const char *aliases[2]; /* other names on the command line, which completion does not offer; or NULL */
     const char *saved_name; /* in the settings, if not `name` */
-    bool is_unlisted;       /* the command line does not know it: only other views open it */
+    bool is_unlisted; /* the view is not offered on the command line: only other views open it */
     /* The keys that lead here from other views, as in a binding; or none. */
     uint32_t keys[BINDING_KEYS_MAX];
     const char *shown, *help;
-    /* For a view that no tab lists: the one that the bar marks instead; NULL: the view before. */
+    /* For a view that no tab lists: the view whose tab is highlighted instead; NULL: the previous view on the
+     * trail. */
     const struct view_type *parent;
-    size_t size; /* of its state, which begins with a struct view and starts as zeros */
+    size_t size; /* size of the view's state, which begins with a struct view and starts as zeros */
     const struct binding *bindings;
     size_t binding_count;
     /* For the help page: what its signs and colours mean, as lines of a sign, a tab and a sentence; or NULL. */
     const char *legend;
     const struct list_type *list; /* set by LIST */
 
-    /* How complete its lists are. The app shows this below the view, unless the view has said it itself. */
+    /* Reports how complete the view's lists are. The app shows this below the view, unless
+     * view.tells_completeness is set. */
     struct completeness (*completeness)(const struct view *view, const struct model *model);
 
     /* All other functions except layout and draw are optional. */
     void (*init)(struct view *view, struct app *app);
     void (*deinit)(struct view *view);
-    void (*enter)(struct view *view, struct app *app); /* it is shown now */
+    void (*enter)(struct view *view, struct app *app); /* called when the view becomes visible */
     void (*tick)(struct view *view, struct app *app);  /* called at each refresh while the view is visible */
     /* Handles a key before any binding does; returns true if it did. For views that take text. */
     bool (*on_typed_key)(struct view *view, struct app *app, uint32_t key);
@@ -128,18 +131,19 @@ struct view_type {
     void (*layout)(struct view *view, const struct model *model, int width, int height);
     void (*draw)(const struct view *view, const struct model *model, struct canvas *canvas);
     void (*click)(struct view *view, struct app *app, int x, int y);
-    /* Moves the selection, or scrolls, by so many rows at most; negative: up. */
+    /* Moves the selection, or scrolls, by up to `rows` rows; negative: up. */
     void (*move)(struct view *view, long rows);
     /* The number of rows that view_page_up and view_page_down move by. */
     long (*page)(const struct view *view);
     int wheel_rows; /* rows per step of the mouse wheel */
-    /* Tells where the view is, and sends it there or to an object that a reference names. The app sets the filter before
-     * `go`, and calls `enter` after it. A view has both functions or neither. */
+    /* `where` returns the view's position; `go` moves the view to such a position, or to the target of a
+     * link. The app sets the filter before `go`, and calls `enter` after it. A view has both functions or
+     * neither. */
     struct place (*where)(const struct view *view);
     void (*go)(struct view *view, struct app *app, struct place place);
     /* Esc: closes what is open inside the view. Returns false if nothing is. */
     bool (*back)(struct view *view);
-    /* "" ends the filter. */
+    /* Sets the filter's text; "" removes the filter. */
     void (*filter)(struct view *view, const char *text);
     const char *(*filter_text)(const struct view *view);
     bool only_searches; /* its filter marks the matches, and hides nothing */
@@ -175,10 +179,10 @@ extern const struct view_type *const view_types[VIEW_COUNT];
 struct view {
     const struct view_type *type;
     struct app *app;         /* NULL in the laboratory, which uses only the pager */
-    char *filter;            /* "": none */
-    struct filter *matcher;  /* the same, for filter_passes */
-    struct pane *pane;       /* set by `layout` if the view has one; the app gives it its keys */
-    bool tells_completeness; /* set by `layout` if `draw` is going to show it */
+    char *filter; /* the filter's text; "": none */
+    struct filter *matcher; /* `filter` in parsed form, for filter_passes */
+    struct pane *pane; /* the details pane, set by `layout` if the view has one; the app handles its keys */
+    bool tells_completeness; /* set by `layout` if `draw` shows the completeness itself */
 };
 
 struct view *view_new(const struct view_type *type, struct app *app)
@@ -189,10 +193,12 @@ void view_set_filter(struct view *view, const char *text);
 const char *view_filter_text(const struct view *view);
 /* The `completeness` of a view that lists nothing from elsewhere. */
 struct completeness view_always_complete(const struct view *view, const struct model *model);
-/* That of a view whose rows are the members. Each row shows by itself whether its member answers. */
+/* The `completeness` of a view whose rows are the members. Each row shows by itself whether its member
+ * answers. */
 struct completeness view_members_completeness(const struct view *view, const struct model *model);
 
-/* Whether all members that answer are the original etcd. VIEW_NEEDS_OURS is what a view says that is then of no use. */
+/* Whether all members that answer are the original etcd. A view that needs cetcd's server then shows
+ * VIEW_NEEDS_OURS. */
 bool view_lacks_our_server(const struct model *model);
 #define VIEW_NEEDS_OURS "this view needs cetcd's server; these members run the original etcd"
 
@@ -222,13 +228,14 @@ struct selection {
 
 /* Call this after a change of count or height. It keeps the selected row valid and visible. */
 void selection_fit(struct selection *selection, size_t count, size_t height);
-/* Negative: up. */
+/* Moves the selection by `rows`; negative: up. */
 void selection_move(struct selection *selection, long rows);
 
 /* Sets the line that says how the cluster was found. It is borrowed. */
 void view_overview_set_origin(struct view *view, const char *origin);
 
-/* The log view has no source until view_log_await. Then it wants a log by its number, and takes it (tui/data/host_reader.h). */
+/* How the log view gets its data. It has no source until view_log_await is called. Then view_log_wanted
+ * returns the number of the log to read, and view_log_take hands that log over (tui/data/host_reader.h). */
 void view_log_await(struct view *view);
 size_t view_log_wanted(const struct view *view);
 void view_log_take(struct view *view, struct local_log *log);
@@ -246,7 +253,8 @@ void view_pager_start(struct view *view, const char *title, bool follow);
 /* For text that must be read whole: until the next start, breaks lines at this width. With `shows_changes`, it also
  * colours those that begin with + and -. */
 void view_pager_wrap(struct view *view, size_t width, bool shows_changes);
-/* The number of the command (run.h) whose output it shows until the next start; 0: none. */
+/* Set and get the number of the run (run.h) whose output the pager shows, until the next view_pager_start; 0:
+ * none. */
 void view_pager_set_run(struct view *view, uint64_t number);
 uint64_t view_pager_run(const struct view *view);
 /* Whether the command waits for the answer to a question. */
@@ -260,14 +268,15 @@ void view_triage_print(const struct model *model, struct canvas *canvas, int wid
 void view_overview_print(const struct model *model, struct canvas *canvas, int width,
                          const struct glyphs *glyphs);
 
-/* Draws the cluster's health at the end of the top line: how many failures it tolerates and, if something is wrong,
- * whether it can be written and read. The app calls this. A report has the words that scripts
- * know. */
+/* Draws the cluster's health at the end of the top line: how many failures it tolerates and, if something is
+ * wrong, whether it can be written and read. The app calls this. With `is_report`, it uses the wording that
+ * scripts expect. */
 void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is_report);
-enum { VIEW_VERDICT_WIDTH = 33 }; /* while all is well, with the blanks before it */
-/* For stored data, their title stands in that place. */
+enum { VIEW_VERDICT_WIDTH = 33 }; /* the verdict's width for a healthy cluster, with the blanks before it */
+/* Draws the title of stored data in place of the verdict. */
 void view_draw_stored(struct canvas *canvas, const char *title);
-/* When a finding began: the time, or "at start" if the program has seen nothing else. */
+/* Formats when a finding began: the time of day, or "at start" if it has been there since the program
+ * started. */
 struct unit_text view_since(const struct model *model, int64_t wall);
 /* Marks a row that has been drawn as the selected one. The cursor takes column x. */
 void view_draw_cursor(struct canvas *canvas, int x, int y, int width);
@@ -277,13 +286,15 @@ void view_draw_completeness(struct canvas *canvas, int x, int y, int width,
 /* Draws what completeness_write_empty says. */
 void view_draw_empty(struct canvas *canvas, int x, int y, int width, const struct completeness *completeness,
                      const char *none);
-/* The same, but a refusal may take up to `height` rows, because it can end with a command to copy. */
+/* Like view_draw_empty, but a refusal may take up to `height` rows, because it can end with a command to
+ * copy. */
 void view_draw_empty_wrapped(struct canvas *canvas, int x, int y, int width, int height,
                              const struct completeness *completeness, const char *none);
 void view_draw_rule(struct canvas *canvas, int y);
 const char *view_severity_glyph(const struct glyphs *glyphs, enum model_severity severity);
 enum style view_severity_style(enum model_severity severity);
-/* For a member that is not up. One that no recorder has seen is not shown as faulty. */
+/* The glyph and style of a member that is not up. A member that no flight recorder has seen is shown as
+ * unknown, not as faulty. */
 const char *view_absence_glyph(const struct glyphs *glyphs, const struct model_member *member);
 enum style view_absence_style(const struct model_member *member);
 

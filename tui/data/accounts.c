@@ -133,7 +133,7 @@ static void handle_users(struct accounts *accounts, const struct access *access,
     }
 }
 
-/* From the list of all roles, or from the present user's own entry. */
+/* Updates the list of roles, from the response that lists all roles or from the present user's own entry. */
 static void handle_roles(struct accounts *accounts, const struct key_answer *answer)
 {
     const Etcdserverpb__AuthRoleListResponse *all = (const void *)answer->message;
@@ -222,7 +222,8 @@ bool account_has_role(const struct account *user, const char *role)
     return false;
 }
 
-/* A user may have the role root although it was never added. */
+/* Adds a role's permissions to `grants`. Returns false if they are not known. The role root needs no entry: a
+ * user may have it although it was never created. */
 static bool add_role(const struct accounts *accounts, const char *name, struct grants *grants,
                      struct arena *arena)
 {

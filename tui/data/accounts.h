@@ -11,15 +11,15 @@
 
 #include "rpc.pb-c.h"
 
-enum { ACCOUNTS_MAX = 256 }; /* of each kind */
+enum { ACCOUNTS_MAX = 256 }; /* the most users, and the most roles, that are kept */
 
 enum account_kind { ACCOUNT_USER, ACCOUNT_ROLE, ACCOUNT_KINDS };
 
-/* A user or a role. An answer may move or free it. */
+/* A user or a role. accounts_answer may move or free it. */
 struct account {
     char *name;
     bool is_asked;
-    struct model_fetch fetch; /* the response below is there only if this is good */
+    struct model_fetch fetch; /* `user` or `role` is set only if this fetch succeeded */
     struct arena *arena;
     const Etcdserverpb__AuthUserGetResponse *user;
     const Etcdserverpb__AuthRoleGetResponse *role;
@@ -29,35 +29,36 @@ struct account_list {
     bool is_asked;
     struct model_fetch fetch;
     struct account *items;
-    size_t count, total; /* the latter includes those beyond ACCOUNTS_MAX */
+    size_t count, total; /* `total` includes the accounts beyond ACCOUNTS_MAX */
 };
 
 enum accounts_state { ACCOUNTS_NOT_KNOWN, ACCOUNTS_OFF, ACCOUNTS_ON };
 
 struct accounts {
     struct account_list lists[ACCOUNT_KINDS];
-    enum accounts_state state; /* of authentication; etcd 3.4 does not tell it */
+    enum accounts_state state; /* whether authentication is on; etcd 3.4 does not report it */
     bool is_state_asked;
     bool only_own;              /* the lists have just the present user and their roles */
-    size_t awaited;             /* answers */
-    size_t ticks;               /* since they were last asked for */
-    uint64_t access_generation; /* at that time */
+    size_t awaited; /* requests that have not been answered yet */
+    size_t ticks; /* refreshes since the last reload */
+    uint64_t access_generation; /* the model's access.generation at the last reload */
 };
 
 void accounts_deinit(struct accounts *accounts);
 /* Makes everything due again. What is known stays until the new answers have come. */
 void accounts_reload(struct accounts *accounts, const struct model *model);
-/* Call this at each refresh while they are shown. */
+/* Call this at each refresh while users or roles are shown. */
 void accounts_tick(struct accounts *accounts, const struct model *model);
 bool accounts_next(struct accounts *accounts, struct key_request *request);
 void accounts_answer(struct accounts *accounts, const struct access *access, const struct key_answer *answer);
 /* Whether every request since the last reload has been answered, or has failed. */
 bool accounts_are_settled(const struct accounts *accounts);
-/* The state of the list of this kind, with all that its rows tell about the other kind. */
+/* How complete the list of this kind is. The other kind counts too, because users' rows show roles and the
+ * reverse. */
 struct completeness accounts_completeness(const struct accounts *accounts, const struct model *model,
                                           enum account_kind kind);
 
-/* NULL: it is not listed. */
+/* Returns the user or role with this name, or NULL if it is not listed. */
 const struct account *accounts_find(const struct accounts *accounts, enum account_kind kind,
                                     const char *name);
 bool account_has_role(const struct account *user, const char *role);

@@ -11,7 +11,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-/* ---- Clients that speak for others ---- */
+/* ---- recognizing dashboards, API servers and proxies ---- */
 
 bool suspect_is_dashboard(const Cetcdpb__Client *client)
 {
@@ -24,7 +24,8 @@ static bool is_of_kubernetes(const char *prefix)
            strstr(prefix, "/openshift.io/") != NULL;
 }
 
-/* An API server has no user agent of its own. A tool that only reads Kubernetes' keys is not one. */
+/* Recognizes a Kubernetes API server by its keys or its name, because it has no user agent of its own. A tool
+ * that only reads Kubernetes' keys does not count. */
 static bool is_api_server(const Cetcdpb__Client *client)
 {
     EACH_LISTED (prefix, client, prefixes) {
@@ -41,9 +42,9 @@ bool suspect_is_intermediary(const Cetcdpb__Client *client)
     return is_api_server(client) || string_starts_with(client->caller->agent, "etcd/");
 }
 
-/* ---- Clients under a rule ---- */
+/* ---- matching clients against a traffic rule ---- */
 
-/* Whether such requests may be for the rule's prefix. */
+/* Whether requests of this kind may touch keys under the rule's prefix. */
 static bool touches(const Cetcdpb__Rule *rule, const Cetcdpb__RequestKind *kind)
 {
     struct bytes prefix = bytes_from_string(kind->prefix);

@@ -7,16 +7,18 @@
 #include "accounting/measure.h"
 #include "rules/rule.h"
 
-#define SUSPECT_SHARE 0.4 /* of a load; less is not blamed */
+#define SUSPECT_SHARE 0.4 /* the smallest share of a load for which a client or group is blamed */
 
 struct suspect {
-    /* NULL: nobody. A group has the sum of its loads, no id, and only the names that all its clients share. */
+    /* NULL if nobody stands out. A group is one merged client, with the sum of the loads, no id, and only the
+     * names that all its clients share. */
     const Cetcdpb__Client *client;
-    size_t count; /* of clients */
+    size_t count; /* how many clients `client` stands for */
 };
 
-/* Returns the first that has SUSPECT_SHARE of the measure and at least `least`: a client, all API servers, all clients
- * of one host, all with one user or certificate, or all that use the same keys. `list` may be NULL. */
+/* Finds who causes at least SUSPECT_SHARE of the load `id`, and at least `least` in absolute terms. Tries, in
+ * this order: a single client, all API servers, all clients of one host, all clients with one user or
+ * certificate, and all clients that use the same keys. `list` may be NULL. */
 struct suspect suspect_find(const Cetcdpb__ClientListResponse *list, enum measure_id id, double least,
                             struct arena *arena);
 /* All clients as one group. */
@@ -27,9 +29,9 @@ const char *suspect_name(struct suspect suspect, struct arena *arena) __attribut
 /* Returns the connection that causes most of the client's load by this measure, or NULL. */
 const Cetcdpb__Connection *suspect_main_connection(const Cetcdpb__Client *client, enum measure_id id);
 bool suspect_is_dashboard(const Cetcdpb__Client *client);
-/* Whether it is an API server or a proxy. */
+/* Whether the client is a Kubernetes API server or a proxy, and so makes requests on behalf of others. */
 bool suspect_is_intermediary(const Cetcdpb__Client *client);
-/* Whether the rule names the client, and a prefix that it uses. */
+/* Whether the traffic rule matches both the client's identity and a prefix that the client uses. */
 bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule);
 /* Returns the share of the recent writes that the rule may apply to. `list` may be NULL. */
 double suspect_share_of_writes(const Cetcdpb__ClientListResponse *list, const Cetcdpb__Rule *rule);

@@ -169,7 +169,8 @@ struct error *keyring_load(const char *path, struct arena *arena, const struct k
 
 /* ---- values ---- */
 
-/* Moves the text before the next colon from *rest to *part. Returns false if it is missing or unprintable. */
+/* Moves the text before the next colon from *rest to *part. Returns false if there is no colon, or the text
+ * is unprintable. */
 static bool next_part(struct bytes *rest, struct bytes *part)
 {
     if (!bytes_contains_byte(*rest, ':')) return false;

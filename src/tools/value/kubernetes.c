@@ -183,7 +183,7 @@ static bool has_fields_of_secret(struct bytes text)
 
 bool kubernetes_may_be_secret(struct bytes value)
 {
-    enum { TYPE_END = 64 }; /* protobuf has the kind at its beginning */
+    enum { TYPE_END = 64 }; /* in protobuf, the kind lies within this many bytes from the start */
     if (bytes_starts_with(value, TREE_CBOR_MAGIC)) return bytes_contains(value, "kindFSecret");
     if (bytes_starts_with(value, KUBERNETES_MAGIC))
         return bytes_contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END),

@@ -14,7 +14,8 @@
  * malformed. */
 json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget);
 
-/* Whether JSON or YAML text contains "apiVersion". If not, it holds no object and need not be parsed. */
+/* Whether JSON or YAML text contains "apiVersion". Text without that word holds no object and need not be
+ * parsed. */
 bool kubernetes_names_a_version(struct bytes text);
 /* Whether the tree has an apiVersion and a kind. Accepts NULL. */
 bool kubernetes_is_object(const json_t *tree);

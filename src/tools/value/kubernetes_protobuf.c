@@ -10,7 +10,7 @@
 static json_t *read_message(const struct schema_message *message, struct bytes bytes,
                             struct tree_budget *budget);
 
-/* The last field with this number; zero if there is none. */
+/* Returns the last field of `message` with this number, or a zeroed field if there is none. */
 static struct wire_field field_of(struct bytes message, uint32_t number)
 {
     struct wire_reader reader = wire_reader_of(message);

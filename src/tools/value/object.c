@@ -96,7 +96,8 @@ static struct object of_tree(const json_t *tree, struct arena *arena)
     return object;
 }
 
-/* A key is PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME, in which GROUP has a dot and RESOURCE has none. */
+/* Describes an unreadable object from its key alone. A key is PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME, in
+ * which GROUP has a dot and RESOURCE has none. */
 static struct object of_key(struct bytes key)
 {
     struct object object = {.kind = OBJECT_OTHER, .is_unreadable = true};
@@ -136,7 +137,8 @@ struct object object_read(struct bytes key, struct bytes stored, const struct ke
 
 enum { ALLOCATION_BITS_MAX = 1 << 20 }; /* an API server accepts no larger range */
 
-/* Returns the bit of ":30080" in "30000-32767", or of "10.96.0.7" in "10.96.0.0/12"; negative if it has none. */
+/* Returns the position of an address in the bitmap of `range`, such as ":30080" in "30000-32767", or
+ * "10.96.0.7" in "10.96.0.0/12". Negative if the address has no bit there. */
 static int64_t bit_of(const char *address, struct bytes range, struct arena *arena)
 {
     bool is_port = address[0] == ':';

@@ -1,6 +1,7 @@
-/* object: what a stored Kubernetes object says about itself and its ties to other objects, in any encoding.
+/* object: extracts the identity of a stored Kubernetes object, and its references to other objects, from any
+ * encoding.
  *
- * Any input is safe. The texts are the user's, so escape them before printing. */
+ * Any input is safe. The strings come from user data, so escape them before printing. */
 #ifndef TOOLS_VALUE_OBJECT_H
 #define TOOLS_VALUE_OBJECT_H
 
@@ -8,7 +9,7 @@
 
 struct keyring;
 
-/* The kinds that Kubernetes ties together by more than ownerReferences. */
+/* The kinds of object that have dependencies other than ownerReferences, and so need special handling. */
 enum object_kind {
     OBJECT_NONE, /* the value is not a Kubernetes object */
     OBJECT_OTHER,
@@ -18,7 +19,7 @@ enum object_kind {
     OBJECT_IP_ADDRESS,
     OBJECT_RANGE_ALLOCATION, /* the bitmap of the node ports, or cluster IPs, that are in use */
     OBJECT_VOLUME,
-    OBJECT_DEFINITION, /* of a custom resource */
+    OBJECT_DEFINITION, /* a CustomResourceDefinition */
 };
 
 struct object {
@@ -29,8 +30,8 @@ struct object {
     struct bytes space;  /* its namespace; empty if it is cluster-wide */
     struct bytes uid;
     struct bytes type; /* "Kind.group" */
-    /* How others refer to it without a UID: a Namespace's name, a Service's "namespace/name", or the type that a
-     * definition defines. */
+    /* The name by which other objects refer to this one without a UID: a Namespace's name, a Service's
+     * "namespace/name", or the type that a CustomResourceDefinition defines. */
     struct bytes alias;
     struct bytes holder; /* the alias of an IPAddress's Service, or the UID of a volume's claim */
     /* The UIDs or aliases of the objects without which Kubernetes deletes or releases this one: its ownerReferences,
@@ -44,8 +45,8 @@ struct object {
 struct object object_read(struct bytes key, struct bytes stored, const struct keyring *keyring,
                           struct arena *arena);
 
-/* Returns a stored RangeAllocation in which those `addresses` that lie in its range are marked as used. Returns
- * `stored` itself if they already are, or if it is not plain protobuf. */
+/* Returns a copy of the RangeAllocation `stored` in which those `addresses` that lie in its range are marked
+ * as used. Returns `stored` itself if all are marked already, or if `stored` is not plain protobuf. */
 struct bytes object_reserve(struct bytes stored, const struct words *addresses, struct arena *arena);
 
 #endif

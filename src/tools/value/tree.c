@@ -126,7 +126,8 @@ static int compare_names(const void *first, const void *second)
 
     double a_number = 0;
     for (size_t i = at; (a.data[at] == '0' || b.data[at] == '0') && i > 0 && isdigit(a.data[i - 1]); i--)
-        if (a.data[i - 1] != '0') a_number = 1; /* the zero is not a leading one */
+        /* the differing zero follows a nonzero digit, so it is not a leading zero */
+        if (a.data[i - 1] != '0') a_number = 1;
     double b_number = a_number;
     size_t a_end = read_digits(a, at, &a_number), b_end = read_digits(b, at, &b_number);
     if (a_number != b_number) return a_number < b_number ? -1 : 1;

@@ -15,7 +15,7 @@
 
 #define GZIP_MAGIC BYTES_LITERAL("\x1f\x8b\x08")
 
-/* ---- layers ---- */
+/* ---- removing encryption and compression ---- */
 
 /* Makes a decrypted or decompressed buffer the value's content, and takes ownership of the buffer. */
 static void replace_content(struct value *value, struct buf *content)
@@ -138,7 +138,7 @@ static void read_text(struct value *value, struct tree_budget *budget)
         json_decref(tree);
 }
 
-/* ---- all forms ---- */
+/* ---- detecting the format ---- */
 
 static void read_content(struct value *value)
 {

@@ -15,7 +15,7 @@
 #include "base/buf.h"
 
 enum {
-    VALUE_HEX_MAX = 256 * 1024,            /* bytes that are shown in hex */
+    VALUE_HEX_MAX = 256 * 1024, /* the most bytes of a value that a hex dump shows */
     VALUE_UNPACKED_MAX = 16 * 1024 * 1024, /* the most bytes that gzip data are decompressed to */
     VALUE_GZIP_LAYERS_MAX = 4,
 };
@@ -42,7 +42,8 @@ struct value_options {
 
 struct value;
 
-/* Decodes a value. `revision` is the key's mod_revision, which an object gets as its resourceVersion; 0: none. */
+/* Decodes a value. `revision` is the key's mod_revision, which a Kubernetes object gets as its
+ * resourceVersion; pass 0 to leave that unset. */
 struct value *value_decode(struct bytes key, struct bytes stored, int64_t revision,
                            const struct value_options *options)
     __attribute__((returns_nonnull, warn_unused_result));

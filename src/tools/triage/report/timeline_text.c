@@ -21,7 +21,7 @@ enum {
     LANES_MAX = 9,
 };
 
-/* ---- Parts ---- */
+/* ---- pieces of text that reports are built from ---- */
 
 static void say_length(int64_t length, struct buf *out)
 {
