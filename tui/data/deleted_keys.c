@@ -30,7 +30,9 @@ struct deleted_scan {
     struct deleted_key *oldest; /* hash table of the keys, linked from the oldest deletion on */
     size_t bytes;
     bool has_dropped;
-    bool has_hole; /* the scan has lost events to a compaction, so its keys may exist again */
+    /* the scan has lost events to a compaction, so keys that it lists as deleted may have been created
+     * again */
+    bool has_hole;
 };
 
 /* ---- One scan ---- */

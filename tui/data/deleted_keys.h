@@ -26,7 +26,8 @@ struct deleted_keys {
     /* The keys that pass the filter, the newest first. They are valid until the next event arrives. */
     const struct deleted_key **rows;
     size_t count;
-    bool has_overflowed; /* a scan has found more keys than fit, so only a filter can bring up the others */
+    /* a scan has found more keys than fit, so the rest can be reached only with a filter */
+    bool has_overflowed;
 
     struct buf prefix, filter_text;
     uint64_t filter_number;

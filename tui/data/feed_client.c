@@ -25,7 +25,7 @@ struct subscription {
     struct feed_client *feeds;
     struct feed *feed;          /* NULL once the feed has been dropped */
     struct client_watch *watch; /* NULL while waiting to start the next watch */
-    bool asks_for_start;        /* a call of the inquiry is looking up the start revision */
+    bool asks_for_start; /* a request of `inquiry` is in flight, to find the start revision */
     struct times_inquiry inquiry;
     bool is_canceled;  /* the server has canceled the watch */
     int64_t compacted; /* the compact revision, if a compaction canceled the watch */
@@ -160,7 +160,8 @@ static void on_silence(struct loop *loop, struct loop_timer *timer)
     subscription->feeds->on_change(subscription->feeds->context);
 }
 
-/* A feed has one line for its reason, so it names only the revisions to start from. */
+/* Ends a feed whose start time matches no exact revision. The reason must fit on one line, so it only
+ * suggests revisions to start from. */
 static void end_without_start(struct feed *feed, const struct time_answer *answer)
 {
     struct buf why = {0};
@@ -174,7 +175,7 @@ static void end_without_start(struct feed *feed, const struct time_answer *answe
 
 static client_reply_fn on_start_revision;
 
-/* Sends the next call of the inquiry. Returns false if it has none. */
+/* Sends the next request of the search for the start revision. Returns false if the search needs no more. */
 static bool ask_for_start(struct subscription *subscription)
 {
     struct times_call call;

@@ -145,7 +145,7 @@ void host_reader_free(struct host_reader *reader)
 
 void host_reader_poll(struct host_reader *reader, const struct model *model, size_t log)
 {
-    /* The last thread may still be ending after its results have been delivered. */
+    /* Wait briefly for the previous thread, which may still be exiting after its results were delivered. */
     if (reader->is_busy || !detached_wait(&reader->thread, SECOND / 10)) return;
 
     uint64_t down = 0;

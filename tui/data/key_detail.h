@@ -7,7 +7,7 @@
 
 enum { KEY_DETAIL_HISTORY_MAX = 200, KEY_DETAIL_HISTORY_BYTES_MAX = 8 * 1024 * 1024 };
 
-/* Whether the history goes on, or why it does not. */
+/* Whether earlier versions are still being read or, if not, why the reading ended. */
 enum key_history_state {
     KEY_HISTORY_READING,
     KEY_HISTORY_CREATED,
@@ -31,7 +31,7 @@ struct key_detail {
     int64_t answered; /* time of the answer; 0: never */
     char *failure;    /* why the last request failed; NULL: it was answered */
     uint64_t value_id, history_id, next_id;
-    bool is_stale;     /* must be requested again */
+    bool is_stale; /* the current value must be requested again */
     bool with_history; /* earlier values are wanted, too */
     enum key_history_state history_state;
     struct completeness history_failure;
@@ -39,7 +39,7 @@ struct key_detail {
     size_t history_count, history_bytes;
     /* The times of all versions are asked for once the history has ended. */
     uint64_t times_id;
-    int64_t timed_at; /* the member's time when it has told them; 0: it has not */
+    int64_t timed_at; /* the member's clock when it reported those times; 0: no answer yet */
     Cetcdpb__RevisionTimesRequest times_request;
     int64_t revisions[1 + KEY_DETAIL_HISTORY_MAX];
 };
@@ -51,9 +51,10 @@ void key_detail_select_nothing(struct key_detail *detail);
 /* Requests the value again after the current request is answered, and continues a history that has failed. */
 void key_detail_refresh(struct key_detail *detail);
 void key_detail_want_history(struct key_detail *detail, bool wanted);
-/* 0 is the present version, 1 the one before, and so on. NULL if it has not been read. */
+/* Returns a version by age: 0 is the current one, 1 the one before, and so on. NULL if it has not been
+ * read. */
 const struct key_version *key_detail_version(const struct key_detail *detail, size_t age);
-/* Of the history, if that is wanted. */
+/* How complete the key's history is. Counts as complete if no history is wanted. */
 struct completeness key_detail_completeness(const struct key_detail *detail);
 bool key_detail_next(struct key_detail *detail, struct key_request *request);
 void key_detail_answer(struct key_detail *detail, const struct key_answer *answer);

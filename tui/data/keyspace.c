@@ -11,10 +11,11 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* So long, a listing of a cluster that changes still counts as complete. */
+/* For this long, a listing still counts as complete although the cluster has changed. */
 #define FRESH (10 * SECOND)
 
-/* A search of values asks for as many as should give so many bytes. */
+/* A search in values fetches VALUES_FETCH_FIRST keys at first, and then adapts the number, up to
+ * VALUES_FETCH_MAX, so that an answer has about VALUES_FETCH_BYTES. */
 enum { VALUES_FETCH_FIRST = 16, VALUES_FETCH_MAX = 500, VALUES_FETCH_BYTES = 512 * 1024 };
 
 /* A row of the tree as it was when a search began. */
@@ -29,7 +30,7 @@ struct keyspace {
     struct key_node *found; /* the node whose children the search has found; NULL: no search is running */
     size_t searched;
     size_t marked;
-    struct key_row *rows; /* flattened; valid unless dirty */
+    struct key_row *rows; /* the tree as a flat list; out of date while is_dirty is set */
     size_t row_count, row_capacity;
     bool is_dirty;
     size_t visible_first, visible_count;
@@ -41,14 +42,14 @@ struct keyspace {
     struct filter *matcher;
     struct value_options values;
     int64_t values_fetch;
-    bool in_values;       /* the filter is looked for there */
+    bool in_values; /* the filter applies to values instead of paths */
     struct buf range_end; /* range end of the last request */
-    struct buf reopened;  /* see keyspace_reopen */
+    struct buf reopened; /* the directories to open as they load, from keyspace_reopen */
 
     void (*write_row)(void *context, const struct key_node *node, struct buf *out);
     void *row_context;
     struct arena *seen_arena;
-    struct seen_row *seen; /* in the order of the tree */
+    struct seen_row *seen; /* the rows when the search began, in the order of the tree */
     size_t seen_count;
 };
 
@@ -120,7 +121,7 @@ static void start_search(struct keyspace *keyspace)
     keyspace->searched = 0;
     if (keyspace->matcher == NULL) return;
     keyspace->found = root_new(keyspace, key_node_path(keyspace->root));
-    keyspace->root->count_is_old = true; /* the progress is measured against it */
+    keyspace->root->count_is_old = true; /* recount: the search's progress is measured against the total */
     keyspace->found->wanted = KEYSPACE_SEARCH_PAGE;
     keyspace->values_fetch = VALUES_FETCH_FIRST;
 }
@@ -539,7 +540,8 @@ static bool move_to_next_range(struct keyspace *keyspace, const struct key_node 
 
 static void end_listing(struct keyspace *keyspace, struct key_node *node);
 
-/* These two return false if there is nothing to ask for, and settle the matter themselves. */
+/* ask_for_listing and ask_for_count build the node's next request. If the user may read nothing more there,
+ * they end the listing or the count themselves, and return false. */
 static bool ask_for_listing(struct keyspace *keyspace, struct key_node *node, struct key_request *request)
 {
     struct access_range part;
@@ -622,7 +624,8 @@ static size_t name_start(const struct key_node *directory)
     return at == 1 && directory->path_size > 1 ? 0 : at;
 }
 
-/* Where the part of a path begins that a filter sees: as it is shown, unless the filter spells out the open prefix. */
+/* Returns the offset in a path from which the filter is matched: where the displayed name begins, or 0 if the
+ * filter's text contains the root prefix. */
 static size_t searched_start(const struct keyspace *keyspace)
 {
     bool spells_prefix =
@@ -637,7 +640,8 @@ static int compare_seen(const void *left, const void *right)
     return order != 0 ? order : b->is_directory - a->is_directory;
 }
 
-/* Whether the path passes the filter only thanks to what else its row has shown. */
+/* Whether the path passes the filter only together with the other text that its row showed when the search
+ * began. */
 static bool passes_as_seen(const struct keyspace *keyspace, struct bytes path, bool is_directory)
 {
     const struct seen_row sought = {path, .is_directory = is_directory}, *row = NULL;
@@ -712,7 +716,8 @@ static struct key_node *confirm_child(struct keyspace *keyspace, struct key_node
     return child;
 }
 
-/* A search lists a directory whose row has matched, say by its size, and still goes through the keys in it. */
+/* Adds to the search's results those parent directories of `key` whose rows matched by their other text, such
+ * as their size. The search still goes through the keys in them. */
 static void take_seen_directories(struct keyspace *keyspace, struct bytes key, size_t *place)
 {
     struct key_node *node = keyspace->found;
@@ -723,7 +728,7 @@ static void take_seen_directories(struct keyspace *keyspace, struct bytes key, s
     }
 }
 
-/* Takes one listed key. The listing continues at node->resume. */
+/* Adds one listed key to the directory, and moves node->resume past it. */
 static void take_key(struct keyspace *keyspace, struct key_node *node, const Mvccpb__KeyValue *kv,
                      size_t *place)
 {

@@ -18,7 +18,7 @@ enum {
     KEYSPACE_SEARCH_FETCH = 4000,    /* keys in one answer while searching */
     KEYSPACE_SEARCH_PAGE = 1000,     /* matches after which a search waits for the user */
     KEYSPACE_REQUESTS_MAX = 4,       /* requests under way at a time */
-    KEYSPACE_NODES_MAX = 200 * 1000, /* nodes in memory; if there are more, the tree says so */
+    KEYSPACE_NODES_MAX = 200 * 1000, /* the most nodes in memory; beyond that, listings stop with a message */
 };
 
 struct key_node {
@@ -27,19 +27,19 @@ struct key_node {
     size_t path_size;
     size_t name_at; /* offset of the node's own name in the path */
     bool is_directory, is_open, is_marked;
-    int64_t lease;                   /* of a key; 0: none */
+    int64_t lease; /* a key's lease; 0: none */
     int64_t count;                   /* number of keys inside; -1: unknown */
-    uint64_t count_id, list_id;      /* requests under way, 0: none */
+    uint64_t count_id, list_id; /* ids of the requests in flight; 0: none */
     bool count_failed, count_is_old; /* an old count is shown until the new one is there */
-    int64_t counted;                 /* so far, if it takes a request for each readable range */
-    struct buf count_resume;         /* where that continues; empty: at the beginning */
+    int64_t counted; /* keys counted so far; counting takes one request for each readable range */
+    struct buf count_resume; /* the key at which counting continues; empty: at the beginning */
     struct key_node **children;
     size_t child_count, child_capacity;
     size_t wanted;                /* number of children to load */
     bool is_complete;             /* all children are loaded */
     struct buf resume;            /* where the listing continues */
     struct completeness *failure; /* why the listing stopped, or NULL */
-    bool was_complete;            /* before it was listed again */
+    bool was_complete; /* the listing was complete before the reload that is in progress */
     int64_t listed_revision,
         listed_at; /* revision of the listing's first answer, and time of its last; 0: none */
 };
@@ -47,14 +47,14 @@ struct key_node {
 enum key_row_kind { KEY_ROW_NODE, KEY_ROW_MORE, KEY_ROW_FAILURE };
 
 struct key_row {
-    struct key_node *node; /* MORE and FAILURE: the directory whose children they follow */
+    struct key_node *node; /* for MORE and FAILURE rows: the directory whose children the row follows */
     enum key_row_kind kind;
     unsigned depth;
 };
 
 struct keyspace;
 
-/* The access is borrowed. Call keyspace_reload when it has changed, before passing any answer. */
+/* `access` is borrowed. When it changes, call keyspace_reload before passing any further answer. */
 struct keyspace *keyspace_new(const struct access *access)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Accepts NULL. */
@@ -64,8 +64,8 @@ void keyspace_set_root(struct keyspace *keyspace, struct bytes prefix);
 /* Shows the keys below the root that pass the filter (filter.h), as they are found, instead of the tree. "" returns to
  * the tree. */
 void keyspace_set_filter(struct keyspace *keyspace, const char *text);
-/* Has filters also search what the rows of the tree show besides their paths. `write` appends that text. It is called
- * for all rows when a search begins, because that is what the user has seen. */
+/* Lets filters also match the other text that a tree row shows besides its path. `write` appends that text.
+ * It is called for all rows when a search begins, so that the filter matches what the user has seen. */
 void keyspace_set_row_writer(struct keyspace *keyspace,
                              void (*write)(void *context, const struct key_node *node, struct buf *out),
                              void *context);
@@ -76,9 +76,9 @@ bool keyspace_searches_values(const struct keyspace *keyspace);
 const char *keyspace_filter(const struct keyspace *keyspace);
 /* The number of keys that the search has examined. */
 size_t keyspace_searched(const struct keyspace *keyspace);
-/* Of all open directories, or of the search. `revision` is the cluster's. */
+/* How complete the open directories are, or the search. `revision` is the cluster's current one. */
 struct completeness keyspace_completeness(const struct keyspace *keyspace, int64_t revision, int64_t now);
-/* Whether it waits for answers. */
+/* Whether any request is in flight. */
 bool keyspace_is_busy(const struct keyspace *keyspace);
 /* Whether more children of this directory are on their way. */
 bool key_node_is_listing(const struct key_node *node);
@@ -90,7 +90,7 @@ void keyspace_reload(struct keyspace *keyspace);
 void keyspace_retry(struct keyspace *keyspace);
 
 size_t keyspace_row_count(struct keyspace *keyspace);
-/* Valid until the next change. */
+/* Returns a row, which is valid until the tree next changes. */
 const struct key_row *keyspace_row(struct keyspace *keyspace, size_t index);
 /* The row with this path; SIZE_MAX if it is not shown. */
 size_t keyspace_find(struct keyspace *keyspace, struct bytes path, bool is_directory);
@@ -100,18 +100,18 @@ size_t keyspace_reveal(struct keyspace *keyspace, struct bytes path, bool is_dir
  * waiting would not change whether the path has a row. */
 bool keyspace_load_towards(struct keyspace *keyspace, struct bytes path, bool is_directory);
 void keyspace_open(struct keyspace *keyspace, struct key_node *node, bool open);
-/* Appends which directories are open, for keyspace_reopen. */
+/* Appends the list of open directories, for a later keyspace_reopen. */
 void keyspace_write_open(struct keyspace *keyspace, struct buf *out);
 /* Opens these directories and closes the others. Those that are not loaded yet open as they arrive. */
 void keyspace_reopen(struct keyspace *keyspace, struct bytes written);
-/* A mark stays with its row. */
+/* Marks or unmarks a node. The mark stays with the node when the rows change. */
 void keyspace_mark(struct keyspace *keyspace, struct key_node *node, bool marked);
 void keyspace_unmark_all(struct keyspace *keyspace);
 /* Stores the marked rows in order, at most `max`, and returns how many there are. */
 size_t keyspace_marked(const struct keyspace *keyspace, const struct key_node **marked, size_t max);
-/* Tells which rows are visible. With may_page, a directory whose end is visible loads another page; returns
- * whether one does. Pass it only after user input, or the tree would load everything while it is left at the
- * end. */
+/* Sets which rows are visible. With `may_page`, each directory whose end is visible loads another page;
+ * returns whether any does. Pass `may_page` only after user input, or a view left at the end of the tree
+ * would load everything. */
 bool keyspace_set_visible(struct keyspace *keyspace, size_t first, size_t count, bool may_page);
 
 /* The next request to send. False: there is none now. */

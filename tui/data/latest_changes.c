@@ -66,7 +66,7 @@ void latest_changes_tick(struct latest_changes *changes, const struct model *mod
     watch_budget_tick(&changes->budget, model);
     if (watch_budget_is_spent(&changes->budget)) rest(changes);
     if (changes->feeds[0].feed.state == FEED_REWOUND)
-        changes->generation--; /* as after new permissions, begin anew */
+        changes->generation--; /* force a restart, as if the permissions had changed */
     if (source == NULL || changes->generation != model->access.generation) stop(changes);
     if (source != NULL && changes->feed_count == 0 && changes->budget.knows_rate && model->access.is_known &&
         !watch_budget_is_spent(&changes->budget))

@@ -18,7 +18,7 @@ struct latest_changes {
         struct buf key;
     } items[LATEST_CHANGES_KEPT]; /* the newest first */
     size_t count;
-    bool is_busy; /* it does not watch, because of the load */
+    bool is_busy; /* watching is suspended, because writes exceed the budget */
 
     /* One feed for each range that the user may read. */
     struct latest_feed {
@@ -27,11 +27,11 @@ struct latest_changes {
     } feeds[WATCH_BUDGET_RANGES];
     size_t feed_count;
     struct arena *arena;
-    uint64_t generation; /* of the permissions that the feeds follow */
+    uint64_t generation; /* the access.generation for which the feeds were opened */
     struct watch_budget budget;
 };
 
-/* Call this at each refresh. `source` is NULL while nobody looks. */
+/* Call this at each refresh. Pass NULL as `source` while the overview is hidden, to stop watching. */
 void latest_changes_tick(struct latest_changes *changes, const struct model *model,
                          const struct feed_source *source);
 /* Why the list may lack changes, apart from the load; or NULL. */

@@ -7,7 +7,7 @@ void lease_clients_deinit(struct lease_clients *clients)
     member_poll_clear(&clients->poll);
 }
 
-/* NULL if it is worth asking. */
+/* Returns why the members cannot tell the leases' clients, or NULL if they are worth asking. */
 static const char *why_not_ask(const struct model *model)
 {
     if (model->is_playback || model->member_count == 0) return "not known: only running members tell";
@@ -42,7 +42,7 @@ void lease_clients_want(struct lease_clients *clients, const struct model *model
     for (size_t i = 0; i < count; i++) clients->ids[i] = ids[i];
     clients->count = count;
 
-    /* The responses stay for as long as they tell about some of the leases. */
+    /* Keep the old responses if they cover at least one of the wanted leases. */
     if (known == 0) member_poll_clear(&clients->poll);
     if (known < count) lease_clients_refresh(clients, model);
 }

@@ -19,7 +19,7 @@ struct lease_clients {
 };
 
 void lease_clients_deinit(struct lease_clients *clients);
-/* Sets the leases to ask about, of which the first LEASE_CLIENTS_MAX count. */
+/* Sets the leases to ask about. Only the first LEASE_CLIENTS_MAX are used. */
 void lease_clients_want(struct lease_clients *clients, const struct model *model, const int64_t *ids,
                         size_t count);
 /* Call this at each refresh. */
@@ -27,7 +27,8 @@ void lease_clients_refresh(struct lease_clients *clients, const struct model *mo
 bool lease_clients_next(struct lease_clients *clients, struct key_request *request);
 void lease_clients_answer(struct lease_clients *clients, const struct key_answer *answer);
 
-/* NULL: not known. The client has an id and a caller, and is valid until the next answer. */
+/* Returns the client that was granted the lease, or NULL if that is not known. The client has an id and a
+ * caller, and is valid until the next answer. */
 const Cetcdpb__Client *lease_clients_find(const struct lease_clients *clients, int64_t lease);
 /* Says why a lease's client is not known. */
 const char *lease_clients_why_unknown(const struct lease_clients *clients, const struct model *model);

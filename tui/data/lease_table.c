@@ -101,8 +101,9 @@ static size_t slot_of(const struct lease_table *table, int64_t id)
     return slot;
 }
 
-/* Nothing tells beforehand whose keys a lease holds, and a series of refusals looks like a broken client. So after
- * the first one, only the chosen lease is tried. */
+/* Whether the lease may be requested now. A request is refused if the lease holds keys that the user may not
+ * read, which cannot be known beforehand, and a series of refusals looks like a broken client. So after the
+ * first refusal, the only unread lease that is tried is the chosen one. */
 static bool may_ask(const struct lease_table *table, const struct lease *lease)
 {
     if (slot_of(table, lease->id) != LEASE_REQUESTS_MAX) return false;
@@ -140,7 +141,8 @@ static int compare_keys(const void *a, const void *b)
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
-/* The original etcd sends the keys in another order each time. */
+/* Stores the lease's first keys, sorted, because the original etcd sends them in a different order each
+ * time. */
 static void keep_keys(struct lease *lease, const struct key_answer *answer)
 {
     struct bytes *sorted = mem_zalloc(answer->key_count + 1, sizeof(*sorted));
@@ -162,18 +164,20 @@ static void keep_keys(struct lease *lease, const struct key_answer *answer)
     free(sorted);
 }
 
-/* The time that is missing from the TTL tells when it started. That is only known within bounds, because the members
- * round down to seconds and the answer takes time. A renewal is certain if the start lies after the bounds of the one
- * before, and in the same term: a new leader restarts all leases.
+/* Estimates when the lease was last granted or renewed, from the part of its TTL that is used up. That gives
+ * only bounds, because the members round down to seconds and the answer takes time. A renewal is certain if
+ * the new start lies after the bounds of the previous start, and in the same term: a new leader restarts all
+ * leases.
  *
- * An answer tells only of the last renewal. So the one that was seen before counts as its predecessor only if the
- * lease was read shortly before, sooner than clients repeat a renewal. */
+ * An answer reveals only the last renewal. So the previously observed renewal counts as the direct
+ * predecessor only if the lease was read shortly before, sooner than clients repeat a renewal. */
 static void note_start(struct lease *lease, const struct key_answer *answer)
 {
     enum { UNSEEN_SECONDS_MOST = 3 };
     struct lease_start *start = &lease->start;
     if (start->term != answer->term) *start = (struct lease_start){.term = answer->term};
-    /* A lease that is overdue also has 0 left, and a new leader adds some time to the TTL. */
+    /* Such answers say nothing about the start: an overdue lease stays at 0, and a new leader extends the
+     * TTL. */
     if (answer->left <= 0 || answer->left > answer->granted) return;
 
     int64_t rounded = answer->now - (answer->granted - answer->left) * SECOND;

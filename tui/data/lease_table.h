@@ -13,27 +13,27 @@ enum { LEASE_KEYS_KEPT = 200, LEASE_REQUESTS_MAX = 64 };
 
 /* When a lease last got its whole TTL: by its grant, by a renewal, or from a new leader. */
 struct lease_start {
-    int64_t at;             /* to within a second; 0: not known */
-    int64_t latest;         /* it was certainly not after this */
-    uint64_t term;          /* in which it was seen */
-    bool is_renewal;        /* that is known */
-    int64_t renewed_before; /* the renewal before this one; 0: not known */
+    int64_t at; /* estimated time of the start, to within a second; 0: not known */
+    int64_t latest; /* upper bound for the time of the start */
+    uint64_t term; /* the Raft term in which the start was observed */
+    bool is_renewal; /* the start is known to be a renewal */
+    int64_t renewed_before; /* time of the previous renewal; 0: not known */
 };
 
 struct lease {
     int64_t id;
-    bool is_listed;   /* by the model */
-    bool is_due;      /* for lease_table_ask */
-    bool is_searched; /* it has been read since lease_table_reload */
-    bool answered;    /* the last time; otherwise `failure` may say why not */
+    bool is_listed; /* the lease is in the model's list of leases */
+    bool is_due; /* lease_table_ask should request it again */
+    bool is_searched; /* the lease has been read since lease_table_reload */
+    bool answered; /* the last request succeeded; otherwise `failure` may say why not */
     bool is_refused;
     char *failure;
     int64_t left, granted; /* seconds; `left` is negative if it has ended */
-    int64_t at;            /* of the answer; all times are monotonic */
+    int64_t at; /* time of the last answer; all times are monotonic */
     struct lease_start start;
     size_t key_count;
-    struct arena *arena;          /* for the first LEASE_KEYS_KEPT keys, in ascending order */
-    struct bytes *keys, searched; /* the latter has them as lines of text */
+    struct arena *arena; /* holds the first LEASE_KEYS_KEPT keys, in ascending order */
+    struct bytes *keys, searched; /* `searched` has the same keys as lines of text, for the filter */
 };
 
 struct lease_table {
@@ -44,8 +44,9 @@ struct lease_table {
     /* Private. */
     size_t listed_count;
     int64_t listed_at, unlisted;
-    int64_t asked[LEASE_REQUESTS_MAX]; /* the lease of each request under way, by its id less one; 0: none */
-    int64_t now, refused_at;           /* of the last refresh, and of the last refusal; 0: there was none */
+    /* the lease of each request in flight, indexed by request id - 1; 0: free */
+    int64_t asked[LEASE_REQUESTS_MAX];
+    int64_t now, refused_at; /* times of the last refresh and the last refusal; 0: there was none */
     uint64_t access_generation;
 };
 
@@ -53,9 +54,10 @@ void lease_table_deinit(struct lease_table *table);
 /* Updates the table to the model's leases, and keeps what is known about them. `unlisted` is a further lease, which the
  * model may not have yet; or 0. */
 void lease_table_follow(struct lease_table *table, const struct model *model, int64_t unlisted);
-/* NULL: it is not in the table. */
+/* Returns the lease with this id, or NULL if it is not in the table. */
 struct lease *lease_table_find(const struct lease_table *table, int64_t id);
-/* Call this at each refresh. The chosen lease becomes due, and the others do well before their time runs out. */
+/* Call this at each refresh. Marks the chosen lease as due, and each other lease well before its time runs
+ * out. */
 void lease_table_refresh(struct lease_table *table, const struct model *model);
 /* Makes all leases due and not searched. */
 void lease_table_reload(struct lease_table *table);
@@ -66,11 +68,13 @@ bool lease_table_ask(struct lease_table *table, int64_t id, struct key_request *
 bool lease_table_search(struct lease_table *table, struct key_request *request);
 void lease_table_answer(struct lease_table *table, const struct key_answer *answer);
 
-/* The state of the list of ids, and that of the keys of all leases while lease_table_search is used. */
+/* How complete the list of lease ids is; and how far lease_table_search has got with the keys of all
+ * leases. */
 struct completeness lease_table_completeness(const struct lease_table *table, const struct model *model);
 struct completeness lease_table_search_completeness(const struct lease_table *table,
                                                     const struct model *model);
-/* Counts the seconds down from the last answer. False: they have run out, so only a new answer can tell. */
+/* Sets *left to the seconds left, counted down from the last answer. Returns false if there is no answer, or
+ * if the seconds have run out, so that only a new answer can tell whether the lease still exists. */
 bool lease_time_left(const struct lease *lease, int64_t now, int64_t *left);
 /* The state of one lease's keys. */
 struct completeness lease_completeness(const struct lease *lease, const struct model *model);

@@ -4,9 +4,9 @@
 
 #include <sys/param.h>
 
-enum { PAUSE_SECONDS_MOST = 10 }; /* between two requests for one lease */
+enum { PAUSE_SECONDS_MOST = 10 }; /* the longest wait between two requests for one lease */
 
-/* Returns LEASE_TIMES_MAX if the lease has no place. */
+/* Returns the lease's index in times->leases, or LEASE_TIMES_MAX if it is not there. */
 static size_t place_of(const struct lease_times *times, int64_t lease)
 {
     size_t place = 0;
@@ -41,7 +41,7 @@ struct lease_time lease_times_get(const struct lease_times *times, int64_t lease
 
     struct lease_time time = times->leases[place].time;
     int64_t age = MAX((now - times->leases[place].answered) / SECOND, 0);
-    /* It may have been renewed any number of times since such an old answer. */
+    /* The answer is too old to count down from: the lease may have been renewed any number of times since. */
     if (time.state == LEASE_TIME_RUNS && age > MIN(time.left + 1, 2 * PAUSE_SECONDS_MOST))
         time.state = LEASE_TIME_UNKNOWN;
     time.left = MAX(time.left - age, 0);

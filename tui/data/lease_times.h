@@ -15,16 +15,16 @@ enum lease_time_state { LEASE_TIME_UNKNOWN, LEASE_TIME_REFUSED, LEASE_TIME_RUNS,
 
 struct lease_time {
     enum lease_time_state state;
-    int64_t left, granted; /* seconds, while it runs */
+    int64_t left, granted; /* seconds; set in the state LEASE_TIME_RUNS */
 };
 
 /* Zero-initialised is empty. */
 struct lease_times {
     struct timed_lease {
         int64_t lease;
-        struct lease_time time; /* as it was answered */
-        int64_t answered;       /* 0: never */
-        uint64_t request;       /* under way; 0: none */
+        struct lease_time time; /* as of the last answer */
+        int64_t answered; /* time of the last answer; 0: never */
+        uint64_t request; /* id of the request in flight; 0: none */
         bool is_wanted;
     } leases[LEASE_TIMES_MAX];
     size_t next_place; /* where the search for a free place begins */
@@ -32,13 +32,14 @@ struct lease_times {
     Etcdserverpb__LeaseTimeToLiveRequest message;
 };
 
-/* Ends the interest in all leases. Call lease_times_want for those that are still on the screen. */
+/* Marks all leases as unwanted. Then call lease_times_want for those that are still on the screen. */
 void lease_times_begin(struct lease_times *times);
 void lease_times_want(struct lease_times *times, int64_t lease);
 struct lease_time lease_times_get(const struct lease_times *times, int64_t lease, int64_t now);
 
-/* The nanoseconds after which a lease with `left` seconds is asked for again, which are at most `most` seconds. Clients
- * renew a lease after a third of its time, and asking as often keeps it from seeming to run out. */
+/* Returns the nanoseconds to wait before asking again for a lease with `left` seconds: a third of that time,
+ * but at least 1 and at most `most` seconds. Clients renew a lease after a third of its time, and asking as
+ * often keeps the lease from seeming to run out. */
 int64_t lease_times_pause(int64_t left, int64_t most);
 bool lease_times_next(struct lease_times *times, int64_t now, struct key_request *request);
 void lease_times_answer(struct lease_times *times, const struct key_answer *answer);

@@ -5,10 +5,10 @@
 #include <sys/param.h>
 
 enum {
-    FIRST_READS_MAX = 300, /* of leases, in each refresh */
+    FIRST_READS_MAX = 300, /* the most leases that are read for the first time in one refresh */
     READS_AGAIN_MAX = 50,
     READ_AGAIN_SECONDS = 2,
-    SCAN_ID = 0, /* which no request of the lock table has */
+    SCAN_ID = 0, /* request id of the key scan; the lock table never uses it */
     SCAN_KEYS_MAX = 2000,
     SCAN_RANGES_MAX = 16,
     SCAN_SECONDS = 5,
@@ -66,7 +66,7 @@ void lock_search_reload(struct lock_search *search)
 
 static bool next_scan(struct lock_search *search, struct key_request *request)
 {
-    const struct bytes all = bytes_of("", 1); /* as both ends of a range */
+    const struct bytes all = bytes_of("", 1); /* "\0" as both ends of a range means all keys */
     struct access_range range;
     if (search->is_scanning || search->next_range > SCAN_RANGES_MAX) return false;
     bool has_range = access_first_readable(search->access, all, all, &range);
@@ -87,7 +87,8 @@ static bool next_scan(struct lock_search *search, struct key_request *request)
     return false;
 }
 
-/* A lease with very many keys is costly to read, and is not that of a lock's session. */
+/* Requests the next lease to be reread, in round-robin order. Skips leases with very many keys, which are
+ * costly to read and do not belong to a lock's session. */
 static bool next_turn(struct lock_search *search, struct key_request *request)
 {
     struct lease_table *table = &search->leases;

@@ -16,19 +16,19 @@ struct lock_search {
 
     /* Private. */
     struct lease_table leases;
-    size_t reads_left, turn; /* of new leases in this refresh, and the index of the next one to read again */
+    size_t reads_left, turn; /* reads of new leases left in this refresh; index of the next lease to reread */
     size_t turns_left;
-    const struct access *access; /* of the model; NULL unless the user is limited */
+    const struct access *access; /* the model's permissions; NULL unless the user is limited */
     size_t next_range;
     bool is_scanning;
     int64_t scanned_at;
-    struct completeness scan, last_scan; /* of the round that is under way, and of the last whole one */
+    struct completeness scan, last_scan; /* state of the key scan in progress, and of the last finished one */
 };
 
 void lock_search_deinit(struct lock_search *search);
 /* Call this at each refresh. */
 void lock_search_refresh(struct lock_search *search, const struct model *model);
-/* Begins anew. */
+/* Restarts the search, and retries the locks that were refused. */
 void lock_search_reload(struct lock_search *search);
 bool lock_search_next(struct lock_search *search, struct key_request *request);
 void lock_search_answer(struct lock_search *search, const struct key_answer *answer);

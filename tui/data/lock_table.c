@@ -27,7 +27,7 @@ bool lock_name_of(struct bytes key, int64_t lease, struct bytes *name)
     return name->size > 0;
 }
 
-/* The index at which this name is, or belongs. */
+/* Returns the index of the lock with this name, or the index at which to insert it. */
 static size_t index_of(const struct lock_table *table, struct bytes name)
 {
     size_t low = 0, high = table->count;

@@ -20,7 +20,7 @@ enum {
 
 struct lock_key {
     struct bytes key;
-    int64_t lease; /* 0: the key has none, so it is no contender, but it blocks the later ones all the same */
+    int64_t lease; /* 0: the key has no lease. It is then no contender, but still blocks the later keys */
     int64_t created, modified;
 };
 
@@ -33,7 +33,7 @@ struct lock_queue {
     struct buf value;
 
     /* Private. */
-    uint64_t serial, read_in; /* the latter counts refreshes */
+    uint64_t serial, read_in; /* `read_in` numbers the refresh in which the queue was last requested */
     bool is_wanted, is_asked, needs_value;
     struct arena *arena;
     uint8_t name_bytes[];
@@ -42,7 +42,7 @@ struct lock_queue {
 struct lock_table {
     struct lock_queue *locks[LOCKS_MAX]; /* sorted by name; valid until lock_table_refresh */
     size_t count;
-    bool is_full; /* a lock was left out */
+    bool is_full; /* a wanted lock was left out, because the table had LOCKS_MAX */
 
     /* Private. */
     uint64_t serials, refreshes;
@@ -53,7 +53,7 @@ struct lock_table {
 void lock_table_deinit(struct lock_table *table);
 /* If the key has the form NAME/LEASE for this lease, sets *name and returns true. */
 bool lock_name_of(struct bytes key, int64_t lease, struct bytes *name);
-/* NULL: it is not in the table. */
+/* Returns the lock with this name, or NULL if it is not in the table. */
 struct lock_queue *lock_table_find(const struct lock_table *table, struct bytes name);
 void lock_table_want(struct lock_table *table, struct bytes name);
 /* Call this at each refresh. Forgets the locks that were not wanted since the last one. */

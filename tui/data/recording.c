@@ -151,7 +151,7 @@ static void pack_without_keys(struct buf *out, const ProtobufCMessage *message)
 void recorder_answer(struct recorder *recorder, const struct answer *answer)
 {
     struct buf *record = &recorder->record;
-    if (answer->kind == ANSWER_RULES) return; /* they contain key prefixes */
+    if (answer->kind == ANSWER_RULES) return; /* do not record traffic rules: they contain key prefixes */
     wire_uint_field(record, FIELD_ANSWER, 1 + (uint64_t)answer->kind);
     wire_uint_field(record, FIELD_NOW, (uint64_t)answer->now);
     wire_uint_field(record, FIELD_WALL, (uint64_t)answer->wall);

@@ -138,7 +138,8 @@ void stream_start(struct stream *stream, const struct feed_source *source)
     if (stream->budget == NULL) watch_feed_start(&stream->feed, (struct position){stream->start_revision, 0});
 }
 
-/* Starts the feed of an automatic stream where it has stopped or, if it has missed too much, behind a gap. */
+/* Restarts the feed of an automatic stream where it stopped. If it has missed too much, records a gap and
+ * skips ahead. */
 static void resume(struct stream *stream, const struct model *model)
 {
     struct position from = {watch_budget_start(stream->budget, model, stream->was_suspended), 0};

@@ -1,11 +1,12 @@
 /* stream: a watch that is open in etcdtop.
  *
- * A feed (watch_feed.h) delivers the events. The stream stores the newest ones, measures their rate, and can save them to a
- * file. Its window (stream_window.h) holds the events on the screen, which may be older. The only I/O is in
- * stream_file.h.
+ * A feed (watch_feed.h) delivers the events. The stream stores the newest ones, measures their rate, and can
+ * save them to a file. Its window (stream_window.h) holds the events on the screen, which may be older. The
+ * only I/O is in stream_file.h.
  *
- * A stream that the user has asked for misses nothing. An automatic one has a budget (watch_budget.h): it rests while
- * nobody looks or the budget is spent. Then it catches up if the budget allows; otherwise a gap marks what it skips. */
+ * A stream that the user has asked for misses nothing. An automatic stream has a budget (watch_budget.h), and
+ * stops watching while it is not on the screen or the budget is spent. When it resumes, it catches up if the
+ * budget allows; otherwise a gap marks what it skips. */
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H
 
@@ -21,8 +22,8 @@ struct stream {
     int64_t start_revision;      /* 0: from the current revision */
     int64_t start_time;          /* if not 0, from the first revision after this time */
     struct value_options values; /* how values are decoded for summaries, the filter and the file */
-    struct watch_budget *budget; /* of an automatic stream; otherwise NULL */
-    uint64_t serial;             /* tells it from all other streams */
+    struct watch_budget *budget; /* limits an automatic stream; NULL if the user asked for the stream */
+    uint64_t serial; /* unique id of the stream */
 
     struct feed feed;
     bool was_suspended;        /* the budget has stopped the feed */
@@ -46,7 +47,7 @@ struct stream_list {
     size_t count, selected;
     uint64_t last_serial;
     struct watch_budget budget; /* the automatic streams share it */
-    uint64_t generation;        /* of the permissions that they were opened for */
+    uint64_t generation; /* the access.generation for which the automatic streams were opened */
 };
 
 /* Returns the stream's index, or list->count if it has been closed. */
@@ -54,11 +55,11 @@ size_t stream_list_find(const struct stream_list *list, uint64_t serial);
 
 struct stream *stream_new(struct bytes key, struct bytes range_end, int64_t start_revision)
     __attribute__((returns_nonnull, warn_unused_result));
-/* Starts watching; an automatic stream only at stream_pace. `source` is borrowed. */
+/* Starts watching. An automatic stream waits for stream_pace instead. `source` is borrowed. */
 void stream_start(struct stream *stream, const struct feed_source *source);
 /* Stops or resumes an automatic stream. Call this after each watch_budget_tick. */
 void stream_pace(struct stream *stream, const struct model *model, bool is_seen);
-/* Makes an automatic stream one that the user has asked for. */
+/* Turns an automatic stream into one that the user has asked for, which no budget limits. */
 void stream_make_explicit(struct stream *stream, const struct model *model);
 /* Restarts those of the stream's watches that have failed. */
 void stream_retry(struct stream *stream);

@@ -75,14 +75,14 @@ bool stream_event_is_cut(const struct stream_event *event)
     return event->after_size > event->after.value.size || event->before_size > event->before.value.size;
 }
 
-/* Writes the cells beside kind and value, one on each line. */
+/* Writes the text of the row's cells other than kind and value, one per line, for the filter to search. */
 static void write_cells(const struct stream_event *event, struct buf *out)
 {
     int64_t revision = event->after.mod_revision;
     value_format_line(buf_bytes(&event->key), out);
     buf_printf(out, "\n%s\n%" PRId64 "\n%s\n", units_grouped(revision).text, revision,
                stream_event_size(event).text);
-    /* A time shows as the hour or as the date, depending on when it is looked at. */
+    /* The row shows either the time of day or the date, depending on the current day, so write both. */
     buf_printf(out, "%s\n%s\n", stream_event_time(event, event->after.made.latest).text,
                stream_event_time(event, 1).text);
     buf_append_bytes(out, buf_bytes(&event->author));
@@ -161,7 +161,7 @@ struct moment_text stream_event_time(const struct stream_event *event, int64_t n
     struct moment_text text = times_period_text(event->after.made, now);
     if (text.text[0] == 0) return (struct moment_text){"earlier"};
 
-    /* Of a single time on another day, the date is enough. */
+    /* For an exact time on another day, show only the date. */
     if (time_period_moment(event->after.made) == 0 || strchr(text.text, ' ') == NULL) return text;
     memmove(text.text, text.text + strlen("20"), strlen("26-01-02"));
     text.text[strlen("26-01-02")] = 0;

@@ -66,7 +66,8 @@ bool stream_event_passes(const struct stream_event *event, const Mvccpb__Event *
 /* Fills event->summary or event->change, once. The view calls this for visible events only, because most are never seen. */
 void stream_event_summarize(struct stream_event *event, const struct value_options *options,
                             const char *arrow);
-/* In eight columns: the time of day, or only the date if it is of another day than `now`. */
+/* Formats the event's time for an eight-column cell: the time of day, or only the date if the day differs
+ * from `now`. */
 struct moment_text stream_event_time(const struct stream_event *event, int64_t now);
 /* The size of the value that was put; "" for other events. */
 struct unit_text stream_event_size(const struct stream_event *event);

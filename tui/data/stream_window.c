@@ -357,7 +357,8 @@ void stream_window_retry(struct stream_window *window)
     stream_window_update(window);
 }
 
-/* Writes "3 matches in revisions 4,574 to 6,574". What is compacted at the beginning is left out of the revisions. */
+/* Writes a text such as "3 matches in revisions 4,574 to 6,574". The range leaves out compacted revisions at
+ * its start. */
 static void write_coverage(const struct stream_window *window, struct buf *out)
 {
     const struct event_queue *events = &window->events;

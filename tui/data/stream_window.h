@@ -25,7 +25,8 @@ struct stream_window {
     struct filter *filter;
     struct buf filter_text;
     uint64_t filter_number;
-    /* The events as they were before a filter was set. They know their times and authors, which the server's would not. */
+    /* The window's events from before a filter was set. They are kept because they have times and authors,
+     * which events read again from the server would lack. */
     struct event_queue unfiltered;
 
     int64_t origin; /* the earliest revision that the user has asked for; 0: the stream has not begun */

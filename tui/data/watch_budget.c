@@ -47,7 +47,7 @@ int64_t watch_budget_start(struct watch_budget *budget, const struct model *mode
 
 bool watch_budget_catch_up(struct watch_budget *budget, int64_t revision, int64_t size)
 {
-    /* An event has the new value and the one before. */
+    /* Count the growth twice, because an event carries both the new and the previous value. */
     int64_t cost = (budget->revision + 1 - revision) * EVENT_OVERHEAD + 2 * MAX(budget->size - size, 0);
     if ((double)cost > budget->credit) return false;
     budget->started_at = revision - 1;

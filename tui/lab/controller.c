@@ -19,7 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* In the plain picture, time slows down while a message travels. */
+/* In the plain picture, the speed is multiplied by this factor while a message is in flight. */
 #define SLOW_MOTION 0.1
 
 static const double speeds[] = {0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10};
@@ -569,7 +569,8 @@ static void tell_search(struct controller *controller)
     }
     controller->plays = false;
     controller->pauses_at_mistake = true;
-    controller->shows_properties = true; /* they stay in sight on the branch with all rules, for comparison */
+    /* keep them visible on the branch with all rules on, for comparison */
+    controller->shows_properties = true;
     controller_tell(controller, SAY_FOUND, LAB_NUMBER(result->moves));
 }
 
@@ -613,7 +614,7 @@ static struct error *check_line(struct controller *controller, const struct lab_
     return command->kind == LAB_SETUP ? controller_check_saved(controller) : NULL;
 }
 
-/* Records a successful command that does more than move in time, and tells the user its result. */
+/* Records a successful command, other than one that only moves in time, and tells the user its result. */
 static void finish_action(struct controller *controller, const char *line, uint32_t deviation_checksum)
 {
     const struct lab_command *command = controller->command;
@@ -669,7 +670,8 @@ static struct error *do_line(struct controller *controller, char *line)
         return controller_change_edition(controller);
 
     controller->follows_solutions = false;
-    /* If the action has started a new branch, the task stays solved there, because the past is shared. */
+    /* If the action has started a new branch, a solved task stays solved on it, because both share their
+     * past. */
     if (command->kind == LAB_CHANGE) controller->solved.branch = session_history(controller->session)->branch;
     if (error == NULL && command->kind != LAB_TIME) finish_action(controller, line, deviation_checksum);
     if (error == NULL) tell_standstill(controller, line, before);
@@ -702,7 +704,8 @@ struct error *controller_do(struct controller *controller, const char *line)
     return error;
 }
 
-/* Pauses at the mistake that `find` has marked, if playing has just passed it. Playing again leads on to the damage. */
+/* Pauses at the mistake that `find` has marked, if playback has just passed it. Resuming then shows the
+ * mistake's consequences. */
 static void pause_at_mistake(struct controller *controller, uint64_t before)
 {
     const struct lab_note *mistake = &session_frame(controller->session)->mistake;

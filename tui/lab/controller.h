@@ -74,7 +74,7 @@ const struct lab_frame *controller_page_frame(const struct controller *controlle
 const char *controller_unmet(const struct controller *controller);
 /* Returns the lesson's line, or the part of it, that has put the lesson off track; NULL: none. */
 const char *controller_failed_line(const struct controller *controller);
-/* Explains to a lesson's author why the lesson's own commands have put it off track. */
+/* Writes why the lesson's own commands have put the lesson off track, for its author. */
 void controller_deviation_text(const struct controller *controller, struct buf *out);
 /* Whether a text may be shown: the lesson's preconditions and `premises` hold, and the members that it names exist. */
 bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,

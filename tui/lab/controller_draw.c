@@ -219,7 +219,8 @@ static void describe_page(const struct panel *panel)
     say_phrase(panel, &page->hints.items[controller->hints - 1], out);
 }
 
-/* Says what to watch while a scene plays. A projector has no list of events, so it names what the scene leads to. */
+/* Tells the student what to watch while a scene plays. Projector mode has no list of events, so there the
+ * text names the state that the scene leads to. */
 static void describe_scene(const struct panel *panel)
 {
     struct buf *out = add_paragraph(panel, STYLE_NORMAL);
@@ -260,7 +261,8 @@ static bool waits_for_timeout(const struct lab_frame *frame)
     return frame->holds_timers && frame->message_count == 0 && condition_newest_leader(frame) == LAB_NOBODY;
 }
 
-/* Writes the greeting or a figure's caption. A terminal drops them once time runs, to make room for the events. */
+/* Writes the greeting or a figure's caption. In a terminal, both disappear once time runs, to make room for
+ * the events. */
 static void describe_free_play(const struct panel *panel)
 {
     const struct controller *controller = panel->controller;
@@ -412,7 +414,8 @@ static void draw_buttons(struct controller *controller, struct canvas *canvas, i
     }
 }
 
-/* On a projector, the bottom line has only the title, the key of the remote, and the way out. */
+/* Draws the bottom line of projector mode: only the title, the presenter remote's forward key, and the key to
+ * leave. */
 static void draw_projector_keys(struct controller *controller, struct canvas *canvas, int y)
 {
     static const struct lab_command step = {.shown = "PgDn", .typed = "{step}"};
@@ -477,7 +480,8 @@ static void write_title(const struct controller *controller, struct buf *title)
         buf_printf(title, " %zu/%zu", controller->page + 1, controller->lesson->page_count);
 }
 
-/* Whether a property cannot be judged. Without Raft that is no news, and the first lesson has not named them yet. */
+/* Whether some safety property cannot be judged. Running without Raft does not count: it is expected there,
+ * and the first lesson has not introduced the properties yet. */
 static bool has_doubt(const struct lab_frame *frame)
 {
     for (size_t i = 0; i < LAB_PROPERTIES; i++)
@@ -486,7 +490,8 @@ static bool has_doubt(const struct lab_frame *frame)
     return false;
 }
 
-/* The properties appear when the user asks for them or switches a rule off, and when one loses its tick. */
+/* Whether to show the safety properties: if the user has asked for them or switched a rule off, or if one is
+ * violated or cannot be judged. */
 static bool shows_properties(const struct controller *controller)
 {
     const struct lab_frame *frame = session_frame(controller->session);
@@ -494,7 +499,8 @@ static bool shows_properties(const struct controller *controller)
            (controller->shows_properties || frame->rules_off != 0 || !lab_is_safe(frame) || has_doubt(frame));
 }
 
-/* Returns the last event. On a lesson's page, the commands that set it up are no news, nor is what came before it. */
+/* Returns the latest event to highlight, or NULL. On a lesson's page, commands and events from before the
+ * page opened are not highlighted. */
 static const struct lab_note *news_of(const struct controller *controller)
 {
     const struct lab_frame *frame = session_frame(controller->session);
