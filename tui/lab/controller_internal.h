@@ -56,10 +56,11 @@ struct controller {
     int member;
     uint64_t message; /* the number of the selected message; 0: the next one to arrive */
     bool is_plain, shows_heartbeats, is_large, shows_variables;
-    bool is_projected, shows_properties; /* unlike the above, no lesson changes these */
+    bool is_projected, shows_properties; /* unlike the display flags above, a lesson never changes these */
     unsigned scrolled;                   /* how many of the newest entries are scrolled off the screen */
     bool plays;
-    bool pauses_at_mistake; /* the user has run `find`; an export plays on */
+    /* playback pauses at the mistake that the user's `find` has marked; an export does not pause */
+    bool pauses_at_mistake;
     double speed;
     int64_t clock;
 
@@ -79,7 +80,8 @@ struct controller {
         uint64_t event;
         size_t branch;
     } solved; /* the moment at which the task was solved */
-    /* The cluster state that the page's text describes. An action replaces it, but the passing of time does not. */
+    /* The anchor: a copy of the cluster state that the page's text describes. An action replaces it, but the
+     * passing of time does not. */
     struct {
         bool is_set;
         struct lab_frame frame;
@@ -89,7 +91,8 @@ struct controller {
     struct deviation dead_end; /* a deviation that lasts until the page is reset */
     const char *failed_command;
     char failure[MESSAGE_SIZE];             /* the error text of failed_command */
-    struct buf page_runs[LESSON_PAGES_MAX]; /* the latest run up to each page, as text; empty: none */
+    /* for each page, the latest run that led to it, as saved text; empty: none */
+    struct buf page_runs[LESSON_PAGES_MAX];
     bool follows_solutions;         /* since the lesson began, only the lesson has moved the cluster */
     struct student_action *actions; /* the student's actions on all branches, newest last */
     size_t action_count;
@@ -136,7 +139,8 @@ void controller_remember_action(struct controller *controller, const char *line,
                                 uint32_t deviation_checksum, const struct lab_frame *after);
 /* Whether the action lies in the past of the current branch, and so has not been undone. */
 bool controller_is_in_effect(const struct controller *controller, const struct student_action *action);
-/* Whether the picture is one with the ring, which folds heartbeats away and slows down for messages. */
+/* Whether the simplified picture is shown: the members in a ring, with heartbeats hidden and time slowed down
+ * for messages. */
 bool controller_is_plain(const struct controller *controller);
 /* Returns the message whose explanation is on the screen, or NULL. */
 const struct lab_message *controller_explained(const struct controller *controller);
@@ -162,13 +166,14 @@ bool controller_is_solved(const struct controller *controller);
 bool controller_allows(const struct controller *controller, const char *line);
 /* Returns how many more actions the task's limits allow, counted up to `most`. */
 unsigned controller_actions_left(const struct controller *controller, unsigned most);
-/* These save and load the student's run up to each page, as comments below a saved run. A lesson without solutions
+/* Save and load the student's run up to each page, as comments below a saved run. A lesson without solutions
  * needs those runs to reach its later pages. */
 void controller_write_page_runs(const struct controller *controller, struct buf *out);
 void controller_read_page_runs(struct controller *controller, const char *text);
 
-/* Checks whether the task is solved or the scene has ended. Call this after every command. `may_derail` is false if
- * the command has only let time pass in a scene. */
+/* Checks whether the task is solved or the scene has ended. Call this after every command. With `may_derail`,
+ * it also checks whether the scene or task can still succeed; pass false if the command has only let time
+ * pass in a scene. */
 void controller_update_lesson(struct controller *controller, bool may_derail);
 /* Call this after time has jumped ahead from the event `from`. If the open task's goal held on the way, it rewinds to
  * that moment, which is the one that grading counts. */
@@ -178,9 +183,9 @@ void controller_return_to_goal(struct controller *controller, uint64_t from);
 void controller_return_to_hidden_goal(struct controller *controller, uint64_t from);
 /* Records that the student has changed the cluster. The page is then checked against the new state. */
 void controller_note_action(struct controller *controller);
-/* Keeps the mere passing of time from putting a lecture off track: rewinds an open task, or sets up again a scene
- * that has run too far. Call this after time has moved. `from` is the event and `before` the lesson's state before
- * the move. */
+/* Keeps the mere passing of time from putting a lecture off track: rewinds an open task, or sets up again a
+ * scene that has run too far. Call this after time has moved. `from` and `before` are the event number and
+ * the lesson's state before the move. */
 void controller_keep_on_lesson(struct controller *controller, enum controller_lesson before, uint64_t from);
 struct deviation controller_deviation(const struct controller *controller);
 /* Returns a checksum of the reason why the lesson is off track, to notice when it changes; 0: it is on track. */
@@ -206,7 +211,8 @@ struct error *controller_hint(struct controller *controller);
 
 /* Whether PgDn and PgUp step through the run, instead of turning pages. */
 bool controller_remote_steps(const struct controller *controller);
-/* Handles PgDn in a lesson. It acts like Enter, but does not stop at a task that has a solution: it plays that. */
+/* Handles PgDn in a lesson. It acts like Enter, except that at a task with a solution it plays the solution
+ * instead of waiting. */
 struct error *controller_go_onward(struct controller *controller) __attribute__((warn_unused_result));
 
 #endif

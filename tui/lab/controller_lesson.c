@@ -240,7 +240,8 @@ static void keep_limits(struct controller *controller)
     if (limit != NULL) give_up(controller, SAY_DETOUR_LIMIT, limit);
 }
 
-/* Plays the present run in `replay`, and looks for the goal from the event `from` on. */
+/* Replays the current run in the session `replay`, and stops where `goal` first holds from the event `from`
+ * on. */
 static struct error *replay_to_goal(const struct controller *controller, const char *goal, uint64_t from,
                                     struct session *replay)
 {
@@ -371,7 +372,7 @@ unsigned controller_actions_left(const struct controller *controller, unsigned m
     return left;
 }
 
-/* Whether the page's limits are kept, but would not be after any further action. */
+/* Whether the page's limits hold now, but any further action would break one. */
 static bool has_no_action_left(const struct controller *controller, const struct lesson_page *page)
 {
     return controller_actions_left(controller, 1) == 0 &&
@@ -414,7 +415,8 @@ void controller_update_lesson(struct controller *controller, bool may_derail)
         end_task(controller);
 }
 
-/* Whether the page's task is open, and neither a scene nor a dead end holds it up. */
+/* Whether the page's task is waiting for the student: no scene is playing, and the lesson is not at a dead
+ * end. */
 static bool is_task_open(const struct controller *controller)
 {
     return controller_page_open(controller) != NULL && controller->state == PAGE_TASK &&
@@ -582,7 +584,8 @@ static void return_to_anchor(struct controller *controller)
 {
     const struct lab_frame *now = session_frame(controller->session), *anchor = &controller->anchor.frame;
     bool is_before_homework = controller->lesson->is_homework && controller->state != PAGE_DONE;
-    /* An action that made the page untrue stays undone. */
+    /* If the user has rewound past an action that made the page untrue, anchor here, so that the action is
+     * not replayed. */
     if (controller->anchor.is_set && now->event < anchor->event && !is_page_true(controller, anchor))
         set_anchor(controller);
     if (controller->anchor.is_set && controller->state != PAGE_TASK &&
@@ -819,7 +822,8 @@ static struct error *resume_lecture(struct controller *controller, struct lesson
     return NULL;
 }
 
-/* Whether the run is of this installed lesson, and not of a teacher's own with the same name. */
+/* Whether the saved run belongs to this installed lesson, and not to a teacher's own lesson with the same
+ * name. */
 static bool is_of_installed(const struct lesson *lesson, const struct bookmark *bookmark)
 {
     /* Checksums of lessons in earlier releases that had the same pages, with other preconditions. */
@@ -917,7 +921,8 @@ struct error *controller_go_on(struct controller *controller)
     const struct lesson_page *page = controller_page_open(controller);
     enum controller_lesson state = controller_lesson(controller);
     if (page == NULL) return open_next_lesson(controller);
-    /* Reset a page that is off track, unless the lesson's own commands are to blame: they would fail again. */
+    /* Reset a page that is off track, unless the lesson's own commands put it there: they would fail
+     * again. */
     if (state == CONTROLLER_OFF_TRACK && !controller->follows_solutions)
         return controller_reset_page(controller);
 

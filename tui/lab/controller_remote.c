@@ -13,7 +13,8 @@ static bool is_homework_with_solution(const struct lesson *lesson)
     return lesson->is_homework && lesson->pages[lesson->page_count - 1].show.count > 0;
 }
 
-/* Gives up the grade of the homework, after a warning: the class is about to be shown an answer. */
+/* Stops counting the run as homework, after a confirmation, because the class is about to be shown an
+ * answer. */
 static struct error *forfeit_homework(struct controller *controller)
 {
     if (session_history(controller->session)->task[0] == 0) return NULL;
@@ -24,7 +25,8 @@ static struct error *forfeit_homework(struct controller *controller)
 static struct error *play_solution(struct controller *controller)
 {
     TRY(controller_show_task(controller));
-    /* The status lists the solution's commands, which the class need not read. */
+    /* On a projector, clear the status line: it lists the solution's commands, which the class need not
+     * read. */
     if (controller->is_projected && controller_error(controller) == NULL)
         controller_set_status(controller, "", false);
     return NULL;
@@ -43,7 +45,7 @@ struct error *controller_go_onward(struct controller *controller)
     controller->warned = NULL; /* an earlier warning must not confirm a later press */
     if (can_solve) return play_solution(controller);
 
-    /* In front of a projector, the class answers by a show of hands. */
+    /* On a projector, do not insist on a prediction first: the class answers by a show of hands. */
     controller->was_asked_to_choose |= asks && controller->is_projected;
     return controller_go_on(controller);
 }

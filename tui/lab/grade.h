@@ -1,7 +1,7 @@
 /* grade: replays saved runs, and says for each whether it solves its homework.
  *
- * A run counts if it begins as the homework does, and reaches the goal within the limits. Nothing in its file is
- * taken on trust but the predictions. */
+ * A run passes if it begins with the homework's setup, and reaches the goal within the limits. Everything is
+ * verified by replay; only the student's predictions are taken from the file unchecked. */
 #ifndef TUI_LAB_GRADE_H
 #define TUI_LAB_GRADE_H
 

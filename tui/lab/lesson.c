@@ -98,9 +98,9 @@ static struct error *check_condition(const char *text)
     return condition_test(text, &(const struct lab_frame){.members = 0}, &holds);
 }
 
-/* Adds a choice or hint in one language. The text goes into the last phrase, and earlier texts of that language
- * shift up into the gap. So translations may alternate or come as a block. If there is no gap, a new phrase is
- * added. */
+/* Adds a choice or hint in one language. The text goes into the last phrase, and earlier texts of that
+ * language move up by one, into the last phrase that lacked the language. So translations may alternate with
+ * the originals or follow as a block. If every phrase has the language already, a new phrase is added. */
 static struct error *add_phrase(struct lesson_phrases *phrases, enum lab_language language, const char *text)
 {
     size_t gap = phrases->count; /* the last phrase that lacks this language, from 1 */

@@ -89,7 +89,7 @@ struct lesson {
     struct error *warning; /* about the first line that is probably a mistake; NULL: none */
     const char *name;      /* the file name without number and extension */
     const char *path;      /* "": the lesson was parsed from a string */
-    uint32_t checksum;     /* covers the lines that set the cluster up and judge a run */
+    uint32_t checksum; /* checksum of the lines that set the cluster up and judge a run */
     struct lesson_source {
         const char *value;
         unsigned line;
@@ -119,7 +119,7 @@ struct error *lesson_error_at(const struct lesson *lesson, const struct lesson_p
                               struct error *error) __attribute__((returns_nonnull, warn_unused_result));
 /* Whether the lesson starts a cluster of its own. Otherwise it continues with the current one. */
 bool lesson_sets_up(const struct lesson *lesson);
-/* False for a page without a question, and for an open question: one with neither an answer nor choices. */
+/* Whether the page has a question with an answer or choices. An open question has neither. */
 bool lesson_has_answer(const struct lesson_page *page);
 /* Returns the first of the conditions that does not hold; NULL: all do. */
 const char *lesson_unmet(const struct lesson_lines *conditions, const struct lab_frame *frame);

@@ -52,7 +52,8 @@ LAB_PARSER struct error *lab_parse_rule(const struct lab_words *words, size_t po
 LAB_PARSER struct error *lab_parse_choice(const char *text, const char *const *choices, size_t *choice);
 /* Parses a message: its number, "next" for the first to arrive, or "S1>S2" for the first from S1 to S2. */
 LAB_PARSER struct error *lab_parse_message(const struct lab_frame *frame, const char *name, uint64_t *number);
-/* If `text` is empty, a number or a time defaults to `otherwise`, and a switch to the opposite of `now`. */
+/* Parse a number, a duration, or "on" or "off". If `text` is empty, a number or a time defaults to
+ * `otherwise`, and a switch to the opposite of `now`. */
 LAB_PARSER struct error *lab_parse_number(const char *text, uint64_t otherwise, uint64_t *number);
 LAB_PARSER struct error *lab_parse_time(const char *text, int64_t otherwise, int64_t *time); /* up to 60 s */
 LAB_PARSER struct error *lab_parse_switch(const char *text, bool now, bool *on);

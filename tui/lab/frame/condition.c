@@ -134,8 +134,9 @@ static bool has_majority(const struct query *query)
     return false;
 }
 
-/* Whether the leader has nothing left to replicate. In the Raft paper, logs may still differ then: a leader neither
- * commits old entries nor removes a follower's extra ones before it has an entry of its own. */
+/* Whether the leader has nothing left to replicate. Under the Raft paper's rules, logs may differ even then:
+ * until a leader has an entry of its own, it neither commits old entries nor removes a follower's extra
+ * ones. */
 static bool has_caught_up(const struct lab_frame *frame, bool needs_equal_logs)
 {
     int number = condition_leader(frame);
@@ -711,7 +712,7 @@ struct part {
 /* A whole condition, parsed and evaluated. */
 struct expression {
     char text[CONDITION_MAX];
-    struct part parts[CONDITION_MAX / 4]; /* " or " takes four characters */
+    struct part parts[CONDITION_MAX / 4]; /* enough, because each " or " takes four characters */
     size_t count;
     unsigned satisfied; /* the first alternative that holds; 0: none */
 };
@@ -936,7 +937,7 @@ bool condition_holds(const struct lab_frame *frame, const char *text)
     return call_succeeds(evaluate(text, frame, &whole)) && whole.satisfied != 0;
 }
 
-/* ---- parts that can never change ---- */
+/* ---- rejecting conditions whose result can never change ---- */
 
 static bool is_numbers(const char *text, size_t most)
 {

@@ -2,7 +2,8 @@
 
 #include "tui/lab/frame/condition.h"
 
-/* Whether the member's log has a difference or a mark between this index and the next. */
+/* Whether the member's log changes term or commit state between this index and the next, or has a marker such
+ * as commitIndex there. */
 static bool has_border(const struct lab_frame *frame, size_t number, uint64_t index)
 {
     const struct lab_member *member = &frame->member[number];

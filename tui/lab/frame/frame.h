@@ -40,7 +40,7 @@ struct lab_settings {
     bool
         backtracks_fast; /* a refusal says where the conflict begins, so that nextIndex skips a term (§5.3) */
     bool has_serials;    /* clients number their commands (§8) */
-    bool steps_down_early; /* a leader gives up once it has logged a configuration without itself */
+    bool steps_down_early; /* a leader steps down as soon as it has logged a configuration without itself */
     bool is_without_raft;  /* every member applies writes at once, and sends the others a copy */
 };
 
@@ -127,7 +127,7 @@ enum lab_life {
 struct lab_entry {
     uint64_t term;                  /* 0: the member does not have this entry */
     char text[LAB_TEXT];            /* a short form of the content, such as "x=1" */
-    bool is_committed;              /* by §5.3, though no member may know yet */
+    bool is_committed; /* committed as §5.3 defines it, though no member may know yet */
     bool is_known_committed;        /* some member's commit index has reached it */
     struct lab_checksums checksums; /* set only for a put */
 };
@@ -152,7 +152,8 @@ struct lab_member {
     int transfer_to;                       /* the target of a leadership transfer, or LAB_NOBODY */
     int64_t waits, has_waited;             /* length and elapsed part of the election or heartbeat timer */
     enum raft_vote votes[LAB_MEMBERS_MAX]; /* the answers that a candidate has received */
-    bool voters[LAB_MEMBERS_MAX];          /* by the member's own configuration, which may be out of date */
+    /* who the voters are in the member's own configuration, which may be out of date */
+    bool voters[LAB_MEMBERS_MAX];
     unsigned quorums[2]; /* bit sets: [0] voters, [1] old voters of a joint change; 0: unknown or none */
     uint64_t first, last, last_term, commit, applied;
     uint64_t stored_term; /* etcd only: the term on the disk of a member that is down */
@@ -232,17 +233,19 @@ struct lab_frame {
     bool has_slow_link, has_fast_link;          /* `slow` has set a delay above or below the default */
     bool pre_vote, check_quorum;
     bool holds_timers;                                          /* elections begin only on command */
-    bool has_old_commands, has_old_conditions, has_old_grading; /* for old files; see stage_options */
+    /* keep the behaviour of old saved runs; see stage_options */
+    bool has_old_commands, has_old_conditions, has_old_grading;
     bool one_by_one;                                            /* each message carries only one entry */
     uint64_t snapshot_count; /* entries between snapshots; 0: etcd's default */
     bool is_joint;
     enum lab_behaviour behaviour;
     struct lab_settings settings;
-    unsigned fired; /* a bit for each enum lab_step in the last event in which a member acted */
+    /* a bit for each rule of figure 2 (enum lab_step) that was applied when a member last acted */
+    unsigned fired;
     int fired_by;   /* the member that applied the rules in `fired` */
     struct lab_flaw flaws[LAB_FLAWS_MAX]; /* why Raft cannot reach the state that the user typed */
     size_t flaw_count;
-    bool is_typed;      /* nothing has happened since a state was typed */
+    bool is_typed; /* the user has typed this state, and nothing has happened since */
     bool was_corrupted; /* a rule was off, or a disk or a matchIndex was corrupted */
     enum lab_log log;
     unsigned rules_off; /* a bit for each enum lab_rule */
@@ -263,11 +266,12 @@ struct lab_frame {
     uint64_t notes_in_all;
     struct lab_note last_event;
     struct lab_note mistake;     /* the step that `find` has marked, once it has happened; or LAB_NOTE_NONE */
-    struct lab_note last_answer; /* to a client, among the last LAB_NOTES_MAX changes; or LAB_NOTE_NONE */
+    /* the latest answer to a client within the last LAB_NOTES_MAX changes; or LAB_NOTE_NONE */
+    struct lab_note last_answer;
     uint64_t trace;              /* digest of all events */
 };
 
-/* Whether the note repeats what was typed, instead of telling what a member has done. */
+/* Whether the note echoes a command of the user, instead of reporting what a member has done. */
 static inline bool lab_is_command(const struct lab_note *note)
 {
     return note->kind == LAB_NOTE_ACTION || note->kind == LAB_NOTE_SETTING;

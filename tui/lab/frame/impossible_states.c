@@ -118,8 +118,8 @@ static bool has_majority_after(const struct lab_frame *frame, int member, uint64
     return lab_is_majority(frame->member[member].quorums, later);
 }
 
-/* Whether a leader after `term` can have sent the member this entry. That leader still has the entry, unless yet
- * another leader has followed. */
+/* Whether the member could have received the entry at `index` from a leader of a term after `term`. That
+ * leader still has the entry, unless yet another leader has followed. */
 static bool could_get_later(const struct lab_frame *frame, int member, uint64_t index, uint64_t term)
 {
     if (frame->member[member].term <= term || !has_majority_after(frame, member, term)) return false;
@@ -130,8 +130,8 @@ static bool could_get_later(const struct lab_frame *frame, int member, uint64_t 
     return false;
 }
 
-/* Whether `winner` can have won `term` with a log that ended at `end`. A member in a later term may have voted for
- * anybody. */
+/* Whether `winner` could have won the election of `term` with a log that ended at `end`. A member that is now
+ * in a later term may have voted for anybody. */
 static bool could_be_elected(const struct lab_frame *frame, int winner, struct log_end end, uint64_t term)
 {
     unsigned votes = 0;
@@ -147,7 +147,8 @@ static bool could_be_elected(const struct lab_frame *frame, int winner, struct l
     return !still_asks && lab_has(votes, winner) && lab_is_majority(frame->member[winner].quorums, votes);
 }
 
-/* Whether another member can have won the candidate's term, and changed logs since the votes were cast. */
+/* Whether another member could have won the candidate's term, and so changed logs since the votes were
+ * cast. */
 static bool could_have_lost(const struct lab_frame *frame, int candidate)
 {
     uint64_t term = frame->member[candidate].term;
@@ -221,8 +222,8 @@ static void check_elections(struct findings *findings, int number)
     }
 }
 
-/* Whether the leader that wrote this entry can have committed it. A majority must have the entry. If that leader
- * still leads, its commitIndex must also cover the entry. */
+/* Whether the leader that wrote this entry could have committed it. A majority must have the entry. If that
+ * leader still leads, its commitIndex must also cover the entry. */
 static bool could_be_counted(const struct lab_frame *frame, int holder, uint64_t index)
 {
     uint64_t term = log_term(frame, holder, index);

@@ -24,7 +24,7 @@ static inline bool log_is_ahead(struct log_end one, struct log_end other)
     return one.term != other.term ? one.term > other.term : one.index > other.index;
 }
 
-/* Returns NULL if the member lacks the entry, or the frame does not include it. */
+/* Returns the member's entry at `index`; NULL if the member lacks it, or the frame does not include it. */
 static inline const struct lab_entry *log_entry(const struct lab_frame *frame, int member, uint64_t index)
 {
     const struct lab_member *shown = &frame->member[member];
@@ -32,7 +32,8 @@ static inline const struct lab_entry *log_entry(const struct lab_frame *frame, i
     return index - frame->first_entry < LAB_ENTRIES_MAX ? &shown->entries[index - frame->first_entry] : NULL;
 }
 
-/* Returns 0 if the member lacks the entry, or its term is not known. */
+/* Returns the term of the member's entry at `index`; 0 if the member lacks the entry, or its term is not
+ * known. */
 static inline uint64_t log_term(const struct lab_frame *frame, int member, uint64_t index)
 {
     const struct lab_entry *entry = log_entry(frame, member, index);

@@ -28,15 +28,16 @@ const char *lab_role_name(const struct lab_member *member)
 
 /* ---- rules and properties ---- */
 
-/* These rules act on no message. */
+/* Switching these rules off changes no message's outcome, so they have no text for that. */
 #define SAY_WITHOUT_VOTE_ON_DISK   SAY_NOTHING
 #define SAY_WITHOUT_ONE_CHANGE     SAY_NOTHING
 #define SAY_WITHOUT_RETRY_ELECTION SAY_NOTHING
 
 static const struct {
     const char *name;
-    enum lab_text text, missed; /* the rule, and what a message does without it */
-    enum lab_text mistake;      /* what a member does without it, and what a correct one would do */
+    enum lab_text text, missed; /* texts: the rule itself, and what becomes of a message if the rule is off */
+    /* text: what a member does if the rule is off, and what a correct member would do */
+    enum lab_text mistake;
 } rules[LAB_RULES] = {
 #define RULE(id, name, format) {name, SAY_RULE_##id, SAY_WITHOUT_##id, SAY_MISTAKE_##id},
 #include "tui/lab/frame/rules.def"

@@ -285,7 +285,7 @@ static bool is_late_append(const struct lab_frame *frame, const struct lab_messa
            (sender->life > LAB_FROZEN || sender->role != RAFT_LEADER || sender->term != message->term);
 }
 
-/* A member that has the entries of the message, or LAB_NOBODY. */
+/* Returns a member whose log has the message's entries, or LAB_NOBODY. */
 static int source_of(const struct lab_frame *frame, const struct lab_message *message)
 {
     for (int i = 0; i < (int)frame->members && message->entries <= LAB_BATCH_MAX; i++) {
@@ -427,7 +427,7 @@ static unsigned holders_of_safe(const struct lab_frame *frame, const struct lab_
     return holders;
 }
 
-/* Returns a bit for each member that has this entry of the member. */
+/* Returns a bit for each member whose log matches that of `member` up to `index`. */
 static unsigned holders_of(const struct lab_frame *frame, int member, uint64_t index)
 {
     unsigned holders = 0;

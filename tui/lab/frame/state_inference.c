@@ -119,7 +119,8 @@ static struct values values_of(struct inference *search, struct choice choice)
     else if (choice.kind == VOTE)
         offer_votes(search, choice.member, &values);
     else if (search->have_moved_on)
-        offer(&values, newest_term(search->frame, false) + 2); /* one more leader, and then a split vote */
+        /* as if one more leader had been elected, and then a vote had split */
+        offer(&values, newest_term(search->frame, false) + 2);
     else
         offer(&values, newest_term(search->frame, true));
 

@@ -1,4 +1,4 @@
-/* state_parser: reads the state of a member, written in one of the ways in which it is copied from an exam.
+/* state_parser: parses the state of a member, in the various notations in which users copy it from an exam.
  *
  *     S1 1 1 2 term 3 vote S2 commit 2 leader
  *     S1: [1, 1, 2], currentTerm=3, votedFor=null
@@ -21,7 +21,7 @@ struct typed_state {
     uint64_t first; /* the index of entries[0] */
     struct lab_entry entries[LAB_ENTRIES_MAX];
     size_t count;
-    size_t digits_at; /* where a log with a digit for each entry begins; 0: there is none */
+    size_t digits_at; /* offset in the text of a log written with one digit per entry; 0: there is none */
     bool has_term, has_vote, has_commit, has_role, has_life; /* which variables the text has set */
     uint64_t term, commit;
     int vote;
@@ -33,7 +33,8 @@ struct error *state_parser_parse(const struct lab_frame *frame, const char *text
     __attribute__((warn_unused_result));
 /* Rewrites `text` so that a log such as "11" means one entry of term 11. `state` must be the parsed `text`. */
 void state_parser_join_digits(const char *text, const struct typed_state *state, struct buf *out);
-/* Whether the line is a state without the command's name before it: it begins like "S1" or "term S1". */
+/* Whether the line is a member's state typed without the command's name, so that it begins like "S1" or "term
+ * S1". */
 bool state_parser_begins(const char *line);
 
 #endif
