@@ -3,9 +3,9 @@
 #include <sys/param.h>
 
 enum {
-    BESIDE_LEAST = 120, /* the narrowest body that has the pane beside the table */
+    BESIDE_LEAST = 120, /* columns that the body needs to put the pane beside the table */
     PANE_WIDTH_LEAST = 44,
-    BELOW_LEAST = 10, /* the lowest body that has the pane below the table */
+    BELOW_LEAST = 10, /* rows that the body needs to put the pane below the table */
     CHART_HEIGHT_LEAST = 6,
     TABLE_HEIGHT_LEAST = 6,
 };
