@@ -18,7 +18,7 @@ struct trial {
     enum lab_language user_language;
     struct canvas canvas;
     struct buf *out;
-    const char *culprit; /* the line that an error is about; NULL: its page */
+    const char *culprit; /* the lesson's line to name in an error; NULL: name the whole page */
 };
 
 static struct error *blame(struct trial *trial, const char *line, struct error *error)
@@ -55,7 +55,8 @@ static struct error *press(struct controller *controller, uint32_t key)
     return mistake == NULL ? NULL : error_new(ERROR_INVALID, "%s", mistake);
 }
 
-/* Fails if a condition of the page names a nonexistent member. It could never hold, with or without `not`. */
+/* Fails if a condition of the page names a nonexistent member, because such a condition can never hold, even
+ * when negated with `not`. */
 static struct error *check_members(struct trial *trial, const struct lesson_page *page)
 {
     const struct lesson_lines own = {{page->play, page->check, page->lost}, 3};

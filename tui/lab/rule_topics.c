@@ -1,6 +1,6 @@
 #include "tui/lab/rule_topics.h"
 
-/* There is no default case, so the compiler asks for the topic of a new rule. */
+/* The switch has no default case, so that the compiler warns if a new rule has no topic. */
 enum rule_topic rule_topic_of(enum lab_rule rule)
 {
     switch (rule) {

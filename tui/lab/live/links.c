@@ -15,7 +15,7 @@
 
 /* A TCP socket of a member. */
 struct link_socket {
-    unsigned local, remote; /* ports; a listener has no remote one */
+    unsigned local, remote; /* port numbers; `remote` is 0 for a listening socket */
     int owner, fd;
 };
 
@@ -55,7 +55,8 @@ static unsigned port_of(int fd, bool is_remote)
     return address.any.sa_family == AF_INET6 ? ntohs(address.v6.sin6_port) : 0;
 }
 
-/* Asks the sockets themselves: /proc/net/tcp has those of the whole host, and skips lines while it changes. */
+/* Adds the process's sockets to `sockets`. Each socket is asked for its ports directly, because /proc/net/tcp
+ * lists the sockets of the whole host, and skips lines while it changes. */
 static struct error *find_sockets(const struct process *process, int owner, struct sockets *sockets)
 {
     struct error *error = NULL;
@@ -78,7 +79,7 @@ static struct error *find_sockets(const struct process *process, int owner, stru
     return error;
 }
 
-/* The member at the other end; LAB_NOBODY: not a member. */
+/* Returns the member that owns the other end of the connection, or LAB_NOBODY if no member does. */
 static int other_end(const struct sockets *sockets, const struct link_socket *socket)
 {
     for (size_t i = 0; i < sockets->count; i++) {
@@ -88,7 +89,7 @@ static int other_end(const struct sockets *sockets, const struct link_socket *so
     return LAB_NOBODY;
 }
 
-/* ---- the filter ---- */
+/* ---- dropping packets with a socket filter ---- */
 
 static struct error *set_filter(const struct process *process, int fd, bool drops)
 {

@@ -9,8 +9,9 @@
 
 #include "tui/lab/live/processes.h"
 
-/* Applies `cut`, in both directions. Call it again when connections may have changed. Fails if the system
- * does not permit it. */
+/* Blocks the traffic between members a and b, in both directions, if cut[a][b] is set, and unblocks all other
+ * links. Call this again when connections may have changed. Fails if the system denies access to the members'
+ * sockets. */
 struct error *links_set(const struct process *processes, size_t count,
                         bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]) __attribute__((warn_unused_result));
 

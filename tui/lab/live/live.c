@@ -93,7 +93,8 @@ static void show_log(struct live_member *member, const struct wal_content *conte
     shown->commit = content->hard_state.commit;
 }
 
-/* Reads the member's WAL from the newest snapshot on. If a WAL cut gets in the way, the next poll tries again. */
+/* Reads the member's WAL from the newest snapshot on. Errors are ignored: if the read collides with the start
+ * of a new WAL segment, the next poll tries again. */
 static void read_log(struct live_member *member)
 {
     const struct wal_options options = {.fs = fs_real(), .logger = &log_discard};
@@ -251,7 +252,8 @@ void live_free(struct live *live)
     free(live);
 }
 
-/* The log and the status were read at different moments. Discard the facts from whichever has the older term. */
+/* Reconciles the member's WAL with its status, which were read at different moments. If the WAL has the older
+ * term, its vote is discarded. If the status has the older term, its role and leader are discarded. */
 static void show_newest_term(struct lab_member *shown, uint64_t answered_term)
 {
     if (answered_term > shown->term) {
@@ -297,7 +299,7 @@ void live_observe(const struct live *live, struct lab_frame *frame)
     lab_notes_show(&live->notes, frame);
 }
 
-/* ---- links ---- */
+/* ---- cutting and healing links between members ---- */
 
 /* Runs `cut` or `heal`. */
 static struct error *run_links(struct live *live, struct lab_words *words)
@@ -315,7 +317,7 @@ static struct error *run_links(struct live *live, struct lab_words *words)
     return links_set(live->processes, live->count, live->cut);
 }
 
-/* ---- members and clients ---- */
+/* ---- commands that control members or send client requests ---- */
 
 static struct error *find_member(struct live *live, const char *name, struct live_member **member)
 {

@@ -11,7 +11,7 @@
 
 struct live;
 
-/* Finds the members with data below that folder (processes.h). */
+/* Attaches to the running members whose data directories are below `folder` (processes.h). */
 struct error *live_new(const char *folder, struct live **live) __attribute__((warn_unused_result));
 /* Frees `live`. Resumes the members that the laboratory froze, stops those it restarted, and restores all links.
  * Accepts NULL. */
@@ -20,7 +20,7 @@ void live_free(struct live *live);
  * `name` is the line's command. */
 struct error *live_do(struct live *live, const char *name, const char *line)
     __attribute__((warn_unused_result));
-/* Whether this command is supported here. */
+/* Whether the command `name` is supported on real processes. */
 bool live_knows(const char *name);
 void live_observe(const struct live *live, struct lab_frame *frame);
 

@@ -50,7 +50,7 @@ static bool is_below(const char *path, const char *folder)
     return strncmp(path, folder, size) == 0 && path[size] == '/';
 }
 
-/* Whether this is an etcd with its data below the folder. */
+/* Fills `process` from /proc. Returns whether `pid` is an etcd whose data directory is below `folder`. */
 static bool read_member(pid_t pid, const char *folder, struct process *process)
 {
     char relative[2 * PATH_MAX];

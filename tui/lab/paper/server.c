@@ -110,7 +110,8 @@ bool paper_server_may_campaign(const struct paper_server *server)
     return lab_has(paper_voters(paper_server_config(server, index - 1)), server->id);
 }
 
-/* Whether the servers are a quorum. If the rule `majority` is off, one voter short of a majority is enough. */
+/* Whether the bit set `servers` is a quorum. If the rule `majority` is off, one voter short of a majority is
+ * enough. */
 static bool are_enough(struct paper_server *server, unsigned servers)
 {
     const unsigned *quorums = newest_config(server)->quorums;
@@ -293,7 +294,7 @@ static enum lab_verdict on_append_refused(struct paper_server *server, const str
     return verdict;
 }
 
-/* Returns how far a successful reply shows the follower's log to match. */
+/* Returns the index up to which the follower's log matches the leader's, according to a successful reply. */
 static uint64_t confirmed_index(struct paper_server *server, const struct paper_message *message)
 {
     uint64_t index = message->index + message->count;
@@ -486,7 +487,7 @@ static enum lab_verdict on_append_entries(struct paper_server *server, const str
     return knows_leader ? LAB_WAITS_ANEW : LAB_FINDS_LEADER;
 }
 
-/* Figure 13, with the whole snapshot in one chunk. */
+/* Handles InstallSnapshot as in figure 13 of the Raft paper, with the whole snapshot in one chunk. */
 static enum lab_verdict on_install_snapshot(struct paper_server *server, const struct paper_message *message)
 {
     follow(server, message->from);

@@ -11,7 +11,7 @@
 #include "tui/lab/frame/frame.h"
 
 struct paper_config {
-    unsigned quorums[2]; /* the voters, and during a joint change the old ones */
+    unsigned quorums[2]; /* bit sets: [0] the voters; [1] the old voters during a joint change, otherwise 0 */
     unsigned learners;
 };
 
@@ -22,8 +22,8 @@ struct paper_command {
     enum paper_operation operation;
     const char *key, *value;
     struct paper_config config;
-    size_t call;       /* the client's call that has sent it, from 1; 0: none */
-    uint64_t typed_at; /* the index at which the user has typed it; 0: it was not typed */
+    size_t call; /* the number of the client call that sent the command, from 1; 0: none */
+    uint64_t typed_at; /* the log index at which the user typed the entry in; 0: not typed in */
     size_t request;    /* a number that a write shares with its retries, from 1; 0: none */
     bool has_serial;   /* servers may use `request` to detect a retry */
     char text[LAB_TEXT];
@@ -35,11 +35,12 @@ struct paper_entry {
     const struct paper_command *command;
 };
 
-/* A snapshot. It stands for the state after `index`, which the model keeps as the entries that lead to it. */
+/* A snapshot of the state after `index`. The model stores it as a linked list of the entries up to that
+ * index. */
 struct paper_snapshot {
     uint64_t index;
     struct paper_entry entry;
-    const struct paper_snapshot *earlier; /* for the index before; NULL at index 1 */
+    const struct paper_snapshot *earlier; /* the snapshot at index - 1; NULL at index 1 */
 };
 
 /* An RPC request or reply. A reply repeats the request's `index` and `count`, because the paper assumes that the
@@ -70,7 +71,8 @@ struct paper_environment {
     uint64_t snapshot_count; /* entries between automatic snapshots; 0: there are none */
     struct paper_config initial_config;
     void (*send)(void *context, const struct paper_message *message);
-    void (*apply)(void *context, int server, uint64_t index); /* index 1 begins with an empty state */
+    /* applies an entry; at index 1, the state machine starts empty */
+    void (*apply)(void *context, int server, uint64_t index);
     void *context;
 };
 
@@ -81,16 +83,17 @@ struct paper_server {
     /* Persistent state, which survives a crash. */
     uint64_t current_term;
     int voted_for;           /* a server, or LAB_NOBODY */
-    struct paper_entry *log; /* entry i is at i - 1 */
+    struct paper_entry *log; /* the entry with log index i is log[i - 1] */
     uint64_t last;
-    const struct paper_snapshot *snapshot; /* or NULL. The entries that it covers are not sent or shown */
+    /* NULL: none. Entries that the snapshot covers stay in `log`, but are not sent or shown */
+    const struct paper_snapshot *snapshot;
 
     /* Volatile state, which a crash resets. */
     uint64_t commit_index, last_applied;
     uint64_t next_index[LAB_MEMBERS_MAX], match_index[LAB_MEMBERS_MAX];
     enum raft_role role;
     int leader;                /* the known leader, or LAB_NOBODY */
-    unsigned granted, refused; /* a bit for each server that has answered this candidate */
+    unsigned granted, refused; /* bit sets of the servers that granted or refused this candidate their vote */
     int64_t timer_began, timer_ends;
 
     struct lab_outcome outcome; /* what the server did at its last timeout, message or proposal */
@@ -109,12 +112,13 @@ void paper_server_propose(struct paper_server *server, const struct paper_comman
 /* Sends the vote requests of a server that the user has made a candidate. */
 void paper_server_ask_for_votes(struct paper_server *server);
 
-/* Call this where a rule makes a difference. Returns whether it is off, and then notes that in the outcome. */
+/* Returns whether `rule` is switched off, and if so, records it in the outcome's `rules_missed`. Call this
+ * only where the rule would change what the server does. */
 bool paper_breaks(struct paper_server *server, enum lab_rule rule);
 
 /* ---- reading the state ---- */
 
-/* Returns 0 if the log has no such entry. */
+/* Returns the term of the entry at `index`, or 0 if the log has no such entry. */
 uint64_t paper_server_term_at(const struct paper_server *server, uint64_t index);
 /* Returns lastIncludedIndex, or 0. */
 uint64_t paper_server_snapshot_index(const struct paper_server *server);

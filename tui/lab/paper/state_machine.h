@@ -21,7 +21,7 @@ struct paper_machine {
 enum paper_effect {
     PAPER_NO_WRITE,
     PAPER_APPLIED,
-    PAPER_APPLIED_AGAIN, /* a retry has taken effect twice */
+    PAPER_APPLIED_AGAIN, /* the command was a retry, so its request has now taken effect twice */
 };
 
 /* Creates a command for the log; `value` is for a put. The strings are copied. */

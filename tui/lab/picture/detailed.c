@@ -1,5 +1,6 @@
-/* The detailed picture: the members, each above its own line, with all messages between these lines; below them
- * the logs, with what the leader knows of each. */
+/* Draws the detailed picture. Each member stands above a vertical line, as in a sequence diagram, and
+ * messages travel between these lines. Below are the logs, with the leader's match and next index for
+ * each. */
 #include "base/array.h"
 #include "base/number.h"
 #include "tui/lab/frame/condition.h"
@@ -17,7 +18,8 @@ static void center(struct canvas *canvas, int x, int columns, int y, enum style 
 
 /* ---- members ---- */
 
-/* Returns which members have answered a candidate, and how. */
+/* Returns a text that lists each voter with its answer to the candidate `member`: yes, no, or "?" if none has
+ * arrived. */
 static struct lab_string named_votes(const struct lab_frame *frame, const struct lab_member *member,
                                      const struct signs *signs)
 {
@@ -32,7 +34,7 @@ static struct lab_string named_votes(const struct lab_frame *frame, const struct
     return lab_string_take(&out);
 }
 
-/* The timers of real processes are unknown, so draw whom the member follows instead. */
+/* Draws whom the member follows. This replaces the timer bar for real processes, whose timers are unknown. */
 static void draw_live(const struct lab_member *member, struct canvas *canvas, int x, int columns, int y)
 {
     bool has_leader = member->leader != LAB_NOBODY;
@@ -137,7 +139,8 @@ static void draw_life_lines(const struct lab_frame *frame, struct canvas *canvas
         }
 }
 
-/* Draws the whole path, the part that the message has travelled, and its name in the middle. */
+/* Draws a message's whole path, highlights the part travelled so far, and puts the message's label in the
+ * middle. */
 static void draw_message(const struct lab_picture *picture, const struct lab_message *message,
                          struct canvas *canvas, int column, int y)
 {

@@ -64,7 +64,8 @@ struct lab_string draw_votes(const struct lab_frame *frame, const struct lab_mem
 void draw_wrapped(struct canvas *canvas, struct area *area, enum style style, const char *text)
 {
     while (*text != 0 && area->height > 0 && area->width > 1) {
-        bool is_last = --area->height == 0; /* the last row overflows, to show the truncation */
+        /* the last row gets all remaining text, so that canvas_put shows the truncation */
+        bool is_last = --area->height == 0;
         struct bytes line =
             is_last ? bytes_from_string(text) : paragraph_next_line(canvas, &text, area->width);
         canvas_put(canvas, area->x, area->y++, area->width, style, line);
@@ -172,7 +173,8 @@ static void write_notices(const struct lab_picture *picture, struct buf *out)
  * mark shows where each other branch forks. */
 static int draw_time_line(const struct lab_picture *picture, struct canvas *canvas, int y)
 {
-    struct buf notices = {0}, behaviour = {0}; /* only the notices may be truncated */
+    /* if the row is too narrow, the notices are truncated, not the behaviour's name */
+    struct buf notices = {0}, behaviour = {0};
     write_notices(picture, &notices);
     if (!picture->frame->is_live) buf_printf(&behaviour, " [%s] ", lab_behaviour_name(picture->frame));
     int kept = canvas_text_width(canvas, buf_bytes(&behaviour));
@@ -287,7 +289,8 @@ static void draw_panel(const struct lab_picture *picture, struct canvas *canvas,
     int gap = used > 0 && used + 2 < rows ? 1 : 0;
     if (used == 0 || !picture->is_plain)
         draw_notes(picture, canvas, y + used + gap, rows - used - gap);
-    else if (picture->advice != NULL) /* the events have taken its usual place */
+    /* recent events fill the advice's usual rows above the panel, so draw it here */
+    else if (picture->advice != NULL)
         paragraph_draw(canvas, y + used, rows - used, STYLE_WARNING, picture->advice);
 }
 
@@ -299,7 +302,7 @@ static void draw_properties(const struct lab_frame *frame, struct canvas *canvas
         x += draw_property(frame, i, canvas->width < 120, canvas, x, y);
 }
 
-/* Draws the picture for a projector, or the one for beginners, which has a title above it. */
+/* Draws the picture for a projector or for beginners. Only the beginners' picture has a title row. */
 static void draw_slide(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
 {
     int top = picture->is_projected ? 0 : TOP_ROWS;
@@ -311,7 +314,9 @@ static void draw_slide(const struct lab_picture *picture, struct canvas *canvas,
     projector_draw(picture, canvas, (struct area){0, top, canvas->width, places->bottom - top}, places);
 }
 
-/* Draws the line above the panel. It has a remark on the panel, or the properties, or keys for other views. */
+/* Draws the horizontal line above the text panel. The line carries picture->aside if that is set, else the
+ * safety properties, else the keys that open other views. `has_properties` says that the picture above
+ * already shows the properties. */
 static void draw_panel_rule(const struct lab_picture *picture, struct canvas *canvas, int y,
                             bool has_properties)
 {
@@ -327,7 +332,8 @@ static void draw_panel_rule(const struct lab_picture *picture, struct canvas *ca
         canvas_text(canvas, x, y, STYLE_DIM, lab_text(SAY_TO_PROPERTIES));
 }
 
-/* Returns the height of the cluster's picture, if it shares `rows` with the panel. The text has priority. */
+/* Returns how many of `rows` the cluster's picture gets. The text panel gets the rest, and its needs have
+ * priority. */
 static int cluster_rows(const struct lab_picture *picture, const struct canvas *canvas, int rows)
 {
     int text = draw_panel_rows(picture, canvas);

@@ -29,7 +29,7 @@ struct lab_string draw_votes(const struct lab_frame *frame, const struct lab_mem
                              const struct signs *signs);
 /* Wraps the text into the area, and removes the rows that it has used from the area. */
 void draw_wrapped(struct canvas *canvas, struct area *area, enum style style, const char *text);
-/* Draws a frame, a double one if `is_strong` is set, and clears its inside. */
+/* Draws a box's border, with double lines if `is_strong` is set, and clears the inside. */
 void draw_box(struct canvas *canvas, struct area box, enum style style, bool is_strong);
 /* Returns the number of rows that the panel's text needs. */
 int draw_panel_rows(const struct lab_picture *picture, const struct canvas *canvas);
@@ -50,21 +50,24 @@ int clients_rows(int calls, int width);
 void clients_draw(const struct lab_frame *frame, struct canvas *canvas, struct area box,
                   struct lab_places *places);
 
-/* Each returns its picture's height, given `rows` for picture and panel together, and `text` rows of panel text. */
+/* The *_rows functions return the height of their picture. `rows` is the height available for the picture and
+ * the text panel together, and `text` is the number of rows that the panel's text needs. */
 int plain_rows(const struct lab_frame *frame, int rows, int text);
 int detailed_rows(const struct lab_frame *frame, int rows, int text);
 int variables_rows(const struct lab_frame *frame, int rows, int text);
 void variables_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                     struct lab_places *places);
-/* Returns whether the safety properties fitted into the picture. */
+/* Draws the plain picture. Returns whether it has drawn the safety properties too, which needs enough
+ * room. */
 bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                 struct lab_places *places);
 void detailed_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                    struct lab_places *places);
-/* Draws what stands beside the ring: the logs, and below them the cut links and the clients. Returns the free rest. */
+/* Draws the column beside the ring: the logs, and below them the cut links and the clients. Returns the part
+ * of `area` that is still free. */
 struct area plain_draw_side(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                             struct lab_places *places);
-/* The area is for the cluster and the text together. */
+/* Draws the picture for a projector or for beginners. `area` holds both the cluster and the text. */
 void projector_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                     struct lab_places *places);
 

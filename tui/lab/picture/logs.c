@@ -13,9 +13,9 @@ enum { ALWAYS_WIDE = 3 };
 /* The range of log indexes on the screen. */
 struct columns {
     uint64_t first, last;
-    uint64_t first_wide; /* from here on, entries show their content */
+    uint64_t first_wide; /* entries from this index on show their content, not only their term */
     int wide;            /* the minimum width of a cell that shows content */
-    bool is_folded;      /* each run of folds.h has one column */
+    bool is_folded; /* consecutive entries that look alike share one column (folds.h) */
 };
 
 /* The indexes that one column shows. */
@@ -95,7 +95,9 @@ static struct columns choose_columns(const struct lab_picture *picture, const st
     return columns;
 }
 
-/* Marks the leader's nextIndex or matchIndex in a cell. Returns the bit of the enum lab_part that was drawn. */
+/* Marks a cell if the leader's nextIndex or matchIndex for this member points to it. Also ticks an entry that
+ * is committed beyond the member's own commitIndex. Returns the enum lab_part bit of the index that was
+ * marked, or 0. */
 static unsigned draw_progress(const struct lab_frame *frame, size_t member, uint64_t index,
                               struct canvas *canvas, struct area cell)
 {
@@ -155,7 +157,8 @@ static void draw_column(const struct lab_picture *picture, struct column column,
     }
 }
 
-/* Draws the name before a log. In the picture of variables, it also shows who is selected and who is down. */
+/* Draws the member's name at the start of its log row, with a sign for the leader. The picture of variables
+ * (variables.c) also marks the selected member and those that are down. */
 static void draw_name(const struct lab_picture *picture, int number, struct canvas *canvas, int x, int y)
 {
     const struct lab_member *member = &picture->frame->member[number];
@@ -181,7 +184,8 @@ void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct 
         struct column column = column_at(frame, &columns, index);
         cell.width = width_of(frame, canvas, &columns, column);
         if (cell.x + cell.width > left + room) break;
-        if (picture->is_projected && index > columns.last + 1) break; /* one empty column is enough */
+        /* on a projector, draw only one empty column after the last entry */
+        if (picture->is_projected && index > columns.last + 1) break;
         draw_column(picture, column, canvas, cell, places);
         index = column.last + 1;
     }

@@ -1,7 +1,8 @@
 /* parts: the elements of the picture, such as a timer, that the text of a lesson can refer to.
  *
- * "{@commit}" in a text becomes the words for what the present frontend draws there. Both frontends say which parts
- * they have drawn (lab_places.parts; data-part in a browser), so a text that points to nothing is found. */
+ * A placeholder such as "{@commit}" in a text is replaced by words that describe how the current frontend
+ * draws that element. Both frontends report which parts they have drawn (lab_places.parts in a terminal,
+ * data-part in a browser), so checks can detect a text that refers to something that is not on the screen. */
 #ifndef TUI_LAB_PICTURE_PARTS_H
 #define TUI_LAB_PICTURE_PARTS_H
 
@@ -22,7 +23,7 @@ enum lab_part {
 
 /* Returns the part's placeholder, such as "@commit", and the words that replace it. */
 struct lab_value lab_part_value(enum lab_part part);
-/* A bit for each part to which the text points. */
+/* Returns a bit for each enum lab_part whose placeholder occurs in the text. */
 unsigned lab_parts_in(const char *text);
 
 #endif

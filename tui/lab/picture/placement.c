@@ -15,7 +15,7 @@ void placement_deinit(struct placement *placement)
     free(placement->is_taken);
 }
 
-/* Returns NULL for a cell outside the bounds. */
+/* Returns a pointer to the cell's `is_taken` flag, or NULL for a cell outside the bounds. */
 static bool *flag_of(const struct placement *placement, int x, int y)
 {
     int column = x - placement->bounds.x, row = y - placement->bounds.y;

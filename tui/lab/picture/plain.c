@@ -5,7 +5,8 @@
 
 enum { RING_ROWS_MAX = 23, TEXT_ROWS = 5, CLIENTS_WIDTH_MAX = 48 };
 
-/* The ring keeps its size from page to page, unless a text is very long. */
+/* The text panel has a minimum height, so that the ring keeps its size from one lesson page to the next,
+ * unless a text is very long. */
 int plain_rows(const struct lab_frame *frame, int rows, int text)
 {
     int panel = MAX(MAX(rows / 4, TEXT_ROWS), text);
@@ -18,7 +19,8 @@ static void skip_rows(struct area *area, int rows)
     area->height -= rows;
 }
 
-/* Names the parts of the network, or the links that are cut, in at most `rows` rows. Returns how many it has used. */
+/* Lists the groups of a network partition, or the cut links, in at most `rows` rows. Returns the rows
+ * used. */
 static int draw_cut_list(const struct lab_frame *frame, struct canvas *canvas, struct area area, int rows)
 {
     struct lab_string cuts = lab_cuts(frame);

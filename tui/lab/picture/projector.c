@@ -6,15 +6,17 @@
 #include <sys/param.h>
 
 enum {
-    /* These rows are kept free even for a shorter text, so that the ring seldom changes its size. */
+    /* Minimum heights of the text, without and with a lesson. They keep the ring from changing size with
+     * every text. */
     SENTENCE_ROWS = 2,
     LESSON_ROWS = 4,
     MEMBERS_WITH_CORNER = 4,
-    MARK_COLUMNS = 3,   /* for the mark of a property and the spaces around its title */
-    COLUMNS_PER_ROW = 7 /* a flatter ring would not look like one */
+    MARK_COLUMNS = 3, /* the width of a safety property's tick or cross, plus the spaces around its title */
+    COLUMNS_PER_ROW = 7 /* the ring's maximum width per row of height; a flatter ring would not look round */
 };
 
-/* Returns what the chosen message will do or, while time runs, the last event. It is empty if there is neither. */
+/* Returns a sentence on what the selected message will do or, while the simulation plays or no message is
+ * shown, on the last event. The sentence is empty if there is neither. */
 static struct lab_string sentence_of_moment(const struct lab_picture *picture, const struct canvas *canvas)
 {
     const struct lab_message *message = lab_explained(picture);
@@ -36,8 +38,8 @@ static void draw_centred_text(const struct lab_picture *picture, struct canvas *
     }
 }
 
-/* Names the properties that have no tick, or all if there is none such. Short titles are used where long ones would not
- * fit. */
+/* Draws the safety properties that are violated or in doubt, or all properties if they all hold. Short titles
+ * are used where long ones would not fit. */
 static void draw_properties(const struct lab_frame *frame, struct canvas *canvas, int y)
 {
     unsigned unticked = 0;
@@ -55,7 +57,8 @@ static void draw_properties(const struct lab_frame *frame, struct canvas *canvas
         if (unticked == 0 || lab_has(unticked, i)) x += draw_property(frame, i, is_short, canvas, x, y);
 }
 
-/* Draws the line between the cluster and the text. It has a remark on the text, or the properties. */
+/* Draws the row between the cluster and the text: picture->aside if that is set, or else the safety
+ * properties. */
 static void draw_remark(const struct lab_picture *picture, struct canvas *canvas, int y)
 {
     if (picture->aside != NULL)
@@ -73,8 +76,9 @@ static void draw_side_by_side(const struct lab_picture *picture, struct canvas *
                     places);
 }
 
-/* Draws the ring above `log_rows` rows of logs. The clients stand beside the logs if the ring has no free corner, or
- * if a partition would put that corner on one of its sides. */
+/* Draws the ring above `log_rows` rows of logs. The clients' box goes into a corner of the ring. It goes
+ * beside the logs instead if the ring has no free corner, or during a partition, when the box would seem to
+ * belong to one side. */
 static void draw_stacked(const struct lab_picture *picture, struct canvas *canvas, struct area area,
                          int log_rows, struct lab_places *places)
 {

@@ -8,7 +8,7 @@ enum {
     BOX_WIDTH = 14,
     BOX_WIDTH_LARGE = 18,
     BOX_HEIGHT = 3,
-    LARGE_FROM = 72 /* a ring of this width has large boxes */
+    LARGE_FROM = 72 /* a ring at least this many columns wide uses BOX_WIDTH_LARGE */
 };
 
 /* ---- geometry ---- */
@@ -27,7 +27,8 @@ static void seat_members(struct ring *ring, struct area area)
         double angle = 2 * M_PI * (double)ring->picture->seating.seat[i] / (double)count;
         across[i] = sin(angle);
         down[i] = -cos(angle);
-        /* Many members stand in two straight columns, which leaves more room between them. */
+        /* With more than five members, align those at the sides in two straight columns, to leave more room
+         * between them. */
         if (count > 5 && fabs(across[i]) > 0.6) across[i] = copysign(0.8, across[i]);
         widest = fmax(widest, across[i]);
         lowest = fmax(lowest, down[i]);
@@ -155,7 +156,8 @@ static void draw_member(struct ring *ring, int number)
 
 /* ---- the whole ring ---- */
 
-/* Puts the clients' box as near to the upper left corner as it fits, if need be with only the newest request. */
+/* Places the clients' box in the upper left corner. If it does not fit there, the box shrinks to the newest
+ * request, and goes to the nearest free place. */
 static void place_clients(struct ring *ring)
 {
     const struct area bounds = ring->placement.bounds;

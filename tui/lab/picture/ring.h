@@ -12,7 +12,7 @@ enum { RING_WIDTH_MIN = 44, RING_ROWS_MIN = 10 };
 
 /* Returns the number of rows that the ring needs to leave room for lines between all its members. */
 int ring_rows_wanted(const struct lab_frame *frame);
-/* Fills the area. If `has_clients` is set, the clients' box goes into a corner of it. */
+/* Draws the ring so that it fills `area`. If `has_clients` is set, the clients' box goes into a corner. */
 void ring_draw(const struct lab_picture *picture, struct canvas *canvas, struct area area, bool has_clients,
                struct lab_places *places);
 
@@ -26,14 +26,16 @@ struct ring {
     struct area boxes[LAB_MEMBERS_MAX];
 };
 
-/* The straight way between two members, from the cell next to the sender's box to that next to the receiver's. */
+/* The straight line between two members, from the cell next to the sender's box to the cell next to the
+ * receiver's. */
 struct ring_link {
     struct point start, end;
 };
 
-/* The two directions of a link lie side by side, so that a request and its answer pass each other. */
+/* Returns the line from sender to receiver. The two directions are offset, so that a request and its reply
+ * pass each other. */
 struct ring_link ring_link_of(const struct ring *ring, int sender, int receiver);
-/* Returns the cell at this fraction of the way. */
+/* Returns the cell at `fraction` (0 to 1) of the way from the link's start to its end. */
 struct point ring_point_on(struct ring_link link, double fraction);
 
 /* Draws a line between the groups of a partition, and a mark on each other link that is cut. */

@@ -69,7 +69,7 @@ static const char *arrow_between(const struct ring *ring, int sender, int receiv
     return arrows[ring->canvas->glyphs->ascii][(eighth + 8) % 8];
 }
 
-/* Returns false if there is no room near the point. */
+/* Draws `text` at the free place nearest to `middle`. Returns false if there is none within MARK_REACH. */
 static bool draw_mark(struct ring *ring, struct point middle, const char *text)
 {
     int width = canvas_text_width(ring->canvas, bytes_from_string(text));
@@ -85,7 +85,8 @@ static bool draw_mark(struct ring *ring, struct point middle, const char *text)
 static void draw_cut_link(struct ring *ring, int sender, int receiver)
 {
     bool is_one_way = !ring->picture->frame->cut[receiver][sender];
-    if (!is_one_way && sender > receiver) return; /* the other direction has the mark */
+    /* a link that is cut both ways is marked once, from its lower-numbered end */
+    if (!is_one_way && sender > receiver) return;
 
     const char *cross = signs_of(ring->canvas)->wall;
     struct point middle = ring_point_on(ring_link_of(ring, sender, receiver), 0.5);

@@ -11,14 +11,16 @@
 
 enum {
     WORD_COLUMNS = 12,
-    LABEL_REACH = 24 /* further from its link, a label would seem to belong to another */
+    /* how far a label may move from its link; further away, it would seem to belong to another link */
+    LABEL_REACH = 24
 };
 
 /* The messages on one link in one direction. */
 struct bundle {
-    const struct lab_message *named; /* the one that is explained, or else the next to arrive */
+    /* the message that the label names: the explained one, or else the next to arrive */
+    const struct lab_message *named;
     size_t count;
-    bool is_mixed; /* they do not all have the same word */
+    bool is_mixed; /* the messages differ in their short name (lab_message_word) */
 };
 
 /* Fills `bundles`, which has room for LAB_MESSAGES_MAX, and returns their number. The explained message comes first,
@@ -50,7 +52,7 @@ static void draw_if_free(struct ring *ring, struct point cell, enum style style,
     if (placement_is_free(&ring->placement, cell)) canvas_text(ring->canvas, cell.x, cell.y, style, glyph);
 }
 
-/* Dots are only background, so they reserve no cells. */
+/* Draws a link as a dotted line. The dots reserve no cells, so labels may cover them. */
 static void draw_dots(struct ring *ring, struct ring_link link)
 {
     int steps = MAX(MAX(abs(link.end.x - link.start.x) / 2, abs(link.end.y - link.start.y)), 1);
@@ -71,7 +73,8 @@ static void draw_tip(struct ring *ring, struct point tip, struct area box)
     placement_reserve(&ring->placement, (struct area){tip.x, tip.y, 1, 1});
 }
 
-/* Returns the word of the named message, shortened if it is long, and the count. */
+/* Returns a label's text without the arrow: the short name of bundle->named, truncated if long, and the
+ * number of messages if there are several. */
 static struct lab_string content_of(const struct canvas *canvas, const struct bundle *bundle)
 {
     struct lab_string word = lab_message_word(bundle->named);
@@ -103,7 +106,7 @@ static bool draw_label(struct ring *ring, const struct bundle *bundle)
     struct lab_string text = label_of(ring, bundle);
     int width = canvas_text_width(ring->canvas, bytes_from_string(text.text));
 
-    /* Near a member, many links meet. So the label keeps to the middle part of its own. */
+    /* Keep the label in the middle part of its link, because many links meet near a member. */
     double fraction = 0.35 + 0.4 * draw_way_gone(ring->picture, message);
     struct point middle = ring_point_on(ring_link_of(ring, message->from, message->to), fraction);
     struct area label = {middle.x - width / 2, middle.y, width, 1};

@@ -9,9 +9,10 @@
 
 /* The arrays are indexed by member. */
 struct seating {
-    size_t seat[LAB_MEMBERS_MAX];  /* counted clockwise from the top */
-    size_t group[LAB_MEMBERS_MAX]; /* from 0; no message can pass between two groups, in either direction */
-    size_t groups;                 /* 1: there is no partition, though single links may be cut */
+    size_t seat[LAB_MEMBERS_MAX]; /* the member's position on the ring, counted clockwise from the top */
+    /* the member's side of a partition, from 0; no message passes between groups either way */
+    size_t group[LAB_MEMBERS_MAX];
+    size_t groups; /* the number of groups; 1: no partition, though single links may be cut */
 };
 
 struct seating seating_of(const struct lab_frame *frame);

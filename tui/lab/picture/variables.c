@@ -25,7 +25,8 @@ static void write_fields(const struct lab_field *fields, size_t count, struct bu
 
 static void draw_fired(const struct lab_frame *frame, struct canvas *canvas, struct area *area)
 {
-    /* Draw the rules last to first. The later ones are more specific, so they matter more if rows run out. */
+    /* Draw the rules that have fired in reverse order. Later rules are more specific, so they matter more if
+     * rows run out. */
     for (enum lab_step i = LAB_STEPS; i-- > 0;)
         if ((frame->fired >> i & 1) != 0)
             draw_wrapped(canvas, area, STYLE_WARNING,

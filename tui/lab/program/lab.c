@@ -66,7 +66,8 @@ static struct error *open_file(struct session *session, const char *path, struct
 static struct error *begin_run(struct session *session, const struct lab_options *options,
                                struct bookmark *bookmark, struct error **warning)
 {
-    /* An external run is played to its end, where a failure would be. */
+    /* A run that another program supplies (an external run) is played to its end below, because that is where
+     * its failure shows. */
     bool is_external = session_journal(session)->options.external != NULL;
     if (session_frame(session)->is_live) return NULL;
     if (!is_external) {
@@ -107,7 +108,8 @@ static struct error *begin(struct session *session, struct controller *controlle
 {
     struct bookmark bookmark = {.page = 0};
     struct error *warning = NULL, *error = begin_run(session, options, &bookmark, &warning);
-    if (!lab_options_have_screen(options)) bookmark.page = 0; /* an export starts at the first page */
+    /* without a screen, as in an export, start at the lesson's first page */
+    if (!lab_options_have_screen(options)) bookmark.page = 0;
     if (session_frame(session)->log != LAB_LOG_FULL) error_free(controller_do(controller, "picture plain"));
     if (error == NULL && options->lesson[0] == 0) error = controller_do(controller, "time 0");
     if (error == NULL && options->file[0] != 0)
@@ -198,8 +200,8 @@ static bool is_search_stopped(void *context)
     return true;
 }
 
-/* Dry-runs a teacher's lesson that was just opened, and warns of a page that cannot be played. A lesson without its own
- * setup is skipped, because it depends on the current run. */
+/* Dry-runs a lesson from a user's file that was just opened, and warns of a page that cannot be played. A
+ * lesson without its own cluster setup is skipped, because it depends on the current run. */
 static void try_opened_lesson(struct program *program)
 {
     const struct lesson *lesson = controller_lesson_open(program->controller);
@@ -263,7 +265,7 @@ static struct error *run(const struct lab_options *options, struct session *sess
     return NULL;
 }
 
-/* ---- without a terminal ---- */
+/* ---- exporting, and choosing the mode to run ---- */
 
 static bool is_same_file(const char *one, const char *other)
 {
@@ -271,7 +273,8 @@ static bool is_same_file(const char *one, const char *other)
     return stat(one, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
-/* Dry-runs the remaining lessons (the caller has tried the first), and writes the page. */
+/* Dry-runs the lessons after the first, which the caller has already tried, and writes the interactive HTML
+ * page. */
 static struct error *export_live_page(struct session *session, struct controller *controller,
                                       const struct lab_options *options)
 {

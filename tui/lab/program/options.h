@@ -24,7 +24,7 @@ struct lab_options {
     struct words graded; /* the files and folders given to --grade */
     struct export_files exports;
     struct page_options page;
-    const char *lesson, *file; /* file: a session or any list of commands */
+    const char *lesson, *file; /* `file` is a saved session, or any list of commands */
     uint64_t members, seed;
     bool has_members, has_seed; /* --members and --seed were given */
     bool ascii, colour, check, wants_help;

@@ -62,7 +62,7 @@ static bool is_full(const struct checkpoints *checkpoints)
     return checkpoints->count == CHECKPOINTS_MAX || bytes > BYTES_MAX;
 }
 
-/* The checkpoints are kept sorted by event. */
+/* Inserts the new checkpoint so that the array stays sorted by event. */
 void checkpoints_add(struct checkpoints *checkpoints, const struct journal *journal, uint64_t event)
 {
     struct checkpoint *items = checkpoints->items;

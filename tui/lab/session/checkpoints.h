@@ -7,7 +7,7 @@
 
 enum { CHECKPOINT_EVERY = 2048 /* events */, CHECKPOINTS_MAX = 48 };
 
-/* The stage right after an event, before the actions that follow it. */
+/* A copy of the simulated cluster right after an event, before the user's actions that follow that event. */
 struct checkpoint {
     uint64_t event;
     size_t actions; /* the number of actions before the event */

@@ -22,8 +22,8 @@
 
 #define WAIT_MAX (60000 * MILLISECOND)
 
-/* The most events that one command may jump ahead. With five members this is hours of simulated time, and takes
- * about as long as a session's request timeout. */
+/* The most events that one command may jump ahead. With five members this is hours of simulated time, and
+ * computing it takes about as long as a session allows for one command. */
 enum { EVENTS_AHEAD_MAX = 5000000 };
 
 /* Columns of the list of commands: the widths of the keys and the usage, and where the explanation begins. */
@@ -127,7 +127,7 @@ static struct error *run_reset(struct player *player, struct lab_words *words)
     return player_begin(player, &options);
 }
 
-/* ---- files ---- */
+/* ---- commands that appear in saved runs and lessons ---- */
 
 static struct error *run_format(struct player *player, struct lab_words *words)
 {
@@ -176,7 +176,7 @@ static struct error *run_begin(struct player *player, struct lab_words *words)
     return stage_begin(player_stage(player));
 }
 
-/* ---- rules ---- */
+/* ---- switching Raft rules off, and searching for violations ---- */
 
 static struct error *run_rule(struct player *player, struct lab_words *words)
 {
@@ -199,9 +199,10 @@ static struct error *run_find(struct player *player, struct lab_words *words)
     return search_violation(player, rules_off);
 }
 
-/* ---- time ---- */
+/* ---- moving in time ---- */
 
-/* After a step that found nothing, rewinds to `event`, finishes its highlight and delivers the messages in flight. */
+/* Cleans up after a step whose awaited event never came: rewinds to `event`, finishes the highlight that is
+ * in progress there (see stage.h), and delivers the messages in flight. */
 static struct error *rewind_and_drain(struct player *player, uint64_t event)
 {
     TRY(player_go(player, event));
@@ -287,7 +288,8 @@ static struct error *run_run(struct player *player, struct lab_words *words)
     return go_on(player, stage_now(player_stage(player)) + time, "", &holds);
 }
 
-/* Runs up to an absolute time. The screen sends this command repeatedly while it plays. */
+/* Runs the simulation up to an absolute time in nanoseconds. The user interface sends this command repeatedly
+ * during playback. */
 static struct error *run_time(struct player *player, struct lab_words *words)
 {
     uint64_t until;
@@ -431,7 +433,7 @@ static struct error *run_compact(struct player *player, struct lab_words *words)
     return stage_compact(player_stage(player), (int64_t)(revision & INT64_MAX));
 }
 
-/* ---- the table ---- */
+/* ---- the command table ---- */
 
 /* A command without a key, for the `:` line and for files. */
 #define LINE(name, arguments, kind, run, help)                                                               \

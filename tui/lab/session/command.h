@@ -1,9 +1,9 @@
 /* command: the table of all commands of the laboratory.
  *
- * It is used for the `:` line, the keys and the bottom line, the help page, session files and lessons. A key
- * types the `typed` line of its row, in which {member} and {message} stand for the selected ones; {step} and {back} are
- * the commands that move in time in the present picture. A line that ends in a space stays on the prompt, so that the
- * user can complete it. */
+ * The `:` prompt, the key bindings, the key list in the bottom line, the help page, session files and lessons
+ * all use this table. Pressing a key enters the `typed` line of its row. In that line, {member} and {message}
+ * stand for the current selection, and {step} and {back} for the commands that move in time in the current
+ * picture. A line that ends in a space stays on the prompt, so that the user can complete it. */
 #ifndef TUI_LAB_SESSION_COMMAND_H
 #define TUI_LAB_SESSION_COMMAND_H
 
@@ -31,14 +31,15 @@ struct lab_command {
     const char *arguments; /* the usage, which the help shows and grammar.h checks */
     enum lab_command_kind kind;
     uint32_t keys[LAB_BINDING_KEYS];
-    const char *shown;   /* the keys as text; NULL: none */
+    const char *shown; /* the names of `keys`, as the help shows them; NULL: no key */
     const char *typed;   /* the command line that the keys enter */
     enum lab_text label; /* the key's label in the bottom line; SAY_NOTHING: not listed */
     enum lab_text help;
     struct error *(*run)(struct player *player, struct lab_words *words); /* NULL for LAB_SCREEN */
     bool needs_paper;
-    struct error *(*act_on_member)(struct stage *stage, size_t member); /* if set, it replaces `run` */
-    bool (*step)(struct stage *stage);                                  /* if set, it replaces `run` */
+    /* for a command whose argument is a member; replaces `run` */
+    struct error *(*act_on_member)(struct stage *stage, size_t member);
+    bool (*step)(struct stage *stage); /* for a command that takes N steps forward in time; replaces `run` */
 };
 
 /* Whether the command has one of the names, which are separated by commas: "cut,heal". */
@@ -54,7 +55,7 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
     __attribute__((warn_unused_result));
 /* Like lab_command_find, but returns NULL for an unknown command. */
 const struct lab_command *lab_command_of_line(const char *line);
-/* Returns NULL if the key has no command. */
+/* Returns the command that is bound to `key`, or NULL. */
 const struct lab_command *lab_command_of_key(uint32_t key);
 /* Runs a command line without recording it in the journal. The command must not be of kind LAB_SCREEN. */
 struct error *lab_command_act(struct player *player, const char *line) __attribute__((warn_unused_result));

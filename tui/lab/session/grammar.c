@@ -122,7 +122,7 @@ void grammar_strip_ignored(char *line)
 
 static struct error *check_words(const struct lab_command *command, struct lab_words *words)
 {
-    if (lab_command_is(command, "state")) return NULL; /* it has its own parser (state_parser.h) */
+    if (lab_command_is(command, "state")) return NULL; /* `state` has its own parser (state_parser.h) */
     if (lab_command_is(command, "put")) {
         struct lab_request request;
         TRY(lab_parse_request(words, &request));
@@ -169,7 +169,8 @@ static struct error *check_damage(const struct lab_frame *frame)
     return is_changed || frame->is_live ? NULL : lab_error(ERROR_EXISTS, SAY_NOTHING_TO_HEAL);
 }
 
-/* Whether the key may exist. That is not certain, because a frame has only the first keys and the last requests. */
+/* Whether the key may exist in the store. The answer is a guess, because a frame holds only each member's
+ * first keys and the latest requests. */
 static bool may_have_key(const struct lab_frame *frame, const char *key)
 {
     char put[LAB_LINE_MAX + sizeof("put =")];
@@ -251,7 +252,8 @@ static bool is_setting(const struct lab_command *command)
     return lab_command_is(command, "pre-vote,check-quorum");
 }
 
-/* Fails if a setting would undo a freeze, request or timeout. Before the first event, settings restart all members. */
+/* Fails if changing pre-vote or check-quorum would undo a pending freeze, request or timeout. That happens
+ * before the first event, when such a change restarts all members. */
 static struct error *check_setting(const struct lab_frame *frame)
 {
     if (frame->event > 0 || frame->is_live || frame->behaviour == LAB_PAPER) return NULL;

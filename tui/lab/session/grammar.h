@@ -14,9 +14,10 @@ uint32_t grammar_narrow_key(uint32_t key);
 /* Converts full-width characters in a command or condition to ASCII, and removes leading spaces. File names are not
  * converted, nor is the rest of a word after "=" or a Chinese character. */
 void grammar_narrow(char *line);
-/* Cuts off a comment, which starts at a word that begins with #. The second word is exempt if it may be a key. */
+/* Cuts off a comment, which starts at a word that begins with #. The second word does not start a comment if
+ * it may be the name of a key in the store, as in "get #a". */
 void grammar_strip_comment(char *line);
-/* Ends the line after the last word that its command reads. */
+/* Truncates the line after the last argument that its command uses. */
 void grammar_strip_ignored(char *line);
 /* Fails if an argument is missing or would be ignored, or if the command makes no sense in this frame. The error is
  * ERROR_EXISTS if the network is already in the requested state. `frame` may be NULL. */

@@ -133,7 +133,8 @@ void history_switch(struct history *history, size_t branch)
     history->outcomes.timeline++;
 }
 
-/* Returns the first format that has the action, if that is a recent one. */
+/* Returns the oldest file format that supports this action. The result may be 0 for an action that needs no
+ * recent format. */
 static int format_of_action(const char *line)
 {
     static const int of_rules[LAB_RULES + 1] = {
@@ -150,8 +151,9 @@ static int format_of_action(const char *line)
     return of_rules[lab_rule_of_action(line)];
 }
 
-/* Returns the oldest format for the run up to `event`, so that earlier releases open all that they can. A run with
- * the semantics of an old format keeps its number, which is what selects them. */
+/* Returns the oldest format that can hold the run up to `event`, so that as many earlier releases as possible
+ * can open the file. A run with the semantics of an old format keeps that format's number, because the number
+ * selects the semantics. */
 static int format_up_to(const struct journal *journal, uint64_t event)
 {
     int format = journal_format(&journal->options);

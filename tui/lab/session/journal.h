@@ -32,9 +32,10 @@ enum {
 
 /* One timeline: the options and actions from which a run can be replayed. */
 struct journal {
-    struct stage_options options; /* the callback and `outcomes` are not set here */
+    struct stage_options options; /* the options' callback and `outcomes` are not set in this copy */
     uint64_t end;                 /* the furthest event that this timeline has reached */
-    bool has_loose_delays; /* `slow` and `latency` add a random time, as they do in old runs and lessons */
+    /* `slow` and `latency` add a random time to their delay, as old runs and lessons expect */
+    bool has_loose_delays;
     size_t count;
     struct journal_action {
         uint64_t event;
@@ -42,28 +43,30 @@ struct journal {
     } actions[JOURNAL_ACTIONS_MAX];
 };
 
-/* What a search for a violation has done (search.h). */
+/* The progress of a search for a safety violation (search.h). */
 struct search_progress {
     bool (*is_stopped)(void *context); /* polled twenty times a second; NULL: never stop */
     void *context;
     bool has_found, was_stopped;
     enum lab_behaviour behaviour;
     unsigned rules_off, runs, moves;
-    unsigned random_runs;        /* those of the runs that were randomized */
+    unsigned random_runs; /* how many of `runs` were randomized */
     struct search_state *states; /* the states found so far, for resuming; the history owns them */
     size_t count;
     size_t followed; /* how many of the states have had all their moves tried */
 };
 
-/* All branches of a session, and its homework. The history outlives the simulated cluster that plays it. */
+/* All timelines (branches) of a session, and the student's homework answers. The history outlives the
+ * simulated cluster that plays it. */
 struct history {
     struct journal journal;
     /* All timelines, oldest first. branches[branch] is stale, because the current timeline is in `journal`. */
     struct journal branches[JOURNAL_BRANCHES_MAX];
     size_t branch, branch_count;
     unsigned starts;                        /* counts the calls of history_begin */
-    char task[JOURNAL_LINE_MAX];            /* the homework that is being done; "": none */
-    uint8_t predictions[JOURNAL_PAGES_MAX]; /* the student's answer on each page, from 1; 0: none */
+    char task[JOURNAL_LINE_MAX]; /* the name of the student's current homework; "": none */
+    /* the choice that the student made on each lesson page, from 1; 0: none */
+    uint8_t predictions[JOURNAL_PAGES_MAX];
     uint64_t reached;                       /* the last event of the current run */
     bool wants_process; /* an external run must be rewound to `reached`, which takes a new process */
     struct search_progress search; /* the most recent search for a violation */
@@ -94,8 +97,9 @@ void history_init(struct history *history);
 void history_deinit(struct history *history);
 /* Begins a timeline without actions, and forgets all others. */
 void history_begin(struct history *history, const struct stage_options *options);
-/* Call this before a new action. The first delay that a timeline sets decides whether all its delays are loose or
- * exact, because a saved run has only one format. */
+/* Sets journal.has_loose_delays; call this before recording an action. The first `slow` or `latency` of a
+ * timeline decides whether all its delays get a random addition or are exact, because a saved run has only
+ * one format. */
 void history_choose_delays(struct history *history);
 /* Forks the current timeline. At JOURNAL_BRANCHES_MAX, drops the oldest branch other than the original. */
 void history_branch(struct history *history);
@@ -104,9 +108,10 @@ void history_switch(struct history *history, size_t branch);
 void history_write(const struct history *history, uint64_t event, struct buf *out);
 /* Whether the current timeline up to `event` continues the saved run `text`. */
 bool history_continues(const struct history *history, uint64_t event, const char *text);
-/* Returns the first line of the last saved run (history_write) in the text. Returns NULL for a hand-written script. */
+/* Returns the line at which the last saved run (see history_write) begins in `text`, or NULL for a
+ * hand-written script. */
 const char *history_start_in(const char *text);
-/* Whether the text was saved before runs named their format. */
+/* Whether `text` is a saved run in format 1, which has no `format` line. */
 bool history_has_first_format(const char *text);
 /* Returns the line at which a second saved run begins in the text, or NULL. */
 const char *history_second_in(const char *text);

@@ -38,7 +38,8 @@ static uint32_t digest_of_state(const struct lab_member *member)
     return digest;
 }
 
-/* A checksum of all that a member has and has done. */
+/* Returns a checksum of the member's state, its messages in flight, and the state of the client calls made to
+ * it. */
 static uint32_t digest_of(const struct lab_frame *frame, int member)
 {
     uint32_t digest = digest_of_state(&frame->member[member]);
@@ -55,16 +56,16 @@ static uint32_t digest_of(const struct lab_frame *frame, int member)
 
 /* ---- replaying step by step ---- */
 
-/* A step is an event or an action. */
+/* A replay of a journal, step by step. A step is one simulator event or one action of the user. */
 struct replay {
     const struct journal *journal;
     struct history *history;
     struct player *player;
     unsigned rules_off;
-    size_t actions; /* how many of the journal's actions lie behind */
+    size_t actions; /* how many of the journal's actions have been replayed */
 };
 
-/* The members after a step. */
+/* A checksum of each member after one step. */
 struct moment {
     uint32_t digests[LAB_MEMBERS_MAX];
 };
@@ -81,7 +82,7 @@ static void restart(struct replay *replay, unsigned rules_off)
     error_free(player_begin(replay->player, &replay->journal->options));
 }
 
-/* Returns false at the end of the run. */
+/* Replays the next action or event. Returns false at the end of the run. */
 static bool take_step(struct replay *replay)
 {
     const struct journal *journal = replay->journal;
@@ -104,10 +105,10 @@ static struct moment observe(struct replay *replay)
     return moment;
 }
 
-/* ---- the first difference ---- */
+/* ---- finding the first step at which the two runs differ ---- */
 
 struct difference {
-    size_t steps; /* up to and including the one that differs; SIZE_MAX: there is none */
+    size_t steps; /* the number of steps up to and including the first that differs; SIZE_MAX: none differs */
     int member;
 };
 
@@ -124,7 +125,8 @@ static struct difference find_difference(struct replay *replay, unsigned rules_o
     return (struct difference){SIZE_MAX, LAB_NOBODY};
 }
 
-/* Switches the rules on one after the other, and returns the one that brings the difference about. */
+/* Finds the rule to blame for the difference after `steps` steps: switches the rules in `rules_off` back on
+ * one by one, and returns the first after which the run differs from `faulty` at that step. */
 static enum lab_rule blame(struct replay *replay, unsigned rules_off, const struct moments *faulty,
                            size_t steps)
 {
@@ -144,7 +146,9 @@ static size_t variables_at(struct replay *replay, unsigned rules_off, struct dif
     return lab_member_fields(player_frame(replay->player), (size_t)difference.member, fields);
 }
 
-/* Inserts the mark. It lists the variables of figure 2 that differ, unless only one of the two members leads. */
+/* Inserts the `mistake` action into the journal. The action lists the correct values of the variables (figure
+ * 2 of the Raft paper) that differ. It lists none if the member leads in only one of the two runs, because a
+ * leader has additional variables. */
 static void insert_mark(struct journal *journal, struct replay *replay, unsigned rules_off,
                         struct difference difference, enum lab_rule rule)
 {
@@ -196,7 +200,7 @@ struct error *mistake_mark(struct history *history, unsigned rules_off)
     return error;
 }
 
-/* ---- the mark in a timeline ---- */
+/* ---- the `mistake` action in a timeline ---- */
 
 bool mistake_is_mark(const char *line)
 {

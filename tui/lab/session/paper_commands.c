@@ -76,7 +76,8 @@ struct error *paper_run_behaviour(struct player *player, struct lab_words *words
     return player_begin(player, &options);
 }
 
-/* If any log has a two-digit term, reads "11" in the other logs as one term too, not as two entries. */
+/* Resolves ambiguous digits in the `state` commands in `lines`. If any log has a two-digit term, "11" in the
+ * other logs is rewritten to mean one entry of term 11, not two entries of term 1. */
 static struct error *read_alike(const struct lab_frame *frame, char lines[][JOURNAL_LINE_MAX])
 {
     const size_t start = strlen("state ");

@@ -12,12 +12,13 @@ struct player;
 struct paper_figure {
     const char *logs; /* the initial state, as the argument of the command `logs` */
     enum lab_text caption;
-    bool has_letters; /* the paper calls its followers (a), (b), ... */
+    bool has_letters; /* the figure labels its followers (a), (b), ... */
 };
 
 /* Returns the paper's figure from which the run starts, or NULL. It is recognised by the initial logs. */
 const struct paper_figure *paper_figure_of(const struct journal *journal);
-/* Returns the journal's options without those that a typed state or a figure has switched on. */
+/* Returns the journal's options, with `holds_timers` cleared if the run starts from a typed-in state, and
+ * `one_by_one` cleared if it starts from a figure. Those commands set these options implicitly. */
 struct stage_options paper_options_without_state(const struct journal *journal);
 
 struct error *paper_run_behaviour(struct player *player, struct lab_words *words);

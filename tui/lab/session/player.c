@@ -25,10 +25,12 @@ struct player {
     struct history *history;
     struct journal *journal; /* points to history->journal */
     struct stage *stage;     /* valid only while this player is active; use player_stage */
-    struct buf saved_region; /* a copy of the region while another player is active */
+    /* a copy of this player's cluster memory (stage/region.h), kept while another player is active */
+    struct buf saved_region;
     struct checkpoints checkpoints;
     struct lab_frame frame; /* the result of player_frame */
-    bool looks_ahead;       /* the current events will be undone; only the messages' outcomes stay */
+    /* running ahead: these events will be undone, and only the messages' outcomes are kept */
+    bool looks_ahead;
     size_t done;            /* number of journal actions that were carried out */
 };
 
@@ -60,7 +62,7 @@ const struct lab_frame *player_frame(struct player *player)
     return &player->frame;
 }
 
-/* ---- the journal ---- */
+/* ---- recording actions in the journal ---- */
 
 /* Fails if the journal cannot record the action. Call this first, because no action may run unrecorded. */
 static struct error *check_room(const struct player *player, const char *line)
@@ -101,8 +103,8 @@ static struct error *act(struct player *player, const char *line)
     return region_take_error(error);
 }
 
-/* Runs before each event: takes a checkpoint if one is due, and replays the journal's actions. They cannot fail,
- * because only successful actions are recorded. */
+/* Runs before each event: saves a checkpoint if one is due, and replays the journal's actions for this point.
+ * Those actions cannot fail, because only successful ones are recorded. */
 static void replay_due_actions(void *context)
 {
     struct player *player = context;
@@ -120,7 +122,8 @@ static void replay_due_actions(void *context)
         error_free(act(player, journal->actions[player->done++].line));
 }
 
-/* Actions are normally replayed just before the next event. A mark belongs to the event before it, so it cannot wait. */
+/* Replays the next action now if it is the `mistake` marker for the current event. Other actions are replayed
+ * just before the next event, but the marker must show together with the event that it describes. */
 static void replay_due_mark(struct player *player)
 {
     if (player->done == player->journal->count) return;
@@ -276,8 +279,8 @@ struct attempt {
     bool has_succeeded;
 };
 
-/* Calls `run` and then restores the cluster, even after a failed assertion. Does nothing for an external run, which
- * cannot be copied. */
+/* Calls `run`, and then restores the cluster to its present state, even after a failed assertion. Does
+ * nothing for a run that another program controls, because its cluster cannot be copied. */
 static void try_ahead(void (*run)(void *attempt), struct attempt *attempt)
 {
     struct player *player = attempt->player;

@@ -31,7 +31,8 @@ struct error *player_go(struct player *player, uint64_t event) __attribute__((wa
 struct error *player_go_until(struct player *player, uint64_t event, const char *condition)
     __attribute__((warn_unused_result));
 
-/* Runs ahead to record the outcomes of the messages in flight, and rewinds. Needs a history that keeps outcomes. */
+/* Runs ahead to record what will become of the messages in flight, and then rewinds. Requires
+ * history->has_outcomes. */
 void player_look_ahead(struct player *player);
 /* Whether `until` would reach the condition. Runs ahead to find out, and rewinds. */
 bool player_would_reach(struct player *player, const char *condition);

@@ -10,7 +10,8 @@
 
 enum subject { ANYBODY, LEADER, NON_LEADER, CRASHED, NOBODY };
 
-/* A move is `before`, a server's name, and `after`. */
+/* The kinds of random moves. A move's command line is `before`, then the name of a server that matches
+ * `subject`, then `after`. */
 static const struct kind {
     const char *before, *after;
     enum subject subject;
@@ -32,8 +33,8 @@ static const struct kind {
 };
 enum { WEIGHT_MAX = 10, RETRY_KINDS = 2 };
 
-/* Whether the run has clients that retry, and so uses the last RETRY_KINDS kinds. Other mistakes are found sooner
- * without them. */
+/* Whether the run should include clients that retry, that is, the last RETRY_KINDS entries of `kinds`. Only
+ * the rule against duplicates needs them, and violations of other rules are found sooner without them. */
 static bool needs_retries(struct player *player)
 {
     return lab_has(player_frame(player)->rules_off, LAB_RULE_DUPLICATE_CHECK);
@@ -46,7 +47,8 @@ static bool fits(const struct stage_member *member, enum subject subject)
     return subject != CRASHED || !member->is_up;
 }
 
-/* The pauses end before a request arrives, before its reply does, after one round trip, and after several. */
+/* Picks a random move, and a pause after it. The pauses are chosen to end before a request arrives, before
+ * its reply does, after one round trip, and after several. */
 static struct random_move choose_move(const struct stage *stage, struct rng *rng, bool has_retries)
 {
     static const int64_t pauses[] = {10, 40, 70, 300};
@@ -63,7 +65,8 @@ static struct random_move choose_move(const struct stage *stage, struct rng *rng
     return move;
 }
 
-/* A command that makes no sense in this state fails, and changes nothing. */
+/* Runs the command, and then lets `pause` pass. Errors are ignored, because a command that makes no sense in
+ * this state changes nothing. */
 static void play(struct player *player, const char *line, int64_t pause)
 {
     struct stage *stage = player_stage(player);

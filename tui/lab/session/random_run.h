@@ -17,10 +17,11 @@ struct random_run {
     } moves[RANDOM_RUN_MOVES_MAX];
     size_t count;
     bool has_retries;  /* clients number their writes, and send some again */
-    size_t stays_down; /* a server; any other number: none */
+    size_t stays_down; /* the server that stays down at the end; a number that is no server's means none */
 };
 
-/* Plays a new run, and records it. Both functions stop at a violation. */
+/* random_run_generate plays a new random run and records it in `run`; random_run_replay plays a recorded run
+ * again. Both stop at a violation. */
 void random_run_generate(struct player *player, uint64_t seed, struct random_run *run);
 void random_run_replay(struct player *player, const struct random_run *run);
 

@@ -34,7 +34,8 @@ enum move_kind {
 
 struct move {
     enum move_kind kind;
-    size_t member, helper; /* if both are equal, the member is cut off from all others */
+    /* the two members that take part; if they are equal, `member` is cut off from all others */
+    size_t member, helper;
 };
 
 /* A node of the search: a sequence of moves, and a summary of the state after them. */
@@ -126,7 +127,8 @@ static bool elect(struct player *player, size_t member)
     return false;
 }
 
-/* The helper acknowledges two entries, and then hears nothing but the late copy. */
+/* Makes the move MOVE_LATE_APPEND: the helper acknowledges two puts, and then receives nothing but a delayed
+ * duplicate of the first append. */
 static void append_late(struct player *player, const struct move *move)
 {
     struct stage *stage = player_stage(player);
@@ -234,9 +236,10 @@ static size_t list_moves(const struct search_state *state, unsigned rules_off, s
     return count;
 }
 
-/* ---- states ---- */
+/* ---- breadth-first search over states ---- */
 
-/* Hashes the state so that the members' order does not matter. A vote is hashed as the state of the candidate. */
+/* Hashes the cluster's state so that the members' order does not matter. For that reason, a vote contributes
+ * the hash of the candidate's state instead of its number. */
 static uint32_t digest_of(const struct lab_frame *frame)
 {
     uint32_t own[MEMBERS], sum = 0;
@@ -273,7 +276,8 @@ static void enqueue(struct search_progress *search, struct player *player, struc
     ARRAY_ADD(search->states, search->count, *state);
 }
 
-/* `looked` is when the user was last asked. */
+/* Whether the user has cancelled the search. Polls at most once per POLL_INTERVAL; *looked is the time of the
+ * last poll. */
 static bool is_stopped(struct search_progress *search, int64_t *looked)
 {
     if (search->is_stopped != NULL && clock_read(CLOCK_MONOTONIC) > *looked + POLL_INTERVAL) {
@@ -308,7 +312,8 @@ static bool find(struct search_progress *search, struct player *player, struct s
 
 /* ---- randomized runs ---- */
 
-/* Leaves out every move without which the run still fails. Its pause goes to the move before it, or is left out, too. */
+/* Shrinks a failing run by removing each move without which the run still fails. The removed move's pause is
+ * either added to the move before it, or dropped. */
 static void shorten(struct player *player, unsigned rules_off, struct random_run *run)
 {
     for (size_t attempt = 2 * run->count; attempt-- > 0;) {
@@ -340,7 +345,7 @@ static bool find_at_random(struct search_progress *search, struct player *player
     return false;
 }
 
-/* ---- the search ---- */
+/* ---- running a search and presenting its result ---- */
 
 struct search_job {
     struct search_progress *search;

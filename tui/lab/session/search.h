@@ -1,13 +1,14 @@
 /* search: looks for a run in which a safety property fails, with the fewest moves.
  *
- * It plays three members of the production code whose timers are held. A move is what a person would try in one
- * go: let a member be elected with the help of one other, let a client put or get at a leader, restart a member,
- * or remove two members at once. Each move loses the messages in flight and cuts off who does not take part. The
- * search is breadth-first, and follows only one of the states that are alike but for the members' names. It knows
- * nothing about the rules.
+ * The search plays three members of the production code whose election timers are held. A move is what a
+ * person would try in one go: let a member be elected with the help of one other, let a client put or get at
+ * a leader, restart a member, or remove two members at once. Each move drops the messages in flight and
+ * isolates the member that takes no part. The search is breadth-first, and treats states that differ only in
+ * the members' names as one. It knows nothing about the individual rules.
  *
- * Mistakes that need a late message, or that only stop progress, are beyond those moves. For the paper's model, the
- * search therefore goes on with randomized runs (random_run.h), and shortens the first one that fails. */
+ * These moves cannot expose mistakes that need a late message, or that only stop progress. For the paper's
+ * model, the search therefore continues with randomized runs (random_run.h), and shortens the first run that
+ * fails. */
 #ifndef TUI_LAB_SESSION_SEARCH_H
 #define TUI_LAB_SESSION_SEARCH_H
 

@@ -38,7 +38,8 @@ struct shared {
     enum lab_language language;
     bool would_reach;
     struct lab_note note;
-    uint64_t target; /* the event of REQUEST_OPEN and REQUEST_GO_UNTIL, the note of REQUEST_RECALL */
+    /* an event number for REQUEST_OPEN and REQUEST_GO_UNTIL; a note number for REQUEST_RECALL */
+    uint64_t target;
     bool failed;
     enum error_kind kind;
     char reason[REASON_MAX];
@@ -314,7 +315,9 @@ static struct error *read_line(struct session *session, struct reading *reading,
     struct error *error =
         reading->has_rules ? session_do_keeping_rules(session, line) : session_do(session, line);
 
-    /* Some commands that restart the cluster keep a typed state, and some create one. */
+    /* Warn if a command that restarts the cluster undoes an earlier line. There is no loss if the command has
+     * kept the `state` actions, as some do. Others, such as `figure`, create such actions, which a later
+     * restart could undo. */
     bool has_state = session_frame(session)->behaviour == LAB_PAPER &&
                      session_journal(session)->count > lab_count(session_frame(session)->rules_off);
     bool keeps_all = has_state && before == 0 && session_journal(session)->count == actions;
@@ -373,7 +376,7 @@ struct error *session_read_with_warning(struct session *session, const char *tex
     const char *first = history_start_in(text), *last = bookmark_read(text, &bookmark);
     bool has_several = history_second_in(text) != NULL;
     struct reading reading = {.has_rules = false};
-    session_want_loose_delays(session, false); /* until the text names an old format */
+    session_want_loose_delays(session, false); /* delays are exact unless the text names an old format */
     struct error *error = history_has_first_format(text) ? session_do(session, "format 1") : NULL;
     *first_warning = NULL;
     guard_set_budget(session->reading_limit);

@@ -18,7 +18,8 @@ struct session;
  * and 20 minutes for a run in a URL. */
 enum { SESSION_FILE_EVENTS = 5000000, SESSION_LINK_EVENTS = 300000 };
 
-/* `external` (may be NULL) must outlive the session. */
+/* Creates a session with a simulated cluster. `external` is NULL, or a run that another program controls,
+ * which must outlive the session. */
 struct error *session_new(const struct stage_external_run *external, struct session **session)
     __attribute__((warn_unused_result));
 /* Creates a session for replaying a run off screen. It keeps no checkpoints, and its reading limit is
@@ -34,7 +35,8 @@ struct error *session_do(struct session *session, const char *line) __attribute_
 /* Like session_do, but Raft's rules that are off stay off when a command other than `reset` restarts the cluster. */
 struct error *session_do_keeping_rules(struct session *session, const char *line)
     __attribute__((warn_unused_result));
-/* Tells whether the next commands come from an old run or lesson, whose delays are not exact (journal.h). */
+/* Sets whether `slow` and `latency` in the next commands add a random time, as old runs and lessons expect
+ * (has_loose_delays in journal.h). */
 void session_want_loose_delays(struct session *session, bool wants);
 /* Goes forward to that event, but stops where the condition holds. */
 struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
@@ -43,7 +45,8 @@ struct error *session_go_until(struct session *session, uint64_t event, const ch
 const struct lab_frame *session_frame(const struct session *session);
 const struct history *session_history(const struct session *session);
 const struct journal *session_journal(const struct session *session);
-/* Runs ahead to learn the outcomes of the frame's messages. Nothing else changes. */
+/* Runs ahead to learn what will become of the messages in flight, and stores that in the frame. Nothing else
+ * changes. */
 void session_look_ahead(struct session *session);
 /* Returns a note by its number, like stage_note_at. The cluster must be simulated. */
 struct lab_note session_note_at(struct session *session, uint64_t number);
@@ -53,8 +56,8 @@ bool session_would_reach(struct session *session, const char *condition);
 void session_limit_reading(struct session *session, uint64_t events);
 /* Runs each line of a session file or script. # begins a comment. */
 struct error *session_read(struct session *session, const char *text) __attribute__((warn_unused_result));
-/* Like session_read, but sets *warning for the first line without its intended effect (grammar.h), or to NULL. The
- * caller frees the warning. */
+/* Like session_read, but also sets *warning for the first line that did not have its intended effect
+ * (grammar.h), or to NULL if there is none. The caller frees the warning. */
 struct error *session_read_with_warning(struct session *session, const char *text, struct error **warning)
     __attribute__((warn_unused_result));
 /* Sets a callback (may be NULL) that is polled twenty times a second during a search. Returning true stops it. */

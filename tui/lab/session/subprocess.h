@@ -13,7 +13,8 @@
 
 struct subprocess {
     void (*run)(void *context);
-    void (*end)(void *context); /* cleans up when the parent stops it or dies; NULL: just kill it */
+    /* runs in the child when it is stopped or the parent dies; NULL: just kill the child */
+    void (*end)(void *context);
     void *context;
     pid_t process; /* 0: the process is not running */
     int channel;

@@ -17,8 +17,8 @@ enum { DEAD_ENDS_MAX = 4000 };
 
 struct call_record {
     struct call_request call;
-    char *key, *value;     /* own the strings of `call` */
-    uint64_t began, ended; /* by call_history.clock; NEVER: no success so far */
+    char *key, *value; /* owned copies of the strings that `call` points to */
+    uint64_t began, ended; /* times on call_history.clock; `ended` is NEVER until the call succeeds */
     bool is_forgotten;
 };
 
@@ -80,10 +80,10 @@ bool call_history_has(const struct call_history *history, size_t number)
 
 /* ---- the state of a search ---- */
 
-/* A value of the key, and how many calls outside the order write or read it. */
+/* A value of the key, and how many calls that are not yet placed in the order write or read it. */
 struct value {
     char *text;        /* NULL: no such key */
-    uint32_t checksum; /* of the text, to find it quickly */
+    uint32_t checksum; /* the CRC of `text`, which speeds up find_value */
     size_t puts, gets;
 };
 
@@ -100,12 +100,13 @@ struct search {
     size_t count;
     struct value *values;
     size_t value_count;
-    size_t *order; /* positions in `steps` */
+    size_t *order; /* the order built so far, as positions in `steps` */
     size_t placed;
-    size_t first;            /* the first of `steps` that is outside the order */
-    size_t gets, increments; /* outside the order */
-    uint64_t hash;           /* of the set of calls in the order */
-    uint64_t *dead_ends;     /* for each, the hash plus the value of the key */
+    size_t first; /* the position of the first step that is not placed in the order yet */
+    size_t gets, increments; /* how many gets and increments are not placed yet */
+    uint64_t hash; /* identifies the set of calls placed so far */
+    /* states known to lead nowhere, each stored as `hash` plus the position of the key's value */
+    uint64_t *dead_ends;
     size_t dead_end_count;
 };
 
@@ -134,7 +135,8 @@ static size_t value_after(struct search *search, const struct step *write, size_
     return after;
 }
 
-/* Counts a call that leaves the order (+1) or enters it (-1). */
+/* Updates the counts of unplaced calls and the hash. `change` is -1 when the call is placed in the order, and
+ * +1 when it is taken out. */
 static void count_outside(struct search *search, const struct step *step, int change)
 {
     if (step->operation == CALL_PUT) {
@@ -167,9 +169,10 @@ static void take_back(struct search *search, size_t placed)
     }
 }
 
-/* ---- the search ---- */
+/* ---- searching for a valid order ---- */
 
-/* Returns the number of calls that began before any call outside the order ended. Only these can come next. */
+/* Returns how many of the first `steps` began before any unplaced call ended. Only an unplaced call among
+ * those can come next in the order. */
 static size_t count_eligible(const struct search *search)
 {
     uint64_t first_end = NEVER;
@@ -192,7 +195,8 @@ static void place_gets(struct search *search, size_t value)
     } while (search->placed > before);
 }
 
-/* Whether an eligible write has the same effect and a closer deadline. Trying that one is enough. */
+/* Whether another eligible write has the same effect as the one at `position`, and ended earlier. Then it is
+ * enough to try that other write. */
 static bool has_more_urgent_twin(const struct search *search, size_t position, size_t eligible)
 {
     const struct step *step = &search->steps[position];
@@ -211,13 +215,15 @@ static bool is_dead_end(const struct search *search, size_t value)
     return false;
 }
 
-/* Whether the order can be completed. It has left the key with `value`, and the next call must be a write. */
+/* Searches recursively for a way to complete the order, and returns whether there is one. The order so far
+ * has left the key with `value`, and the next call must be a write. */
 static bool complete_order(struct search *search, size_t value)
 {
     if (search->gets == 0) return true;
     if (search->dead_end_count >= DEAD_ENDS_MAX || is_dead_end(search, value)) return false;
 
-    /* Without increments, only a put can bring a value back. */
+    /* Fail early if gets still need the current value and no put can write it again. Without increments,
+     * nothing else can. */
     bool has_only_puts = search->increments == 0;
     if (has_only_puts && search->values[value].gets > 0 && search->values[value].puts == 0) return false;
 
@@ -230,7 +236,8 @@ static bool complete_order(struct search *search, size_t value)
         size_t after = value_after(search, step, value);
         place(search, i);
         place_gets(search, after);
-        /* A put with all its readers can be moved to the front of any valid order, so no other start can do better. */
+        /* If this put has satisfied all gets of its value, the put and those gets can be moved to the front
+         * of any valid order. So if this choice fails, all others would fail too. */
         bool is_best_start = has_only_puts && search->values[after].gets == 0;
         if (complete_order(search, after)) return true;
 

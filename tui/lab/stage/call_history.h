@@ -1,8 +1,8 @@
-/* call_history: what the clients have asked and heard, and whether that is linearizable.
+/* call_history: records the clients' requests and answers, and checks whether that history is linearizable.
  *
- * A history is linearizable if its calls can be put into one order in which each read returns what the writes before it
- * have left, and in which a call that ended before another began comes first. A write without an answer may take effect
- * at any later time, or never. Keys are independent, so each is judged alone. */
+ * A history is linearizable if its calls can be put into one order in which each read returns what the writes
+ * before it have left, and in which a call that ended before another began comes first. A write without an
+ * answer may take effect at any later time, or never. Keys are independent, so each is judged alone. */
 #ifndef TUI_LAB_STAGE_CALL_HISTORY_H
 #define TUI_LAB_STAGE_CALL_HISTORY_H
 
@@ -26,9 +26,9 @@ struct call_request {
 
 /* A zeroed struct is an empty history. */
 struct call_history {
-    struct call_record *records; /* by the number of the call */
+    struct call_record *records; /* indexed by call number */
     size_t count;
-    uint64_t clock; /* counts the beginnings and ends of calls */
+    uint64_t clock; /* a logical clock that ticks whenever a call begins or ends */
 };
 
 enum call_judgement {
@@ -43,7 +43,8 @@ void call_history_deinit(struct call_history *history);
 size_t call_history_begin(struct call_history *history, struct call_request call);
 /* Records that a call has succeeded. `value` is what a get has read. Only the first answer to a call counts. */
 void call_history_end(struct call_history *history, size_t number, const char *value);
-/* The result is valid until the next call begins. */
+/* Returns the request of the call with this number. The pointer is valid until the next
+ * call_history_begin. */
 const struct call_request *call_history_request(const struct call_history *history, size_t number);
 
 /* Forgets the calls that have ended, because the state that they led to was replaced. The others keep their numbers. */
@@ -51,7 +52,8 @@ void call_history_forget(struct call_history *history);
 /* Whether the history has a call with this number, and has not forgotten it. */
 bool call_history_has(const struct call_history *history, size_t number);
 
-/* Judges the calls on one key. Serializable gets are left out, unless `is_strict` holds them to the same standard. */
+/* Checks whether the calls on `key` are linearizable. Serializable gets are included only if `is_strict` is
+ * set. */
 enum call_judgement call_history_judge(const struct call_history *history, const char *key, bool is_strict);
 
 #endif

@@ -45,7 +45,8 @@ void stage_note_mistake(struct stage *stage, size_t member, enum lab_rule rule, 
     snprintf(note->text, sizeof(note->text), "%s", variables);
     stage->mistake = *note;
 
-    /* If the same event has broken a property, the cause comes first. */
+    /* Move the note in front of the violations that the same event has caused, so that the cause is listed
+     * first. */
     uint64_t place = stage->notes.count - 1;
     for (const struct lab_note *before; (before = lab_notes_at(&stage->notes, place - 1)) != NULL; place--)
         if (before->kind != LAB_NOTE_BROKEN || before->event != stage->mistake.event) break;
@@ -114,8 +115,9 @@ static void keep_committed(struct stage *stage, size_t member, uint64_t commit)
     }
 }
 
-/* The latest term in which the entry at a typed commit index can have been committed. A leader commits by an entry of
- * its own term, and that entry stays in the logs that have the committed one. */
+/* Returns the latest term in which the entry at the member's commit index can have been committed, for a
+ * state that the user has typed in. A leader commits through an entry of its own term, and that entry stays
+ * in the logs that have the committed entry. */
 static uint64_t latest_commit_term(const struct stage *stage, size_t member)
 {
     uint64_t index = stage->known[member].commit, latest = 0;
@@ -174,7 +176,7 @@ static void compare_role(struct stage *stage, size_t member, const struct stage_
     note->term = now->term;
 }
 
-/* Returns whether the member has visibly changed. */
+/* Updates stage->known for the member, and notes what has changed. Returns whether any change is visible. */
 static bool compare_member(struct stage *stage, size_t member)
 {
     struct stage_member *known = &stage->known[member], before = *known;
@@ -189,7 +191,8 @@ static bool compare_member(struct stage *stage, size_t member)
                       known->vote != before.vote || known->last != before.last ||
                       known->last_term != before.last_term || known->commit != before.commit;
     bool has_changed = is_notable || known->stored != before.stored || known->applied != before.applied;
-    /* Entries can be replaced without any change at the end of the log. */
+    /* Detect replaced entries by the rule that fired, because the log's last index and term may be
+     * unchanged. */
     bool has_replaced =
         stage->firing.member == (int)member && lab_has(stage->firing.steps, LAB_STEP_TRUNCATE);
     if ((has_changed || has_replaced) && stage->safety != NULL) check_safety(stage, member, 0, known->term);

@@ -52,7 +52,8 @@ static void name_entry(const struct step *step, uint64_t index)
     step->outcome->index_term = raft_term_at(step->raft, index);
 }
 
-/* Counts the voters, and those of them that have the entry. */
+/* Records the entry at `index` in the outcome, with the number of voters and how many of them have that
+ * entry. */
 static void count_copies(const struct step *step, uint64_t index)
 {
     const struct raft_members *members = &step->raft->members;
@@ -64,7 +65,7 @@ static void count_copies(const struct step *step, uint64_t index)
     }
 }
 
-/* ---- elections ---- */
+/* ---- verdicts for election messages ---- */
 
 static enum lab_verdict of_vote_request(const struct step *step)
 {
@@ -92,7 +93,7 @@ static enum lab_verdict of_vote(const struct step *step)
     return step->message->reject ? LAB_COUNTS_NO : LAB_COUNTS_YES;
 }
 
-/* ---- entries ---- */
+/* ---- verdicts for log replication messages ---- */
 
 static enum lab_verdict of_append(const struct step *step)
 {
@@ -134,7 +135,7 @@ static enum lab_verdict of_snapshot(const struct step *step)
                                                                         : LAB_NEEDS_NO_SNAPSHOT;
 }
 
-/* ---- heartbeats and clients ---- */
+/* ---- verdicts for heartbeats and client requests ---- */
 
 static enum lab_verdict of_heartbeat(const struct step *step)
 {

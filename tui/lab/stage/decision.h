@@ -13,11 +13,12 @@ struct decision {
     uint64_t previous_term; /* the term of the receiver's entry at the message's index */
     uint64_t conflict;      /* the first index at which the message and the log differ; 0: none */
     uint64_t match, next;   /* the receiver's matchIndex and nextIndex for the sender */
-    bool has_counted;       /* the sender's vote was counted earlier */
+    bool has_counted; /* the receiver had already counted the sender's vote */
 
     /* The hooks fill these in while the message is handled. */
     bool compared_logs, checked_previous;
-    bool counts_old_terms; /* the rule own-term is off */
+    /* the rule `own-term` is off, so entries of older terms commit by counting replicas */
+    bool counts_old_terms;
     bool has_polled;
     enum raft_vote_result poll;
     unsigned votes;
@@ -25,7 +26,7 @@ struct decision {
     unsigned rules_missed;
 };
 
-/* Call these before and after raft handles the message. */
+/* Call decision_begin before raft handles the message, and decision_end afterwards to get the outcome. */
 void decision_begin(struct decision *decision, const struct raft *raft, const struct raft_message *message);
 struct lab_outcome decision_end(const struct decision *decision, const struct raft *raft,
                                 const struct raft_message *message, enum raft_result result, uint64_t *other);

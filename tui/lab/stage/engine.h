@@ -26,7 +26,7 @@ struct stage_engine {
     struct lab_entry (*entry_at)(const struct stage *stage, size_t member, uint64_t index);
     /* Whether the message tells its receiver nothing but that the sender is still there. */
     bool (*is_routine)(const struct stage *stage, const struct sim_packet *packet);
-    /* Fills in what the message carries. */
+    /* Fills in `shown` with the packet's content, for display. */
     void (*describe)(const struct stage *stage, const struct sim_packet *packet, struct lab_message *shown);
     /* Fills in the members, first_entry, is_joint, the settings and the trace. */
     void (*observe)(const struct stage *stage, struct lab_frame *frame);
@@ -38,7 +38,8 @@ struct stage_engine {
     struct error *(*time_out)(struct stage *stage, size_t member);
     bool (*drop)(struct stage *stage, uint64_t message);
 
-    /* Sends a put or a get. `checked` is its number from safety_call, for safety_answer. */
+    /* Sends a client's put or get to the member. `checked` is the request's number from safety_call; pass it
+     * to safety_answer with the reply. */
     void (*request)(struct stage *stage, size_t member, const struct lab_request *request, size_t checked);
     struct error *(*add_learner)(struct stage *stage, size_t leader);
     struct error *(*promote)(struct stage *stage, size_t leader, size_t member);

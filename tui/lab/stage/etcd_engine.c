@@ -44,7 +44,8 @@ static void on_outcome(void *context, const struct raft_message *message, const 
     if (member == LAB_NOBODY) return;
     stage_note_refusal(stage, stage_member_of(stage, message->from), member, message->type, message->term);
     stage_note_steps(stage, member, outcome->fired);
-    if (stage_awaits_read(stage)) stage->is_asked[member] = true; /* raft's state does not show a read */
+    /* track a pending read here, as raft's state hides it */
+    if (stage_awaits_read(stage)) stage->is_asked[member] = true;
     if (outcome->verdict == LAB_FENCES) stage_save_disk_state(stage, (size_t)member);
     if (outcome->verdict == LAB_INSTALLS)
         stage_note(stage, LAB_NOTE_INSTALLS, (size_t)member)->index = message->snapshot->index;
@@ -55,7 +56,8 @@ void stage_on_event(void *context, const struct sim_event *event)
     struct stage *stage = context;
     switch (event->kind) {
     case SIM_EVENT_DELIVER:
-        stage->outcome = (struct lab_outcome){.verdict = LAB_NOT_VERIFIED}; /* raft's hook overrides this */
+        /* a default, which on_outcome overrides */
+        stage->outcome = (struct lab_outcome){.verdict = LAB_NOT_VERIFIED};
         note_last_event(stage, LAB_NOTE_DELIVERED, event);
         break;
     case SIM_EVENT_RECEIVE:

@@ -7,12 +7,13 @@
 
 /* Returns the member with this raft id, or LAB_NOBODY. */
 int stage_member_of(const struct stage *stage, uint64_t id);
-/* Returns NULL if the member is down. */
+/* Returns the member's raft instance, or NULL if the member is down. */
 struct raft *stage_raft(const struct stage *stage, size_t member);
 /* Saves a member's term, vote and stored log for display. Call this before the member goes down. */
 void stage_save_disk_state(struct stage *stage, size_t member);
 
-/* Applies pre-vote and check-quorum to members that start from now on; before the first event, to all. */
+/* Applies the options pre-vote and check-quorum to members that start from now on. Before the first event, it
+ * also restarts the running members, so that the options apply to all. */
 void stage_apply_safeguards(struct stage *stage);
 /* Called by the cluster for each answer to a client. */
 void stage_on_reply(void *context, size_t member, struct node_request *request);

@@ -54,7 +54,8 @@ struct lab_entry etcd_entry_at(const struct stage *stage, size_t member, uint64_
 
 /* ---- messages ---- */
 
-/* A heartbeat with a context is not routine, because it confirms a read. */
+/* Routine messages are heartbeats and acknowledgements that tell the receiver nothing new. A heartbeat with a
+ * context is not routine, because it confirms a read. */
 bool etcd_is_routine(const struct stage *stage, const struct sim_packet *packet)
 {
     const struct stage_member *to = &stage->known[packet->to];

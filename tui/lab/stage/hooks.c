@@ -24,7 +24,7 @@ HOOK(node_apply_conf_change);
 HOOK(cluster_replay_entry);
 
 static struct hooks *hooks;
-static struct decision *decision; /* about the message that raft is handling; NULL: none */
+static struct decision *decision; /* observations on the message that raft is handling; NULL: none */
 
 void hooks_use(struct hooks *used)
 {
@@ -105,10 +105,11 @@ struct error *hook_raft_new(struct raft **raft, const struct raft_config *config
 
 /* ---- entries ---- */
 
-/* With the rule previous-entry off, any term matches. Entries that would leave a gap are still refused.
+/* With the rule `previous-entry` off, the consistency check accepts any prevLogTerm. Entries that would leave
+ * a gap are still refused.
  *
- * With keep-entries off, the message's last entry is written again, which deletes all after it. A WAL has no other way
- * to delete, so a message without entries does no harm. */
+ * With the rule `keep-entries` off, the log is truncated after the message's last entry, by writing that
+ * entry again. A WAL has no other way to delete entries, so a message without entries truncates nothing. */
 enum raft_append_result hook_raft_log_maybe_append(struct raft_log *log, uint64_t index, uint64_t term,
                                                    const struct raft_entry *items, size_t count,
                                                    uint64_t commit, uint64_t *last_new)
@@ -176,10 +177,11 @@ uint64_t hook_raft_joint_committed(const struct raft_conf_state *config, raft_ac
     return highest;
 }
 
-/* ---- reads and changes of members: raft has settings for these ---- */
+/* ---- reads and membership changes, whose rules are switched off through raft's own settings ---- */
 
-/* Whether a proposal may skip raft's check for a pending membership change. This needs the rule `one-change` off.
- * In a joint configuration only the proposal to leave it may, because raft cannot apply any other change there. */
+/* Whether a proposal may skip raft's check for a pending membership change. This needs the rule `one-change`
+ * off. In a joint configuration, only the proposal that leaves the configuration may skip the check, because
+ * raft cannot apply any other change there. */
 static bool may_overlap(const struct raft *raft, const struct raft_message *message)
 {
     if (!is_off(LAB_RULE_ONE_CHANGE) || message->type != RAFT_PROP) return false;

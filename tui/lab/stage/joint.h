@@ -1,7 +1,8 @@
-/* joint: changes several voters at once, by way of a joint configuration (Raft paper, 6).
+/* joint: changes several voters at once, by way of a joint configuration (Raft paper, §6).
  *
- * raft can do that, but etcd never asks it to, and so the node can neither apply such a change nor restore it at
- * a start. The laboratory does both for it. Members that lose their vote become learners. */
+ * The raft library supports joint changes, but etcd never uses them, so the node can neither apply such a
+ * change nor restore it at startup. This module does both for the laboratory. Members that lose their vote
+ * become learners. */
 #ifndef TUI_LAB_STAGE_JOINT_H
 #define TUI_LAB_STAGE_JOINT_H
 
@@ -18,8 +19,8 @@ struct joint_history {
 
 /* Proposes a joint change on the leader, with `voters` as the new set of voters. */
 enum raft_result joint_propose(struct raft *leader, const struct raft_ids *voters);
-/* Fills in equivalent data for the empty entry with which raft leaves a joint configuration. The write-ahead log
- * would mistake the empty entry for corruption. */
+/* raft leaves a joint configuration with an entry that has no data, which the write-ahead log would mistake
+ * for corruption. If `entry` is such an entry, this gives it equivalent, non-empty data. */
 void joint_fill_in(struct raft_entry *entry);
 /* Whether the configuration is joint once the member has applied all its entries. */
 bool joint_is_ahead(const struct raft *raft);
