@@ -15,7 +15,7 @@ struct playback_mode {
     struct frontend frontend; /* must be first: callbacks cast its address to struct playback_mode */
     struct recording *recording;
     struct loop_timer play_timer;
-    size_t at; /* index of the present refresh */
+    size_t at; /* the index of the recorded refresh that is shown */
     bool is_paused;
 };
 
@@ -48,9 +48,10 @@ static void show(struct playback_mode *mode)
     app_tick(mode->frontend.app);
 }
 
-/* ---- Playing ---- */
+/* ---- stepping through the recording ---- */
 
-/* Schedules the next refresh after its recorded delay, but after two intervals at most. */
+/* Schedules the next recorded refresh after the delay that it had in the recording, but at most two refresh
+ * intervals. */
 static void play_on(struct playback_mode *mode)
 {
     loop_timer_clear(mode->frontend.loop, &mode->play_timer);

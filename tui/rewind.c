@@ -33,11 +33,11 @@ struct rewind {
     struct timeline_job *job;
 
     /* Work that waits for a fetch to finish. */
-    int64_t wall, step; /* the time to go to, or 0, and the step of its charts */
+    int64_t wall, step; /* the time to show (0: none), and the time between the points of its charts */
     enum { CHARTS_EMPTY, CHARTS_WANTED, CHARTS_FILLED } charts;
 };
 
-/* ---- Showing ---- */
+/* ---- showing a model of the past ---- */
 
 static void show(struct rewind *rewind, struct model *model)
 {
@@ -106,7 +106,7 @@ static void show_time(struct rewind *rewind, int64_t wall, int64_t step)
     show(rewind, model);
 }
 
-/* ---- Fetching ---- */
+/* ---- fetching flight recorder data from the members ---- */
 
 static void proceed(struct rewind *rewind);
 

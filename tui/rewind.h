@@ -9,7 +9,8 @@
 struct client;
 struct rewind;
 
-/* Fetches from a live cluster. The arguments are borrowed. `on_change` is called when new data needs a redraw. */
+/* Creates a rewind that fetches flight recorder data from a live cluster. The arguments are borrowed.
+ * `on_change` is called when new data needs a redraw. */
 struct rewind *rewind_of_cluster(struct app *app, struct client *client, struct model *present,
                                  void (*on_change)(void *context), void *context)
     __attribute__((returns_nonnull, warn_unused_result));
@@ -22,9 +23,11 @@ void rewind_free(struct rewind *rewind);
 /* Call this after each refresh. Once the members are known, it fills the charts with data from before etcdtop
  * started. */
 void rewind_fill_charts(struct rewind *rewind);
-/* Implements app_edges.go_back. */
+/* Shows the cluster as it was at the time `wall`, with `step` between the points of its charts; step 0
+ * chooses one. Implements app_edges.go_back. */
 void rewind_go(struct rewind *rewind, int64_t wall, int64_t step);
-/* Implements app_edges.history. */
+/* Returns the history for the timeline since the time `since`, and starts to fetch it if needed. Implements
+ * app_edges.history. */
 const struct app_history *rewind_history(struct rewind *rewind, int64_t since)
     __attribute__((returns_nonnull));
 

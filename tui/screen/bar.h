@@ -4,9 +4,9 @@
 
 #include "tui/screen/canvas.h"
 
-/* Fractions are limited to 0 to 1. NAN leaves the place empty. */
+/* Draws a bar that fills `fraction` of `columns`. The fraction is clamped to 0 to 1; NAN draws nothing. */
 void bar_draw(struct canvas *canvas, int x, int y, int columns, enum style style, double fraction);
-/* The same on a dotted track, which shows the whole also while the bar is empty. */
+/* Like bar_draw, but on a dotted track, so that the full length is visible even while the bar is empty. */
 void bar_draw_gauge(struct canvas *canvas, int x, int y, int columns, enum style style, double fraction);
 
 #endif

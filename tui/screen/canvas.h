@@ -1,9 +1,10 @@
 /* canvas: a rectangle of character cells with styles, on which views draw.
  *
- * It does not know curses: a screen shows it, --once prints it, and tests read it. Drawing outside the canvas
- * is cut off. Text is UTF-8, but any bytes are accepted. Wide characters take two cells, and combining
- * characters join the cell before them. Control characters and invalid UTF-8 are shown as one sign each; so
- * is, on an ASCII canvas, every character beyond ASCII that is not one of its glyphs. */
+ * The canvas does not depend on curses: screen.h shows it, --once prints it, and tests read it. Drawing
+ * outside the canvas is clipped. Text is UTF-8, but any bytes are accepted. Wide characters take two cells,
+ * and combining characters join the cell before them. Control characters and invalid UTF-8 are each shown as
+ * one replacement sign. On an ASCII canvas, so is every non-ASCII character that is not one of the canvas's
+ * glyphs. */
 #ifndef TUI_SCREEN_CANVAS_H
 #define TUI_SCREEN_CANVAS_H
 
@@ -26,15 +27,18 @@ enum style {
     STYLE_KEY, /* keys in the bottom line */
     STYLE_KEY_LABEL,
     STYLE_SELECTED,
-    STYLE_CURRENT, /* the present view in the bar */
-    /* Log entries by term, six colours in rotation: committed, and not yet committed. */
+    STYLE_CURRENT, /* the current view's name in the bar of views */
+    /* Colours for log entries, which cycle through STYLE_TERMS colours by term. STYLE_TERM is for committed
+     * entries, and STYLE_TERM_OPEN for uncommitted ones. */
     STYLE_TERM,
     STYLE_TERM_OPEN = STYLE_TERM + STYLE_TERMS,
-    STYLE_AREA = STYLE_TERM_OPEN + STYLE_TERMS, /* for graphs: the same colours, softer, and more */
+    /* the first of STYLE_AREAS softer colours for areas in graphs */
+    STYLE_AREA = STYLE_TERM_OPEN + STYLE_TERMS,
     STYLE_COUNT = STYLE_AREA + STYLE_AREAS,
 };
 
-/* What lies behind a cell. On a band, styles keep their meaning. */
+/* A cell's background: plain, or a coloured band for a bar or the selected row. Text on a band keeps its
+ * style's meaning. */
 enum ground { GROUND_PLAIN, GROUND_BAR, GROUND_SELECTED, GROUND_COUNT };
 
 enum { CANVAS_CELL_CHARACTERS = 4, CANVAS_SIZE_MAX = 1000, CANVAS_LIVE_MAX = 1024 };
@@ -51,12 +55,12 @@ struct canvas {
     int width, height;
     struct canvas_cell *cells;
     const struct glyphs *glyphs;
-    int area_colours; /* how many styles from STYLE_AREA on the viewer can tell apart by colour alone */
+    int area_colours; /* how many styles from STYLE_AREA on differ in colour on this terminal */
     struct canvas_live {
         int x, y, width;
     } live[CANVAS_LIVE_MAX];
     size_t live_count;
-    int cursor_x, cursor_y; /* -1: not shown */
+    int cursor_x, cursor_y; /* the text cursor's position; -1: hidden */
 };
 
 /* Limits the size to 1 to CANVAS_SIZE_MAX and clears the canvas. A zero-initialised canvas is valid. */
@@ -69,28 +73,30 @@ int canvas_put(struct canvas *canvas, int x, int y, int columns, enum style styl
 int canvas_text(struct canvas *canvas, int x, int y, enum style style, const char *text);
 int canvas_printf(struct canvas *canvas, int x, int y, enum style style, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
-/* Aligned to the left or to the right of a field. */
+/* canvas_left and canvas_right draw the text aligned to that side of a field of `columns` columns. */
 void canvas_left(struct canvas *canvas, int x, int y, int columns, enum style style, const char *text);
 void canvas_right(struct canvas *canvas, int x, int y, int columns, enum style style, const char *text);
-/* Aligned to the left. A text that is too long loses its middle, so that names with different endings can be
- * told apart. */
+/* Like canvas_left, but a text that is too long is shortened in the middle, so that names with different
+ * endings can be told apart. */
 void canvas_middle(struct canvas *canvas, int x, int y, int columns, enum style style, struct bytes text);
 void canvas_fill(struct canvas *canvas, int x, int y, int columns, enum style style, const char *glyph);
-/* Moves the rest of a row to the right, and leaves so many blanks. */
+/* Inserts `columns` blanks at (x, y), and shifts the rest of the row right. */
 void canvas_insert(struct canvas *canvas, int x, int y, int columns);
 void canvas_restyle(struct canvas *canvas, int x, int y, int columns, enum style style);
-/* Lays a band behind what has been drawn. */
+/* Sets the background of `columns` cells, and keeps their text. */
 void canvas_band(struct canvas *canvas, int x, int y, int columns, enum ground ground);
-/* Marks cells that hold a value: they are bold in a frame in which the value has changed. */
+/* Marks cells as holding a changing value. canvas_mark_changes makes them bold in a frame in which the value
+ * has changed. */
 void canvas_live(struct canvas *canvas, int x, int y, int columns);
 void canvas_mark_changes(struct canvas *canvas, const struct canvas *before);
 void canvas_copy(struct canvas *to, const struct canvas *from);
 
-/* The size of the beginning of a text that fits into so many columns. It takes at least one character. */
+/* Returns the size in bytes of the longest prefix of `text` that fits into `columns`, but at least one
+ * character. */
 size_t canvas_fitting_size(const struct glyphs *glyphs, struct bytes text, int columns);
 /* The number of columns that a text takes. */
 int canvas_text_width(const struct canvas *canvas, struct bytes text);
-/* The same on a terminal that shows all characters. */
+/* Like canvas_text_width, for a terminal that can show all Unicode characters. */
 int canvas_measure(struct bytes text);
 /* Writes the content of a cell as UTF-8; nothing for the right half of a wide character. */
 void canvas_cell_text(const struct canvas_cell *cell, struct buf *out);

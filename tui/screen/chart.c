@@ -12,10 +12,10 @@ struct plot {
     struct canvas *canvas;
     struct panel area;
     size_t step; /* the number of values that one column stands for */
-    /* How many values the last column still lacks. With this offset the same values stay together in a column, so that
-     * the graph keeps its shape as it scrolls. */
+    /* How many more values the newest column needs before it holds `step`. This offset keeps the same values
+     * together in a column, so that the graph keeps its shape as it scrolls. */
     size_t ahead;
-    double top; /* the value that fills a lane */
+    double top; /* the value at the top of the vertical scale */
 };
 
 /* Series that share a graph. */
@@ -61,7 +61,7 @@ static double round_up(double value)
     return factors[i] * step;
 }
 
-/* ---- Lanes ---- */
+/* ---- drawing one lane per series ---- */
 
 /* Draws a lane's graph, with a gap at the top to separate it from the lane above. Zero is drawn as a thin line, and
  * an unknown value as a dot. */
@@ -233,7 +233,7 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
         draw_lane(&plot, &(struct lane){&all.series[i], all.count / lanes, panel_cut_rows(&rest, rows)});
 }
 
-/* ---- Stacks ---- */
+/* ---- stacked charts ---- */
 
 static double total_at(const struct chart *chart, size_t age)
 {
@@ -252,7 +252,8 @@ static size_t peak_age(const struct plot *plot, int column)
     return peak;
 }
 
-/* The series that covers most of the stack between these two heights. */
+/* Returns the index of the series that covers most of the stack between the heights `low` and `high`, for the
+ * sample of this age. */
 static size_t series_between(const struct chart *chart, size_t age, double low, double high)
 {
     size_t found = 0;
@@ -331,14 +332,14 @@ void chart_draw_stacked(struct canvas *canvas, struct panel panel, const struct 
     draw_legend(&plot, fills);
 }
 
-/* ---- Flat charts ---- */
+/* ---- charts whose values never change ---- */
 
 static bool is_flat(const struct chart *chart, const struct ring *ring)
 {
     double least = NAN, most = NAN;
     for (size_t age = ring->count; age-- > 0;) {
         double value = ring_at(ring, age);
-        if (isnan(value) && !isnan(most)) return false; /* a gap is worth seeing */
+        if (isnan(value) && !isnan(most)) return false; /* a gap in the data should be drawn */
         least = fmin(least, value);
         most = fmax(most, value);
     }

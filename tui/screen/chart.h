@@ -33,7 +33,7 @@ struct chart {
     struct unit_text (*format)(double value);
     double floor;             /* the scale goes at least this high, so that noise does not look like peaks */
     const struct ring *times; /* the time of each value, in seconds since 1970 */
-    double interval;          /* seconds between values, to extend the axis before the first */
+    double interval; /* seconds between values; extends the axis left of the oldest value */
     const struct chart_series *series;
     size_t series_count;
     const struct chart_mark *marks; /* events on the time axis; if two share a column, the later entry wins */
@@ -42,14 +42,17 @@ struct chart {
 };
 
 void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *chart);
-/* Draws the series stacked in one graph, the first at the bottom. One whose colour the canvas lacks is hatched with
- * its character from `fills`. A legend names the largest series, with their newest values. */
+/* Draws the series stacked in one graph, the first at the bottom. If the canvas cannot show the colour of
+ * series i, that series is hatched with the character fills[i]. A legend names the largest series, with their
+ * newest values. */
 void chart_draw_stacked(struct canvas *canvas, struct panel panel, const struct chart *chart,
                         const char *const *fills);
 
-/* Whether a graph would show nothing: since its first value, each series has always read the same. */
+/* Whether a graph would show only horizontal lines, because no series has changed its formatted value or has
+ * a gap. */
 bool chart_is_flat(const struct chart *chart);
-/* Appends what a flat chart says, as one line: the value of each series, or one for all. */
+/* Appends a one-line summary to show instead of a flat chart: each series' value, or one value if all are
+ * equal. */
 void chart_write_flat(const struct chart *chart, struct buf *out);
 
 #endif

@@ -9,13 +9,14 @@ enum { GLYPHS_TOP_LEFT, GLYPHS_TOP_RIGHT, GLYPHS_BOTTOM_LEFT, GLYPHS_BOTTOM_RIGH
 
 struct glyphs {
     bool ascii;                                        /* the signs below are ASCII */
-    bool ascii_text;                                   /* so is all text: other characters are shown as ? */
-    const char *good, *bad, *warning, *note, *unknown; /* a state is never shown by colour alone */
+    bool ascii_text; /* all text is ASCII too: other characters are shown as ? */
+    /* status signs, so that a state is never shown by colour alone */
+    const char *good, *bad, *warning, *note, *unknown;
     const char *mark, *rising, *tick, *shade, *track;
     const char *leader, *cursor, *opened, *closed;
     const char *horizontal, *vertical, *ellipsis, *arrow, *crumb, *none;
     const char *dashed, *dashed_vertical;
-    const char *no_value; /* in a chart */
+    const char *no_value; /* marks an unknown value in a chart */
     const char *corners[GLYPHS_CORNERS];
     const char *levels[GLYPHS_LEVELS];      /* for sparklines, lowest first */
     const char *gap;                        /* for sparklines: unknown value */
@@ -23,7 +24,8 @@ struct glyphs {
 };
 
 const struct glyphs *glyphs_get(bool ascii) __attribute__((returns_nonnull));
-/* For a terminal that is not known to show UTF-8: signs in ASCII, but keys and values as they are. */
+/* Returns the glyphs for a terminal that is not known to show UTF-8: the signs are ASCII, but keys and values
+ * are not restricted to ASCII. */
 const struct glyphs *glyphs_ascii_signs(void) __attribute__((returns_nonnull));
 
 #endif

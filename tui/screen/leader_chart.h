@@ -1,4 +1,4 @@
-/* leader_chart: who led in which term, over time, as a line:
+/* leader_chart: draws which member led in which term, along a time axis:
  *
  *     4      5  6        7
  *     ┴──────┴──┴────────┴──────────────── now
@@ -11,7 +11,7 @@
 
 enum { LEADER_CHART_MAX = 256, LEADER_CHART_ROWS = 3 };
 
-/* Zero-initialised is empty. */
+/* The spans of time with one term and leader, oldest first. A zeroed struct is empty. */
 struct leader_chart {
     struct {
         int64_t since; /* when the span began, in nanoseconds since 1970 */

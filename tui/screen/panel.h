@@ -4,7 +4,7 @@
 
 #include "tui/screen/canvas.h"
 
-enum { PANEL_FRAME = 2 }; /* rows that the frame takes */
+enum { PANEL_FRAME = 2 }; /* the rows that the top and bottom edges take together */
 
 /* A rectangle, including its frame. A panel of height 0 is not shown. */
 struct panel {
@@ -18,11 +18,12 @@ struct panel panel_cut_rows(struct panel *rest, int rows);
 /* Cuts up to `columns` columns off the left of `rest`, and returns them. */
 struct panel panel_cut_columns(struct panel *rest, int columns);
 
-/* Draws frame and title. Returns the column for panel_remark. */
+/* Draws the frame and the title. Returns the column after the title, to pass to panel_remark. */
 int panel_draw(struct canvas *canvas, struct panel panel, enum style style, const char *title);
 /* Writes into the top edge at column x, as much as fits. Returns the column for the next remark. */
 int panel_remark(struct canvas *canvas, struct panel panel, int x, enum style style, const char *text);
-/* The same at the right end, if all of it fits behind column x. Returns the column before which other remarks must end. */
+/* Like panel_remark, but at the right end of the top edge, and only if the whole text fits to the right of
+ * column x. Returns the column before which other remarks must end. */
 int panel_remark_right(struct canvas *canvas, struct panel panel, int x, enum style style, const char *text);
 
 #endif

@@ -17,7 +17,8 @@
 /* curses blocks this long after an ESC. Pieces of a key that come later are put together in `held`. */
 enum { ESCAPE_DELAY_MILLISECONDS = 25 };
 
-/* Codes that curses does not use. */
+/* Our own key codes for escape sequences that delimit a paste or the terminal's report of its background.
+ * curses does not use these codes. */
 enum { PASTE_BEGINS = KEY_MAX + 1000, PASTE_ENDS, REPORT_BEGINS, REPORT_ENDS };
 
 #define MOUSE_EVENTS (BUTTON1_PRESSED | BUTTON4_PRESSED | BUTTON5_PRESSED)
@@ -26,15 +27,15 @@ static const struct theme *chosen_theme = &themes[0];
 static enum theme_background background;
 static SCREEN *screen;
 static bool is_open, has_colour, has_own_colours, shows_colour;
-static struct sigaction stop_action; /* curses' own handler, while the terminal is lent */
-static char held[8];                 /* an ESC and what followed it, while that may become a key */
-static uint8_t character[4];         /* the bytes of a UTF-8 character, as far as they have come */
+static struct sigaction stop_action; /* curses' SIGTSTP handler, saved while the terminal is lent */
+static char held[8]; /* an ESC and the bytes after it, while they may still become a key's sequence */
+static uint8_t character[4]; /* the bytes of an incomplete UTF-8 character */
 static size_t character_size;
 static bool marks_pastes, is_in_paste, is_paste_spoiled;
-static bool follows_return, ends_crlf; /* about the last byte that was read */
+static bool follows_return, ends_crlf; /* the last byte read was a CR; it was the LF of a CRLF */
 static struct buf pasted;
 static bool is_in_report;
-static char report[32]; /* the terminal's background, as far as it has come */
+static char report[32]; /* the part received so far of the terminal's report of its background colour */
 
 const struct theme *screen_theme(void)
 {
@@ -52,7 +53,8 @@ static struct theme_look look_of(int style, int ground)
     return theme_look(screen_theme(), shows_colour ? COLORS : 0, (enum style)style, (enum ground)ground);
 }
 
-/* Terminals with few colours also have few pairs. There, bands need none. */
+/* Returns the curses colour pair for a style and background. Terminals with fewer than 256 colours also have
+ * few pairs, so there the backgrounds get no pairs of their own. */
 static int pair_of(int style, int ground)
 {
     if (!shows_colour || (COLORS < 256 && ground == GROUND_SELECTED)) return 0;
@@ -62,7 +64,7 @@ static int pair_of(int style, int ground)
 static int colour_of(int colour, int otherwise)
 {
     if (colour < 0) return has_own_colours ? -1 : otherwise;
-    /* A terminal with direct colours takes a number as red, green and blue. */
+    /* A direct-colour terminal reads the number as 0xRRGGBB, not as a palette index. */
     return COLORS > 256 && colour >= 16 ? (int)theme_rgb(colour) : colour;
 }
 
@@ -77,7 +79,8 @@ static void use_theme(void)
         }
 }
 
-/* Older terminals, which have few colours, might print the question. */
+/* Guesses the background from $COLORFGBG, and asks the terminal for it (OSC 11). Terminals with fewer than
+ * 256 colours are not asked, because such older ones might print the query. */
 static void ask_for_background(void)
 {
     background = has_own_colours ? theme_background_of_variable(getenv("COLORFGBG")) : THEME_DARK;
@@ -104,9 +107,8 @@ void screen_set_theme(const struct theme *chosen)
     screen_redraw();
 }
 
-/* terminfo describes one mode of the terminal that TERM names, which is often not the one that sends the
- * keys. So the keys of xterm, the Linux console and rxvt are added, unless terminfo gives them another
- * meaning. */
+/* Teaches curses the key sequences of xterm, the Linux console and rxvt, unless terminfo gives them another
+ * meaning. terminfo describes only one mode of the terminal, and keys often arrive in another. */
 static void define_common_keys(void)
 {
     static const struct {
@@ -130,7 +132,7 @@ struct error *screen_open(bool colour)
 {
     terminfo_provide();
 
-    /* Checked first, because newterm leaks memory when it fails. */
+    /* Check the terminal type before calling newterm, which leaks memory when it fails. */
     int wrong = 0;
     const char *type = getenv("TERM");
     bool known = setupterm(type, STDOUT_FILENO, &wrong) == OK;
@@ -174,7 +176,8 @@ void screen_mark_pastes(void)
     ask_for_paste_marks(true);
 }
 
-/* Some terminals have no second screen, so ours stays there. The shell's prompt then needs an empty line. */
+/* Prepares the terminal for the shell. The bottom line is cleared for the shell's prompt, because terminals
+ * without an alternate screen keep showing our picture. */
 static void leave_screen(void)
 {
     ask_for_paste_marks(false);
@@ -202,7 +205,8 @@ void screen_lend(void)
     leave_screen();
     def_prog_mode();
     endwin();
-    /* Control-Z stops the job and this program together. curses' handler would draw on the way back. */
+    /* Use the default action for SIGTSTP. Control-Z stops the job and this program together, and curses'
+     * handler would redraw our screen over the job's when both resume. */
     const struct sigaction stops = {.sa_handler = SIG_DFL};
     sigaction(SIGTSTP, &stops, &stop_action);
 }
@@ -265,7 +269,8 @@ void screen_show(const struct canvas *canvas)
     for (int y = 0; y < canvas->height && y < height; y++) {
         for (int x = 0; x < canvas->width && x < width; x++) {
             const struct canvas_cell *cell = canvas_cell(canvas, x, y);
-            /* Most of a large screen is blank, as erase has left it. A blank between words keeps their colour. */
+            /* Skip runs of blanks, which erase() has already drawn and which make up most of a large screen.
+             * The first blank after a word is still drawn. */
             if (cell->width == 0 || (x > 0 && is_plain_blank(cell) && is_plain_blank(cell - 1))) continue;
             wchar_t text[CANVAS_CELL_CHARACTERS + 1];
             size_t count = 0;
@@ -333,7 +338,9 @@ void screen_release_escape(struct input *input)
     *input = (struct input){.key = INPUT_ESCAPE};
 }
 
-/* Like key_defined, for what is held and this character: a key's code, -1 for the beginning of keys, or 0. */
+/* Adds the character to the held escape sequence if that can still become a key. Returns what key_defined
+ * does: the key's code if the sequence is complete, -1 if it is the beginning of a key, or 0 if no key
+ * matches. */
 static int hold(wint_t code)
 {
     size_t size = strlen(held);
@@ -345,7 +352,8 @@ static int hold(wint_t code)
     return key;
 }
 
-/* Returns whether the character or key belongs to the terminal's report. Anything else ends one. */
+/* Collects the terminal's report of its background colour, and applies the theme once the report is complete.
+ * Returns whether this character or key was part of the report. Any other input aborts the report. */
 static bool consume_report(int kind, wint_t code, struct input *input)
 {
     bool is_key = kind == KEY_CODE_YES, was_in_report = is_in_report;
@@ -367,8 +375,9 @@ static bool consume_report(int kind, wint_t code, struct input *input)
     return is_in_report;
 }
 
-/* Adds a byte that is not ASCII to `character`. Returns the key, or INPUT_NONE if more bytes must follow. curses'
- * get_wch would drop what it cannot decode, and a character that arrives in pieces. */
+/* Adds a non-ASCII byte to `character`. Returns the decoded key, or INPUT_NONE if more bytes must follow. We
+ * decode UTF-8 ourselves, because curses' get_wch drops invalid bytes and characters that arrive in
+ * pieces. */
 static uint32_t decode(uint8_t byte)
 {
     character[character_size++] = byte;
@@ -405,7 +414,7 @@ static bool read_key(struct input *input)
     if (key > 0) {
         kind = KEY_CODE_YES;
         code = (wint_t)key;
-    } else if (screen_holds_escape()) { /* it begins no key, so all that followed it is read again */
+    } else if (screen_holds_escape()) { /* no key matches: deliver Escape, and reread what followed */
         ungetch((int)code);
         screen_release_escape(input);
         return true;
@@ -428,13 +437,13 @@ static bool read_key(struct input *input)
 
 bool screen_read(struct input *input)
 {
-    if (!is_in_paste && pasted.size > 0) { /* it may have been a password */
+    if (!is_in_paste && pasted.size > 0) { /* erase the last paste, which may be a password */
         explicit_bzero(pasted.data, pasted.size);
         buf_clear(&pasted);
     }
     while (read_key(input)) {
         if (character_size > 0) continue;
-        /* The mark at the end may never come. */
+        /* Let Control-C end a paste, in case the terminal never sends the end marker. */
         if (input->key == INPUT_CONTROL('C')) is_in_paste = false;
         if (!is_in_paste) {
             if (input->key == INPUT_PASTE && is_paste_spoiled) input->key = INPUT_NOT_UTF8;
@@ -444,7 +453,7 @@ bool screen_read(struct input *input)
         }
         if (input->key == INPUT_PASTE)
             buf_clear(&pasted);
-        else if (input->key == INPUT_NONE || input->key >= INPUT_UP) /* bytes that would be lost */
+        else if (input->key == INPUT_NONE || input->key >= INPUT_UP) /* not representable as text */
             is_paste_spoiled = true;
         else if (!ends_crlf)
             text_utf8_encode(&pasted, input->key);
@@ -461,7 +470,7 @@ void screen_copy(struct bytes text)
     for (size_t at = 0; at < out.size;) {
         ssize_t written = write(STDOUT_FILENO, out.data + at, out.size - at);
         if (written < 0 && errno != EAGAIN && errno != EINTR) break;
-        /* Another program may have left the terminal non-blocking. */
+        /* Wait until the terminal is writable, because another program may have left it non-blocking. */
         if (written < 0) poll(&(struct pollfd){.fd = STDOUT_FILENO, .events = POLLOUT}, 1, -1);
         if (written > 0) at += (size_t)written;
     }

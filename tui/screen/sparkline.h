@@ -5,11 +5,11 @@
 #include "tools/triage/ring.h"
 #include "tui/screen/canvas.h"
 
-/* The level of each value relative to the largest of the last `columns` values; -1: unknown. Small values
- * have level 0, the largest has steps - 1. The scale is never smaller than `floor`, so that noise near zero
- * does not look like peaks. */
+/* Fills `levels` with a height for each of the last `columns` values, relative to the largest of them; -1 for
+ * an unknown value. Small values have level 0, and the largest has steps - 1. The scale is never smaller than
+ * `floor`, so that noise near zero does not look like peaks. */
 void sparkline_levels(const struct ring *ring, int columns, double floor, int steps, int *levels);
-/* Draws the graph on so many rows, the newest value at the right end. */
+/* Draws the graph `rows` rows high, with the newest value at the right end. */
 void sparkline_draw(struct canvas *canvas, int x, int y, int columns, int rows, const struct ring *ring,
                     double floor);
 

@@ -31,7 +31,8 @@ static void lay_out(struct table_layout *layout, const struct table_column *colu
         rank = next;
     int left = width - width_up_to(columns, count, rank);
 
-    /* A second blank keeps titles from running together. It takes at most half of the room for stretching. */
+    /* Put two blanks between columns, so that titles do not run together, if that takes at most half of the
+     * spare room. */
     int gaps = -1;
     for (size_t i = 0; i < count; i++) gaps += columns[i].rank <= rank;
     int gap = may_spread && left >= 2 * gaps ? 2 : 1;
@@ -63,12 +64,14 @@ void table_layout_without(struct table_layout *layout, const struct table_column
     assert(count <= TABLE_COLUMNS_MAX);
     for (size_t i = 0; i < count; i++) {
         left[i] = columns[i];
-        if (i > 0 && (hidden >> i & 1) != 0) left[i].rank = INT_MAX; /* it never fits */
+        /* a column of this rank is never shown */
+        if (i > 0 && (hidden >> i & 1) != 0) left[i].rank = INT_MAX;
     }
     lay_out(layout, left, count, x, width, true);
 }
 
-/* A number that is too wide loses its commas first, and then its first digits: counters differ in the last. */
+/* Draws a number that is too wide for its column. Drops the commas first, and then the leading digits,
+ * because counters differ in their last digits. */
 static void draw_number(struct canvas *canvas, int x, int y, int width, enum style style, const char *text)
 {
     char digits[32];

@@ -1,7 +1,7 @@
-/* table: columns that are shown in order of importance, as far as there is room.
+/* table: lays out and draws a table whose less important columns are left out if there is no room.
  *
- * The columns are a constant table. table_layout decides which of them are shown at a given width. One column
- * may stretch. */
+ * The caller describes the columns in a constant array, and table_layout decides which of them are shown at a
+ * given width. One column may stretch. */
 #ifndef TUI_SCREEN_TABLE_H
 #define TUI_SCREEN_TABLE_H
 
@@ -17,12 +17,12 @@ struct table_column {
     int width;
     int width_max; /* if larger than `width`, the column stretches up to this */
     enum table_align align;
-    int rank; /* lower ranks are shown first */
+    int rank; /* importance: if room is short, columns with higher ranks are left out */
 };
 
 /* The place of a column on the canvas. */
 struct table_slot {
-    size_t column; /* index in the constant table */
+    size_t column; /* the index in the caller's array of columns */
     const char *title;
     enum table_align align;
     int x, width;
@@ -41,7 +41,8 @@ struct table_row {
     bool is_live; /* cells are bold for a frame when they change; see canvas_live */
 };
 
-/* Columns keep their order, with one blank between them. Columns of the first rank are shown at any width. */
+/* Chooses the columns that fit into `width`, and places them in their order, one blank apart. The columns
+ * with the lowest rank are shown at any width. */
 void table_layout(struct table_layout *layout, const struct table_column *columns, size_t count, int x,
                   int width);
 /* Like table_layout, but without some columns: bit n of `hidden` hides columns[n]. The first column is always

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* The eight colours that every terminal has. */
+/* The curses numbers of the basic colours that every colour terminal has. */
 enum { RED = 1, GREEN, YELLOW, BLUE, MAGENTA, CYAN };
 
 /* Defines three styles for one palette colour: committed log entries (filled), uncommitted ones, and chart areas. */
@@ -178,7 +178,7 @@ struct theme_look theme_look(const struct theme *theme, int colours, enum style 
 
 enum theme_background theme_background_of_report(const char *report)
 {
-    /* The shares of red, green and blue in brightness. */
+    /* The weights of red, green and blue in perceived brightness. */
     static const double weights[] = {0.299, 0.587, 0.114};
     const char *at = strncmp(report, "rgb", 3) == 0 ? strchr(report, ':') : NULL;
     double brightness = 0;

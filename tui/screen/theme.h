@@ -23,7 +23,7 @@ struct theme_bands {
 struct theme {
     const char *name, *description;
     bool has_colour, is_light;
-    int area_colours; /* as in struct canvas, on a terminal with 256 colours */
+    int area_colours; /* the value for canvas.area_colours on a terminal with 256 colours */
     struct theme_bands bands;
     struct theme_row rows[STYLE_COUNT];
 };
@@ -46,9 +46,9 @@ struct theme_look theme_look(const struct theme *theme, int colours, enum style 
 enum theme_background theme_background_of_report(const char *report);
 /* Tells a dark from a light background by the variable COLORFGBG, such as "0;15". Accepts NULL. */
 enum theme_background theme_background_of_variable(const char *value);
-/* NULL if there is no theme with this name. */
+/* Returns the theme with this name, ignoring case, or NULL. */
 const struct theme *theme_find(const char *name);
-/* One of the colours 16 to 255 as 0xRRGGBB. */
+/* Converts a colour of the terminal's palette, from 16 to 255, to 0xRRGGBB. */
 unsigned theme_rgb(int colour);
 
 #endif

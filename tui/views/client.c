@@ -7,9 +7,9 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-enum { SHOWN_FIRST = 3 }; /* entries of each list */
+enum { SHOWN_FIRST = 3 }; /* how many entries of each list are shown before any list's remaining entries */
 
-/* NULL: no member has told about it. */
+/* Returns the client that the page shows, or NULL if no member has reported it. */
 static const Cetcdpb__Client *client_of(const struct view *view)
 {
     const struct client_list *own = (const struct client_list *)view;
@@ -57,7 +57,8 @@ static void say_lease(const struct list *list, size_t index, const char *label, 
     pane_link(pane, label, place_of_lease(id, pane->arena), "%016" PRIx64, (uint64_t)id);
 }
 
-/* The first entries of all lists come first, so that a long list hides no other. */
+/* Describes the client's requests, connections, watchers and leases. The first SHOWN_FIRST entries of every
+ * list come before the rest of any, so that a long list does not push the others out of view. */
 static void describe_lists(const struct list *list, const Cetcdpb__Client *client, struct pane *pane)
 {
     const struct part {
@@ -117,7 +118,7 @@ static const char *why_not_kill(const struct view *view)
     return client_of(view)->connection_count == 0 ? "this client has left" : NULL;
 }
 
-/* The command asks for confirmation itself. */
+/* Disconnects the client. No prompt is needed here, because `client kill` asks for confirmation. */
 static void run_kill(struct view *view, struct app *app)
 {
     app_command(app, app_format(app, "client kill -- %s", field_word(app, client_of(view)->id)));

@@ -11,10 +11,10 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#define NODE_SHARE_LEAST      0.005 /* less would be written as 0% */
-#define THROTTLED_BYTES_LEAST 1e5   /* a second; a lighter load is limited by its calls */
+#define NODE_SHARE_LEAST      0.005 /* the smallest share of node time to mention; less would print as 0% */
+#define THROTTLED_BYTES_LEAST 1e5 /* bytes per second; a lighter load is throttled by calls instead */
 
-enum { DETAILS_MAX = 50 }; /* of each list about one client */
+enum { DETAILS_MAX = 50 }; /* the most entries to request for each list on one client's page */
 
 /* ---- Polling ---- */
 
@@ -48,7 +48,7 @@ bool client_list_ask(struct view *view, struct key_request *request)
     return member_poll_next(&own->poll, API_METHOD_CLIENT_LIST, &own->list_request.base, request);
 }
 
-/* ---- Filling ---- */
+/* ---- merging the members' responses ---- */
 
 struct completeness client_list_completeness(struct client_list *own, const char *what)
 {
@@ -101,7 +101,7 @@ void client_list_remark(struct client_list *own)
                     list->model->clients.rule_count);
 }
 
-/* ---- Loads ---- */
+/* ---- formatting a client's load ---- */
 
 void cell_load(struct cell *cell, const Cetcdpb__Load *load, enum measure_id id)
 {
@@ -137,7 +137,7 @@ const char *client_load_text(const Cetcdpb__Load *load, struct arena *arena)
     return text.size > 0 ? arena_take_text(arena, &text) : "idle";
 }
 
-/* ---- Names and references ---- */
+/* ---- names of members, and links to other views ---- */
 
 struct model_label client_member_label(const struct model *model, uint64_t id)
 {
@@ -154,7 +154,8 @@ struct place client_place_of_member(const struct model *model, uint64_t id, stru
     return member != NULL ? place_of_member(member->serial, arena) : (struct place){0};
 }
 
-/* A member escapes the bytes that are not printable. Such a text is not the name itself. */
+/* Whether a name that a member has reported is the real name. Members escape unprintable bytes, so a text
+ * with a backslash is not. */
 static bool is_literal(const char *text)
 {
     return text[0] != 0 && strchr(text, '\\') == NULL;
@@ -234,13 +235,15 @@ const char *client_why_no_rule(const struct view *view, const Cetcdpb__Client *c
                : NULL;
 }
 
-/* Clients choose these texts. One with a quote or an escape (caller_printable) would name something else. */
+/* Whether a client-chosen name can go into a rule as it is. A name with a quote or an escape (see
+ * caller_printable) would match something else there. */
 static bool is_plain(const char *printable)
 {
     return strpbrk(printable, "'\\") == NULL;
 }
 
-/* The limit is a tenth of the load, as something to start from. */
+/* Writes the command for a throttle on the command line. As a starting point, the limit is a tenth of the
+ * current load. */
 static void begin_throttle(struct app *app, Cetcdpb__Rule *rule, const Cetcdpb__Load *load)
 {
     double bytes = measure_of(load, MEASURE_IN) + measure_of(load, MEASURE_OUT);

@@ -11,7 +11,7 @@ enum { CONNECTIONS_SHOWN = 4, LOCKS_SHOWN = 3 };
 
 struct item {
     const Cetcdpb__Client *client;
-    const Cetcdpb__Connection *connection; /* NULL: the whole client */
+    const Cetcdpb__Connection *connection; /* NULL in the row for the client as a whole */
 };
 
 enum { CLIENT, LOAD, CONNECTIONS = LOAD + MEASURES_IN_TABLES, MOSTLY };
@@ -57,7 +57,8 @@ static void note_locks(struct list *list, const Cetcdpb__ClientListResponse *sum
         list_note(list, STYLE_DIM, "and %zu more locks; see :locks", sum->n_locks - LOCKS_SHOWN);
 }
 
-/* A dashboard that only polls is left out. A filter finds it, because any client can claim to be etcdtop. */
+/* Adds the rows. Dashboards that only poll are hidden unless a filter is set. They must remain findable,
+ * because any client can claim to be etcdtop. */
 static struct completeness fill(struct list *list, const struct model *model)
 {
     struct client_list *own = client_list_of(&list->view);
@@ -164,7 +165,7 @@ static const char *why_not_kill(const struct view *view)
     return selected(view)->connection_count == 0 ? "this client has left" : NULL;
 }
 
-/* The command asks for confirmation itself. */
+/* Disconnects the client. No prompt is needed here, because `client kill` asks for confirmation. */
 static void run_kill(struct view *view, struct app *app)
 {
     (void)app;

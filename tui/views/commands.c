@@ -72,7 +72,7 @@ static const struct list_type commands_list = {
     .describe = describe,
 };
 
-/* ---- Keys ---- */
+/* ---- key bindings ---- */
 
 static struct run *selected_run(const struct view *view)
 {

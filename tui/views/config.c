@@ -8,7 +8,7 @@
 struct config {
     struct list list;
     struct member_poll poll;
-    struct buf before; /* the value that the subject of a prompt has had so far */
+    struct buf before; /* the current value of the setting being edited, for the confirmation */
     /* The members that have answered, in the order of a row's cells. `fill` sets them. */
     struct config_member {
         const char *name;
@@ -48,7 +48,8 @@ static const struct column columns[FIRST_MEMBER] = {
     [VALUE] = {"VALUE", COLUMN_TEXT, .help = "the value that all members share, and where it comes from"},
 };
 
-/* Each member has a column. A narrow screen leaves out the last ones, but the pane has all. */
+/* Adds a column for each member. A narrow screen leaves out the last columns, but the details pane shows all
+ * members. */
 static void add_columns(struct config *own)
 {
     size_t count = MIN(FIRST_MEMBER + own->count, TABLE_COLUMNS_MAX);
@@ -101,7 +102,8 @@ static bool is_same_everywhere(const struct config *own, const struct setting_ro
     return true;
 }
 
-/* What all members share is written once, so that differences stand out. */
+/* Fills one cell. A value that all members share appears only in the VALUE column, so that differences stand
+ * out. */
 static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
     const struct config *own = (const struct config *)list;
@@ -144,9 +146,10 @@ static const struct list_type config_list = {
     .describe = describe,
 };
 
-/* ---- Keys ---- */
+/* ---- key bindings ---- */
 
-/* The subject is a NAME, or NAME=VALUE once the value has been typed. */
+/* Runs `config VERB` on list->subject, which is a setting's NAME, or NAME=VALUE once the user has typed a
+ * value. */
 static void run_on_subject(struct view *view, struct app *app, const char *verb)
 {
     app_command(app, app_format(app, "config %s %s", verb,

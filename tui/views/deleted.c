@@ -1,5 +1,5 @@
-/* The deleted view lists the deleted keys of a prefix, the newest first, and restores them with `revert`. The prefix is
- * the scope of its place. */
+/* The deleted view lists the deleted keys under a prefix, the newest first, and restores them with `revert`.
+ * The prefix is in list->scope. */
 #include "base/wrap.h"
 #include "shell/present/value_text.h"
 #include "tui/app/list.h"
@@ -9,17 +9,18 @@
 
 #include <inttypes.h>
 
-/* A row's item. It is a copy, because events may drop the original before the next request is made. */
+/* The item of one row. It is a copy, because watch events may remove the original from `deleted_keys` before
+ * the next request is made. */
 struct deletion {
     struct bytes key;
     int64_t revision;
     bool had_lease;
 };
 
-/* The last value of the selected key. */
+/* The value that the selected key had before it was deleted. */
 struct preview {
     struct buf key;
-    int64_t revision; /* that deleted it; 0: nothing was asked for */
+    int64_t revision; /* the revision that deleted the key; 0: no value was requested */
     uint64_t request;
     struct buf text; /* the start of the value, or why it is not known */
     enum style style;
@@ -42,7 +43,8 @@ static const struct column columns[] = {
 static struct completeness fill(struct list *list, const struct model *model)
 {
     struct deleted_keys *keys = &((struct deleted *)list)->keys;
-    /* If not all keys fit into memory, the filter must already choose which ones are kept. */
+    /* If not all deleted keys fit into memory, pass the view's filter down, so that only matching keys are
+     * kept. */
     deleted_keys_update(keys, keys->has_overflowed ? list->view.filter : "", model->revision);
     for (size_t i = 0; i < keys->count; i++) {
         const struct deleted_key *key = keys->rows[i];

@@ -1,10 +1,12 @@
-/* keys: what the viewer and the transaction form ask of the keys view. Other views only refer to keys; see place.h. */
+/* keys: the functions of the keys view that the value viewer and the transaction form call. Other views only
+ * link to keys; see place.h. */
 #ifndef TUI_VIEWS_KEYS_H
 #define TUI_VIEWS_KEYS_H
 
 #include "tui/app/view.h"
 
-/* If this key is selected, does what the keyboard's key `pressed` would do to it alone. Otherwise selects it. */
+/* If the etcd key `key` is selected, acts as if the keyboard key `pressed` was pressed for that key alone.
+ * Otherwise selects `key`. */
 void view_keys_press(struct view *view, struct app *app, struct bytes key, uint32_t pressed);
 /* Fills in the places of the marked keys and prefixes, and returns their number. */
 size_t view_keys_marked(struct view *view, struct place *places, size_t most);

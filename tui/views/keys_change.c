@@ -41,14 +41,15 @@ static void select_changed(struct view *view, struct app *app, const struct app_
     if (outcome->status == 0) keys_show(view, buf_bytes(&keys_of(view)->change_key));
 }
 
-/* ---- What stands in the way ---- */
+/* ---- reasons why an action is unavailable ---- */
 
 const char *keys_why_no_row(const struct view *view)
 {
     return keys_selected_node((const struct keys_view *)view) != NULL ? NULL : "no key is selected";
 }
 
-/* A value that is on its way is no obstacle; see keys_defers. */
+/* Returns why the selected row has no value to act on, or NULL. A value that is still being read counts as
+ * available, because the action waits for it (keys_defers). */
 const char *keys_why_no_value(const struct view *view)
 {
     const struct key_detail *detail = &((const struct keys_view *)view)->detail;

@@ -19,9 +19,9 @@ enum keys_column { KEYS_NAME, KEYS_LEASE, KEYS_SIZE, KEYS_COUNT, KEYS_COLUMNS };
 
 /* A row to select as soon as it is listed. Until then, no other row is selected. */
 struct keys_wanted {
-    struct buf path; /* empty: none */
+    struct buf path; /* the row's key or prefix; empty: no row is wanted */
     bool is_directory;
-    bool is_missing;    /* the listing has ended without it */
+    bool is_missing; /* the listing is complete, and does not have the row */
     bool may_narrow;    /* the path may become the tree's root if too many rows come before it */
     size_t rows_before; /* the number of rows when the wait began */
 };
@@ -37,11 +37,12 @@ struct keys_view {
     struct value_options values; /* as on the command line, except that managed fields can be toggled */
     struct buf revealed;         /* the key whose Secret is shown, as long as it stays selected */
     size_t version;              /* the index of the selected version in the history; 0: the current one */
-    uint64_t access_generation;  /* identifies the permissions with which the tree was listed */
+    uint64_t access_generation; /* identifies the user's permissions when the tree was listed */
     bool wants_sizes;
     int64_t listed, listed_revision; /* the time and revision at which the tree was last requested */
     bool has_moved;                  /* the selection has moved since the last page was loaded */
-    uint32_t early_key;              /* was pressed before the selected key had been read; INPUT_NONE: none */
+    /* a key press that waits until the selected key's value has been read; INPUT_NONE: none */
+    uint32_t early_key;
 
     /* The key that a question or a command is about, and its revision as the user has seen it. */
     struct buf change_key;
@@ -53,18 +54,20 @@ struct keys_view {
     struct deletion deletion;
     bool deletes_marked;
 
-    /* The prefix that the user has opened. Searches cover all of it, even if the tree is narrower. */
+    /* The prefix that the user has opened. Searches cover this whole prefix, even if the tree's root is a
+     * longer one. */
     struct buf prefix;
     struct keys_wanted wanted;
     size_t restored_top;  /* the first visible row after coming back, until the user moves; 0: none */
-    bool is_prefix_given; /* a reference has chosen the prefix, so q goes back instead of showing all keys */
-    bool has_been_sent;   /* `go` has been called, and `enter` not yet */
+    /* a link from another view has set the prefix, so q goes back instead of showing all keys */
+    bool is_prefix_given;
+    bool has_been_sent; /* keys_go has set a place, and the view's `enter` callback has not run since */
 
     /* The layout. */
     struct frame frame;
     struct pane pane;
     struct panel value_area;
-    int widths[KEYS_COLUMNS]; /* 0: the column is empty. They only grow, so that columns do not jump */
+    int widths[KEYS_COLUMNS]; /* 0: the column is empty. Widths only grow, so that columns do not jump */
 };
 
 static inline struct keys_view *keys_of(struct view *view)
@@ -81,9 +84,10 @@ struct key_sizes *keys_sizes(const struct keys_view *keys);
 
 struct value_options keys_value_options(const struct keys_view *keys);
 struct lease_time keys_lease_time(const struct keys_view *keys, int64_t lease);
-/* Whether the keys that move choose a version in the history. */
+/* Whether the cursor keys currently select a version in the key's history, instead of a row. */
 bool keys_picks_version(const struct keys_view *keys);
-/* For an action that needs the value: if that is on its way, returns true, and has `key` pressed again when it is there. */
+/* Postpones an action that needs the selected key's value. If the value is still being read, returns true,
+ * and the key press `key` is repeated once it has arrived. */
 bool keys_defers(struct keys_view *keys, uint32_t key);
 
 /* ---- keys_place.c ---- */
@@ -94,9 +98,10 @@ void keys_end_narrowing(struct keys_view *keys);
 void keys_want(struct keys_view *keys, struct bytes path, bool is_directory, bool may_narrow);
 /* Ends any search, and selects this key. */
 void keys_show(struct view *view, struct bytes key);
-/* Ends the wait for a row, because the user has chosen another. */
+/* Stops waiting for the wanted row, because the user has selected another. */
 void keys_forget_place(struct keys_view *keys);
-/* Opens and loads the directories that lead to the wanted row. Call it in each layout. */
+/* Opens and loads the directories that lead to the wanted row, and selects the row once it is listed. Call
+ * this at each layout. */
 void keys_approach_wanted(struct keys_view *keys);
 struct place keys_where(const struct view *view);
 void keys_go(struct view *view, struct app *app, struct place place);
@@ -118,7 +123,8 @@ void keys_handle_count(struct keys_view *keys, const struct key_answer *answer);
 
 /* ---- keys_table.c ---- */
 
-/* Widens the columns for so many rows around the selected one, and returns the width that the table needs. */
+/* Widens the columns to fit `height` rows around the selected one, and returns the width that the table
+ * needs. */
 int keys_measure_table(struct keys_view *keys, size_t height);
 /* Appends the texts of the node's cells; see keyspace_set_row_writer. */
 void keys_write_row(void *keys, const struct key_node *node, struct buf *out);
@@ -128,9 +134,10 @@ void keys_draw_table(const struct keys_view *keys, const struct model *model, st
 
 /* The lease of the selected key; 0: none. */
 int64_t keys_selected_lease(const struct keys_view *keys);
-/* Makes keys->lines show what has been read. */
+/* Updates keys->lines, the formatted value, from the latest data in keys->detail. */
 void keys_update_value(struct keys_view *keys);
-/* Describes the selected row, and divides the body among the table, the pane and the value in it. */
+/* Fills the pane with details of the selected row, and divides `body` among the table, the pane, and the
+ * value inside the pane. */
 void keys_layout_frame(struct keys_view *keys, struct panel body, int table_width);
 /* Moves the focus to the pane's references or, if it has none, to the value. */
 void keys_enter_pane(struct keys_view *keys);

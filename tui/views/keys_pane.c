@@ -1,5 +1,5 @@
-/* The pane of the keys view. Its lines describe the selected key or directory, and a key's value or history stands below
- * them. The value has a focus of its own, in which the keys of the view keep working. */
+/* The details pane of the keys view. It describes the selected key or directory, and shows a key's value or
+ * history below that. The value can take the focus, and the view's key bindings keep working there. */
 #include "base/duration.h"
 #include "tui/views/keys_internal.h"
 #include "tui/views/panels.h"
@@ -10,10 +10,10 @@
 #include <sys/param.h>
 
 enum {
-    TITLE_MARGINS = 10, /* the corners, and the blanks around a title and a remark */
-    LARGEST_BESIDE = 8, /* entries of a directory */
+    TITLE_MARGINS = 10, /* columns for the frame's corners, and the blanks around a title and a remark */
+    LARGEST_BESIDE = 8, /* how many of a directory's largest entries a pane beside the table lists */
     LARGEST_BELOW = 3,
-    RULE_ROWS_LEAST = 8, /* of the value, for a rule above it */
+    RULE_ROWS_LEAST = 8, /* a value area with more rows than this always gets a separator line */
 };
 
 int64_t keys_selected_lease(const struct keys_view *keys)
@@ -30,7 +30,7 @@ void keys_update_value(struct keys_view *keys)
     value_pane_update(&keys->lines, &keys->detail, &look);
 }
 
-/* ---- Describing ---- */
+/* ---- describing the selected row ---- */
 
 static void describe_lease(struct keys_view *keys, int64_t lease)
 {
@@ -94,7 +94,7 @@ static void describe_directory(struct keys_view *keys, const struct key_node *no
                             &keys->pane);
 }
 
-/* For a wanted row that is not listed, and is no key that can be read. */
+/* Explains why the wanted row is not listed, when it cannot be read as a single key either. */
 static void describe_absence(struct keys_view *keys)
 {
     if (!keys->wanted.is_missing)
@@ -105,7 +105,7 @@ static void describe_absence(struct keys_view *keys)
         pane_say(&keys->pane, NULL, STYLE_WARNING, "This user may not read this key.");
 }
 
-/* Begins the description with a title. Without a row, there is none. */
+/* Resets the pane, and titles it with the selected or wanted path. Without either, the pane has no title. */
 static void begin(struct keys_view *keys)
 {
     const struct key_node *node = keys_selected_node(keys);
@@ -141,7 +141,8 @@ void keys_enter_pane(struct keys_view *keys)
         keys->focus_value = true;
 }
 
-/* Moving down to a key's last line, which stands right above the value, goes on into the value. */
+/* Passes the focus on to the value when the pane's cursor reaches its last line, which is right above the
+ * value. */
 static void pass_focus(struct keys_view *keys)
 {
     struct pane *pane = &keys->pane;
@@ -158,7 +159,8 @@ static void divide(struct keys_view *keys, struct panel body, int table_width)
     int rows = (int)MIN(keys->rows.count, (size_t)CANVAS_SIZE_MAX);
     int value = (int)MIN(keys->lines.box.count, (size_t)body.height) + 1;
     int pane = MAX(keys->frame.pane_height, pane_height(&keys->pane, body.width) + value);
-    /* The table gets some of the rows that the pane leaves, so that opening a directory seldom moves the frames. */
+    /* Give the table a minimum height from the rows that the pane does not need, so that opening a directory
+     * seldom moves the frames. */
     int least = MIN(body.height * 2 / 5, body.height - pane);
     struct frame_request wish = {.table_width = table_width,
                                  .table_height = MAX(PANEL_FRAME + 1 + MAX(rows, 1), least),
@@ -184,7 +186,8 @@ void keys_layout_frame(struct keys_view *keys, struct panel body, int table_widt
     divide(keys, body, table_width);
     pass_focus(keys);
 
-    /* With the focus, a history gets the whole body, and so does a value that does not fit below the table. */
+    /* While the value has the focus, give the pane the whole body if it shows a history, or if the value does
+     * not fit below the table. */
     bool is_cramped = !is_beside && (size_t)pane_rest(pane).height < MAX(keys->lines.box.count, 1);
     if (keys->focus_value && (keys->with_history || is_cramped)) {
         keys->frame.table = keys->frame.charts = (struct panel){0};
@@ -199,7 +202,8 @@ void keys_layout_frame(struct keys_view *keys, struct panel body, int table_widt
 
 /* ---- Drawing ---- */
 
-/* The key that shows what the pane leaves out. A narrow footer has no room for it. */
+/* Returns a hint on the key that shows more, such as a masked Secret or earlier values. The pane shows this
+ * hint because a narrow footer has no room for it. */
 static const char *advice(const struct keys_view *keys)
 {
     if (keys->pane.at.has_focus) return "";

@@ -1,10 +1,11 @@
-/* Sends the keys view to a key or a prefix, and back to where it was. The tree is loaded page by page, so the row may
- * arrive later, or never. */
+/* Navigates the keys view to a key or a prefix, and restores an earlier position. The tree is loaded page by
+ * page, so the wanted row may be listed only later, or never. */
 #include "tui/views/keys_internal.h"
 
-enum { WANTED_ROWS_MAX = 30 * KEYSPACE_PAGE }; /* that are loaded to reach a wanted row */
+enum { WANTED_ROWS_MAX = 30 * KEYSPACE_PAGE }; /* the most rows to load in order to reach a wanted row */
 
-/* The first byte of a place's memo. The open directories follow it. */
+/* Flags in the first byte of place.memo, which saves the view's state. The rest of the memo lists the open
+ * directories. */
 enum { MEMO_HISTORY = 1, MEMO_FOCUS = 2, MEMO_IN_VALUES = 4, MEMO_PREFIX_GIVEN = 8 };
 
 static void set_root(struct keys_view *keys, struct bytes prefix)
@@ -48,7 +49,8 @@ void keys_want(struct keys_view *keys, struct bytes path, bool is_directory, boo
     keys->wanted = wanted;
 }
 
-/* Too many rows come before the wanted one. The tree then begins at its path, or the wait ends. */
+/* Gives up loading towards the wanted row, because too many rows come before it. If allowed, makes the wanted
+ * path the tree's root instead; otherwise stops waiting for the row. */
 static void stop_loading(struct keys_view *keys)
 {
     struct keys_wanted *wanted = &keys->wanted;
@@ -65,7 +67,8 @@ void keys_approach_wanted(struct keys_view *keys)
     size_t at = keyspace_reveal(keys->keyspace, path, wanted->is_directory);
     bool is_listed = !keyspace_load_towards(keys->keyspace, path, wanted->is_directory);
 
-    /* A row from an earlier listing stays wanted, because the present one may find that it is gone. */
+    /* Select the row as soon as it is shown, but keep waiting until the current listing has reached it. The
+     * row may come from an earlier listing, and be gone by now. */
     if (at != SIZE_MAX) {
         keys->rows.selected = at;
         wanted->is_missing = false;

@@ -86,7 +86,8 @@ static void observe_older(const struct stage *stage, struct lab_frame *frame)
         if (index < end) frame->older[frame->older_count++] = stage->committed_entries[index % LAB_OLDER_MAX];
 }
 
-/* Finds where each term begins before the frame's first entry. Call this after renumber. */
+/* Fills member->earlier with the index at which each term begins, for the part of the log before the frame's
+ * first entry. Call this after renumber(). */
 static void observe_earlier_terms(const struct stage *stage, size_t number, struct lab_frame *frame)
 {
     struct lab_member *member = &frame->member[number];
@@ -115,7 +116,7 @@ static void observe_links(const struct stage *stage, struct lab_frame *frame)
         }
 }
 
-/* ---- properties ---- */
+/* ---- safety properties ---- */
 
 static void observe_properties(const struct stage *stage, struct lab_frame *frame)
 {

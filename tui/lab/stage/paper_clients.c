@@ -54,7 +54,8 @@ void paper_end_calls(struct stage *stage, size_t member)
             end_call(stage, i, LAB_CALL_STOPPED, "server stopped");
 }
 
-/* Tells the linearizability check what a member has done by applying its entry `index`. */
+/* Reports a write to the linearizability checker (safety.h), after the member has applied its entry `index`
+ * with this effect. */
 static void check_write(struct stage *stage, int member, uint64_t index, enum paper_effect effect)
 {
     if (effect == PAPER_NO_WRITE) return;
@@ -104,7 +105,7 @@ void paper_on_apply(void *context, int member, uint64_t index)
     }
 }
 
-/* ---- a call reaches a member ---- */
+/* ---- handling a client's request at a member ---- */
 
 int64_t paper_next_call(const struct stage *stage, size_t *number)
 {
@@ -206,7 +207,8 @@ static struct paper_command *new_write(struct stage *stage, enum paper_operation
     command->request = ++stage->paper->requests;
     command->has_serial = stage->paper->world.settings.has_serials;
 
-    /* Only an increment shows its serial number, because conditions match a put by its plain text. */
+    /* Add the serial number to the displayed text only for an increment, because conditions match a put by
+     * its plain text. */
     size_t size = strlen(command->text);
     if (command->has_serial && operation == PAPER_INCREMENT)
         snprintf(command->text + size, LAB_TEXT - size, "#%zu", command->request);
@@ -252,7 +254,7 @@ void stage_drop_reply(struct stage *stage)
     stage->paper->loses_reply = true;
 }
 
-/* ---- progress ---- */
+/* ---- the `progress` command, which checks that a put succeeds in time ---- */
 
 struct error *stage_ask_for_progress(struct stage *stage)
 {
@@ -272,7 +274,7 @@ bool stage_awaits_progress(const struct stage *stage)
 
 void paper_pursue_progress(struct stage *stage)
 {
-    enum { TIMEOUTS = 5 }; /* the help quotes this number */
+    enum { TIMEOUTS = 5 }; /* the deadline, in election timeouts; the help text quotes this number */
     for (size_t i = 0; i < stage->paper->count; i++) {
         const struct paper_server *server = server_of(stage, i);
         if (server->role != RAFT_LEADER || server->current_term <= stage->paper->progress.term) continue;

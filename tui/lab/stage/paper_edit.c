@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* ---- typed logs ---- */
+/* ---- logs that the user types in ---- */
 
 /* Parses the command of a typed entry: x=3, x+1, or x+1#2 with a serial number. Any other text is only a label. */
 static struct paper_command *command_of(struct paper_cluster *cluster, const char *text)
@@ -70,7 +70,8 @@ static uint64_t highest_in_log(const struct paper_server *server)
     return term;
 }
 
-/* Fills in the terms, votes and commit indexes that were not typed. Returns false if the search gave up. */
+/* Infers the terms, votes and commit indexes that the user has not typed. Returns false if lab_infer_state
+ * gave up its search. */
 static bool complete(struct stage *stage)
 {
     struct lab_frame frame;
@@ -107,7 +108,7 @@ static void renew_requests(struct stage *stage, size_t member)
     stage_detect_changes(stage);
 }
 
-/* ---- typed states ---- */
+/* ---- applying a state that the user has typed in ---- */
 
 static void set_variables(struct paper_server *server, struct lab_given *given,
                           const struct typed_state *typed)
@@ -164,7 +165,8 @@ static void infer_progress(struct stage *stage, struct paper_server *leader)
     const struct paper_cluster *cluster = stage->paper;
     if (leader->role != RAFT_LEADER) return;
 
-    uint64_t uncommitted = leader->commit_index + 1; /* only entries of the leader's term count */
+    /* becomes the first uncommitted index of the leader's term */
+    uint64_t uncommitted = leader->commit_index + 1;
     while (uncommitted <= leader->last && paper_server_term_at(leader, uncommitted) != leader->current_term)
         uncommitted++;
 
@@ -196,9 +198,10 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
     if (member->life == LAB_FROZEN) paper_engine.freeze(stage, typed->member, !typed->has_life);
     if (member->life == LAB_DOWN && !is_down) TRY(paper_engine.start(stage, typed->member));
     bool has_acted = cluster->events > 0 || stage->paper->has_lost_data;
-    if (has_acted) cluster->given = (struct lab_given){0}; /* the run has replaced the typed values */
+    /* the run has since replaced the values typed earlier */
+    if (has_acted) cluster->given = (struct lab_given){0};
     for (size_t i = 0; i < cluster->count; i++)
-        server_of(stage, i)->snapshot = NULL; /* typed logs are whole */
+        server_of(stage, i)->snapshot = NULL; /* drop snapshots, so that each log is shown whole */
     set_log(cluster, &member->server, typed);
     set_variables(&member->server, &cluster->given, typed);
     if (is_down) paper_engine.crash(stage, typed->member);
@@ -230,7 +233,7 @@ struct error *stage_snapshot(struct stage *stage, size_t member)
     return NULL;
 }
 
-/* ---- faults that Raft does not expect ---- */
+/* ---- corrupting variables and disks, which Raft does not tolerate ---- */
 
 struct error *stage_corrupt_progress(struct stage *stage, size_t leader, size_t follower,
                                      enum stage_variable variable, uint64_t index)

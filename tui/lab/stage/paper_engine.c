@@ -1,4 +1,4 @@
-/* Runs the servers of the paper on the simulator's network. */
+/* Runs the servers of the Raft paper's model (paper/server.h) on the simulator's network. */
 #include "tui/lab/stage/paper_engine.h"
 
 #include "base/array.h"
@@ -131,14 +131,15 @@ static void follow_config(struct stage *stage)
 
     for (size_t i = 0; i < cluster->count && members != 0; i++) {
         if (lab_has(members, (int)i) || cluster->members[i].life == LAB_REMOVED) continue;
-        stage_detect_changes(stage); /* the member may have committed its own removal */
+        /* note a last commit, possibly of its own removal, before the crash erases it */
+        stage_detect_changes(stage);
         crash(stage, i);
         cluster->members[i].life = LAB_REMOVED;
         stage_note(stage, LAB_NOTE_REMOVED, i);
     }
 }
 
-/* ---- time ---- */
+/* ---- scheduling and running events ---- */
 
 struct event {
     int64_t at;

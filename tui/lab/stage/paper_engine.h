@@ -7,7 +7,7 @@
 #include "tui/lab/paper/state_machine.h"
 #include "tui/lab/stage/stage_internal.h"
 
-/* How long after an action a member reacts, so that its reaction is an event of its own. */
+/* The delay between a user's action and the member's reaction, which makes the reaction a separate event. */
 #define PAPER_REACTION MILLISECOND
 
 struct paper_member {
@@ -27,7 +27,7 @@ struct paper_call {
     size_t member;
     int64_t arrives; /* when the request reaches the member; 0: it has arrived */
     int64_t expires;
-    uint64_t index; /* where the member has logged it; 0: nowhere yet */
+    uint64_t index; /* the log index at which the member appended the request; 0: none yet */
     bool is_local;  /* a serializable read */
     bool is_over, has_lost_reply;
     size_t checked; /* the number from safety_call, or SAFETY_UNCHECKED */
@@ -43,7 +43,7 @@ struct paper_cluster {
     uint32_t trace;
     struct paper_call *calls; /* all requests so far; stage.call_count is their number */
     size_t first_waiting;     /* the index of the oldest unfinished call */
-    size_t requests;          /* counts the writes without their retries */
+    size_t requests; /* the number of client writes so far, not counting retries */
     bool loses_reply;         /* the next reply to a client is dropped */
     struct lab_given given;   /* which variables the user has typed */
     bool has_lost_data;       /* a disk was damaged, so terms and votes must no longer be inferred */
@@ -53,7 +53,8 @@ struct paper_cluster {
     struct {
         bool is_awaited;
         int64_t since;
-        uint64_t term; /* of the leader whose answer is awaited; 0: none */
+        /* the term of the leader that got the `progress` command's put; 0: no put is pending */
+        uint64_t term;
         size_t first_call;
     } progress;
 };
@@ -75,9 +76,10 @@ int64_t paper_next_call(const struct stage *stage, size_t *number);
 void paper_run_call(struct stage *stage, size_t number);
 /* The callback paper_environment.apply: applies an entry and answers its client. */
 void paper_on_apply(void *context, int member, uint64_t index);
-/* Sends a put to each new leader, and again after a failure, and reports if the deadline comes first. */
+/* Drives the `progress` command after each event: sends a put to each new leader, and again after a failed
+ * put. Reports a violation if none has succeeded by the deadline. */
 void paper_pursue_progress(struct stage *stage);
-/* Tells the clients of a member that it is down. */
+/* Fails the unanswered calls to a member that is down, with "server stopped". */
 void paper_end_calls(struct stage *stage, size_t member);
 
 /* These implement struct stage_engine (engine.h). */

@@ -134,7 +134,7 @@ void *hook_realloc(void *memory, size_t size)
     return larger;
 }
 
-/* The real mem_resize would mmap large blocks, outside the region. */
+/* Keeps large blocks in the region too. The real mem_resize would mmap them, outside the region. */
 void *hook_mem_resize(void *old, size_t old_size, size_t size)
 {
     return is_inside ? mem_realloc(old, size) : real_mem_resize(old, old_size, size);

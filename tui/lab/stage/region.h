@@ -18,7 +18,8 @@ void region_leave(bool was_inside);
 /* Moves an error from the region to the normal heap. Call this after region_leave. Accepts NULL. */
 struct error *region_take_error(struct error *error);
 
-/* Copy the region to and from a checkpoint. Call these only outside region_enter and region_leave. */
+/* region_save copies the region into `image`, and region_load restores it from there. Do not call them
+ * between region_enter and region_leave. */
 void region_save(struct buf *image);
 void region_load(const struct buf *image);
 

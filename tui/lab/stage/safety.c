@@ -13,7 +13,7 @@ struct entry {
     uint32_t content; /* a checksum of the entry's data */
     uint32_t chain;   /* a checksum of the log up to here */
     int member;       /* in the cluster-wide lists: the first member to commit or apply the entry */
-    uint64_t in_term; /* that member's term at the time */
+    uint64_t in_term; /* the term that `member` was in when it committed the entry */
 };
 
 /* A copy of a log. The entry with index i is items[i - 1]. */
@@ -26,7 +26,7 @@ struct member {
     struct entries log;
     uint64_t leads; /* the term in which the member is leader; 0: it is no leader */
     uint64_t commit, applied;
-    uint64_t typed_term; /* its term in the typed state */
+    uint64_t typed_term; /* the member's term in the state that the user typed in */
 };
 
 /* An entry together with its index. */
@@ -37,7 +37,7 @@ struct placed_entry {
 
 /* An election, and the winner's log at that time: the first `shared` entries of safety.committed, and then `rest`. */
 struct leader {
-    int member; /* LAB_NOBODY: only its entries in a typed state tell of it */
+    int member; /* LAB_NOBODY: an unknown leader, inferred from its entries in a typed-in log */
     uint64_t term;
     size_t shared;
     struct entries rest;
@@ -46,9 +46,9 @@ struct leader {
 /* How far the leader of one term has replicated its own entries. */
 struct replication {
     uint64_t term;
-    int leader;     /* LAB_NOBODY: it led before a typed state */
+    int leader; /* LAB_NOBODY: unknown, because the term began before the user typed a state in */
     uint64_t first; /* the index of the term's first entry */
-    uint32_t chain; /* of the leader's log up to there */
+    uint32_t chain; /* the checksum of the leader's log up to `first` */
     unsigned quorums[2];
     uint64_t stored[LAB_MEMBERS_MAX];
 };
@@ -58,12 +58,14 @@ struct safety {
     size_t replication_count;
     struct member members[LAB_MEMBERS_MAX];
     struct entries committed, applied;
-    struct placed_entry *rivals; /* committed at an index where `committed` has another entry */
+    /* entries committed at an index where `committed` already has a different one */
+    struct placed_entry *rivals;
     size_t rival_count;
     struct leader *leaders;
     size_t leader_count;
-    struct entries typed_safe;         /* the safe entries of a typed state */
-    struct placed_entry *typed_writes; /* those that a member has applied */
+    /* the entries of a typed-in state that every future leader must have (lab_safe_entries) */
+    struct entries typed_safe;
+    struct placed_entry *typed_writes; /* the writes from typed-in logs that a member has applied */
     size_t typed_write_count;
     struct call_history calls;
     struct lab_violation violations[LAB_PROPERTIES];
@@ -107,7 +109,8 @@ static void report(struct safety *safety, enum lab_property property, struct lab
     if (!safety->violations[property].is_broken) safety->violations[property] = violation;
 }
 
-/* Records the first reason why a property cannot be judged. A violation replaces it. */
+/* Records why a property cannot be judged, unless a violation or an earlier doubt is known. A later violation
+ * replaces the doubt. */
 static void doubt(struct safety *safety, enum lab_property property, struct lab_violation reason)
 {
     struct lab_violation *known = &safety->violations[property];
@@ -163,7 +166,7 @@ static void check_matching(struct safety *safety, int one, int other)
                    .member = one, .other = other, .index = index, .term = a->items[index - 1].term});
 }
 
-/* ---- leaders ---- */
+/* ---- checking Election Safety and Leader Completeness ---- */
 
 static bool had_entry(const struct safety *safety, const struct leader *leader, uint64_t index,
                       const struct entry *entry)
@@ -173,7 +176,8 @@ static bool had_entry(const struct safety *safety, const struct leader *leader, 
            is_same(entry, &leader->rest.items[index - leader->shared - 1]);
 }
 
-/* Checks that a leader had a committed entry, if its term is later than the commit. */
+/* Checks Leader Completeness for one committed entry: a leader of a later term than the commit must have had
+ * the entry. */
 static void check_complete(struct safety *safety, const struct leader *leader, uint64_t index,
                            const struct entry *entry)
 {
@@ -183,7 +187,8 @@ static void check_complete(struct safety *safety, const struct leader *leader, u
                .member = leader->member, .other = entry->member, .index = index, .term = leader->term});
 }
 
-/* Records an election, and checks that the winner had all that is committed. Its log was the first `count` entries. */
+/* Records that `member` has won `term`, and checks that it had all committed entries. Its log at the election
+ * was the first `count` entries of `log`. */
 static const struct leader *add_leader(struct safety *safety, int member, uint64_t term,
                                        const struct entry *log, size_t count)
 {
@@ -240,7 +245,7 @@ static void check_election(struct safety *safety, int member, uint64_t term)
     }
 }
 
-/* ---- commits ---- */
+/* ---- tracking which entries are committed ---- */
 
 /* Returns the record of the entry's commit, or NULL. */
 static struct entry *find_commit(struct safety *safety, uint64_t index, const struct entry *entry)
@@ -283,12 +288,13 @@ static void commit_log(struct safety *safety, const struct entries *log, uint64_
     for (size_t i = known; i < end; i++) {
         struct entry entry = log->items[i];
         entry.member = member;
-        entry.in_term = MAX(term, entry.term); /* a spoiled disk may have lowered `term` */
+        entry.in_term = MAX(term, entry.term); /* `term` can be too low after the `spoil` command */
         commit_entry(safety, i + 1, entry);
     }
 }
 
-/* Returns the record for the term of the log's entry `index`. The first log with an entry of a term is its leader's. */
+/* Returns the replication record for the term of the entry at `index`, and creates it if needed. The first
+ * log seen with an entry of a term is taken to be the log of that term's leader. */
 static struct replication *replication_of(struct safety *safety, const struct entries *log, uint64_t index)
 {
     uint64_t term = log->items[index - 1].term;
@@ -302,7 +308,8 @@ static struct replication *replication_of(struct safety *safety, const struct en
     return &safety->replications[safety->replication_count - 1];
 }
 
-/* Commits what the member's copy brings to a majority. A copy counts only if the entry's creator has sent it. */
+/* Counts the member's stored log as a replica, and marks the entries as committed that are now on a majority.
+ * The replica counts only if the leader that created its last entry has sent it. */
 static void count_copy(struct safety *safety, int number, const struct stage_member *state,
                        uint64_t typed_term)
 {
@@ -310,10 +317,11 @@ static void count_copy(struct safety *safety, int number, const struct stage_mem
     uint64_t stored = MIN(state->stored, log->count), term = stored > 0 ? log->items[stored - 1].term : 0;
     if (term == 0 || (term != state->term && term != typed_term)) return;
     if (safety_violations(safety)[LAB_ELECTION_SAFETY].is_broken)
-        return; /* a term no longer names the creator */
+        return; /* a term may now have had two leaders */
 
     struct replication *replication = replication_of(safety, log, stored);
-    /* A faulty follower may have put the entries after others than the leader's. Such a copy does not count. */
+    /* Ignore a replica whose earlier entries differ from the leader's. A faulty follower may have appended
+     * the entries to a log that does not match. */
     if (stored < replication->first || log->items[replication->first - 1].chain != replication->chain) return;
 
     bool is_creator = state->role == RAFT_LEADER && term == state->term;
@@ -341,7 +349,7 @@ bool safety_is_committed(const struct safety *safety, uint64_t index, uint64_t t
     return index - 1 < safety->committed.count && safety->committed.items[index - 1].term == term;
 }
 
-/* ---- members ---- */
+/* ---- checking a member after a change ---- */
 
 /* Compares the entries that the member has newly applied with those that were first applied at their indexes. */
 static void check_applied(struct safety *safety, int number, uint64_t applied)
@@ -386,7 +394,7 @@ void safety_member_down(struct safety *safety, int member)
     safety->members[member].leads = safety->members[member].commit = safety->members[member].applied = 0;
 }
 
-/* ---- typed states ---- */
+/* ---- states that the user has typed in ---- */
 
 void safety_restart(struct safety *safety)
 {
@@ -416,7 +424,7 @@ void safety_impossible_state(struct safety *safety)
         doubt(safety, about_past[i], (struct lab_violation){.doubt = LAB_DOUBT_IMPOSSIBLE_STATE});
 }
 
-/* ---- clients ---- */
+/* ---- checking that clients' reads are linearizable ---- */
 
 static struct lab_violation finding_about(int member, const char *key)
 {
@@ -436,7 +444,8 @@ static void check_read(struct safety *safety, const struct call_request *read)
     struct lab_violation finding = finding_about(read->member, read->key);
     if (known->is_broken) return;
 
-    /* The usual case needs one search: all is well even with the serializable reads. */
+    /* Check with the serializable reads included first. Usually even that history is linearizable, and one
+     * search is enough. */
     enum call_judgement strict = call_history_judge(&safety->calls, read->key, true);
     if (strict == CALLS_LINEARIZABLE) return;
 
@@ -454,7 +463,8 @@ void safety_answer(struct safety *safety, size_t number, const char *value)
     if (!call_history_has(&safety->calls, number)) return;
     call_history_end(&safety->calls, number, value);
 
-    /* The answer to a write cannot spoil a history: the write fits at the end of any order that lacks it. */
+    /* Only reads need a check. A completed write cannot break linearizability, because it fits at the end of
+     * any valid order that lacks it. */
     const struct call_request *request = call_history_request(&safety->calls, number);
     if (request->operation == CALL_GET || request->operation == CALL_SERIALIZABLE_GET)
         check_read(safety, request);

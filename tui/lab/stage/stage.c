@@ -10,8 +10,10 @@
 #include <stdlib.h>
 
 #define WAIT_MAX       (60000 * MILLISECOND)
-#define HIGHLIGHT_TIME (4 * MILLISECOND) /* enough to write a message to the disk and answer it */
-#define IDLE_TIME      (10 * SECOND)     /* exceeds a client's request timeout */
+/* how long a highlight lasts: enough for a member to write a message to disk and answer it */
+#define HIGHLIGHT_TIME (4 * MILLISECOND)
+/* how long to wait for the next highlight; exceeds a client's request timeout */
+#define IDLE_TIME      (10 * SECOND)
 
 /* ---- creating a stage ---- */
 
@@ -51,7 +53,7 @@ void stage_use(struct stage *stage)
     hooks_use(stage != NULL ? &stage->hooks : NULL);
 }
 
-/* ---- time ---- */
+/* ---- advancing time ---- */
 
 uint64_t stage_event(const struct stage *stage)
 {
@@ -95,14 +97,16 @@ static bool run_event(struct stage *stage, int64_t until, bool *is_new)
 {
     if (stage->engine->next(stage) > until) return false;
     stage->outcome =
-        (struct lab_outcome){.verdict = LAB_FINDS_FROZEN}; /* a frozen receiver reports no outcome */
+        /* the default, because a frozen receiver reports no outcome */
+        (struct lab_outcome){.verdict = LAB_FINDS_FROZEN};
     stage->firing.steps = 0;
     /* The effects of the setup commands are on the screen already, so the first step does not stop for them. */
     if (stage->paper != NULL && stage_event(stage) == 0) stage->is_notable = false;
     if (!stage->engine->step(stage, until)) return false;
 
     bool has_changed = stage_detect_changes(stage);
-    /* A heartbeat in the middle of a highlight must not replace the rules that are shown as fired. */
+    /* Update the rules that the screen shows as applied, unless this event is only a heartbeat in the middle
+     * of a highlight. */
     if (stage->firing.steps != 0 && (stage->is_notable || stage_now(stage) > stage->highlight_ends))
         stage->fired = stage->firing;
     else if (stage->has_arrival)

@@ -21,7 +21,8 @@ struct typed_state;
  * as long as the process. */
 struct stage_external_run {
     uint64_t seed;
-    /* Starts the run, which then reports through stage_on_event and stage_tell. */
+    /* Starts the run and returns its cluster. The run then reports its events through stage_on_event and
+     * stage_tell. */
     struct sim_cluster *(*begin)(void *context, struct stage *stage);
     /* Runs to the next event. Returns false at the end of the run. */
     bool (*step)(void *context);
@@ -54,7 +55,8 @@ struct stage_options {
      * three client requests, and only the beginning of a long entry. `follower` means the first follower in `alone`
      * and as the second member of `cut`. */
     bool has_old_conditions;
-    bool has_old_grading; /* for formats 1 to 4: old homework passes although a rule is off */
+    /* set for saved runs of formats 1 to 4, whose homework passes even with a rule off */
+    bool has_old_grading;
     enum lab_behaviour behaviour;
     enum lab_log log;
     const struct stage_external_run *external; /* if not NULL, the options above are ignored */
@@ -70,7 +72,7 @@ struct error *stage_new(const struct stage_options *options, struct stage **stag
 /* Points the hooks at this stage. Call it after loading the region, and with NULL when the stage is discarded. */
 void stage_use(struct stage *stage);
 
-/* ---- time ---- */
+/* ---- advancing time ---- */
 
 uint64_t stage_event(const struct stage *stage);
 /* Runs the next event, if there is one by `until`. Time advances only by events, so an event's number identifies the
@@ -92,10 +94,12 @@ int64_t stage_now(const struct stage *stage);
 void stage_observe(const struct stage *stage, struct lab_frame *frame);
 /* Returns a note by its number from 0, even if it is too old for a frame. LAB_NOTE_NONE: it was discarded. */
 struct lab_note stage_note_at(const struct stage *stage, uint64_t number);
-/* Returns the event that lies `count` calls of stage_step, or of stage_step_highlight, back; 0: the beginning. */
+/* Returns the event to rewind to in order to undo `count` calls of stage_step, or of stage_step_highlight if
+ * `by_highlights` is set. Returns 0 at the start of the run. */
 uint64_t stage_stop_before(const struct stage *stage, size_t count, bool by_highlights);
 
-/* A summary of a member's raft state, much cheaper than a frame. Its indexes include the hidden entries. */
+/* A summary of a member's raft state, much cheaper to read than a frame. Unlike a frame's, its log indexes
+ * count the initial entries that the display hides (enum lab_log). */
 struct stage_member {
     bool is_up, is_joint;
     enum raft_role role;
@@ -107,7 +111,7 @@ const struct stage_member *stage_member(const struct stage *stage, size_t member
 /* Whether no safety property has been violated. */
 bool stage_is_safe(const struct stage *stage);
 
-/* ---- what happens to members, links and messages ---- */
+/* ---- the user's actions on members, links and messages ---- */
 
 #define STAGE_ACTION __attribute__((warn_unused_result))
 
@@ -122,7 +126,8 @@ STAGE_ACTION struct error *stage_time_out(struct stage *stage, size_t member);
 /* Cuts the links that the groups select, or restores them if `cut` is false. */
 void stage_cut(struct stage *stage, struct lab_groups groups, bool cut);
 void stage_heal(struct stage *stage);
-/* Sets the delay of the links that the groups select. Unless it is exact, the usual jitter is added to it. */
+/* Sets the delay of the links that `groups` selects. The usual random jitter is added, unless `is_exact` is
+ * set. */
 void stage_slow(struct stage *stage, struct lab_groups groups, int64_t delay, bool is_exact);
 STAGE_ACTION struct error *stage_drop(struct stage *stage, uint64_t message);
 void stage_drop_all(struct stage *stage);
@@ -134,7 +139,7 @@ void stage_set_safeguard(struct stage *stage, const char *name, bool on);
 /* Switches a rule of Raft on or off for all members at once. */
 void stage_set_rule(struct stage *stage, enum lab_rule rule, bool on);
 
-/* ---- clients: the answer becomes a note ---- */
+/* ---- client requests; each answer is recorded as a note ---- */
 
 /* Sends a put or a get. A put without a value writes the next number of a counter. */
 STAGE_ACTION struct error *stage_request(struct stage *stage, size_t member, struct lab_request request);
@@ -156,7 +161,8 @@ uint64_t stage_note_count(const struct stage *stage);
  * action. The note is inserted there, ahead of the notes about the action's effects. */
 void stage_note_action(struct stage *stage, const char *text, uint64_t notes_before);
 
-/* Marks the last step as the member's mistake. `variables` are what a correct member would have, or "". */
+/* Adds a note that the member has just made a mistake because `rule` is off. `variables` lists the values
+ * that a correct member would have, or is "". */
 void stage_note_mistake(struct stage *stage, size_t member, enum lab_rule rule, const char *variables);
 
 /* ---- actions that need the paper engine ---- */
@@ -167,7 +173,8 @@ STAGE_ACTION struct error *stage_set_state(struct stage *stage, const struct typ
 
 /* Replaces the entries that the member has applied by a snapshot. */
 STAGE_ACTION struct error *stage_snapshot(struct stage *stage, size_t member);
-/* Releases the election timers, and starts a client whose put must succeed in time, or else LAB_PROGRESS fails. */
+/* Lets the election timers run, and starts a client that sends a put. If no put succeeds in time, the
+ * property LAB_PROGRESS is violated. */
 STAGE_ACTION struct error *stage_ask_for_progress(struct stage *stage);
 bool stage_awaits_progress(const struct stage *stage);
 
@@ -192,6 +199,6 @@ void stage_drop_reply(struct stage *stage);
 /* ---- callbacks for an external run ---- */
 
 void stage_on_event(void *stage, const struct sim_event *event);
-void stage_tell(struct stage *stage, const char *text); /* Records a comment in the notes. */
+void stage_tell(struct stage *stage, const char *text); /* Adds a note with this text. */
 
 #endif

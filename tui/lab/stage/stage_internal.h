@@ -25,7 +25,7 @@ struct stage_stops {
     uint64_t last;
 };
 
-/* A message in flight, which keeps its row on the screen. */
+/* A message in flight. It is tracked so that it stays in the same row of the screen until it arrives. */
 struct stage_flight {
     uint64_t number;
     size_t left, right; /* the sender and the receiver, the lower number first */
@@ -47,25 +47,28 @@ struct stage {
     struct sim_cluster *cluster; /* NULL with the paper engine */
     struct paper_cluster *paper; /* NULL with the etcd engine */
     struct sim_network *network;
-    int64_t latency, jitter;                                /* of a link that `slow` has not changed */
-    bool has_exact_delay[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* [from][to]: `slow` has set it */
+    int64_t latency, jitter; /* the delay and jitter of links that `slow` has not changed */
+    /* [from][to]: `slow` has given the link a delay without jitter */
+    bool has_exact_delay[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX];
     struct stage_steps firing;                              /* the rules applied in the current event */
     struct stage_steps fired;                               /* the rules that the screen shows as applied */
     struct stage_options options;
-    struct node_limits limits; /* stored here because members that are added later need them */
+    struct node_limits limits; /* the nodes' limits, kept for members that are added later */
     struct hooks hooks;
     struct joint_history joints;
     struct safety *safety;     /* the checker; NULL for an external run */
     unsigned noted_violations; /* a bit for each property whose violation has a note */
     struct lab_tally tally;
-    int64_t action_delay;                       /* for the note of the action that is being run */
+    /* how long the current action takes to reach its member; goes into the action's note */
+    int64_t action_delay;
     LIST_HEAD(, stage_call) calls;              /* unanswered requests to etcd, newest first */
     struct lab_call shown_calls[LAB_CALLS_MAX]; /* call n is at n % LAB_CALLS_MAX */
     size_t call_count;
-    bool may_commit_twice; /* a rule was off or a disk was lost: an index may get another entry */
+    /* a rule was off or data was lost, so one index may be committed with two different entries */
+    bool may_commit_twice;
     bool is_fenced[LAB_MEMBERS_MAX];
     bool is_asked[LAB_MEMBERS_MAX];             /* the member has not run since it received a request */
-    unsigned numbers;                           /* supplies a value to puts without one */
+    unsigned numbers; /* the last number put into x; a put without a value writes the next number */
     bool wants_to_join;                         /* a member was added and waits for its start */
     struct stage_member known[LAB_MEMBERS_MAX]; /* the state after the last event, to detect changes */
     struct lab_member disks[LAB_MEMBERS_MAX];   /* what members that are down have stored */
@@ -81,7 +84,7 @@ struct stage {
     struct lab_note last_event, mistake;
     bool has_delivered;
     struct lab_outcome outcome; /* what became of the message that was just delivered or dropped */
-    bool is_notable;            /* the current event deserves a highlight */
+    bool is_notable; /* the current event is worth stopping at (see stage_step_highlight) */
     bool has_arrival;           /* the current event delivers a message that is not routine */
     struct stage_stops stops, highlights;
     int64_t highlight_ends; /* events up to this time belong to the last highlight */
@@ -91,15 +94,16 @@ struct lab_note *stage_note(struct stage *stage, enum lab_note_kind kind, size_t
 /* Fails unless the member runs. `if_down` is the error text for a member that could be restarted. */
 STAGE_ACTION struct error *stage_check_up(const struct stage *stage, size_t member, enum lab_text if_down);
 bool stage_is_in_flight(const struct stage *stage, uint64_t number);
-/* Returns NULL if the message is not in flight. */
+/* Returns the tracking record of the message with this number, or NULL if it is not in flight. */
 const struct stage_flight *stage_flight(const struct stage *stage, uint64_t number);
 /* Called after each event: records changes in the notes. Returns whether something visible has changed. */
 bool stage_detect_changes(struct stage *stage);
-/* Makes the current state the starting point: it is checked, but no change is noted. Call safety_restart first. */
+/* Makes the current state the baseline for detecting changes: runs the safety checks on it, but adds no
+ * notes. Call safety_restart first. */
 void stage_reset_baseline(struct stage *stage, bool is_all_typed);
 void stage_note_arrival(struct stage *stage, enum lab_note_kind kind, int from, int to,
                         enum raft_message_type type);
-/* Adds a note if stage->outcome says that this message asked for a vote in vain. */
+/* Adds a note if the message was a vote request and stage->outcome says that it was refused. */
 void stage_note_refusal(struct stage *stage, int from, int to, enum raft_message_type type, uint64_t term);
 void stage_note_steps(struct stage *stage, int member, unsigned steps);
 /* Returns the number of etcd's initial log entries that the display hides (enum lab_log). */

@@ -16,9 +16,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-static struct controller *controller; /* its session is owned by this file, too */
+static struct controller *controller; /* this file owns the controller and its session */
 static struct grade_lessons own;      /* the teacher's own lessons */
-static bool searches;                 /* a search goes on at the next `advance` */
+static bool searches; /* a search is paused, and continues at the next `advance` call */
 
 /* ---- lessons and runs ---- */
 
@@ -175,7 +175,7 @@ static struct error *do_nothing(const char *argument)
     return NULL;
 }
 
-/* ---- answers ---- */
+/* ---- writing the JSON answers ---- */
 
 static void write_controls(struct buf *out)
 {
@@ -217,7 +217,8 @@ static void write_controls(struct buf *out)
     menu_write_lesson_buttons(controller, out);
     menu_write_actions_left(controller, out);
 
-    controller->overlay = OVERLAY_NONE; /* the page has dialogs and a command line of its own */
+    /* reset both, because the web page shows its own dialogs and command line */
+    controller->overlay = OVERLAY_NONE;
     controller->has_prompt = false;
 }
 

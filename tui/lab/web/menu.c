@@ -20,7 +20,8 @@ struct item {
     enum { BOTH, PAPER, ETCD } behaviour;
 };
 
-/* The most common come first, because the page folds all but the first few away. */
+/* The most common commands come first, because the web page shows only the first few until the menu is
+ * expanded. */
 static const struct item member_items[] = {
     {SAY_KEY_CRASH, "k", "crash {it}", NULL, BOTH},
     {SAY_KEY_RESTART, "r", "restart {it}", "not up {it}", BOTH},
@@ -28,7 +29,7 @@ static const struct item member_items[] = {
     {SAY_KEY_CUT, "c", "cut {it}", NULL, BOTH},
     {SAY_MENU_RECONNECT, "", "heal {it}", NULL, BOTH},
     {SAY_MENU_PROMOTE, "o", "promote {it}", "learner {it}", BOTH},
-    {SAY_NOTHING, "", NULL, "up {it}", BOTH}, /* stands for the puts that the open task mentions */
+    {SAY_NOTHING, "", NULL, "up {it}", BOTH}, /* placeholder for the puts that the lesson's task mentions */
     {SAY_KEY_PUT, "p", "put {it}", "up {it}", BOTH},
     {SAY_KEY_GET, "g", "get x {it}", "up {it}", BOTH},
     {SAY_MENU_OTHER_PUT, "", "put x= {it} ", "up {it}", BOTH},
@@ -235,7 +236,8 @@ void menu_translate_action(char *line, size_t size)
             if (item->line == NULL || strcspn(item->line, " ") != verb ||
                 strncmp(item->line, line, verb) != 0)
                 continue;
-            if (item->label == SAY_MENU_SET_NEXT) return; /* `spoil` has several labels */
+            /* `spoil` has several labels, so none can be chosen by the verb alone */
+            if (item->label == SAY_MENU_SET_NEXT) return;
 
             char *translated = mem_printf("%s (%s)", lab_text(item->label), line);
             if (strlen(translated) < size) memcpy(line, translated, strlen(translated) + 1);

@@ -1,4 +1,5 @@
-/* recording: plays a lesson or a run, and keeps its scenes (scene.h) for recording.js. Homework ends at its task. */
+/* recording: plays a lesson or a run, and keeps its scenes (scene.h) for recording.js. The recording of a
+ * homework lesson stops at the task, so that it does not show the solution. */
 #ifndef TUI_LAB_WEB_RECORDING_H
 #define TUI_LAB_WEB_RECORDING_H
 

@@ -125,7 +125,7 @@ static void write_message(struct writer *writer, const struct lab_message *messa
     json_add_int(&writer->part, "no", message->reject);
     json_add_int(&writer->part, "reply", raft_message_type_is_response(message->type));
     json_add_go_string(&writer->part, "word", lab_message_word(message).text);
-    if (message->type == RAFT_VOTE) /* for a crowded ring */
+    if (message->type == RAFT_VOTE) /* add a shorter label for a crowded ring */
         json_add_go_string(&writer->part, "briefWord", lab_printf("%s?", lab_name(message->from)).text);
     json_add_go_string(&writer->part, "heading", lab_message_heading(message, "→").text);
     json_add_go_string(&writer->part, "why", lab_explain(message).text);
@@ -140,7 +140,8 @@ static void write_message(struct writer *writer, const struct lab_message *messa
     end_part(writer);
 }
 
-/* Writes the behaviour, the rules that have fired, and the leader's nextIndex and matchIndex for each member. */
+/* Writes what relates to figure 2 of the Raft paper: which implementation runs, the rules that have fired,
+ * and the leader's nextIndex and matchIndex for each member. */
 static void write_figure_2(struct writer *writer, const struct lab_frame *frame)
 {
     struct buf *out = &writer->part;
@@ -172,7 +173,8 @@ static void write_figure_2(struct writer *writer, const struct lab_frame *frame)
     json_close(out, ']');
 }
 
-/* Writes each mode with the command that undoes it, and whether that restarts the run. A lesson offers no undo. */
+/* Writes each non-default setting (lab_find_modes), with the command that undoes it and whether that command
+ * restarts the run. During a lesson, no undo command is offered. */
 static void write_modes(struct writer *writer, const struct lab_frame *frame)
 {
     struct lab_modes modes;
@@ -194,7 +196,8 @@ static void write_modes(struct writer *writer, const struct lab_frame *frame)
     json_close(&writer->part, ']');
 }
 
-/* Writes the first and the last index of each run that a projector may draw as one column. */
+/* Writes the first and last index of each run of similar log entries, which projector mode may fold into one
+ * column. */
 static void write_folds(struct buf *out, const struct lab_frame *frame)
 {
     json_open(out, "folds", '[');

@@ -1,7 +1,9 @@
-/* scene: what the page for a browser draws (draw.js), as JSON. Recordings and the live page have the same scenes.
+/* scene: describes one moment of the laboratory as JSON, for the web page to draw (draw.js). Recordings and
+ * the live page use the same scenes.
  *
- * A scene is `page, rest, [members], [messages], [what each timer has left]`, with times in milliseconds. All but the
- * timers are objects, called parts. */
+ * A scene is five values: `page, rest, [members], [messages], [time left on each timer]`, with times in
+ * milliseconds. `page` has the lesson's texts, and `rest` the clients, properties and recent events. These
+ * two, and each member and message, are JSON objects, called parts. */
 #ifndef TUI_LAB_WEB_SCENE_H
 #define TUI_LAB_WEB_SCENE_H
 

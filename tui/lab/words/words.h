@@ -34,7 +34,8 @@ void lab_choose_wording(char *text);
 /* Returns the text in the current language; "" for SAY_NOTHING. */
 const char *lab_text(enum lab_text text);
 
-/* These take one string for each {name}, in the order in which the English text first uses the names. */
+/* lab_say appends a translated text, lab_error makes an error of it, and lab_error_in wraps an error in it.
+ * Each takes one string for each {name}, in the order in which the English text first uses the names. */
 #define lab_say(out, text, ...)         lab_say_list(out, text, LAB_LIST(__VA_ARGS__))
 #define lab_error(kind, text, ...)      lab_error_list(kind, text, LAB_LIST(__VA_ARGS__))
 #define lab_error_in(error, place, ...) lab_error_in_list(error, place, LAB_LIST(__VA_ARGS__))
@@ -49,7 +50,8 @@ struct error *lab_error_in_list(struct error *error, enum lab_text place, const 
 /* The state of a search for the name closest to a misspelt word. */
 struct lab_guess {
     const char *word;
-    const char *phrase;  /* may be NULL; the word and those after it, as a name may be typed with spaces */
+    /* the input from `word` on, to match names typed with spaces for hyphens; may be NULL */
+    const char *phrase;
     const char *nearest; /* the best suggestion so far; NULL: no name is similar */
     bool is_sure;        /* the phrase begins with `nearest`, so no other name can be better */
 };
@@ -57,7 +59,8 @@ struct lab_guess {
 void lab_guess_offer(struct lab_guess *guess, const char *name);
 /* Whether the phrase begins with the name, in any case and with spaces or hyphens between its words. */
 bool lab_begins_with_name(const char *phrase, const char *name);
-/* Makes the error `unknown` about the misspelt word, and suggests the nearest name. */
+/* Returns an error with the text `unknown` about the misspelt word, followed by a suggestion of the nearest
+ * name if there is one. */
 struct error *lab_guess_error(const struct lab_guess *guess, enum lab_text unknown)
     __attribute__((returns_nonnull, warn_unused_result));
 
@@ -65,7 +68,7 @@ struct error *lab_guess_error(const struct lab_guess *guess, enum lab_text unkno
 enum { LAB_DIGITS = 24 };
 #define LAB_NUMBER(number) lab_digits((char[LAB_DIGITS]){0}, (uint64_t)(number))
 const char *lab_digits(char digits[LAB_DIGITS], uint64_t number);
-/* "S1" for member 0; "?" if it is no member. */
+/* Returns the member's name: "S1" for member 0, and so on, or "?" if the number is out of range. */
 const char *lab_name(int member);
 
 struct lab_value {

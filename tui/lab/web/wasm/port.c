@@ -20,7 +20,7 @@ void page_download(const char *name, const void *data, size_t size);
 const char *port_call(char *call);
 void port_add_file(char *path, const void *data, size_t size);
 
-/* ---- calls of the page ---- */
+/* ---- functions that the page's JavaScript calls ---- */
 
 static struct file {
     char *path;
@@ -103,7 +103,7 @@ struct error *output_file_write(const char *path, unsigned flags, struct bytes c
     return NULL;
 }
 
-/* ---- one thread ---- */
+/* ---- base/parallel.h on a single thread ---- */
 
 size_t parallel_threads(uint64_t work, uint64_t least)
 {
@@ -116,7 +116,7 @@ void parallel_run(void *(*run)(void *task), void *tasks, size_t size, size_t cou
     for (size_t i = 0; i < count; i++) run((char *)tasks + i * size);
 }
 
-/* ---- anonymous maps; the callers do not need them zeroed ---- */
+/* ---- anonymous mmap on top of malloc; the callers do not need zeroed memory ---- */
 
 void *mmap(void *address, size_t size, int access, int flags, int descriptor, off_t offset)
 {

@@ -1,5 +1,6 @@
-/* The functions of protobuf-c that src/api/message.c calls, because Debian has no WebAssembly build of that library.
- * They know the types that proto/ uses, and read only what api/canonical.h has checked. */
+/* Implements the functions of protobuf-c that src/api/message.c calls, because Debian has no WebAssembly
+ * build of that library. They support only the field types that proto/ uses, and decode only input that
+ * api/canonical.h has checked. */
 #include "api/message.h"
 #include "base/wire.h"
 
