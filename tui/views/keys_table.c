@@ -1,5 +1,5 @@
-/* Draws the tree of the keys view as a table. The names get their width first; the other columns follow them as far as
- * they fit. */
+/* Draws the tree of the keys view as a table. The name column gets its width first; the lease, size and count
+ * columns follow as far as they fit. */
 #include "base/duration.h"
 #include "tui/app/list.h"
 #include "tui/app/short_names.h"
@@ -9,11 +9,11 @@
 #include <sys/param.h>
 
 enum {
-    MARGINS = 4, /* of the frame, with the blanks inside it */
+    MARGINS = 4, /* the width of the frame's two edges, and of a blank inside each */
     GAP = 2,
-    SIGN_WIDTH = 2, /* before a name: whether it is open, and its mark */
+    SIGN_WIDTH = 2, /* columns before a name, for the open/closed sign and the mark */
     INDENT = 2,
-    DEPTH_MOST = 8, /* deeper rows are indented no further */
+    DEPTH_MOST = 8, /* rows deeper than this are not indented further */
     NUMBER_WIDTH = 5,
 };
 
@@ -102,12 +102,14 @@ int keys_measure_table(struct keys_view *keys, size_t height)
     return width_with(keys->widths);
 }
 
-/* Leaves out columns while the names, without the prefix that they share, would be cut. The names get the rest. */
+/* Computes the column widths for the table's width. Drops columns for as long as the names would be cut even
+ * without their common prefix. The name column gets the remaining room. */
 static void fit_columns(const struct keys_view *keys, const struct short_names *names,
                         int widths[KEYS_COLUMNS])
 {
     static const enum keys_column dispensable[] = {KEYS_SIZE, KEYS_COUNT, KEYS_LEASE};
-    enum { NAME_WIDTH_WISHED = 32 }; /* so that the numbers seldom move when a directory opens */
+    /* wider than most names, so that the other columns seldom move when a directory opens */
+    enum { NAME_WIDTH_WISHED = 32 };
     int room = keys->frame.table.width, shared = short_names_width(names) - short_names_least_width(names);
     memcpy(widths, keys->widths, sizeof(keys->widths));
     for (size_t i = 0; i < KEYS_COLUMNS - 1 && width_with(widths) - shared > room; i++)
@@ -118,7 +120,7 @@ static void fit_columns(const struct keys_view *keys, const struct short_names *
 
 /* ---- Rows ---- */
 
-/* Draws the cells behind the name, or for NULL their headings. */
+/* Draws the columns to the right of the name. If `node` is NULL, draws their headings instead. */
 static void draw_numbers(const struct keys_view *keys, const struct key_node *node,
                          const int widths[KEYS_COLUMNS], struct canvas *canvas, struct panel area)
 {
@@ -148,7 +150,8 @@ static void draw_name(const struct key_node *node, const struct short_names *nam
     short_names_draw(names, nth, canvas, area.x, area.y, area.width, style);
 }
 
-/* Draws the row that stands for those which a directory lacks. */
+/* Draws the placeholder row at the end of a directory whose listing is incomplete: an error, "reading" or
+ * "more". */
 static void draw_listing_end(const struct key_row *row, struct canvas *canvas, struct panel area)
 {
     if (row->kind == KEY_ROW_FAILURE) {
@@ -243,7 +246,8 @@ void keys_draw_table(const struct keys_view *keys, const struct model *model, st
     buf_deinit(&title);
     buf_deinit(&remark);
 
-    /* The top line shows a search with the key that has begun it. */
+    /* The top line shows a search after the key that started it. For a search in values, overwrite that key
+     * with "=". */
     if (keyspace_searches_values(keys->keyspace))
         canvas_text(canvas, 3 + (int)strlen(view_keys.name), 0, STYLE_WARNING, "=");
     if (inside.height > 0 && keys_is_empty(keys))

@@ -10,12 +10,14 @@
 struct leases {
     struct list list;
     struct lease_table table;
-    struct lease_clients clients; /* of the selected lease */
-    struct lock_table locks;      /* that it holds or waits for */
-    int64_t sought; /* a lease that a reference has led to, and that the model does not list; or 0 */
+    struct lease_clients clients; /* looks up the client behind the selected lease */
+    struct lock_table locks; /* the locks that the selected lease holds or waits for */
+    /* the id of a lease that the user followed a link to, but the model does not list; 0: none */
+    int64_t sought;
     bool is_filtered;
-    /* What is being attached. The user may go on to other rows while the cluster is asked about the key. */
-    struct buf key; /* quoted */
+    /* The key that is being attached, and its lease. They are saved because the user may select other rows
+     * while we check whether the key exists. */
+    struct buf key; /* quoted for a command line */
     uint64_t attaches_to;
 };
 

@@ -22,7 +22,7 @@ static const char *why_not_time_to_live(const struct view *view)
     return why_not_alive(view) != NULL ? why_not_alive(view) : why_not_command(view);
 }
 
-/* The command asks for confirmation itself. */
+/* Revokes the lease. No prompt is needed here, because `lease revoke` asks for confirmation. */
 static void run_revoke(struct view *view, struct app *app)
 {
     (void)app;
@@ -62,7 +62,7 @@ static void select_granted(struct view *view, struct app *app, const struct app_
         list_select(view, place_of_lease((int64_t)strtoull(id, NULL, 16), app_scratch(app)).id);
 }
 
-/* In whole seconds; 0 if it is neither a number nor a duration. */
+/* Parses a typed TTL into whole seconds. Returns 0 if the text is neither a number nor a duration. */
 static int64_t seconds_of(struct bytes answer)
 {
     char text[32];
@@ -135,7 +135,8 @@ static void go_on_attaching(struct view *view, struct app *app, const struct app
         app_prompt(app, &value, 1, attach_new);
 }
 
-/* A transaction without operations tells whether the key is new. */
+/* First step of attaching a key: finds out whether the key exists, with a transaction that has only a
+ * comparison. */
 static void look_for_key(struct view *view, struct app *app, const char *const *answers)
 {
     const char *key = field_quoted(app, field_bytes(app, answers[0]));
@@ -182,7 +183,7 @@ static const char *why_not_detach(const struct view *view)
     return lease->key_count > 0 || lease_has_ended(lease) ? why_not_alive(view) : "this lease has no keys";
 }
 
-/* Suggests the key that is selected in the pane, or else the first. */
+/* Asks which key to detach. Suggests the key that is selected in the pane, or else the lease's first key. */
 static void run_detach(struct view *view, struct app *app)
 {
     const struct pane_line *line = pane_current(view->pane);

@@ -1,4 +1,4 @@
-/* The locks and elections, with who holds each and who waits for it. */
+/* The locks view lists locks and elections, with the holder and the waiters of each. */
 #include "shell/present/value_text.h"
 #include "tools/triage/load_text.h"
 #include "tui/data/lease_clients.h"
@@ -12,7 +12,8 @@ enum { WAITERS_SHOWN = 100 };
 struct locks_view {
     struct list list;
     struct lock_search search;
-    struct lease_clients clients; /* of the visible holders, and of the selected lock's waiters */
+    /* the clients behind the visible locks' holders, and the selected lock's waiters */
+    struct lease_clients clients;
 };
 
 static struct locks_view *locks_of(struct view *view)
@@ -20,7 +21,7 @@ static struct locks_view *locks_of(struct view *view)
     return (struct locks_view *)view;
 }
 
-/* ---- Asking ---- */
+/* ---- requesting locks and their clients ---- */
 
 static void want_clients(struct locks_view *own)
 {
@@ -53,7 +54,8 @@ static void answer(struct view *view, const struct key_answer *answer)
         lock_search_answer(&locks_of(view)->search, answer);
 }
 
-/* A lock that a reference names is read at once, before the search has found it. */
+/* Refreshes the locks. If the user has followed a link to a lock, reads that lock at once instead of waiting
+ * for the search to find it. */
 static void tick(struct view *view, struct app *app)
 {
     struct locks_view *own = locks_of(view);
@@ -103,7 +105,7 @@ static struct completeness fill(struct list *list, const struct model *model)
     return lock_search_completeness(search, model);
 }
 
-/* What the members report about a lock with this holder, or NULL. */
+/* Returns the members' statistics on this lock, or NULL if they have none for its current holder. */
 static const Cetcdpb__Lock *report_of(const struct model *model, const struct lock_queue *lock)
 {
     const Cetcdpb__ClientListResponse *sum = model->clients.now;
@@ -220,7 +222,8 @@ static const char *why_not_release(const struct view *view)
     return lock->keys[0].lease == 0 ? "its oldest key has no lease; delete that key" : NULL;
 }
 
-/* The command asks for confirmation itself. */
+/* Releases the lock by revoking its holder's lease. No prompt is needed here, because `lease revoke` asks for
+ * confirmation. */
 static void run_release(struct view *view, struct app *app)
 {
     const struct lock_queue *lock = list_item(view);

@@ -10,10 +10,10 @@
 
 #define HEX_DIGITS "0123456789abcdef"
 
-/* The texts of a row are made once, and not for each frame. */
+/* One row of the list. Its texts are formatted once and cached, not rebuilt for each frame. */
 struct log_row {
-    struct member_log_line line; /* its texts belong to the source */
-    struct bytes id, whole;      /* the latter is the message with its details */
+    struct member_log_line line; /* its strings are owned by log_view.source */
+    struct bytes id, whole; /* `whole` is the message followed by its details */
 };
 
 struct log_view {
@@ -23,11 +23,11 @@ struct log_view {
     struct local_log source;
     bool is_unfolded, only_warnings;
 
-    /* The rows, and the filter that they were chosen for. */
+    /* The cached rows, and the filter for which they were built. */
     struct arena *arena;
     struct log_row *rows;
     size_t count;
-    const char *filter; /* NULL: they must be chosen anew */
+    const char *filter; /* NULL: the rows must be rebuilt */
 };
 
 static struct log_view *log_of(struct view *view)
@@ -161,8 +161,9 @@ static void collect_lines(struct log_view *own, bool filters, struct member_log 
     }
 }
 
-/* Lines are filtered before they are folded, so that a fold hides no match. If no single line passes, the filter may
- * still name the size of a fold. */
+/* Rebuilds the rows. Lines are filtered before repeats are folded, so that folding hides no match. If no
+ * single line matches, the filter is applied to the folded rows instead, because it may refer to their repeat
+ * count. */
 static void choose_rows(struct log_view *own)
 {
     arena_free(own->arena);
@@ -251,7 +252,7 @@ static const struct list_type log_list = {
     .describe = describe,
 };
 
-/* ---- Keys ---- */
+/* ---- key bindings ---- */
 
 static void run_warnings(struct view *view, struct app *app)
 {

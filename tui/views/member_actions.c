@@ -1,5 +1,6 @@
-/* The selection may move while a prompt is open, so an action notes its member in list.subject, and before a question
- * the whole command line. The commands that remove a member ask for confirmation themselves. */
+/* The actions on members. The selection may move while a prompt is open, so an action saves its member's id
+ * in list.subject. Before a yes/no question, it saves the whole command line there instead. Commands that
+ * remove a member ask for confirmation themselves. */
 #include "tui/views/member_actions.h"
 
 #include "tui/views/field.h"
@@ -28,7 +29,8 @@ static void hold(struct view *view, const struct model_member *member)
     hold_text(view, app_format(view->app, "%" PRIx64, member->id));
 }
 
-/* Returns NULL, with a message, if the member has gone since the action began. */
+/* Returns the member whose id is saved in list.subject. Shows a message and returns NULL if that member has
+ * left the cluster since the action began. */
 static const struct model_member *held(struct view *view, struct app *app)
 {
     const struct model_member *member =
@@ -45,7 +47,8 @@ static size_t count_named(const struct model *model, const char *name)
     return count;
 }
 
-/* The member as a word of a command: its name if that is unambiguous, and otherwise its id. */
+/* Returns how to name the member in a command: by its name if that is unambiguous, and otherwise by its
+ * id. */
 static const char *word_of(struct app *app, const struct model_member *member)
 {
     bool is_cut = strlen(member->name) == sizeof(member->name) - 1;
@@ -62,7 +65,7 @@ static const struct model_member *first_that(const struct model *model,
     return NULL;
 }
 
-/* ---- Fields ---- */
+/* ---- input fields of the prompts ---- */
 
 static const char *check_urls(struct bytes answer)
 {
@@ -81,7 +84,8 @@ static bool has_name(const struct model_member *member)
     return member->listed && member->name[0] != 0;
 }
 
-/* Suggests the first free name of a series such as etcd-1, etcd-2. */
+/* Returns the input field for a new member's name. If the names form a series such as etcd-1, etcd-2, the
+ * field suggests the first free one. */
 static struct app_field name_field(struct app *app)
 {
     const struct model_member *first = first_that(app_model(app), has_name);
@@ -97,7 +101,8 @@ static struct app_field name_field(struct app *app)
     return field;
 }
 
-/* A new address cannot be guessed, but an existing one shows the scheme and the port. */
+/* Returns the input field for a new peer URL. The URL cannot be guessed, so the hint shows an existing
+ * member's as an example of the scheme and port. */
 static struct app_field new_url_field(struct app *app, const char *label)
 {
     const struct model_member *example = first_that(app_model(app), has_name);
@@ -108,7 +113,7 @@ static struct app_field new_url_field(struct app *app, const char *label)
     return field;
 }
 
-/* ---- Adding ---- */
+/* ---- adding a member ---- */
 
 static const char *why_no_quorum(const struct view *view)
 {
@@ -162,7 +167,8 @@ static bool is_awaited(const struct model_member *member)
     return member->is_learner && member_is_unstarted(member);
 }
 
-/* With the URL of a learner that has not started, the command goes on where an earlier one was stopped. */
+/* Prompts for `member grow`. If a learner has not started yet, suggests its URL, with which the command
+ * resumes an interrupted earlier run. */
 static void run_grow(struct view *view, struct app *app)
 {
     const struct model_member *awaited = member_rows_selected(view);
@@ -177,7 +183,8 @@ static void run_grow(struct view *view, struct app *app)
 
 /* ---- Replacing and moving ---- */
 
-/* The selected member if it seems lost. In a list, else the first that does. */
+/* Returns the member to replace: the selected one if it seems lost. Otherwise, in the list of members, the
+ * first member that seems lost. NULL if there is none. */
 static const struct model_member *to_replace(const struct view *view)
 {
     const struct model_member *member = member_rows_selected(view);
@@ -200,7 +207,8 @@ static void replace(struct view *view, struct app *app, const char *const *answe
 {
     const struct model_member *member = held(view, app);
     if (member == NULL) return;
-    /* Without the option, the new member gets all URLs of the old one. */
+    /* Pass --peer-urls only if the user has changed the URL. Without that option, the new member gets all
+     * URLs of the old one. */
     const char *line = app_format(app, "member replace %s", word_of(app, member));
     if (strcmp(answers[0], member->peer_url) != 0)
         line = app_format(app, "%s %s", line, url_option(app, answers[0]));
@@ -324,7 +332,7 @@ static void run_update(struct view *view, struct app *app)
                1, update);
 }
 
-/* ---- Asking ---- */
+/* ---- checking whether members may be stopped ---- */
 
 static void run_ok_to_stop(struct view *view, struct app *app)
 {

@@ -1,5 +1,5 @@
-/* member_actions: the keys that run etcdctl's commands for members. The list of members and a member's page both have
- * them, and they act on member_rows_selected. */
+/* member_actions: the key bindings that run etcdctl's member commands. Both the list of members and a
+ * member's page have these bindings, which act on member_rows_selected. */
 #ifndef TUI_VIEWS_MEMBER_ACTIONS_H
 #define TUI_VIEWS_MEMBER_ACTIONS_H
 

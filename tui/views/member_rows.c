@@ -61,7 +61,7 @@ bool member_is_unstarted(const struct model_member *member)
 
 bool member_was_removed(const struct model_member *member)
 {
-    /* Only the cluster's list tells a peer URL. */
+    /* A peer URL comes only from the cluster's member list, so a member that has one was listed once. */
     return !member->listed && member->peer_url[0] != 0;
 }
 
@@ -77,8 +77,9 @@ bool member_may_change(const struct app *app)
     return app_accepts_commands(app) && !model->access.is_limited && model->verdict.reads == MODEL_YES;
 }
 
-/* The member as a set of the facts' subjects, or 0. The facts are those of the last refresh, and rows may have come,
- * gone or moved since, so the peer URL identifies it. */
+/* Returns the member's bit (facts_bit) in triage's facts, or 0 if the facts do not have it. The facts are
+ * from the last refresh, and rows may have come, gone or moved since, so the member is matched by its peer
+ * URL. */
 static uint64_t subject_of(const struct facts *facts, const struct model_member *member)
 {
     for (size_t i = 0; facts != NULL && member->listed && i < facts_member_count(facts); i++) {
@@ -126,7 +127,7 @@ void member_cell_quota(const struct model_member *member, struct cell *cell)
     if (member->quota_used >= MODEL_QUOTA_HIGH) cell->style = STYLE_WARNING;
 }
 
-/* ---- Lines of a pane ---- */
+/* ---- lines of the details pane ---- */
 
 void member_describe(const struct model_member *member, struct pane *pane)
 {
@@ -192,7 +193,8 @@ void member_describe_stopping(const struct model *model, const struct model_memb
     for (size_t i = 0; i < answer.reasons.count; i++)
         pane_say(pane, "", STYLE_NORMAL, "%s", word_string(&answer.reasons, i));
 
-    /* The original etcd gives a sentence for each member, which would crowd out the rest. */
+    /* Show only the first unchecked item. With the original etcd there is one for each member, which would
+     * crowd out the rest. */
     if (answer.unchecked.count > 0)
         pane_say(pane, "not checked", STYLE_DIM, "%s%s", word_string(&answer.unchecked, 0),
                  answer.unchecked.count > 1 ? "; :ok-to-stop lists more" : "");

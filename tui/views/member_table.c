@@ -77,7 +77,7 @@ enum {
     COLUMN_CPU,
 };
 
-/* A narrow screen shows only the lowest ranks. */
+/* Each column's title, kind, rank and help. A narrow screen shows only the columns with the lowest ranks. */
 const struct column member_table_columns[MEMBER_TABLE_COLUMNS] = {
     [COLUMN_MEMBER] = {"MEMBER", COLUMN_NAME, 0, "its name, in the colour that it has in the charts"},
     [COLUMN_ENDPOINT] = {"ENDPOINT", COLUMN_TEXT, 2, "the address at which etcdtop asks it"},
@@ -111,7 +111,7 @@ const struct column member_table_columns[MEMBER_TABLE_COLUMNS] = {
     [COLUMN_CPU] = {"CPU", COLUMN_NUMBER, 13, "its processor time, as a share of one core"},
 };
 
-/* The least width of each column and, if it may stretch, the most. */
+/* The minimum width of each column, and the maximum if it may stretch; 0 if it may not. */
 static const struct {
     int least, most;
 } widths[MEMBER_TABLE_COLUMNS] = {
@@ -150,14 +150,14 @@ static bool is_number(size_t column)
 
 static struct table_column shape_of(size_t column)
 {
-    /* The roles are indented, to leave room for a sign. */
+    /* Indent the title of ROLE to match its cells, which start with a status glyph. */
     const char *title = column == COLUMN_ROLE ? "  ROLE" : member_table_columns[column].title;
     return (struct table_column){title, widths[column].least, widths[column].most,
                                  is_number(column) ? TABLE_RIGHT : TABLE_LEFT,
                                  member_table_columns[column].rank};
 }
 
-/* The value of a numeric column, for sorting and for the cell. NAN: nothing was observed. */
+/* Returns the value of a numeric column, for sorting and display; NAN if it was not measured. */
 static double number_in(const struct model_member *member, size_t column)
 {
     const struct scrape *scrape = model_scrape(member, 0);
@@ -256,7 +256,8 @@ static void mark_problem(const struct model_member *member, size_t column, struc
     }
 }
 
-/* Fills an empty cell. The bar in the column USE is drawn separately. */
+/* Writes a member's value for one column into `cell`, which must be empty. The bar in the column USE is drawn
+ * separately. */
 static void write_cell(const struct source *from, size_t column, struct cell *cell)
 {
     const struct model_member *member = from->member;
@@ -343,7 +344,8 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
 
 void member_table_layout_report(struct table_layout *layout, int x, int width)
 {
-    enum { RANKED = 9 }; /* this many columns keep their ranks; later ones are ranked by position */
+    /* the first RANKED columns of `order` keep their ranks; later ones are ranked by position */
+    enum { RANKED = 9 };
     static const size_t order[MEMBER_TABLE_COLUMNS] = {
         COLUMN_MEMBER, COLUMN_ENDPOINT, COLUMN_ROLE,  COLUMN_VERSION, COLUMN_LAG,  COLUMN_RTT,
         COLUMN_FSYNC,  COLUMN_DB,       COLUMN_USE,   COLUMN_ID,      COLUMN_PEER, COLUMN_APPLIED,
@@ -355,7 +357,7 @@ void member_table_layout_report(struct table_layout *layout, int x, int width)
         columns[i] = shape_of(order[i]);
         if (order[i] == COLUMN_RTT) columns[i].rank = member_table_columns[COLUMN_READ].rank;
         if (columns[i].rank > member_table_columns[COLUMN_TERM].rank)
-            columns[i].rank -= 2; /* no TERM and INDEX */
+            columns[i].rank -= 2; /* close the gap of the ranks of TERM and INDEX */
         if (i >= RANKED) columns[i].rank = i;
     }
     table_layout(layout, columns, MEMBER_TABLE_COLUMNS, x, width);

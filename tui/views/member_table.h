@@ -14,7 +14,7 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
 void member_table_layout_report(struct table_layout *layout, int x, int width);
 void member_table_draw(const struct model *model, const struct model_member *member,
                        const struct table_layout *layout, struct canvas *canvas, int y, bool is_report);
-/* A list's `cell`, by which the browser filters and sorts. */
+/* The table's list_type.cell callback. The list uses these cells to filter and sort the members. */
 void member_table_cell(const struct list *list, const void *item, size_t column, struct cell *cell);
 
 #endif

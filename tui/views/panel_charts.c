@@ -85,7 +85,8 @@ static size_t list_marks(const struct model *model, const struct glyphs *glyphs,
     return count;
 }
 
-/* Draws the chart with the model's time axis and events. With `fills`, the chart is stacked. */
+/* Draws the chart with the model's time axis and event marks. If `fills` is not NULL, the chart is stacked
+ * (chart_draw_stacked). */
 static void draw(struct canvas *canvas, struct panel panel, const struct model *model, struct chart chart,
                  const char *const *fills)
 {
@@ -207,7 +208,7 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
 struct chart_set {
     enum panel_chart items[CHARTS];
     int count;
-    int series_most; /* in one of them */
+    int series_most; /* the largest number of series in any of these charts */
 };
 
 static void sort_charts(const struct model *model, const enum panel_chart *charts, uint64_t only,
@@ -228,13 +229,14 @@ static int grid_columns(int width)
     return width >= 3 * WIDE_COLUMNS ? width / WIDE_COLUMNS : MIN(width / BELOW_COLUMNS, 2);
 }
 
-/* The number of bands in which all charts have a place, side by side. */
+/* Returns how many rows of charts a grid of this width needs to hold all of them. */
 static int grid_bands(const struct chart_set *charts, int width)
 {
     return grid_columns(width) > 0 ? howmany(charts->count, grid_columns(width)) : 0;
 }
 
-/* A band has a line for each series. More height than that, or than BELOW_ROWS, would tell no more. */
+/* Returns the grid's height. Each row of charts gets one line per series plus the frame, but at least
+ * BELOW_ROWS. More height would show no more detail. */
 static int grid_height(const struct chart_set *charts, int width)
 {
     return grid_bands(charts, width) * MAX(BELOW_ROWS, charts->series_most + PANEL_FRAME);
@@ -292,7 +294,8 @@ void panel_draw_charts(struct canvas *canvas, struct panel area, const struct mo
     struct chart_set lively, flat;
     sort_charts(model, charts, only, &lively, &flat);
 
-    /* The lines get their rows as long as the graphs keep enough. */
+    /* Draw the changing charts as graphs. Leave one line for each flat chart, as far as the graphs keep their
+     * minimum height. */
     if (lively.count > 0 && area.height >= CHART_HEIGHT_LEAST && area.width >= BELOW_COLUMNS) {
         int lines = MIN(flat.count, area.height - CHART_HEIGHT_LEAST - PANEL_FRAME);
         int height = lines > 0 ? area.height - lines - PANEL_FRAME : area.height;

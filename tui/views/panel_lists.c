@@ -148,7 +148,8 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
 
     panel_remark(canvas, panel, x, STYLE_DIM, "t shows the evidence");
     bool wraps = has_second_row(model, area.width) && area.height > (count > 1 ? 2 : 1);
-    /* Hand out the rows in this order: the first few findings, the advice, and then the remaining findings. */
+    /* Divide the rows by priority: the first few findings, then the advice, and then the remaining
+     * findings. */
     int rows = area.height - wraps, shown = rows - advice_height(model, area.width);
     if (shown < FINDINGS_BEFORE_ADVICE) shown = FINDINGS_BEFORE_ADVICE;
     if (shown > count) shown = count;
@@ -171,7 +172,7 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
     if (area.height >= 2) write_advice(canvas, &area, model);
 }
 
-/* ---- Lines ---- */
+/* ---- a panel of plain text lines ---- */
 
 void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *title, struct bytes text,
                       size_t more)
@@ -240,7 +241,7 @@ void panel_draw_events(struct canvas *canvas, struct panel panel, const struct m
         panel_draw_event(canvas, panel_cut_rows(&area, 1), model_event_at(model, i));
 }
 
-/* ---- Keys and space ---- */
+/* ---- most written keys, busiest clients and quota use ---- */
 
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys)
 {

@@ -44,8 +44,8 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
 /* Draws a chart of a view's own history, which has one value for each refresh. */
 void panel_draw_history(struct canvas *canvas, struct panel panel, const struct model *model,
                         const char *title, const struct ring *ring, struct unit_text (*format)(double));
-/* Draws as many of these charts as fit into the area. One whose values have not changed takes a single line. The list
- * ends with CHARTS. */
+/* Draws as many of `charts`, a list that ends with CHARTS, as fit into the area. A chart whose values have
+ * not changed takes only a single line. */
 void panel_draw_charts(struct canvas *canvas, struct panel area, const struct model *model,
                        const enum panel_chart *charts, uint64_t only);
 /* The most rows that panel_draw_charts uses at this width. */
@@ -72,7 +72,7 @@ void panel_draw_events(struct canvas *canvas, struct panel panel, const struct m
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys);
 /* Whether the client is an etcdtop that only polls. Its requests are not counted as load on the cluster. */
 bool panel_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list);
-/* Adds the client's name, or for NULL an empty one. */
+/* Adds the caller's name to `names`, or an empty name if `caller` is NULL. */
 void panel_add_caller(struct short_names *names, const Cetcdpb__Caller *caller);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);

@@ -1,11 +1,11 @@
-/* Which users may read and write a key or a prefix, by which grant, and what would allow it. The view's scope is the
- * answer to auth_keys_field. */
+/* The access view shows which users may read and write a key or a prefix, through which grant, and what
+ * command would allow it. The view's scope is that key or prefix, as typed into auth_keys_field. */
 #include "shell/base/grant_text.h"
 #include "tui/views/auth.h"
 
 struct permission {
     struct list list;
-    struct bytes key, end; /* of the scope; set by `fill` */
+    struct bytes key, end; /* the key range that the scope names; set by `fill` */
 };
 
 enum { USER, ROLES, READ, WRITE };
@@ -30,7 +30,8 @@ static struct completeness fill(struct list *list, const struct model *model)
     return auth_fill(list, model, ACCOUNT_USER);
 }
 
-/* For a user or a role. Returns false if the answer is not known. */
+/* Checks whether a user or role has `right` on the view's key range, and sets *answer. Returns false if the
+ * answer is not known. */
 static bool check(const struct list *list, const struct account *account, enum grant_rights right,
                   struct grant_answer *answer)
 {
@@ -129,7 +130,7 @@ static const struct list_type permission_list = {
     .describe = describe,
 };
 
-/* It begins at the user who was selected. */
+/* Opens the access view for the typed key, and keeps the selected user selected there. */
 static void open_for_key(struct view *view, struct app *app, const char *const *answers)
 {
     struct place place = {&view_permission, .scope = bytes_from_string(answers[0])};

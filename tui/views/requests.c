@@ -1,4 +1,5 @@
-/* The requests of all clients, by method and prefix, the heaviest first. */
+/* The requests view lists the requests of all clients, grouped by method and key prefix, the heaviest
+ * first. */
 #include "tools/triage/load_text.h"
 #include "tui/views/client_lists.h"
 
@@ -51,7 +52,8 @@ static void cell(const struct list *list, const void *item, size_t column, struc
     cell->style = STYLE_ACCENT;
 }
 
-/* The list of all clients has only the main requests of each. */
+/* Whether this kind of request is among the client's main ones. The list of all clients reports only
+ * those. */
 static bool is_main_request(const Cetcdpb__Client *client, const Cetcdpb__RequestKind *kind)
 {
     for (size_t i = 0; i < client->n_requests; i++)

@@ -1,4 +1,4 @@
-/* The roles, with their permissions and their users. */
+/* The roles view lists the roles, with their permissions and their users. */
 #include "api/keys.h"
 #include "shell/base/grant_text.h"
 #include "tui/views/auth.h"
@@ -8,7 +8,7 @@ enum shape { KEY_OR_PREFIX, RANGE, FROM_KEY };
 
 struct roles {
     struct list list;
-    enum shape shape; /* of the keys that the prompt asks for */
+    enum shape shape; /* the kind of key range that the open prompt asks for */
 };
 
 enum { ROLE, USERS, MAY_READ, MAY_WRITE };
@@ -88,7 +88,7 @@ static const struct list_type roles_list = {
     .describe = describe,
 };
 
-/* ---- Roles ---- */
+/* ---- adding, deleting and assigning roles ---- */
 
 static const char *subject_of(struct view *view)
 {
@@ -124,7 +124,7 @@ static bool is_root_selected(const struct view *view)
     return strcmp(((const struct account *)list_item(view))->name, GRANTS_ROOT) == 0;
 }
 
-/* The command asks for confirmation itself. */
+/* Deletes the role. No prompt is needed here, because `role delete` asks for confirmation. */
 static void run_delete(struct view *view, struct app *app)
 {
     (void)app;
@@ -150,9 +150,9 @@ static void run_give(struct view *view, struct app *app)
     app_prompt(app, &user, 1, give);
 }
 
-/* ---- Permissions ---- */
+/* ---- granting and revoking permissions ---- */
 
-/* Fills in the fields for keys of this shape, and returns their number. */
+/* Fills `fields` with the input fields that ask for a key range of this shape, and returns their number. */
 static size_t fields_of(struct view *view, enum shape shape, const char *verb, struct app_field *fields)
 {
     const char *label = app_format(view->app, "%s to %s %.64s", shape == KEY_OR_PREFIX ? "keys" : "first key",
@@ -169,7 +169,8 @@ static size_t fields_of(struct view *view, enum shape shape, const char *verb, s
     return 2;
 }
 
-/* Reads the answers to those fields, and returns their number. */
+/* Converts the answers to the fields from fields_of into the grant's key range. Returns the number of answers
+ * used. */
 static size_t read_keys(struct view *view, const char *const *answers, struct grant *grant)
 {
     enum shape shape = ((struct roles *)view)->shape;
@@ -179,7 +180,7 @@ static size_t read_keys(struct view *view, const char *const *answers, struct gr
     return shape == RANGE ? 2 : 1;
 }
 
-/* 0 if the answer names none. */
+/* Parses "read", "write" or "readwrite". Returns 0 for any other text. */
 static enum grant_rights rights_of(struct bytes answer)
 {
     enum grant_rights rights = GRANT_READWRITE;
@@ -248,7 +249,8 @@ static struct grant chosen_grant(struct view *view, struct arena *arena)
     return grants.items[0];
 }
 
-/* The prompt suggests a grant, and has the fields for the shape of that one. */
+/* Asks which permission to revoke. The prompt is prefilled with the chosen grant, and has the fields for its
+ * kind of key range. */
 static void run_revoke(struct view *view, struct app *app)
 {
     struct grant chosen = chosen_grant(view, app_scratch(app));
@@ -256,7 +258,7 @@ static void run_revoke(struct view *view, struct app *app)
     enum shape shape = key_is_open_end(chosen.end) ? FROM_KEY : RANGE;
     if (chosen.end.size == 0) {
         shape = KEY_OR_PREFIX;
-        key = field_quoted(app, chosen.key); /* so that a last / or * does not make it a prefix */
+        key = field_quoted(app, chosen.key); /* quoted, so a final / or * does not mean a prefix */
     } else if (shape == RANGE && key[0] != '"' && key_is_prefix_range(chosen.key, chosen.end)) {
         shape = KEY_OR_PREFIX;
         key = app_format(app, "%s*", key);

@@ -1,4 +1,5 @@
-/* The operator's rules, which block, throttle or cap clients. The lists of clients and requests suggest new ones. */
+/* The rules view lists the operator's traffic rules, which block, throttle or cap clients. New rules can also
+ * be drafted from the clients and requests views. */
 #include "tools/triage/load_text.h"
 #include "tools/triage/suspect.h"
 #include "tui/views/client_lists.h"
@@ -85,7 +86,8 @@ static void run_add(struct view *view, struct app *app)
     app_begin_command(app, BYTES_LITERAL("rule "));
 }
 
-/* The command does not ask, so the user confirms it on the command line. */
+/* Puts `rule remove` on the command line, where the user confirms it with Enter, because the command itself
+ * does not ask. */
 static void run_remove(struct view *view, struct app *app)
 {
     const char *line = app_format(app, "rule remove %s", app_word(app, list_selected(view)->name));

@@ -10,12 +10,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The directory that is shown is the scope of the list. */
+/* The state of the sizes view. The directory that it shows is list.scope. */
 struct sizes_view {
     struct list list;
     struct key_sizes sizes;
     enum key_sizes_listing listing;
-    struct usage rest; /* of the entries that are too small to be listed */
+    struct usage rest; /* the total of the entries that are too small to be listed */
 };
 
 static struct sizes_view *own_of(struct view *view)
@@ -28,7 +28,7 @@ struct key_sizes *view_sizes_data(struct view *view)
     return &own_of(view)->sizes;
 }
 
-/* NULL if the last result lacks it. */
+/* Returns the sizes of the shown directory, or NULL if the last result lacks it. */
 static const struct size_row *directory_of(const struct sizes_view *own)
 {
     return key_sizes_find(&own->sizes, buf_bytes(&own->list.scope), true);
@@ -67,7 +67,8 @@ static const char *parts_of(const struct key_sizes *sizes, const struct usage *u
                         units_bytes((double)usage->history_bytes).text, growth_text(usage).text);
 }
 
-/* Nowhere if all of its keys are deleted. */
+/* Returns the place (place.h) that shows the row's key or prefix, or an empty place if all its keys are
+ * deleted. */
 static struct place place_of_row(const struct size_row *row)
 {
     if (row->usage.keys == 0) return (struct place){.view = NULL};
@@ -253,7 +254,8 @@ void view_sizes_open(struct app *app, struct bytes path)
     app_follow(app, (struct place){&view_sizes, .scope = path});
 }
 
-/* Shows another directory. As in ncdu, q then still leaves the view. */
+/* Switches the view to another directory. This adds no step to go back to, so q still leaves the view, as in
+ * ncdu. */
 static void show(struct view *view, enum key_sizes_listing listing, struct bytes path, struct bytes selected)
 {
     own_of(view)->listing = listing;

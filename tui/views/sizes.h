@@ -8,7 +8,8 @@
 struct key_sizes *view_sizes_data(struct view *view);
 /* Opens the sizes view on a directory. */
 void view_sizes_open(struct app *app, struct bytes path);
-/* Adds the size of a directory to a pane, and at most so many of its largest entries and keys. */
+/* Adds a directory's size to a pane, with up to `most` of its largest entries and up to `most` of its largest
+ * keys. */
 void view_sizes_describe(const struct key_sizes *sizes, struct bytes path, size_t most, struct pane *pane);
 
 #endif

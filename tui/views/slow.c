@@ -1,4 +1,4 @@
-/* The slow log of all members, the slowest request first. */
+/* The slow view lists the slow logs of all members, the slowest request first. */
 #include "base/duration.h"
 #include "tools/triage/load_text.h"
 #include "tui/views/client_lists.h"

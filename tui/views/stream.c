@@ -1,5 +1,6 @@
-/* The events view shows the events of the open streams. If its tab leads to it, it opens automatic streams for all that
- * the user may read. This file has its keys and its life; see stream_internal.h for the rest. */
+/* The events view shows the events of the open watch streams. When the user enters the view through its tab,
+ * it automatically opens streams for all keys that the user may read. This file has the view's key bindings
+ * and life cycle; see stream_internal.h for the rest. */
 #include "tui/views/stream_internal.h"
 
 #include "tui/views/value_viewer.h"
@@ -32,7 +33,7 @@ struct value_options stream_view_values(const struct view *view)
     return options;
 }
 
-/* ---- Moving ---- */
+/* ---- moving the selection ---- */
 
 static void move_by(struct view *view, long rows)
 {
@@ -44,7 +45,7 @@ static long page_size(const struct view *view)
     return stream_view_stream(view) != NULL ? (long)stream_view_stream(view)->window.height : 1;
 }
 
-/* Keeps the selection on its event, whatever comes after it. */
+/* Pins the selection to the selected event, so that it does not follow new events. */
 static void hold_selection(struct view *view)
 {
     stream_view_stream(view)->window.is_pinned = true;
@@ -65,7 +66,7 @@ static void click(struct view *view, struct app *app, int x, int y)
     }
 }
 
-/* A filter brings up other events, so the columns are measured anew. */
+/* Sets the filter, and resets the column widths, because the filter shows different events. */
 static void set_filter(struct view *view, const char *text)
 {
     struct stream_view *own = (struct stream_view *)view;
@@ -97,7 +98,8 @@ static bool find(struct view *view, const struct model *model, const char *text,
     return true;
 }
 
-/* The scope is the stream's serial, and the id is the event's position. */
+/* Returns the view's current place (place.h). Its scope is the stream's serial, and its id is the selected
+ * event's position. */
 static struct place where(const struct view *view)
 {
     const struct stream *stream = stream_view_stream(view);
@@ -130,7 +132,7 @@ static void go(struct view *view, struct app *app, struct place place)
     stream_window_go_to(window, position, place.top);
 }
 
-/* ---- Whether a key can run ---- */
+/* ---- why key bindings are unavailable, and their labels ---- */
 
 static const char *why_no_stream(const struct view *view)
 {
@@ -210,7 +212,7 @@ static const char *save_label(const struct view *view)
     return stream_view_stream(view)->file != NULL ? "stop saving" : "file";
 }
 
-/* ---- Keys ---- */
+/* ---- key bindings ---- */
 
 static void run_start(struct view *view, struct app *app)
 {
@@ -392,7 +394,7 @@ static const struct binding bindings[] = {
     VIEW_MOVES, /* Home and End above take precedence */
 };
 
-/* ---- Life ---- */
+/* ---- the view's life cycle ---- */
 
 static void init(struct view *view, struct app *app)
 {
@@ -414,7 +416,8 @@ static void note(struct view *view, const struct model *model)
 
 static void tick(struct view *view, struct app *app)
 {
-    /* Members tell only root who has made a change. */
+    /* Poll for the authors of changes only if the user's access is unlimited, because members tell them only
+     * to root. */
     if (!app_model(app)->access.is_limited) member_poll_refresh(&view_of(view)->authors, app_model(app));
 }
 
@@ -459,5 +462,7 @@ const struct view_type view_stream = {
     .find = find,
     .next_request = stream_view_next_request,
     .answer = stream_view_answer,
-    .asks_while_hidden = true, /* a lease must be looked up at once to tell a deletion from its end */
+    /* A deleted key's lease must be looked up at once, to tell a client's deletion from the end of the
+     * lease. */
+    .asks_while_hidden = true,
 };

@@ -15,14 +15,14 @@
 #include <sys/param.h>
 
 enum {
-    TABLE_WIDTH = 78,   /* the least for tables side by side */
-    TABLE_HEIGHT = 5,   /* and above each other */
-    SUMMARY_LEAST = 16, /* the height from which there is a line about all watchers */
-    GAP = 2,            /* between columns */
+    TABLE_WIDTH = 78, /* the minimum width of each table when tables are side by side */
+    TABLE_HEIGHT = 5, /* the minimum height of each table when tables are stacked */
+    SUMMARY_LEAST = 16, /* the minimum screen height for the summary line about all watchers */
+    GAP = 2, /* blanks between columns */
     AUTHOR_MOST = 24,
     KEY_LEAST = 14,
-    VALUE_LEAST = 16,  /* before the time or the revision get any room */
-    VALUE_WISHED = 28, /* before the size or the author get any room */
+    VALUE_LEAST = 16, /* the width that VALUE keeps before TIME or REV is shown */
+    VALUE_WISHED = 28, /* the width that VALUE keeps before SIZE or BY is shown */
 };
 
 enum { TIME, REVISION, KIND, KEY, AUTHOR, VALUE, SIZE };
@@ -80,7 +80,8 @@ static void measure_columns(struct stream_table *table, const struct model *mode
         if (column != AUTHOR) widen(&widths[column], bytes_from_string(titles[column]));
 }
 
-/* The key and the value come first. Each further column is shown only if it leaves the value enough. */
+/* Chooses and places the columns. The key and the value have priority, and each other column is shown only if
+ * it leaves enough width for the value. */
 static void place_columns(struct stream_table *table)
 {
     static const struct {
@@ -111,7 +112,7 @@ static void place_columns(struct stream_table *table)
     }
 }
 
-/* ---- The pane ---- */
+/* ---- the details pane ---- */
 
 static void describe_gap(const struct stream *stream, const struct stream_event *gap, struct pane *pane)
 {
@@ -179,8 +180,9 @@ static void describe(struct stream_view *own)
 
 /* ---- Layout ---- */
 
-/* Shows the group of streams that contains the selected one. Streams stand side by side. A limited user has an automatic
- * one for each range, and those belong together, so they stand above each other. */
+/* Assigns screen areas to the group of streams that contains the selected one. Streams normally stand side by
+ * side. A user with limited permissions has one automatic stream for each readable range; those belong
+ * together, so they are stacked. */
 static void place_tables(struct stream_view *own, struct panel area)
 {
     const struct stream_list *streams = own->streams;
@@ -222,17 +224,18 @@ void stream_view_layout(struct view *view, const struct model *model, int width,
     own->is_sent = false;
     view->pane = &own->pane;
     if (stream != NULL) stream_window_show(&stream->window, view->filter, stream->window.height);
-    /* New events must not take away the one whose details are being read. */
+    /* While the details pane has the focus, pin the selection, so that new events do not replace the one
+     * being read. */
     if (stream != NULL && own->pane.at.has_focus) stream->window.is_pinned = true;
 
     const struct stream_event *selected = stream_view_event(view);
     if (selected == NULL || selected != own->revealed || selected->at.revision != own->revealed_revision)
         own->revealed = NULL;
-    place_tables(own, own->frame.table); /* streams may have been closed since the last layout */
+    place_tables(own, own->frame.table); /* drop tables of streams closed since the last layout */
     stream_view_find_authors(own);
     describe(own);
 
-    /* Events and values have no end, so both parts take all that they can get. */
+    /* Request the full height for both the table and the value, because either can use any amount of room. */
     frame_layout(&own->frame, body, (struct frame_request){width, body.height, .value_height = body.height},
                  &own->pane);
     place_tables(own, own->frame.table);
@@ -372,7 +375,7 @@ static void draw_difference(const struct stream_view *own, const struct stream_e
 
     const struct value_look look = {area.width, stream_view_values(&own->view), canvas->glyphs};
     struct text_box box = {.count = 0};
-    /* In a low pane, unchanged lines make way for the changed ones. */
+    /* Draw the diff with one line of context, or with none if that does not fit the pane's height. */
     for (size_t context = 2; context-- > 0 && (box.count == 0 || box.count > (size_t)area.height);) {
         coloured_clear(&box.text);
         value_paint_change(&box.text, buf_bytes(&event->key), buf_bytes(&event->before.value),

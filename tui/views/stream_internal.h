@@ -1,5 +1,5 @@
-/* The state of the events view, for its parts: stream.c has the keys, stream_draw.c the screen, and stream_requests.c
- * asks the cluster what a watch does not tell. */
+/* The state that the files of the events view share: stream.c has the key bindings, stream_draw.c the
+ * drawing, and stream_requests.c asks the cluster for details that watch events lack. */
 #ifndef TUI_VIEWS_STREAM_INTERNAL_H
 #define TUI_VIEWS_STREAM_INTERNAL_H
 
@@ -15,7 +15,8 @@ struct stream_table {
     struct stream *stream;
     struct panel panel;
     struct table_layout columns;
-    /* What each column needs. It only grows while the stream and the filter stay, so that columns do not jump. */
+    /* The width that each column needs. Widths only grow until the stream or the filter changes, so that
+     * columns do not jump. */
     int widths[STREAM_COLUMNS];
     uint64_t measured_serial;
 };
@@ -23,7 +24,7 @@ struct stream_table {
 struct stream_view {
     struct view view;
     struct stream_list *streams;
-    bool is_sent;    /* to one stream, since the last layout */
+    bool is_sent; /* the user was sent to one particular stream since the last layout */
     bool awaits_all; /* the automatic streams are to be opened as soon as the permissions are known */
 
     /* Set by stream_view_layout. */
@@ -31,7 +32,7 @@ struct stream_view {
     size_t table_count;
     struct frame frame;
     struct pane pane;
-    bool has_summary; /* a line about the watchers of all programs */
+    bool has_summary; /* there is room for the line about the watchers of all programs */
 
     /* The event whose Secret is shown, as long as it stays selected; NULL: none. */
     const struct stream_event *revealed;
@@ -51,10 +52,12 @@ struct stream_view {
 
 /* ---- stream.c ---- */
 
-/* The selected stream and its selected event, which may be a gap; or NULL. */
+/* These return the selected stream, and its selected event, which may be a gap. They return NULL if there is
+ * none. */
 struct stream *stream_view_stream(const struct view *view);
 const struct stream_event *stream_view_event(const struct view *view);
-/* How the values of the selected event are shown. */
+/* Returns the options for displaying the selected event's values, including whether its Secret is
+ * revealed. */
 struct value_options stream_view_values(const struct view *view);
 
 /* ---- stream_draw.c ---- */
@@ -65,7 +68,8 @@ struct completeness stream_view_completeness(const struct view *view, const stru
 
 /* ---- stream_requests.c ---- */
 
-/* Gives the visible events the authors that are known, and has the others asked for. */
+/* Fills in the authors of the visible events from the members' responses, and lists their revisions in
+ * authors_request for the next poll. */
 void stream_view_find_authors(struct stream_view *own);
 bool stream_view_next_request(struct view *view, struct key_request *request);
 void stream_view_answer(struct view *view, const struct key_answer *answer);

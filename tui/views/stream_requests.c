@@ -1,4 +1,5 @@
-/* Asks the cluster what a watch does not tell about an event: who has made it, when, and whether its lease has ended. */
+/* Asks the cluster for details that a watch event lacks: who made the change, when, and whether the key's
+ * lease has ended. */
 #include "tui/views/stream_internal.h"
 
 #include "accounting/summary.h"
@@ -24,7 +25,8 @@ void stream_view_find_authors(struct stream_view *own)
         for (size_t row = 0; (event = stream_window_visible(&table->stream->window, row)) != NULL; row++) {
             struct buf author = {0};
             if (event->kind == STREAM_GAP) continue;
-            /* The members' answers come one by one, and a later one may know more. */
+            /* Overwrite any earlier author, because the members respond one by one, and a later response may
+             * know more. */
             if (summary_write_author(&author, (void *)responses, count, event->at.revision)) {
                 buf_deinit(&event->author);
                 event->author = author;

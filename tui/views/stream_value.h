@@ -5,7 +5,7 @@
 #include "tui/data/stream_event.h"
 #include "tui/screen/canvas.h"
 
-/* The event must have been summarized. */
+/* Draws the event's value in `width` columns. Call stream_event_summarize on the event first. */
 void stream_value_draw(struct canvas *canvas, int x, int y, int width, const struct stream_event *event);
 
 #endif

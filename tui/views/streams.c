@@ -1,4 +1,4 @@
-/* The watch streams that are open in this dashboard. */
+/* The streams view lists the watch streams that are open in this etcdtop. */
 #include "shell/present/value_text.h"
 #include "tools/triage/units.h"
 #include "tui/app/list.h"

@@ -8,12 +8,12 @@
 /* Flags that are ORed into a byte's colour to mark a search match, and the current match. */
 enum { TEXT_BOX_MATCH = 0x40, TEXT_BOX_CURRENT = 0x80 };
 
-/* Zero-initialised is empty. */
+/* A text with its rows and scroll position. A zeroed struct is empty. */
 struct text_box {
     struct coloured text;
     uint32_t *starts;          /* the offset of each row in the text */
     size_t count, top, height; /* the number of rows, the first visible one, and how many are visible */
-    int left;                  /* columns that are scrolled out of sight */
+    int left; /* how many columns are scrolled out of sight to the left */
 };
 
 void text_box_deinit(struct text_box *box);

@@ -1,4 +1,5 @@
-/* What has happened: a numbered row for each episode, below a chart of the members' states. */
+/* The timeline view shows past trouble: a numbered row for each episode, below a chart of the members' states
+ * over time. */
 #include "base/duration.h"
 #include "base/moment.h"
 #include "tools/playback/recorder_data.h"
@@ -9,13 +10,15 @@
 
 #define REACH (24 * HOUR) /* how far back the timeline goes by default */
 
-enum { CHART_LINES = 3 }; /* besides the lanes: the times, the episodes' numbers and the legend */
+/* rows besides the members' lanes: the time axis, the episode numbers and the legend */
+enum { CHART_LINES = 3 };
 
 struct timeline_view {
     struct list list;
     int64_t reach, since;
     bool has_source, is_of_files;
-    const struct timeline *timeline; /* borrowed until the next app_history; NULL: it is being read */
+    /* borrowed until the next call of app_history; NULL while still being read */
+    const struct timeline *timeline;
 };
 
 static const struct timeline *shown_timeline(const struct view *view)
@@ -23,7 +26,7 @@ static const struct timeline *shown_timeline(const struct view *view)
     return ((const struct timeline_view *)view)->timeline;
 }
 
-/* An episode's number is its rank, the worst first. */
+/* Returns the episode's number on the screen, which is its rank: 1 is the worst. */
 static size_t number_of(const struct list *list, const struct episode *episode)
 {
     return (size_t)(episode - shown_timeline(&list->view)->episodes) + 1;
@@ -175,7 +178,8 @@ static void describe(const struct list *list, const void *item, struct pane *pan
 
 /* ---- The chart ---- */
 
-/* Returns the time around the listed episodes or, without any, all that was seen. */
+/* Returns the span of the chart's time axis: the listed episodes with some padding or, if there are none, the
+ * whole timeline. */
 static struct span axis_of(const struct list *list)
 {
     const struct timeline *timeline = shown_timeline(&list->view);
@@ -190,7 +194,8 @@ static struct span axis_of(const struct list *list)
     return (struct span){max_int64(wide.begin, seen.begin), min_int64(wide.end, seen.end)};
 }
 
-/* Magnifies an episode that takes only a small part of the axis, if the pane has room. */
+/* Draws a magnified chart of the selected episode in the pane, if the episode covers at most an eighth of the
+ * main axis and the pane has room. */
 static void draw_close_up(const struct list *list, struct canvas *canvas, struct span axis)
 {
     const struct timeline *timeline = shown_timeline(&list->view);
@@ -237,7 +242,7 @@ static const struct list_type episodes_list = {
     .draw_figure = draw_figure,
 };
 
-/* ---- Reading ---- */
+/* ---- loading the timeline ---- */
 
 static void tick(struct view *base, struct app *app)
 {

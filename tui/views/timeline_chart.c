@@ -13,14 +13,15 @@ static int lane_width(struct panel area)
     return area.width - LANE_X - 1;
 }
 
-/* Divides the span as timeline_lane does. */
+/* Returns the screen column for a time. The span is divided into cells in the same way as for the lanes. */
 static int column_of(struct panel area, struct span span, int64_t time)
 {
     int64_t cell = span_length(span) / lane_width(area) + 1;
     return area.x + LANE_X + (int)((clamp_int64(time, span.begin, span.end) - span.begin) / cell);
 }
 
-/* Writes round local times. They have a date if the span is longer than a day. */
+/* Draws the time axis, with labels at round local times. The labels include the date if the span is longer
+ * than a day. */
 static void draw_axis(struct canvas *canvas, struct panel row, struct span span)
 {
     static const int steps[] = {1,   5,   10,   15,   30,    60,    120,  300,

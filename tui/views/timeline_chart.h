@@ -9,10 +9,10 @@
 
 enum { TIMELINE_CHART_WIDTH_LEAST = 35 };
 
-/* Draws a row of times and the lanes, and takes these rows from the area. */
+/* Draws the time axis and one lane per member, and removes the rows used from *area. */
 void timeline_chart_draw(struct canvas *canvas, struct panel *area, const struct timeline *timeline,
                          struct span span);
-/* Writes a number into a row below the lanes, at this time, unless it would touch another number. */
+/* Draws an episode's number in `row`, at the column for `time`, unless it would touch another number. */
 void timeline_chart_number(struct canvas *canvas, struct panel row, struct span span, int64_t time,
                            size_t number, enum style style);
 void timeline_chart_legend(struct canvas *canvas, struct panel row);

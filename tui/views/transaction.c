@@ -20,8 +20,8 @@ enum {
     VALUE_FILLED_MAX = 4096, /* larger values, and Secrets, are not filled in */
 };
 
-/* The ids of requests. Each new form takes the next FILL_MAX ids from ID_FILL on, so that answers for an older form
- * are dropped. */
+/* Request ids. ID_FILL and above are for reading the values that prefill a form. Each new form uses the next
+ * FILL_MAX ids, so that answers for an older form are dropped. */
 enum { ID_EDITOR, ID_ACCESS, ID_FILL };
 
 struct transaction {
@@ -34,12 +34,12 @@ struct transaction {
     enum { EDITING, SENDING, RAN_THEN, RAN_ELSE, UNANSWERED } state;
     struct buf result;
     bool is_dry;
-    /* Counts calls of `layout` since the last Enter. Handling a key makes one call, so a higher count means that a
-     * frame was drawn in between. */
+    /* Counts calls of `layout` since the last Enter, to tell whether the user has seen the form. Handling a
+     * key makes one call, so a higher count means that a frame was drawn in between. */
     size_t layouts;
     struct txn_read read;
-    /* For a user who may read all keys, the model does not know which ones are writable. The form asks for that when
-     * it is opened, and after a command. */
+    /* The user's write permissions. For a user who may read all keys, the model does not know which keys are
+     * writable, so the form fetches that when it opens, and after each command. */
     struct access access;
     bool wants_access;
     /* Keys whose values are being read to fill the form. */
@@ -59,7 +59,7 @@ static struct txn_editor *editor_of(struct view *view)
     return &transaction_of(view)->editor;
 }
 
-/* ---- Filling the form ---- */
+/* ---- prefilling the form ---- */
 
 static void clear_form(struct view *view)
 {
@@ -109,7 +109,7 @@ static void add_key(struct transaction *transaction, const Mvccpb__KeyValue *kv)
     add_operation(transaction, LINE_ELSE, "get", NULL, pair, 1);
 }
 
-/* Adds a template that creates the key, unless somebody else is faster. */
+/* Adds a template that creates the key if it still does not exist, and otherwise gets it. */
 static void add_missing_key(struct transaction *transaction, struct bytes key)
 {
     struct bytes guard[] = {BYTES_LITERAL("create"), key, BYTES_LITERAL("="), BYTES_LITERAL("0")};
@@ -118,7 +118,7 @@ static void add_missing_key(struct transaction *transaction, struct bytes key)
     add_operation(transaction, LINE_ELSE, "get", NULL, &key, 1);
 }
 
-/* Leaves the cursor where the key of a put with this lease belongs. */
+/* Types the start of a put with this lease, and leaves the cursor where its key goes. */
 static void add_lease(struct transaction *transaction, struct bytes id)
 {
     const char *line =
@@ -145,7 +145,9 @@ static void add_subject(struct transaction *transaction, struct place place)
         words_add(&transaction->wanted, transaction->arena, place.id);
 }
 
-/* The reference that the user has moved to, or else the marked or the selected rows, or else what that row refers to. */
+/* Finds the keys, prefixes or leases to prefill the form with, and returns their number. In order of
+ * preference: the link that has the focus in the pane, the marked rows, the selected row, or the link in that
+ * row's details. */
 static size_t find_subjects(struct view *from, struct place subjects[FILL_MAX])
 {
     const struct pane_line *line = from->pane != NULL ? pane_current(from->pane) : NULL;
@@ -373,7 +375,7 @@ static const char *why_not_older(const struct view *view)
 {
     const struct txn_editor *editor = &((const struct transaction *)view)->editor;
     bool is_sent =
-        ((const struct transaction *)view)->state != EDITING; /* then it is the earlier one itself */
+        ((const struct transaction *)view)->state != EDITING; /* a sent transaction can itself be recalled */
     return is_sent || editor->history.count > editor->recalled ? NULL : "there is no earlier transaction";
 }
 

@@ -1,4 +1,5 @@
-/* The findings, one for each cause, the worst first. The pane says what is wrong and what to do, and then why. */
+/* The triage view lists the findings, one for each cause, the worst first. The pane says what is wrong and
+ * what to do, and then gives the evidence. */
 #include "tools/triage/report/report.h"
 #include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
@@ -126,7 +127,8 @@ static const struct list_type findings_list = {
 
 /* ---- Actions ---- */
 
-/* The selected finding's next command, if it has one and it can be run. Otherwise NULL. */
+/* Returns the command that the selected finding suggests running next, or NULL if it has none or commands
+ * cannot run. */
 static const char *next_command(const struct view *view)
 {
     const struct model_finding *finding = list_item(view);
@@ -152,7 +154,7 @@ static void run_next(struct view *view, struct app *app)
     if (next_command(view) == NULL)
         app_follow(app, pane_current(view->pane)->target);
     else if ((finding->command_effects & CHANGES_CLUSTER) != 0)
-        app_begin_command(app, bytes_from_string(finding->command)); /* not all of these ask by themselves */
+        app_begin_command(app, bytes_from_string(finding->command)); /* let the user confirm it with Enter */
     else
         app_command(app, finding->command);
 }
@@ -170,7 +172,8 @@ static const char *why_not_replace(const struct view *view)
     return member_may_change(view->app) ? NULL : "the members cannot be changed now";
 }
 
-/* The list of members does the work, and shows how the new member comes along. */
+/* Replaces the finding's member by opening the members view on it and pressing %. That view then shows the
+ * new member's progress. */
 static void run_replace(struct view *view, struct app *app)
 {
     app_follow(app, member_rows_place(&view_members, selected_member(view), app_scratch(app)));

@@ -47,7 +47,7 @@ static void describe_certificates(const struct model *model, struct pane *pane)
     }
 }
 
-/* ---- Who reaches whom ---- */
+/* ---- links between the members ---- */
 
 /* Appends the state of the member's link to each peer, as that member sees it. */
 static void say_peers(const struct model *model, const struct model_member *member, struct buf *out)
@@ -68,7 +68,8 @@ static void say_peers(const struct model *model, const struct model_member *memb
     if (out->size == 0) buf_append_string(out, model->member_list.answered != 0 ? "none" : "?");
 }
 
-/* A link whose state is not known is not taken for whole. */
+/* Whether the links are worth showing: a member is down or foreign, a link is not known to work, or a finding
+ * is about a link. */
 static bool links_matter(const struct model *model)
 {
     for (size_t i = 0; i < model->member_count; i++) {
@@ -114,7 +115,8 @@ static void describe_writes(const struct traffic *traffic, bool of_keys, struct 
     }
 }
 
-/* Load may also be behind a finding whose resource is not known, such as slow calls. */
+/* Whether a finding may be caused by load. That includes findings whose resource is not known, such as slow
+ * calls. */
 static bool load_matters(const struct model *model)
 {
     static const Cetcdpb__Resource strained[] = {
@@ -172,7 +174,7 @@ void triage_checks_note(struct list *list)
     note(list, "who causes the load", load_matters(model), "no finding points to it");
 }
 
-/* ---- The page ---- */
+/* ---- the page `checks` ---- */
 
 static struct completeness fill(struct list *list, const struct model *model)
 {

@@ -1,13 +1,14 @@
-/* triage_checks: what is checked besides the findings: this host's certificates, the links between the members, and the
- * sources of load. The page `checks` shows it all, and the triage view adds to a finding those parts that matter. */
+/* triage_checks: shows three checks that complement the findings: this host's certificates, the links between
+ * the members, and the sources of load. The page `checks` shows all three, and the triage view adds the
+ * relevant ones to a finding's details. */
 #ifndef TUI_VIEWS_TRIAGE_CHECKS_H
 #define TUI_VIEWS_TRIAGE_CHECKS_H
 
 #include "tui/app/list.h"
 
-/* Adds the parts that a finding or a fault points to. */
+/* Adds to the pane each of the three checks that is relevant, because of a finding or a visible fault. */
 void triage_checks_describe(const struct model *model, struct pane *pane);
-/* Adds a note of one line for each part. */
+/* Adds a one-line note to the list for each check, which says whether it is worth a look. */
 void triage_checks_note(struct list *list);
 
 #endif

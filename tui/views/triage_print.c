@@ -56,7 +56,7 @@ static void write_finding(struct report *report, const struct model *model,
     buf_deinit(&next);
 }
 
-/* A long path loses its middle. */
+/* Writes one certificate's line. A path that is too long is shortened in the middle. */
 static void write_certificate(struct report *report, const struct model_certificate *certificate)
 {
     struct buf line = {0};

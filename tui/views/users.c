@@ -1,4 +1,4 @@
-/* The users, with their roles and the keys that these open to them. */
+/* The users view lists the users, with their roles and the keys that those roles give access to. */
 #include "shell/base/grant_text.h"
 #include "tui/views/auth.h"
 
@@ -59,7 +59,7 @@ static const struct list_type users_list = {
     .describe = describe,
 };
 
-/* ---- Keys ---- */
+/* ---- key bindings ---- */
 
 static const char *subject_of(struct view *view)
 {
@@ -81,7 +81,7 @@ static void add(struct view *view, const char *command, const char *typed, struc
     app_run(view->app, &(struct app_job){.line = line, .is_typed = true, .then = select_added});
 }
 
-/* The command asks for the password, unless it is typed after a colon. */
+/* Runs `user add`, which asks for the password unless the user has typed NAME:PASSWORD. */
 static void add_with_password(struct view *view, struct app *app, const char *const *answers)
 {
     (void)app;
@@ -108,7 +108,7 @@ static void run_add_without_password(struct view *view, struct app *app)
     app_prompt(app, &name, 1, add_without_password);
 }
 
-/* The command asks for confirmation itself. */
+/* Deletes the user. No prompt is needed here, because `user delete` asks for confirmation. */
 static void run_delete(struct view *view, struct app *app)
 {
     (void)app;

@@ -7,7 +7,7 @@
 #include "tui/data/value_paint.h"
 #include "tui/views/text_box.h"
 
-/* Zero-initialised is empty. */
+/* The formatted text, and what it was built from. A zeroed struct is empty. */
 struct value_pane {
     struct text_box box;
     /* In a history: where the heading of each version is in the text, the newest first. */

@@ -21,7 +21,7 @@ struct viewer {
     struct value_look look;
     bool shows_diff, cuts_lines, is_revealed;
 
-    struct panel panel; /* its first row tells the version, and the others show the box */
+    struct panel panel; /* its first inner row names the version, and the rest shows `box` */
     struct text_box box;
     struct buf label;
     bool is_masked, is_object;
@@ -299,7 +299,8 @@ static void draw_footer(const struct viewer *viewer, struct canvas *canvas)
     view_draw_completeness(canvas, x + 1, edge.y, edge.width - x - 3, &state);
 }
 
-/* Writes the key into the top edge of the frame. Its format follows if there is room, or else stands in the top line. */
+/* Draws the key in the top edge of the frame. The value's format and size follow if there is room, and
+ * otherwise go into the screen's top line. */
 static void draw_title(const struct viewer *viewer, struct canvas *canvas)
 {
     struct panel panel = viewer->panel;

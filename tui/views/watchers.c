@@ -1,5 +1,5 @@
-/* The number of watchers that each member serves, and how many are behind. The numbers are from /metrics, which do not
- * tell which keys are watched. */
+/* The watchers view shows how many watchers each member serves, and how many of them are behind. The numbers
+ * come from /metrics, which does not tell which keys are watched. */
 #include "tui/views/watchers.h"
 
 #include "tools/triage/units.h"

@@ -1,10 +1,11 @@
-/* watchers: what the other views of the watch tab say about the watchers of all programs. */
+/* watchers: a one-line summary of the watchers of all programs, for the other views of the watch tab. */
 #ifndef TUI_VIEWS_WATCHERS_H
 #define TUI_VIEWS_WATCHERS_H
 
 #include "tui/app/view.h"
 
-/* Writes "412 watchers, yours included; none is behind", and returns the style for it. */
+/* Appends a summary such as "412 watchers, yours included; none is behind", and returns the style to draw it
+ * in. */
 enum style watchers_summarize(const struct model *model, struct buf *out);
 
 #endif
