@@ -51,8 +51,7 @@ static struct label label_of(const struct link *link, const struct model_member 
         snprintf(label.text, sizeof(label.text), "%s",
                  isnan(link->round_trip) ? "ok" : units_seconds(link->round_trip).text);
     else if (link->state == LINK_CUT && !to->is_up && to->status.trouble == MODEL_REFUSED)
-        /* the member refuses connections, so the network works */
-        snprintf(label.text, sizeof(label.text), "%s down", sign);
+        snprintf(label.text, sizeof(label.text), "%s down", sign); /* a refusal shows the network works */
     else if (link->state == LINK_SLOW)
         snprintf(label.text, sizeof(label.text), "%s %s", sign, units_seconds(link->round_trip).text);
     else if (link->state == LINK_LOSSY && link->loss >= 0.005)

@@ -289,8 +289,7 @@ static void draw_panel(const struct lab_picture *picture, struct canvas *canvas,
     int gap = used > 0 && used + 2 < rows ? 1 : 0;
     if (used == 0 || !picture->is_plain)
         draw_notes(picture, canvas, y + used + gap, rows - used - gap);
-    /* recent events fill the advice's usual rows above the panel, so draw it here */
-    else if (picture->advice != NULL)
+    else if (picture->advice != NULL) /* recent events occupy the advice's usual rows */
         paragraph_draw(canvas, y + used, rows - used, STYLE_WARNING, picture->advice);
 }
 

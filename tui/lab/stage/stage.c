@@ -97,8 +97,7 @@ static bool run_event(struct stage *stage, int64_t until, bool *is_new)
 {
     if (stage->engine->next(stage) > until) return false;
     stage->outcome =
-        /* the default, because a frozen receiver reports no outcome */
-        (struct lab_outcome){.verdict = LAB_FINDS_FROZEN};
+        (struct lab_outcome){.verdict = LAB_FINDS_FROZEN}; /* kept if the receiver is frozen */
     stage->firing.steps = 0;
     /* The effects of the setup commands are on the screen already, so the first step does not stop for them. */
     if (stage->paper != NULL && stage_event(stage) == 0) stage->is_notable = false;
