@@ -86,8 +86,7 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
 
     bool is_reported = state.is_catching;
     if (is_reported) on_signal(number, info, context);
-    if (signals_is_own_fault(number, info))
-        /* the fault recurs on return, and reaches the former handler */
+    if (signals_is_own_fault(number, info)) /* the fault recurs on return, and reaches the former handler */
         sigaction(number, &state.former_bus_action, NULL);
     else if (!is_reported)
         signals_end_by(number);

@@ -26,7 +26,7 @@ struct scrubber {
 
     bool is_at_log;
     uint64_t offset; /* where reading continues in the database */
-    uint64_t bytes; /* bytes read in this step */
+    uint64_t bytes;  /* bytes read in this step */
     bool is_pass_over;
     struct error *error;
 };

@@ -75,7 +75,7 @@ struct accounting_end {
     enum api_method_id method;
     enum grpc_code code;
     struct bytes text;
-    struct bytes request;                 /* encoded, without secrets; may be empty */
+    struct bytes request; /* encoded, without secrets; may be empty */
     /* the caller's credentials; NULL: use the connection's latest user */
     const struct node_identity *identity;
 };
@@ -91,8 +91,8 @@ void accounting_write_user(const struct grpc_call *call, struct buf *out);
 struct accounting_stream {
     struct accounting *accounting;
     struct grpc_caller *connection; /* holds a reference; NULL: the stream is not accounted */
-    struct watch_stream *watches; /* the stream's watchers; node thread; the struct's owner sets it */
-    struct ledger_stream *account; /* the stream's statistics; node thread; NULL until its first request */
+    struct watch_stream *watches;   /* the stream's watchers; node thread; the struct's owner sets it */
+    struct ledger_stream *account;  /* the stream's statistics; node thread; NULL until its first request */
 };
 
 /* Initializes the stream and takes a reference to the call's connection. Loop thread. */

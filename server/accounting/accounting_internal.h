@@ -24,10 +24,10 @@ struct connection {
     struct transport *transport; /* NULL: closed */
     LIST_ENTRY(connection) link; /* the node thread reads it, so accounting.users guards changes */
     int64_t opened_at, called_at;
-    enum api_method_id method; /* the method of the latest call */
+    enum api_method_id method;    /* the method of the latest call */
     struct tcp_counters counters; /* the kernel's counters at the last sample */
-    struct loop_timer silence; /* fires to add a placeholder that has made no call to the client list */
-    bool is_listed; /* this placeholder was reported to the node thread for the client list */
+    struct loop_timer silence;    /* fires to add a placeholder that has made no call to the client list */
+    bool is_listed;               /* this placeholder was reported to the node thread for the client list */
 
     /* The name of the connection's most recent user, guarded by the mutex accounting.users. The array also
      * keeps the I/O loop's fields and the node thread's fields in different cache lines. */
@@ -50,7 +50,7 @@ struct connection {
     const void *identity;
     int64_t handshake_time;
     struct trust_path path; /* the CAs behind the client's certificate */
-    bool is_placeholder; /* represents an accepted connection that has made no call yet */
+    bool is_placeholder;    /* represents an accepted connection that has made no call yet */
 };
 
 /* A message from an I/O loop to the node's thread. It says that a call has ended, that a connection without

@@ -32,7 +32,7 @@ enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3, TAIL_MAX = 1 << 20, MARK_SIZE = 
 struct audit_file {
     const struct logger *logger;
     struct log_rotation *output;
-    char *path; /* the log file's path; NULL: the output is not a regular file */
+    char *path;       /* the log file's path; NULL: the output is not a regular file */
     char *mark_path;  /* the path of member/audit; NULL before audit_file_read_past */
     uint32_t foreign; /* checksum of the last line that an earlier data directory logged */
     size_t piece_max; /* the most bytes in one write, unless a single line is longer */

@@ -35,7 +35,7 @@ struct audit_mark {
 };
 
 struct audit_past {
-    bool is_known; /* an earlier run on this data directory had an audit log */
+    bool is_known;           /* an earlier run on this data directory had an audit log */
     struct audit_mark whole; /* the log has no unreported gap up to this position */
     int64_t last_revision;   /* the last revision that the file mentions; 0: unknown */
 };

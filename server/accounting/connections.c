@@ -30,7 +30,7 @@ enum {
 #define SILENCE_TIME SECOND
 /* A connection over a cap stays open until it is this old, so that its client can learn why it is refused, or
  * begin maintenance. A maintenance connection also stays open for this long after its latest call. */
-#define GRACE_TIME   (2 * SECOND)
+#define GRACE_TIME (2 * SECOND)
 
 /* Notes that go to the node's thread together. The batch and its notes are allocated in `arena`. */
 struct batch {
@@ -47,7 +47,7 @@ struct accounting_loop {
     struct loop *loop;
     struct engine *engine;
     LIST_HEAD(, connection) connections; /* this loop's open connections */
-    struct batch *batch; /* the notes not yet sent to the node thread; NULL: none */
+    struct batch *batch;                 /* the notes not yet sent to the node thread; NULL: none */
     struct loop_timer flush, sample;
     struct connection *next_sampled; /* where sampling continues; NULL: at the head of the list */
     bool is_closed;

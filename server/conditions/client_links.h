@@ -21,7 +21,7 @@ struct client_links {
         int64_t at;
         /* the first and the latest lossy or slow sample of the current spell of trouble */
         int64_t troubled_since, troubled_at;
-        int64_t stuck_at;                    /* when our packets last went unacknowledged */
+        int64_t stuck_at; /* when our packets last went unacknowledged */
         int64_t heard_at; /* when the client's packets last arrived while ours were stuck */
     } rows[CLIENT_LINKS_MAX];
 };

@@ -79,7 +79,7 @@ struct fetch {
 struct next_segment {
     struct work work;
     struct wal_spare *spare; /* the segment being prepared, or NULL; used by log_job */
-    int64_t rested_at; /* when the segment thread last ended a pause */
+    int64_t rested_at;       /* when the segment thread last ended a pause */
     atomic_bool is_made;
 };
 
@@ -89,10 +89,10 @@ struct stand_in {
     /* held during a run of the node, except while the node lets the stand-in use raft */
     pthread_mutex_t lock;
     atomic_size_t run;        /* counts the beginnings and ends of the node's runs, so it is odd during one */
-    atomic_size_t long_run; /* the value of `run` during the latest run that took long */
-    _Atomic int64_t began; /* when the latest run began */
+    atomic_size_t long_run;   /* the value of `run` during the latest run that took long */
+    _Atomic int64_t began;    /* when the latest run began */
     struct alarm_clock alarm; /* wakes the stand-in to check whether the current run takes long */
-    int64_t alarm_at; /* the time for which `alarm` is set; guarded by `lock` */
+    int64_t alarm_at;         /* the time for which `alarm` is set; guarded by `lock` */
     struct mail *held, **end; /* tasks that wait for the next run, oldest first; under `lock` */
     atomic_size_t held_count;
 };
@@ -113,7 +113,7 @@ struct engine {
     struct node_config node_config;
     char *snap_directory;
     struct node *node;
-    struct claim node_claim; /* only the thread that holds this claim may run the node */
+    struct claim node_claim;  /* only the thread that holds this claim may run the node */
     struct node_ready ready;  /* results of the last run; belongs to the thread that has the claim */
     struct alarm_clock alarm; /* rings on config.loop when the next run is due */
     int64_t alarm_at; /* the time for which `alarm` is set; belongs to the thread that has the claim */
@@ -129,7 +129,7 @@ struct engine {
     struct next_segment next_segment;
     struct engine_task log_done; /* passes the writes in `log_written` to the node */
     struct pool_job *log_job;
-    struct mailbox log_writes; /* pending WAL writes: struct node_log_write, linked by .mail */
+    struct mailbox log_writes;  /* pending WAL writes: struct node_log_write, linked by .mail */
     struct mailbox log_written; /* the writes from `log_writes`, once they are durable */
     struct engine_task stop_task;
     atomic_bool failed;

@@ -11,7 +11,7 @@ struct helper_pool {
     pthread_mutex_t mutex;
     pthread_cond_t filled;
     struct fair_queue jobs;
-    struct shares places; /* counts the waiting jobs by source, to choose which one to evict */
+    struct shares places;            /* counts the waiting jobs by source, to choose which one to evict */
     LIST_HEAD(, helper_job) waiting; /* all waiting jobs, unordered, for helper_pool_share */
     size_t limit;
     size_t idle; /* number of threads waiting for a job */

@@ -36,9 +36,9 @@ struct rpc {
     /* Node thread; set while the request is forwarded to the leader. */
     void (*recall)(void *asking, struct rpc *rpc);
     void *asking;
-    struct mail recalled; /* tells the code that forwards requests that the rpc is canceled */
+    struct mail recalled;    /* tells the code that forwards requests that the rpc is canceled */
     struct forward *forward; /* the state of forwarding to the leader; NULL: not being forwarded; peer loop */
-    bool gone; /* the rpc was canceled; node thread */
+    bool gone;               /* the rpc was canceled; node thread */
     bool returned;           /* node thread; the node no longer has the request */
     bool cancelling;         /* loop thread; the cancel task is on its way */
     bool delivered;          /* loop thread; the result has arrived */

@@ -31,14 +31,14 @@ struct gateway_call_config {
     const struct api_method *method;
     struct grpc_server *server;
     struct loop *loop;                    /* the server's loop */
-    struct gateway_limit *limit; /* limits concurrent gateway calls; NULL: no limit */
+    struct gateway_limit *limit;          /* limits concurrent gateway calls; NULL: no limit */
     const struct grpc_metadata *metadata; /* copied */
     size_t metadata_count;
     enum json_dialect dialect;
     int64_t deadline;               /* in clock_monotonic() time; INT64_MAX: none */
     struct transport *transport;    /* for the peer's address; may be NULL */
     struct inflight_budget *budget; /* the memory budget; NULL: the body never waits for memory */
-    int64_t body_size; /* the body's announced size in bytes; -1: unknown */
+    int64_t body_size;              /* the body's announced size in bytes; -1: unknown */
     size_t body_limit;              /* maximum size of one JSON value in bytes */
     bool is_open_ended; /* the body may have no end: process a single value as soon as it is complete */
 };

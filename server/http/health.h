@@ -24,7 +24,7 @@ extern const char *const health_check_names[HEALTH_CHECKS];
 enum health_kind { HEALTH_LIVEZ, HEALTH_READYZ, HEALTH_KINDS };
 
 struct health_metrics {
-    metric_counter success, failures; /* numbers of requests to /health, by result */
+    metric_counter success, failures;                      /* numbers of requests to /health, by result */
     metric_counter checks[HEALTH_KINDS][HEALTH_CHECKS][2]; /* [0]: failures, [1]: successes */
     metric_gauge latest[HEALTH_KINDS][HEALTH_CHECKS];
 };

@@ -20,13 +20,13 @@ struct http_endpoints {
     const char *version;
     const struct logger *logger;
     const char *host_whitelist; /* --host-whitelist, separated by commas; "*": all hosts */
-    const char *cors; /* allowed origins, separated by commas; "*": all */
+    const char *cors;           /* allowed origins, separated by commas; "*": all */
     bool enable_pprof;
     bool enable_gateway;
     struct grpc_server *grpc;            /* the loop's gRPC server, for the gateway; client ports only */
     size_t receive_limit;                /* maximum size of a request message in bytes */
     struct gateway_limit *gateway_limit; /* shared by all loops; NULL: no limit */
-    struct inflight_budget *budget; /* memory budget for request bodies; NULL: none */
+    struct inflight_budget *budget;      /* memory budget for request bodies; NULL: none */
     bool client_cert_auth;               /* certificates identify users */
     LIST_HEAD(, gateway_websocket) websockets; /* the open websockets of this loop */
 };

@@ -38,7 +38,7 @@ struct metrics_sources {
     _Atomic uint64_t quota_bytes;
     metric_counter scrubs, log_repairs;
     metric_gauge disk_space; /* free bytes on the data or WAL disk; -1: not measured yet */
-    int64_t started_at; /* the process's start, in nanoseconds since 1970 */
+    int64_t started_at;      /* the process's start, in nanoseconds since 1970 */
     struct inflight_budget *budget;
     struct snap_metrics *snap;
     struct peers *peers; /* NULL: no peers */
@@ -49,7 +49,7 @@ struct metrics_sources {
     struct archiver *archiver;              /* NULL: there is no archive */
     struct auto_maintenance *maintenance;   /* NULL: not running */
     const struct tls *tls[METRICS_TLS_MAX]; /* TLS settings for each kind of connection; NULL: unused */
-    const bool *gates; /* which feature gates are on; OPTIONS_GATE_COUNT items */
+    const bool *gates;                      /* which feature gates are on; OPTIONS_GATE_COUNT items */
     struct health_metrics health;
     metric_counter scrapes;
 };

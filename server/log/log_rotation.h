@@ -24,7 +24,7 @@ struct log_rotation;
 struct log_rotation_options {
     int64_t max_size_mib; /* size at which the file is rotated; 0 means 100 */
     int64_t max_age_days; /* age at which old files are removed; 0: no limit */
-    int64_t max_backups; /* number of old files to keep; 0: no limit */
+    int64_t max_backups;  /* number of old files to keep; 0: no limit */
     bool local_time;      /* use local time in file names instead of UTC */
     bool compress;
 };

@@ -42,7 +42,7 @@ struct output {
     int file;
     bool has_reader; /* not a regular file, so a write may block on another process */
     bool is_stalled; /* the reader took nothing at the last try */
-    bool is_torn; /* the last line was written only in part */
+    bool is_torn;    /* the last line was written only in part */
 };
 
 /* Where lines go. */
@@ -61,7 +61,7 @@ static struct {
     struct outputs outputs;
     enum logging_format format;
     struct buf line, shown;
-    bool has_ended; /* a fatal line was written, so nothing more is logged */
+    bool has_ended;   /* a fatal line was written, so nothing more is logged */
     uint64_t dropped; /* lines that an output has lost since the last report */
     /* For logging_loss, which must not wait for the mutex. */
     _Atomic uint64_t lost;

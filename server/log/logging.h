@@ -50,8 +50,8 @@ struct error *logging_open(const struct logging_options *options, const struct l
 void logging_close(void);
 
 struct logging_loss {
-    uint64_t lines; /* lines that an output has lost since startup; lines omitted by sampling do not count */
-    int system; /* errno of the latest loss; 0: the output's reader was not reading */
+    uint64_t lines;  /* lines that an output has lost since startup; lines omitted by sampling do not count */
+    int system;      /* errno of the latest loss; 0: the output's reader was not reading */
     bool is_stalled; /* the reader has accepted no line since the latest loss */
 };
 /* Returns the statistics of lost log lines, without blocking. Any thread. */

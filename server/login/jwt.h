@@ -26,7 +26,7 @@ struct jwt_options {
     /* Paths of PEM files; "": none. For HS256 and similar, the content of private_key is the secret. */
     const char *private_key;
     const char *public_key; /* if set alone, tokens can only be verified */
-    int64_t ttl; /* a token's lifetime, in nanoseconds */
+    int64_t ttl;            /* a token's lifetime, in nanoseconds */
 };
 
 /* Reads the keys. Errors have etcd's texts where etcd has one. */

@@ -28,7 +28,7 @@ struct archiver_config {
     const struct logger *logger;
     /* a logger that keeps a warning in the member's report, without logging it again */
     const struct logger *reminder;
-    metric_gauge *former_until;    /* not 0: keep the backups of lost data (start_check.h) */
+    metric_gauge *former_until; /* not 0: keep the backups of lost data (start_check.h) */
 };
 
 /* Forks the helper process for --backup-ship-command, if that is set. Call it once, before the server has

@@ -48,7 +48,7 @@ struct auto_maintenance {
     bool is_catching_up;
     struct backup_thread *thread; /* writes the backup; NULL: none is running */
     struct loop_task thread_ended;
-    bool is_looking; /* `thread` is searching for the newest backup, not making one */
+    bool is_looking;  /* `thread` is searching for the newest backup, not making one */
     bool is_given_up; /* the current backup or search was already reported as failed */
     _Atomic int64_t backs_up_until, backup_moved_at;
     int64_t started_at; /* monotonic time at which this struct was created */

@@ -17,7 +17,7 @@ struct backup_thread {
     struct backup_thread_config config;
     struct arena *arena;
     struct backup_origin origin; /* tells backup_look which backups belong to this cluster */
-    uint64_t size; /* the size of the database to back up, in bytes */
+    uint64_t size;               /* the size of the database to back up, in bytes */
     struct error *(*work)(struct backup_thread *thread);
     struct error *error;
     struct backup_made made;

@@ -16,7 +16,7 @@ struct earlier_data_owner {
 };
 
 struct earlier_data {
-    int64_t revision; /* the highest revision found; 0 or 1: no data */
+    int64_t revision;    /* the highest revision found; 0 or 1: no data */
     uint32_t digest;     /* that revision's digest (changes.h) */
     int64_t last_backup; /* the time of the newest full backup, in seconds since 1970; 0: none */
 };

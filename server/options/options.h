@@ -117,8 +117,8 @@ struct options {
     uint64_t backup_keep_daily, backup_keep_weekly;
     int64_t backup_interval, backup_ship_interval, backup_ship_timeout;
     const char *backup_ship_command; /* "": none */
-    int64_t archive_retention; /* how long the archive keeps history; 0: no archive */
-    uint64_t archive_max_bytes; /* 0: derived from the backend quota */
+    int64_t archive_retention;       /* how long the archive keeps history; 0: no archive */
+    uint64_t archive_max_bytes;      /* 0: derived from the backend quota */
     int64_t backend_batch_limit;
     int64_t compaction_batch_limit;
     int64_t quota_backend_bytes;
@@ -166,8 +166,8 @@ struct options {
     /* Set by options_complete. */
     const char *local_address; /* source address for connections to peers (gate SetMemberLocalAddr) or "" */
     bool gates[OPTIONS_GATE_COUNT];
-    int64_t auto_compaction_period;          /* nanoseconds; 0: off */
-    int64_t auto_compaction_revisions;       /* 0: off */
+    int64_t auto_compaction_period;    /* nanoseconds; 0: off */
+    int64_t auto_compaction_revisions; /* 0: off */
     /* auto_defrag_window, in minutes since midnight; equal: at any time */
     int auto_defrag_from, auto_defrag_until;
 };

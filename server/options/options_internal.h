@@ -34,16 +34,16 @@ struct option {
     const char *name;
     enum option_type type;
     enum option_use use;
-    size_t offset; /* with OPTION_LIVE: the field's offset in struct options */
+    size_t offset;       /* with OPTION_LIVE: the field's offset in struct options */
     const char *initial; /* the default */
-    const char *help; /* the help text; NULL: not shown in --help */
+    const char *help;    /* the help text; NULL: not shown in --help */
     const char *file;    /* key in the file, or "block/key"; NULL: same as name; "": not allowed in a file */
     const char *other;
     const char *text;
     const char *choices; /* the values of an OPTION_CHOICE, separated by "|", such as "new|existing" */
     const char *notice;  /* warning to log whenever the option is used; NULL: none */
     bool names_value;    /* the error repeats the invalid value, as in etcd */
-    bool is_size; /* the value is a number of bytes */
+    bool is_size;        /* the value is a number of bytes */
     bool is_ours;        /* not in etcd; the help says so */
 };
 

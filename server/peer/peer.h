@@ -42,20 +42,20 @@ struct peers_config {
     struct loop *loop;
     uint64_t member_id;
     uint64_t cluster_id;
-    int64_t origin; /* the revision at which the cluster was founded (node_recovery.origin) */
-    const char *version;                       /* for X-Server-Version, as X.Y.Z; borrowed */
+    int64_t origin;      /* the revision at which the cluster was founded (node_recovery.origin) */
+    const char *version; /* for X-Server-Version, as X.Y.Z; borrowed */
     /* the highest version to which this member would raise the cluster (node_version_limit) */
     struct version version_limit;
     const struct cluster_urls *own_urls;       /* our advertised peer URLs; borrowed */
     const struct transport_security *security; /* for https URLs; NULL: those are unreachable */
-    const struct tls *tls[PEER_ROLES]; /* TLS settings that verify a peer in each role; may be NULL */
+    const struct tls *tls[PEER_ROLES];         /* TLS settings that verify a peer in each role; may be NULL */
     const char *local_address;                 /* numeric source address; NULL: chosen by the system */
     int64_t dial_timeout;                      /* nanoseconds */
     int64_t request_timeout;                   /* nanoseconds for a whole request */
     int64_t election_timeout;                  /* nanoseconds; told to the other members */
     int64_t read_timeout, write_timeout;       /* nanoseconds without progress before a stream is closed */
     const struct token_provider *tokens;       /* identifies users by tokens forwarded from other members */
-    struct rules *rules; /* the traffic rules, which members exchange; may be NULL */
+    struct rules *rules;                       /* the traffic rules, which members exchange; may be NULL */
     const struct logger *logger;
     struct fs *fs; /* for received databases */
     const char *snap_directory;

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define INTERVAL        SECOND
+#define INTERVAL SECOND
 /* How long to wait after a link has changed before measuring it, so that all its streams open or close
  * first. */
 #define CHANGE_DELAY    (20 * MILLISECOND)

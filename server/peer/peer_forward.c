@@ -52,7 +52,7 @@ struct forward {
     struct forward_queue *queue;
     TAILQ_ENTRY(forward) link;
     struct forward_post *post; /* the POST that carries the request; NULL: none */
-    size_t position; /* the request's index in a POST of several renewals */
+    size_t position;           /* the request's index in a POST of several renewals */
     struct loop_timer retry;
     /* The revision for the response's header. It is read before the leader is asked, because a renewed lease
      * may be gone at a later revision. */
@@ -62,7 +62,7 @@ struct forward {
 struct forward_post {
     struct peer *leader;
     struct http1_client **client; /* one of the leader's forward_clients */
-    size_t url; /* index of the leader's URL that was current when the POST was sent */
+    size_t url;                   /* index of the leader's URL that was current when the POST was sent */
     struct http1_client_request *request;
     struct forward_queue forwards; /* the requests in this POST that have not been canceled */
     size_t renewals; /* number of renewals sent to PEER_RENEWALS_PATH; 0: an etcd-style POST of one request */

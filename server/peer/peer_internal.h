@@ -49,10 +49,10 @@ enum {
 #define PEER_RECEIVE_BYTES_MAX ((size_t)512 << 20)
 #define PEER_MEMBERS_BODY_MAX  ((size_t)4 << 20)
 /* Not in etcd. In a response to GET /members: the revision at which the cluster was founded, in hex. */
-#define PEER_ORIGIN_HEADER     "x-etcd-origin-revision"
-#define PEER_SCHEDULE_PATH     "/members/turns"         /* not in etcd, which answers 404 */
-#define PEER_CONDITIONS_PATH   "/members/conditions" /* not in etcd either */
-#define PEER_PROMOTE_PATH      "/members/promote/"      /* followed by the ID in decimal */
+#define PEER_ORIGIN_HEADER   "x-etcd-origin-revision"
+#define PEER_SCHEDULE_PATH   "/members/turns"      /* not in etcd, which answers 404 */
+#define PEER_CONDITIONS_PATH "/members/conditions" /* not in etcd either */
+#define PEER_PROMOTE_PATH    "/members/promote/"   /* followed by the ID in decimal */
 /* Not in etcd. A member that serves this path says so with the header, in the response that opens a stream. */
 #define PEER_RENEWALS_PATH   "/leases/renewals"
 #define PEER_RENEWALS_HEADER "x-lease-renewals"
@@ -115,7 +115,7 @@ struct peer_reader {
     int64_t attached_at, heard_at;
     bool attached;
     bool waits_for_member; /* no attempt is planned until the member becomes active */
-    bool was_attached; /* the previous attempt had opened the stream, so this is the first reconnection */
+    bool was_attached;     /* the previous attempt had opened the stream, so this is the first reconnection */
     bool is_replaced;      /* the connection is being replaced; the member itself is fine */
     char *why;             /* reason, if we closed the connection */
 };
@@ -144,10 +144,10 @@ struct peer_prober {
     int64_t asked_at;
     int64_t smoothed; /* smoothed round-trip time in nanoseconds */
     bool told_drift;
-    bool has_moved; /* `client` still connects to a former URL of the peer */
-    char failure[256]; /* why the last round of probing failed; empty: it succeeded */
+    bool has_moved;                  /* `client` still connects to a former URL of the peer */
+    char failure[256];               /* why the last round of probing failed; empty: it succeeded */
     char version[PEER_VERSION_SIZE]; /* the peer's server version; "": unknown */
-    struct version version_limit; /* PEER_VERSION_LIMIT_HEADER of the last response; zero: it had none */
+    struct version version_limit;    /* PEER_VERSION_LIMIT_HEADER of the last response; zero: it had none */
     bool sorts_like_etcd;
 };
 
@@ -162,16 +162,16 @@ struct peer_link {
     char dial_error[200], send_error[100]; /* the latest errors of the message stream's reader and writer */
     struct peer_socket {
         uint32_t packets, packets_lost; /* the kernel's counters at the last sample */
-        int64_t answered_at; /* when the socket was last seen not retransmitting */
-    } sockets[PEER_STREAMS]; /* one for each writer's stream */
-    double packets, packets_lost; /* counts that decay over time */
+        int64_t answered_at;            /* when the socket was last seen not retransmitting */
+    } sockets[PEER_STREAMS];            /* one for each writer's stream */
+    double packets, packets_lost;       /* counts that decay over time */
     struct http1_client *client;        /* sends our reports */
     bool has_failed;                    /* the last report did not arrive */
     int64_t told_at, round_trip; /* when the last report was sent, and its round-trip time; 0: unknown */
     struct peer_handshake {
         struct http1_client *client; /* the connection of the link test under way, or NULL */
-        int64_t begun, tested_at; /* when the latest test began, and when the latest finished test began */
-        char error[200]; /* why the latest finished test failed; empty: it succeeded */
+        int64_t begun, tested_at;    /* when the latest test began, and when the latest finished test began */
+        char error[200];             /* why the latest finished test failed; empty: it succeeded */
         bool is_owed;                /* the peer has asked for a test */
     } handshake;
 };
@@ -200,7 +200,7 @@ struct peer {
     uint64_t id;
     char id_text[PEER_ID_SIZE];
     struct cluster_urls urls; /* sorted */
-    size_t url; /* index of the URL that streams and pipeline use */
+    size_t url;               /* index of the URL that streams and pipeline use */
     struct peer_writer writers[PEER_STREAMS];
     struct peer_reader readers[PEER_STREAMS];
     struct peer_queue posts_waiting;
@@ -225,11 +225,11 @@ struct peer {
     /* connections for forwarded requests; the lowest free slot is used first */
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS];
     bool takes_renewals; /* the peer serves PEER_RENEWALS_PATH */
-    bool is_remote; /* a remote (see peer.h), until it appears in the member list */
+    bool is_remote;      /* a remote (see peer.h), until it appears in the member list */
     bool has_streams;
-    bool rejects; /* a stream from the peer has ended, and the peer has rejected the next one */
+    bool rejects;         /* a stream from the peer has ended, and the peer has rejected the next one */
     int64_t active_since; /* when the peer became active; 0: it is inactive */
-    int64_t reported_at; /* when the node was last told that the peer is unreachable */
+    int64_t reported_at;  /* when the node was last told that the peer is unreachable */
     size_t receiving;     /* messages that the node has not processed yet */
     struct peer_metrics *metrics;
     struct loop_timer leaving; /* set once the member has been removed */
@@ -253,7 +253,7 @@ struct peers {
     LIST_HEAD(, peer) list;
     /* Forwarded requests that wait for a connection, and those that wait for their next attempt. */
     struct forward_queue forwards_waiting, forwards_pausing;
-    uint64_t forwards_leader;                                /* the member to which requests are forwarded */
+    uint64_t forwards_leader; /* the member to which requests are forwarded */
     LIST_HEAD(, peer_round) rounds;
     peers_schedule_hear *hear_schedule; /* answers scheduling questions; NULL: not set */
     void *schedule_context;

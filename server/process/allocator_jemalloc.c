@@ -7,7 +7,7 @@
 /* jemalloc's settings. It reads them before main; the environment variable MALLOC_CONF can override them. */
 const char *malloc_conf =
     "dirty_decay_ms:1000,muzzy_decay_ms:0,max_background_threads:1,"
-    "narenas:16," /* enough arenas for the busy threads, with any number of processors */
+    "narenas:16,"           /* enough arenas for the busy threads, with any number of processors */
     "oversize_threshold:0," /* large blocks, too, are returned in the background */
     "thp:never";            /* huge pages waste memory, and a page fault may wait until one is found */
 

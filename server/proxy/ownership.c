@@ -13,7 +13,7 @@ struct owned_key {
     struct buf name;
     enum key_state state;
     int64_t tenure;      /* OWNED: the revision at which the key was acquired */
-    int64_t ended; /* ACQUIRING: any ownership that began before this revision has ended */
+    int64_t ended;       /* ACQUIRING: any ownership that began before this revision has ended */
     int64_t rests_until; /* RESTING: when the key may be acquired again */
     size_t writes;       /* this proxy's writes in flight */
     int64_t revision;    /* the revision at which the key had the value below */

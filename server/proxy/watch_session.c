@@ -24,7 +24,7 @@ enum {
     NO_ID = -1,
     UNREAD_MAX = 1024 * 1024,        /* a stream with more unsent bytes is paused */
     FRAGMENT_SIZE = 2 * 1024 * 1024, /* the size from which members split a response */
-    WATCHERS_MAX = 1000000, /* the most watchers per stream, as in our server */
+    WATCHERS_MAX = 1000000,          /* the most watchers per stream, as in our server */
 };
 
 static const int64_t progress_pause_first = 100 * MILLISECOND, progress_pause_last = 30 * SECOND;
@@ -51,7 +51,7 @@ struct session {
     struct watcher *creating;   /* the watch that has no created response yet, or NULL */
     struct client_relay *check; /* the read that authorizes `creating` and tells the present revision */
     int64_t progress_revision;  /* the lowest revision reported for a progress request */
-    size_t awaiting; /* watches that have not yet reported their progress */
+    size_t awaiting;            /* watches that have not yet reported their progress */
     int64_t progress_pause;     /* the delay before the progress request is repeated */
     struct loop_timer progress_retry;
     bool is_paused; /* the client does not read: its watches are detached */

@@ -24,11 +24,11 @@
 
 #include "usage.pb-c.h"
 
-#define ASK_AGAIN        (5 * MILLISECOND)
+#define ASK_AGAIN (5 * MILLISECOND)
 /* the minimum time between measurements for requests, because each visits all clients */
 #define MEASURE_INTERVAL (20 * MILLISECOND)
 /* A member's reported usage is ignored after this time, because a silent member cannot report deletions. */
-#define SHARE_LIFETIME   (10 * SECOND)
+#define SHARE_LIFETIME (10 * SECOND)
 
 /* Kubernetes marks an object for deletion by updating it. So even at a full cap, a request may grow existing
  * keys by up to MARK_BYTES_MAX, until the cap is exceeded by 1/MARKS_PART_OF_CAP. */

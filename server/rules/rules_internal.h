@@ -36,14 +36,14 @@ struct cap_share {
 
 /* The usage that is measured against one cap. Node thread. */
 struct cap {
-    struct footprint used; /* usage in the whole cluster; connections count only this member's */
+    struct footprint used;    /* usage in the whole cluster; connections count only this member's */
     struct footprint pending; /* reserved for admitted requests that are not answered yet */
     int64_t measured_at;
-    int64_t first_bytes; /* the bytes in `used` when they were first counted */
+    int64_t first_bytes;    /* the bytes in `used` when they were first counted */
     struct cap_slot *slots; /* the connections that may stay open */
 
     /* Only for a cap with a prefix. */
-    int64_t revision; /* the revision up to which `used` includes all changes */
+    int64_t revision;           /* the revision up to which `used` includes all changes */
     struct prefix_count *count; /* a count of bytes under way, to be added to `used`; or NULL */
     bool is_counted;
 };
@@ -60,7 +60,7 @@ struct active_rule {
         uint64_t refused, delayed;
         int64_t at;
         _Atomic int64_t refused_at; /* when a log line last reported new refusals; 0: never */
-    } logged; /* the counters and time of the last log line about this rule's effects */
+    } logged;                       /* the counters and time of the last log line about this rule's effects */
 
     /* Guarded by the lock. */
     struct bucket requests, bytes;
@@ -74,8 +74,8 @@ struct rules_file {
     uv_work_t work;
     bool is_writing;
     int64_t retry_at;
-    struct buf content; /* the encoded rulebook that is being written */
-    uint64_t version; /* the rulebook's version in `content` */
+    struct buf content;  /* the encoded rulebook that is being written */
+    uint64_t version;    /* the rulebook's version in `content` */
     struct error *error; /* the result of the write */
 
     /* Guarded by the lock. */
@@ -104,7 +104,7 @@ struct rules {
     /* Node thread. */
     uint64_t active_version, last_serial;
     size_t unknown_count; /* rules from a later release, which are not enforced */
-    char **texts; /* error texts of refusals; requests and logs point to them */
+    char **texts;         /* error texts of refusals; requests and logs point to them */
     size_t text_count;
     struct engine_task refresh;
     atomic_bool is_refresh_posted;

@@ -51,7 +51,7 @@ struct service_context {
 /* A method: its row in api/methods.def and its callbacks. */
 struct service_method {
     enum api_method_id id;
-    bool is_asked_of_node;    /* service_unary_message submits the request as `operation` */
+    bool is_asked_of_node; /* service_unary_message submits the request as `operation` */
     /* An unfit member still answers this method. If is_asked_of_node is set, node_answers_while_unfit decides
      * instead. */
     bool answers_while_unfit;

@@ -49,7 +49,7 @@ struct auth_call {
     struct bytes password; /* erased at the end */
     bool is_hashed;        /* the request has the hash of `password` */
     struct buf hash;       /* the new hash, or the one to compare with */
-    bool is_good; /* the helper thread's hashing, comparison or signing has succeeded */
+    bool is_good;          /* the helper thread's hashing, comparison or signing has succeeded */
     bool is_decoy;         /* the user does not exist; the time of the response must not reveal that */
     uint64_t revision;     /* revision of users and roles when the hash was read */
     struct blob *response;

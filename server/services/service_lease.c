@@ -47,7 +47,7 @@ struct renewal_stream {
     struct rate_limit rate_limit;
     struct node_identity identity;
     int64_t identified_at; /* when the token was last verified, in seconds since 1970 */
-    bool has_last_request;    /* the client has closed its half, or has sent `undecodable` */
+    bool has_last_request; /* the client has closed its half, or has sent `undecodable` */
     /* a malformed request, which ends the call once all earlier ones are answered */
     struct bytes undecodable;
 };

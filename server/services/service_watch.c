@@ -36,7 +36,7 @@
 #include "rpc.pb-c.h"
 
 enum {
-    REQUEST_BYTES = 16, /* the size of a short request, for estimating how many requests wait */
+    REQUEST_BYTES = 16,        /* the size of a short request, for estimating how many requests wait */
     REQUEST_ARENA_BYTES = 448, /* enough for a request's task and its decoded form */
     FEW_PARTS = 8,
     EVENTS_PER_MESSAGE = 16, /* every this many events count as one more message in the message budget */
@@ -55,12 +55,12 @@ struct session {
     struct engine *engine;
     struct loop *loop;
     struct grpc_call *call;         /* loop thread; NULL once the call has ended */
-    struct sent unreported; /* loop thread; what was sent, but not yet reported to the node */
+    struct sent unreported;         /* loop thread; what was sent, but not yet reported to the node */
     bool reporting;                 /* loop thread; a report is on its way */
-    struct sent report; /* the contents of the report that is on its way */
+    struct sent report;             /* the contents of the report that is on its way */
     int64_t reported_at;            /* loop thread; when the last report left */
     struct loop_timer report_timer; /* loop thread; fires when a delayed report is due */
-    int64_t full_since; /* loop thread; when the connection's send buffer became full; 0: it is not full */
+    int64_t full_since;   /* loop thread; when the connection's send buffer became full; 0: it is not full */
     uint64_t full_events; /* number of events in the response that filled the send buffer */
 
     struct watch_stream *stream; /* node thread */
@@ -71,15 +71,14 @@ struct session {
     struct mail *taken, **end; /* loop thread; messages from the mailbox that were not sent yet */
     /* loop thread; waits for a turn to send `taken`, or to receive more requests */
     struct message_budget_waiter waiter;
-    bool is_paused; /* loop thread; receiving requests is paused */
-    size_t reserved; /* loop thread; requests that are already counted in the message budget */
+    bool is_paused;    /* loop thread; receiving requests is paused */
+    size_t reserved;   /* loop thread; requests that are already counted in the message budget */
     uint64_t requests; /* loop thread; number of requests received so far */
     struct loop_timer
         pace; /* loop thread; armed while requests are paused because a rule throttles the stream's watches */
 
     struct rate_limit rate_limit;
-    struct loop_timer
-        delay; /* loop thread; armed while the first message of `taken` waits for a throttle */
+    struct loop_timer delay; /* loop thread; armed while the first message of `taken` waits for a throttle */
 
     struct engine_task open, delivered, close;
     struct loop_task wake, reported, closed;

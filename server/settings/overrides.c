@@ -15,7 +15,7 @@ enum { MARKS_MAX = 32 }; /* the most marks kept for each setting, since removed 
 
 /* The override of one setting. There is one for each row of `changeables`. */
 struct override {
-    const char *text; /* the overriding value; NULL: the member's own value applies */
+    const char *text;    /* the overriding value; NULL: the member's own value applies */
     const char *ignored; /* why an existing override is ignored, or NULL */
     struct register_edit edit;
     int64_t expires_at;

@@ -13,7 +13,7 @@
 struct broadcast_options {
     enum client_rpc rpc; /* a method whose response begins with a header */
     const ProtobufCMessage *request;
-    int64_t timeout; /* the time limit for each of the two rounds */
+    int64_t timeout;              /* the time limit for each of the two rounds */
     bool only_given;              /* skip the second round */
     bool asks_past_unimplemented; /* make the second round even if the endpoints lack the method */
 };

@@ -40,10 +40,10 @@ enum command_property {
     COMMAND_NO_ABBREVIATION =
         8, /* is never abbreviated, so that abbreviations of older commands stay unique */
     COMMAND_FINDS_CLUSTER = 16, /* if no endpoints are given, uses the current context or the local member */
-    COMMAND_ONLY_READS = 32,       /* changes nothing in a cluster, so etcdtop --read-only allows it */
-    COMMAND_TAKES_SECRETS = 64,    /* its words may hold a password, so it stays out of histories */
+    COMMAND_ONLY_READS = 32,    /* changes nothing in a cluster, so etcdtop --read-only allows it */
+    COMMAND_TAKES_SECRETS = 64, /* its words may hold a password, so it stays out of histories */
     COMMAND_NEEDS_TERMINAL = 128, /* reads from the terminal, or runs a program that may */
-    COMMAND_IS_LOCAL = 256,        /* does not connect, whatever its options say */
+    COMMAND_IS_LOCAL = 256,       /* does not connect, whatever its options say */
     /* in a session, later commands go to the context that this command names */
     COMMAND_CHANGES_CLUSTER = 512,
     /* a script with this command must record its changes, so that they can be undone */
@@ -53,7 +53,7 @@ enum command_property {
     COMMAND_LOSES_ABBREVIATION =
         /* The command is not in etcd 3.6, so an abbreviation that also fits another command means that other
          * command. */
-        4096,
+    4096,
     COMMAND_DEFAULTS_TO_HELP =
         8192, /* A command group of etcd: without a known subcommand, it prints its help and succeeds. */
     COMMAND_NEEDS_OURS = 16384, /* needs methods that the original etcd lacks, so the help marks it */
@@ -65,7 +65,7 @@ enum command_property {
 /* The properties and password prompts of one command line, given its words and flags. */
 struct command_traits {
     unsigned properties;
-    size_t logins; /* passwords that the line asks for to log in, besides that of --user */
+    size_t logins;        /* passwords that the line asks for to log in, besides that of --user */
     size_t new_passwords; /* input lines that are read for a user's new password */
 };
 
@@ -139,10 +139,10 @@ struct command {
     const char
         *wrong_count; /* the error for more or fewer words than `usage` has, in place of `surplus`; or NULL */
     const char *summary;
-    const char *description;      /* further text, or NULL */
-    const char *examples; /* example lines without the program's name, and # comments; groups have none */
-    const struct flag *flags;     /* own flags, or NULL */
-    const struct flag *inherited; /* for groups: flags of all children, or NULL */
+    const char *description;  /* further text, or NULL */
+    const char *examples;     /* example lines without the program's name, and # comments; groups have none */
+    const struct flag *flags; /* own flags, or NULL */
+    const struct flag *inherited;          /* for groups: flags of all children, or NULL */
     const struct command *const *children; /* for groups; NULL terminated */
     /* Validates the line itself, before `run` and before a script begins. Returns an error text, or NULL if
      * the line is valid. May be NULL. */

@@ -9,7 +9,7 @@
 
 /* Which shell the text is quoted for. */
 enum command_reader {
-    COMMAND_FOR_BASH, /* the text begins with the program's name; no word may have a zero byte */
+    COMMAND_FOR_BASH,    /* the text begins with the program's name; no word may have a zero byte */
     COMMAND_FOR_SESSION, /* the interactive shell's syntax (line.h) */
 };
 

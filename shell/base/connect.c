@@ -17,7 +17,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-
 /* Options that determine where and how to connect. A line that has one of them gets its own client. */
 static const char *const connection_flags[] = {
     "endpoints",

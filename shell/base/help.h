@@ -34,8 +34,8 @@ struct help_section {
 };
 struct help_manual {
     const struct command *root;
-    const char *title; /* the one-line summary after the program's name in the NAME section */
-    const char *synopsis; /* what follows the program's name in the SYNOPSIS section */
+    const char *title;       /* the one-line summary after the program's name in the NAME section */
+    const char *synopsis;    /* what follows the program's name in the SYNOPSIS section */
     const char *description; /* the DESCRIPTION section, without its first word, the program's name */
     const struct help_section *sections;
 };

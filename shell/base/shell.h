@@ -105,7 +105,7 @@ struct shell_streams {
     enum shell_mode manner;
     /* after `context use`, the frontend reconnects the session to that context's cluster */
     bool follows_context;
-    bool is_captured;     /* the output becomes a variable, so get and lease grant print their bare result */
+    bool is_captured; /* the output becomes a variable, so get and lease grant print their bare result */
     struct output_style style; /* the initial style of each command; its options select the format */
 };
 
@@ -127,8 +127,8 @@ typedef struct client_error *shell_call_fn(struct shell *shell, enum client_rpc 
 
 /* How the cluster was found, if no option named it (context.h). */
 struct shell_found {
-    const char *note; /* tells the user which cluster was chosen; NULL if none was sought or found */
-    const char *option; /* the option that selects the same cluster, such as "--local"; or NULL */
+    const char *note;    /* tells the user which cluster was chosen; NULL if none was sought or found */
+    const char *option;  /* the option that selects the same cluster, such as "--local"; or NULL */
     const char *context; /* the name of the context that was applied, or NULL */
     /* same as `note` if something needed to access the local member is missing; else NULL */
     const char *obstacle;
@@ -138,8 +138,8 @@ struct shell_found {
  * remembered for the whole session. */
 struct shell_guess {
     char endpoint[512]; /* empty if no endpoint has been guessed */
-    uid_t stranger; /* the untrusted user whose process advertised the endpoint; 0 if none */
-    bool is_found; /* the endpoint and its CA were both taken from a local process */
+    uid_t stranger;     /* the untrusted user whose process advertised the endpoint; 0 if none */
+    bool is_found;      /* the endpoint and its CA were both taken from a local process */
 };
 
 /* The state of a shell, for the functions below and for commands. */
@@ -150,7 +150,7 @@ struct shell {
     struct buf input;    /* read from streams.in, but not yet used */
     bool input_ended;
     bool is_input_too_large; /* the last read has stopped at the limit */
-    bool has_read_secret; /* a password was read from the input; the frontend clears this flag */
+    bool has_read_secret;    /* a password was read from the input; the frontend clears this flag */
     bool has_lost_output;    /* writing the output has failed, and that was reported */
 
     bool is_prepared;              /* options and style are set for the current command */
@@ -160,8 +160,8 @@ struct shell {
     struct blocking_client *client; /* opened when the command asks for it */
     /* the snapshot or other stored data that `client` reads; NULL for a live cluster */
     struct source *source;
-    const char *wal_directory;      /* --wal-dir, for shell_open_stored; may be NULL */
-    bool client_is_own; /* `client` was opened for this command alone, and is not the session's */
+    const char *wal_directory; /* --wal-dir, for shell_open_stored; may be NULL */
+    bool client_is_own;        /* `client` was opened for this command alone, and is not the session's */
     struct output_style style;
     bool is_of_etcd; /* the original etcdctl also has the current command */
     /* the command has printed its whole result, so a nonzero exit code reports a finding, as diff's does, and
@@ -171,11 +171,11 @@ struct shell {
     int64_t command_timeout;
     /* the --endpoints flag, if given on this command's own line; else NULL */
     const struct flag_value *own_endpoints;
-    bool has_timed_out;                     /* a call of this command got no answer, or found no leader */
+    bool has_timed_out; /* a call of this command got no answer, or found no leader */
     /* the request of the last call, if it got "permission denied"; else NULL */
     const ProtobufCMessage *denied;
-    bool comparisons_failed;                /* the command was a transaction that took its second branch */
-    struct endpoint_hashes hashes;          /* the result of the last `endpoint hashkv` */
+    bool comparisons_failed;       /* the command was a transaction that took its second branch */
+    struct endpoint_hashes hashes; /* the result of the last `endpoint hashkv` */
 
     struct undo_journal *journal; /* shell/transfer/undo_journal.h, or NULL */
     struct dry_run *dry_run;      /* shell/transfer/dry_run.h, or NULL */
@@ -190,8 +190,8 @@ struct shell {
     struct client_options
         /* keeps the endpoints that the user gave, even after shell_route has chosen others */
         session_options;
-    bool needs_contact;         /* shell_reconnect fails unless a member answers */
-    struct shell_login *logins; /* memory in session_arena */
+    bool needs_contact;                   /* shell_reconnect fails unless a member answers */
+    struct shell_login *logins;           /* memory in session_arena */
     const struct shell_keyring *keyrings; /* also in session_arena; see value_options.h */
 
     struct blocking_client *volatile interruptible;

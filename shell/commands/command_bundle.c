@@ -22,8 +22,8 @@ struct bundle {
     struct tar *tar;
     struct arena *arena;
     const char *page; /* the file name in the bundle for the HTTP page being fetched */
-    int64_t now; /* the modification time of the packed files, in seconds since 1970 */
-    int64_t since; /* where the packed history begins (--since), in nanoseconds since 1970 */
+    int64_t now;      /* the modification time of the packed files, in seconds since 1970 */
+    int64_t since;    /* where the packed history begins (--since), in nanoseconds since 1970 */
 };
 
 /* Replaces special characters by "_", so that any member name is safe as a directory name. */

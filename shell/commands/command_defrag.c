@@ -28,7 +28,7 @@ struct defrag {
     const struct invocation *line;
     struct defrag_probe *defrag_probe;
     struct target *targets; /* those before `current` are done */
-    const char **titles; /* for each target, its title in the list of steps */
+    const char **titles;    /* for each target, its title in the list of steps */
     size_t count, current;
 };
 

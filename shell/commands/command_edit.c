@@ -78,7 +78,7 @@ struct edit {
     const struct record *before; /* NULL: the key is new */
     struct record after;
     const struct format *format;
-    char *path; /* the temporary file; NULL until it is created */
+    char *path;     /* the temporary file; NULL until it is created */
     bool is_denied; /* the user lacks a permission, so retrying with another value is pointless */
 };
 

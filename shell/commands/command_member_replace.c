@@ -53,24 +53,24 @@ struct replacement {
     const struct job *job;
     struct shell *shell;
     const struct invocation *line;
-    const char *word; /* the command's argument as typed: a member's name or id */
+    const char *word;        /* the command's argument as typed: a member's name or id */
     const char *name;        /* the name of the new member */
-    const char *peer_urls; /* the new member's peer URLs, comma separated; "" while unknown */
+    const char *peer_urls;   /* the new member's peer URLs, comma separated; "" while unknown */
     const char *client_urls; /* the old member's client URLs; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
-    const char *endpoint;              /* a working voter, which gets the requests */
+    const char *endpoint; /* a working voter, which gets the requests */
     /* Set by check_quorum and check_storing: the cluster has no quorum without the member that they leave
      * out. */
     bool needs_subject;
     struct write_probe_member *others; /* the voters that check_quorum has looked at */
     size_t other_count;
-    struct member_peer_urls urls; /* the URLs given in --peer-urls */
+    struct member_peer_urls urls;    /* the URLs given in --peer-urls */
     const Etcdserverpb__Member *old; /* the member to remove, or NULL */
-    uint64_t id; /* the new member's id; 0 until it has been added */
+    uint64_t id;                     /* the new member's id; 0 until it has been added */
     const char *certificates;        /* the folder of `etcdutl cert`, or "" */
     enum joining_form form;
     const char *place; /* where the member on this host keeps its settings, shown as a hint; or "" */
-    enum step step; /* the current step */
+    enum step step;    /* the current step */
 };
 
 static const char *quoted(struct shell *shell, const char *text)
@@ -172,7 +172,7 @@ static enum condition condition_in(const Cetcdpb__ConditionsResponse *response, 
         if (!report->is_serving || report->is_stopping || report->last_words[0] != 0) return CONDITION_LOST;
         if (report->is_fenced || report->fitness != CETCDPB__REPORT__FITNESS__FIT) return CONDITION_LOST;
         silence = report->age * MILLISECOND;
-    /* an upstream etcd member sends no reports, so judge by the leader's link to it */
+        /* an upstream etcd member sends no reports, so judge by the leader's link to it */
     } else if (link != NULL) {
         if (link->dial_error[0] != 0 && link->send_error[0] != 0) return CONDITION_LOST;
         silence = link->silence * MILLISECOND;

@@ -179,7 +179,7 @@ static enum hit uses_prefix(const Cetcdpb__Client *client, struct bytes prefix, 
 struct preview {
     struct shell *shell;
     const struct broadcast *members;
-    size_t details; /* how many clients have been queried individually, by id */
+    size_t details;  /* how many clients have been queried individually, by id */
     bool is_partial; /* the rule may affect more clients than were found */
 };
 

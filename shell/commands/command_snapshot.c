@@ -31,7 +31,7 @@ struct download {
     struct output_file file;
     uint64_t size;               /* bytes received so far */
     bool is_output;              /* the file is the standard output */
-    EVP_MD_CTX *digest; /* SHA-256 of everything except the last CHECKSUM_SIZE bytes */
+    EVP_MD_CTX *digest;          /* SHA-256 of everything except the last CHECKSUM_SIZE bytes */
     uint8_t tail[CHECKSUM_SIZE]; /* the last bytes received so far */
     size_t tail_size;
     char *version; /* the server's version from the first message; NULL: it reports none */

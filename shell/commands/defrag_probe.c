@@ -14,15 +14,15 @@
 /* the timeout for the first probe of a given endpoint, whose latency is still unknown */
 #define FIRST_PATIENCE (5 * SECOND)
 /* the timeout for other probes is this plus ROUND_TRIPS round-trip times */
-#define BASE_PATIENCE  (2 * SECOND)
-#define LOST_PATIENCE  (20 * SECOND)
+#define BASE_PATIENCE (2 * SECOND)
+#define LOST_PATIENCE (20 * SECOND)
 enum { ROUND_TRIPS = 4, SLOW_BYTES_PER_SECOND = 20 * 1000 * 1000, SLOW_SECONDS_MAX = 400 };
 
 /* The probing state of one endpoint. During a round of probes, each is owned by its own thread. */
 struct watched {
     struct defrag_probe_member member;
     const struct defrag_probe *defrag_probe;
-    struct arena *arena; /* holds the endpoint's responses */
+    struct arena *arena;                          /* holds the endpoint's responses */
     const Etcdserverpb__MemberListResponse *list; /* the first member list that the endpoint returned */
     /* header of the member list that named this endpoint; NULL if from defrag_probe_add */
     const Etcdserverpb__ResponseHeader *lister;
@@ -30,7 +30,7 @@ struct watched {
     bool is_probed;
 
     const Etcdserverpb__StatusResponse
-        *before; /* the endpoint's status before the last Defragment call; or NULL */
+        *before;           /* the endpoint's status before the last Defragment call; or NULL */
     int64_t blocked_until; /* see presume_blocked */
     /* the log index that the member must apply before it serves again; 0 if not known yet */
     uint64_t backlog_end;

@@ -8,8 +8,8 @@ enum { LOAD_ERRORS_MAX = 16 };
 
 struct load_plan {
     const char *prefix; /* the prefix of all keys */
-    uint64_t puts; /* the total number of puts */
-    uint64_t rate; /* puts per second; 0: as fast as possible */
+    uint64_t puts;      /* the total number of puts */
+    uint64_t rate;      /* puts per second; 0: as fast as possible */
     size_t clients;     /* number of connections, each with one put at a time */
     size_t key_size;    /* random bytes after the prefix */
     size_t value_size;

@@ -15,7 +15,7 @@ struct write_probe_member {
     /* NULL if unreachable; the member is then judged by its reports, which others relay */
     const char *endpoint;
     bool is_tested; /* if false, the member is only asked for the reports of the tested ones */
-    bool stores; /* the result: the member has stored a test entry; false if that is unknown */
+    bool stores;    /* the result: the member has stored a test entry; false if that is unknown */
 };
 
 /* Tests the members in parallel, and sets `stores`. A member that hangs delays this by the client's timeout,

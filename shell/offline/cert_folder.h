@@ -19,14 +19,14 @@
 struct cert_issued {
     struct cert_holder holder;
     const char *common_name; /* NULL: it has none */
-    bool is_current; /* the certificate is signed by the current CA */
+    bool is_current;         /* the certificate is signed by the current CA */
 };
 
 /* An open certificate folder. Before cert_folder_open, set the first four fields, and zero the others. */
 struct cert_folder {
     struct arena *arena;
     const char *path;
-    int days; /* how many days the holders' new certificates are valid */
+    int days;               /* how many days the holders' new certificates are valid */
     bool omits_common_name; /* leave the common name out of the certificates of new clients */
 
     /* the CA's expiry time, if it cut a new certificate's validity short; otherwise 0 */
@@ -34,7 +34,7 @@ struct cert_folder {
     int lock;
     STACK_OF(X509) * trusted;
     struct cert_authority {
-        EVP_PKEY *key; /* NULL if the key file does not exist */
+        EVP_PKEY *key;     /* NULL if the key file does not exist */
         X509 *certificate; /* borrowed from `trusted`; NULL if ca.crt has no certificate for `key` */
     } current, next, old;
     struct cert_issued *issued;

@@ -16,7 +16,7 @@ enum { CERT_FILE_MAX = 1 << 20 };
 struct cert_holder {
     const char *name;
     const char **hosts; /* a member's host names and addresses; the first is used in its URLs */
-    size_t host_count; /* 0 for a client */
+    size_t host_count;  /* 0 for a client */
 };
 
 /* Parses "USER" or "MEMBER=HOST,HOST...". A member also gets localhost and 127.0.0.1. */

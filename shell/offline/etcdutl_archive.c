@@ -96,7 +96,7 @@ struct restoring {
     struct steps steps;
     unsigned accepted;   /* the kinds of archive_doubt that do not stop the restore */
     int64_t began;       /* the wall time at which the restore began */
-    size_t first_word; /* the index of the first argument that names a source */
+    size_t first_word;   /* the index of the first argument that names a source */
     const char *scratch; /* a temporary folder, or NULL */
     /* `input` and `options` are set only for `snapshot restore`. */
     struct stored_input *input;
@@ -464,7 +464,7 @@ const struct command etcdutl_snapshot_release = {
 struct verdict {
     const struct archive_restored *restored; /* NULL: nothing could be restored */
     int64_t age;
-    bool is_file_age; /* `age` comes from the file's date, because no member has recorded a time */
+    bool is_file_age;      /* `age` comes from the file's date, because no member has recorded a time */
     const char *complaint; /* why the verification fails; NULL if it succeeds */
     int status;
 };

@@ -30,7 +30,7 @@ static const struct flag log_flags[] = {
 struct decoded {
     const char *kind;
     const char *user; /* the user who made the request, or "" */
-    struct buf json; /* the request's fields, as a JSON object */
+    struct buf json;  /* the request's fields, as a JSON object */
 };
 
 /* ---- hiding secrets and values ---- */

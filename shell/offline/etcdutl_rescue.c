@@ -376,7 +376,7 @@ struct votes {
     size_t all; /* the number of voters; 0 if unknown */
     size_t starting, broken;
     size_t healing; /* voters that can start, but must catch up before they vote */
-    size_t unfit; /* voters that can start, but need a database from their leader */
+    size_t unfit;   /* voters that can start, but need a database from their leader */
 };
 
 static struct votes count_votes(const struct examination *examination)

@@ -25,7 +25,7 @@ struct restore_site {
     const char *name, *data, *wal, *backups;
     const char *peer_urls, *initial_cluster;
     const char *stop, *start; /* the shell commands that stop and start the member */
-    const char *own_restore; /* the distribution's own restore command, if it has one (INSTALLER_RESTORE) */
+    const char *own_restore;  /* the distribution's own restore command, if it has one (INSTALLER_RESTORE) */
     bool is_running;
     uid_t owner;
     gid_t group;
@@ -34,15 +34,15 @@ struct restore_site {
     struct stored_members members;
     struct restore_marker past; /* the record of the restore that created the current files */
     int64_t revision; /* the highest revision in the current and the set-aside files; 0 if unreadable */
-    int64_t current;            /* the revision of the files in use */
-    bool is_unused;             /* the member has not run since it was restored */
+    int64_t current;  /* the revision of the files in use */
+    bool is_unused;   /* the member has not run since it was restored */
 
     /* Set by restore_site_prepare and restore_site_install. */
     const char *scratch;            /* a folder for the caller, on the volume of the data */
     const char *new_data, *new_wal; /* where the caller makes the new member */
     const char *aside;              /* where the old files are; "": there were none */
-    const char *created[2]; /* private: the outermost folders created for `data` and `wal` */
-    int lock; /* private: the descriptor that locks `data` */
+    const char *created[2];         /* private: the outermost folders created for `data` and `wal` */
+    int lock;                       /* private: the descriptor that locks `data` */
 };
 
 /* Finds this host's member, without changing anything. `name`, `data` and `wal` are the command's options, or "". They

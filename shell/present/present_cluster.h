@@ -9,8 +9,8 @@ extern const struct presentation present_member_list;
 
 struct member_detail {
     uint64_t id;
-    const char *change; /* the verb for the message, such as "removed from" */
-    const char *name; /* the name of an added member */
+    const char *change;    /* the verb for the message, such as "removed from" */
+    const char *name;      /* the name of an added member */
     const char *peer_urls; /* an added member's --peer-urls, as typed */
 };
 /* For Etcdserverpb__MemberAddResponse, MemberRemoveResponse, MemberUpdateResponse and MemberPromoteResponse.

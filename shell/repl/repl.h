@@ -26,8 +26,8 @@ int repl_run(struct shell *shell, const struct words *words, bool is_dry);
 struct repl_file {
     const char *path;   /* "-": standard input */
     struct bytes start; /* bytes that the caller has already read from standard input */
-    bool keeps_going; /* continue after a command fails */
-    bool is_dry; /* dry run: only show what the file would change */
+    bool keeps_going;   /* continue after a command fails */
+    bool is_dry;        /* dry run: only show what the file would change */
 };
 
 /* Reads the whole file, and runs it unless it has a mistake. Returns the exit code of the first failure, else 0. */

@@ -26,16 +26,16 @@ enum {
 
 /* The destination of the running command's output. */
 struct repl_output {
-    FILE *file; /* the file after >, or the pipe after |; NULL for the terminal */
-    const char *path; /* the path after >; borrowed from the statement */
-    bool is_own; /* `file` was opened by this statement, which must close it */
+    FILE *file;                 /* the file after >, or the pipe after |; NULL for the terminal */
+    const char *path;           /* the path after >; borrowed from the statement */
+    bool is_own;                /* `file` was opened by this statement, which must close it */
     bool is_program;            /* the file is the input of a program */
     volatile int pipe;          /* descriptor of the pipe to that program, for the signal handler; else 0 */
     struct repl_filter *filter; /* that program, if the frontend takes its output; else NULL */
-    struct repl_pager *pager; /* receives the text that goes to the terminal; or NULL */
+    struct repl_pager *pager;   /* receives the text that goes to the terminal; or NULL */
     /* the temporary file behind `file`, if that replaces `path` atomically at the end */
     struct output_file replacement;
-    int failure;                    /* errno of the write that failed; EPIPE if the reader has ended */
+    int failure; /* errno of the write that failed; EPIPE if the reader has ended */
 };
 
 struct repl_names; /* names of the members; see repl_prompt.c */
@@ -49,9 +49,9 @@ struct repl_connection {
 struct repl {
     struct shell *shell;
     const struct repl_frontend *frontend;
-    struct repl_line line;        /* the line that repl_enter is running, or zeros */
-    bool has_logged; /* a statement of `line` has been passed to frontend->log_statement */
-    struct buf route;             /* the endpoints that the client now uses */
+    struct repl_line line; /* the line that repl_enter is running, or zeros */
+    bool has_logged;       /* a statement of `line` has been passed to frontend->log_statement */
+    struct buf route;      /* the endpoints that the client now uses */
     /* the session's first connection, saved when it switches; until then, flags.values is NULL */
     struct repl_connection first;
     _Atomic(pid_t) filter_group; /* the process group of the innermost program after |; 0 if none */
@@ -68,7 +68,7 @@ struct repl {
 
     struct buf prompt;
     struct repl_names *names;
-    int64_t prompt_time; /* when `prompt` was last updated; 0 forces an update */
+    int64_t prompt_time;    /* when `prompt` was last updated; 0 forces an update */
     bool is_out_of_contact; /* no member answered at the last update of the prompt */
 
     const char *next_context; /* named by `context use`, but not connected to yet; or NULL */
@@ -83,18 +83,18 @@ struct repl {
     struct buf last_line; /* the last line that ran commands, for \watch */
     bool repeats;         /* \watch is running */
     struct repl_output output;
-    int input; /* descriptor of the file after `<`, or STDIN_FILENO; -1 to read from `given` */
+    int input;          /* descriptor of the file after `<`, or STDIN_FILENO; -1 to read from `given` */
     struct bytes given; /* lines of the script that the running command has not read yet */
-    size_t depth; /* how many script files are running, nested in each other */
-    bool is_dry; /* \dry-run is on: typed and pasted commands only show what they would change */
+    size_t depth;       /* how many script files are running, nested in each other */
+    bool is_dry;        /* \dry-run is on: typed and pasted commands only show what they would change */
     struct variables variables;
 
     const char *prefill;   /* initial text of the next line */
     struct buf *statement; /* the earlier lines of the multi-line statement being typed; else NULL */
     /* For the editor of transactions: */
-    struct buf pasted; /* the lines that were pasted after the word txn */
+    struct buf pasted;             /* the lines that were pasted after the word txn */
     const struct line_part *parts; /* the transaction given in `txn --edit if ... end`, or NULL */
-    bool has_edited; /* the editor has run, and has added its transaction to the history */
+    bool has_edited;               /* the editor has run, and has added its transaction to the history */
 
     struct blocking_inbox *inbox; /* for the background watches; created with the first one */
     struct repl_watches *watches; /* the background watches; see repl_watch.c */

@@ -30,7 +30,7 @@ enum { VALUE_WIDTH = 60 };
 
 struct repl_watch {
     int64_t asked_at; /* when a member was last asked for the times of events */
-    bool is_fresh; /* at that time, the events were less than a second old */
+    bool is_fresh;    /* at that time, the events were less than a second old */
     unsigned number;  /* 0: unused */
     struct arena *arena;
     struct watch_request request;
@@ -44,7 +44,7 @@ struct repl_watch {
     struct blocking_inbox *inbox;
     char **environment;
     struct program_place place;
-    int output; /* the reading end of the pipe with the command's output */
+    int output;      /* the reading end of the pipe with the command's output */
     struct buf line; /* an incomplete line of output */
 };
 

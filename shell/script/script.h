@@ -22,9 +22,9 @@ enum { SCRIPT_SIZE_MAX = 256 * 1024 * 1024 };
 struct script_statement {
     /* its first word is the command's name; a leading "$ etcdctl" has been removed */
     struct line_statement line;
-    size_t number;              /* the line number */
+    size_t number; /* the line number */
     bool begins_line;
-    const char *needs; /* the file that the statement reads: that after <, or that of an import; or NULL */
+    const char *needs;    /* the file that the statement reads: that after <, or that of an import; or NULL */
     struct bytes answers; /* the following lines that answer its password prompts */
 };
 

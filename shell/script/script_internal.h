@@ -12,9 +12,9 @@ struct script_parser {
     struct arena *scratch;      /* reset for each statement */
     size_t at;                  /* the start of the next line */
     struct variables variables; /* the session's variables, and those set so far */
-    bool includes; /* unknown variables are accepted, because an earlier \i may have set them */
+    bool includes;              /* unknown variables are accepted, because an earlier \i may have set them */
     bool asks;                  /* the statement before this one will ask the terminal for a password */
-    enum line_form form; /* the syntax in which a transaction's blocks are parsed */
+    enum line_form form;        /* the syntax in which a transaction's blocks are parsed */
     bool is_editor;             /* the text is one line from the transaction editor */
     struct words users;         /* users whose passwords have been given */
 };

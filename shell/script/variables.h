@@ -32,7 +32,7 @@ void variables_copy(struct variables *variables, const struct variables *from);
 struct expansion {
     size_t count;         /* the number of references to declared variables */
     struct bytes unknown; /* an undeclared name, left unexpanded */
-    struct bytes unset; /* a declared variable without a value; "0" stands in for it */
+    struct bytes unset;   /* a declared variable without a value; "0" stands in for it */
     struct bytes empty;
 };
 

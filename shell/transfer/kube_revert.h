@@ -22,7 +22,7 @@ struct kube_revert_item {
 
     /* Only for objects of the past: */
     const struct kube_revert_item *present; /* what its key holds now, or NULL */
-    bool belongs; /* it belongs to the namespace that is being restored */
+    bool belongs;                           /* it belongs to the namespace that is being restored */
     bool is_written;
     /* The object comes back to life: it is written, and is currently missing, replaced or terminating. */
     bool returns;
@@ -47,7 +47,7 @@ struct kube_revert {
     int64_t settle; /* how long to wait for the controllers to react, in nanoseconds */
 
     struct kube_revert_items past, present;
-    size_t kept; /* how many objects of the namespace have changed since, and are left as they are */
+    size_t kept;    /* how many objects of the namespace have changed since, and are left as they are */
     bool is_unsafe; /* kube_revert_plan has found hazards, and printed warnings */
 };
 

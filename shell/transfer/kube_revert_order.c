@@ -29,9 +29,9 @@ struct turn {
     struct plan_change change;
     const struct kube_revert_item *item; /* the object that the change brings back; NULL for other changes */
     int64_t stage;
-    int64_t depth; /* greater than the depth of its owners; UNPLACED until it is known */
+    int64_t depth;       /* greater than the depth of its owners; UNPLACED until it is known */
     struct turn *family; /* a union-find forest of owners and dependents in the same stage */
-    int64_t weight; /* in a family's root: the family's size, by which families are sorted */
+    int64_t weight;      /* in a family's root: the family's size, by which families are sorted */
 };
 
 struct order {

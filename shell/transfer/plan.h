@@ -34,12 +34,12 @@ enum plan_state {
 };
 
 struct plan_change {
-    struct bytes key;            /* must be first, for compare_keys */
+    struct bytes key; /* must be first, for compare_keys */
     /* the key's state when the plan was made; NULL if absent. The transaction compares its mod_revision */
     const struct record *before;
-    const struct record *after;  /* NULL: delete the key. Same pointer as `before`: only compare */
-    bool with_next;              /* belongs in one transaction with the next change */
-    bool loses_lease;            /* the lease of `after` has ended, so the key is put without one */
+    const struct record *after; /* NULL: delete the key. Same pointer as `before`: only compare */
+    bool with_next;             /* belongs in one transaction with the next change */
+    bool loses_lease;           /* the lease of `after` has ended, so the key is put without one */
     /* if another client writes the key meanwhile, count that as this change, not as a conflict */
     bool yields;
     int64_t pause; /* nanoseconds to wait between the earlier changes and this one */

@@ -25,7 +25,7 @@ struct record {
     int64_t lease; /* the id of the key's lease; 0: none */
     int64_t ttl;   /* granted time of the lease in seconds; 0: unknown */
     int64_t version, create_revision, mod_revision;
-    size_t line_without_value; /* if the record in the file has no value field, its line number; else 0 */
+    size_t line_without_value;   /* if the record in the file has no value field, its line number; else 0 */
     const struct value *decoded; /* if not NULL, the decoded value, which is written instead of `value` */
 };
 

@@ -56,7 +56,7 @@ struct reader {
     struct bytes text;
     struct arena *arena;
     struct record_file *file;
-    uint64_t memory_max; /* the most bytes for the arena, which holds the text and the records */
+    uint64_t memory_max;       /* the most bytes for the arena, which holds the text and the records */
     bool is_start;             /* the text is only the first lines of the file */
     bool has_sequence;         /* a YAML sequence has begun */
     size_t line, line_start;   /* the line that is being read, and its offset */

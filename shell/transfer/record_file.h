@@ -17,8 +17,8 @@ enum record_encoding { RECORD_DETECT, RECORD_TEXT, RECORD_BASE64 };
 struct record_file {
     struct records records; /* sorted by key; the last record of a duplicate key wins */
     size_t overridden;      /* how many duplicates were dropped */
-    bool is_from_get; /* the file is the output of `get -w json`, which has no lease TTLs */
-    bool is_partial; /* the file is the output of a `get --limit` that left out keys */
+    bool is_from_get;       /* the file is the output of `get -w json`, which has no lease TTLs */
+    bool is_partial;        /* the file is the output of a `get --limit` that left out keys */
 };
 
 /* Reads and parses a file; "-" is standard input. The file's text and the parsed records together must fit in

@@ -43,7 +43,7 @@ struct txn_line {
     /* the line's error; its `text` is NULL if there is none, and `at` is an offset in the line */
     struct script_message mistake;
     const char *warning; /* a warning that does not prevent sending, or NULL */
-    bool clashes; /* `mistake` reports that a line above changes the same key */
+    bool clashes;        /* `mistake` reports that a line above changes the same key */
     /* The parsed line. These are unset if it is blank, a comment or invalid: */
     struct words words;
     Etcdserverpb__Compare *compare;     /* set for a comparison */

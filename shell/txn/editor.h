@@ -20,7 +20,7 @@ struct txn_completion;
 struct txn_editor {
     struct txn_draft draft;
     struct value_options values;
-    struct txn_place at; /* the cursor's line; `part` is LINE_PARTS at the final prompt */
+    struct txn_place at;         /* the cursor's line; `part` is LINE_PARTS at the final prompt */
     enum line_part_name reached; /* the furthest part that the cursor has been in */
     struct buf line;             /* the text of the cursor's line */
     size_t cursor;               /* a byte offset in `line` */

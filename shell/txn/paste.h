@@ -23,7 +23,7 @@ size_t txn_paste_item_size(struct bytes text, enum line_part_name part, enum lin
 
 struct txn_paste {
     struct words items[LINE_PARTS]; /* the comparisons or operations of each part, not yet validated */
-    enum line_part_name part; /* the part in which the text ends */
+    enum line_part_name part;       /* the part in which the text ends */
     bool ends_in_item;
     const char *refusal; /* why the whole paste is refused, or NULL */
 };

@@ -17,7 +17,7 @@ enum {
 
 struct caller_names {
     struct bytes user, certificate, agent;
-    struct bytes host; /* the IP address, such as "10.0.0.7" */
+    struct bytes host;    /* the IP address, such as "10.0.0.7" */
     struct bytes address; /* the host with the port, such as "10.0.0.7:51234" */
 };
 

@@ -12,7 +12,7 @@
 #include "base/arena.h"
 
 struct kill_target {
-    const char *text;          /* the argument without surrounding blanks */
+    const char *text; /* the argument without surrounding blanks */
     /* the addresses to match, in the form that caller_names uses; only localhost has two, for IPv4 and
      * IPv6 */
     struct bytes addresses[2];

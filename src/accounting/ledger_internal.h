@@ -23,7 +23,7 @@ struct ledger_client {
     LIST_HEAD(, ledger_stream) streams;
     LIST_HEAD(, ledger_lease) leases;
     size_t connection_count, lease_count;
-    size_t holders; /* the number of open connections and streams; 0 once the client has disconnected */
+    size_t holders;    /* the number of open connections and streams; 0 once the client has disconnected */
     UT_hash_handle hh; /* keyed by caller->client */
 };
 
@@ -44,7 +44,7 @@ struct ledger_connection {
 /* A watch stream. Its sent bytes are added to the meters only once a second, because one event may go to ten
  * thousand streams. */
 struct ledger_stream {
-    uint64_t unmetered;                       /* bytes sent, but not yet added to the meters */
+    uint64_t unmetered; /* bytes sent, but not yet added to the meters */
     /* links the stream into ledger.unmetered while it has unmetered bytes */
     LIST_ENTRY(ledger_stream) unmetered_link;
     struct ledger_client *client;

@@ -29,7 +29,7 @@ struct kind {
     struct bytes prefix;
     /* These flags are not part of a row's identity. A row keeps a flag as long as all its requests had it. */
     bool has_single_keys; /* the request names a key, not a range */
-    bool has_exact_key; /* the request names a single key, which equals `prefix` */
+    bool has_exact_key;   /* the request names a single key, which equals `prefix` */
 };
 
 /* Returns the kind of a request for this key range (api/keys.h). The prefix points into `key`. If the key has
@@ -58,7 +58,7 @@ struct kinds {
     struct kind_row *rows;
     uint64_t generation; /* changes when rows are freed */
     int64_t merged_at;   /* the second in which light rows were last merged */
-    bool has_refused; /* a new prefix was refused for lack of room since `merged_at` */
+    bool has_refused;    /* a new prefix was refused for lack of room since `merged_at` */
     bool is_approximate; /* a prefix was refused at some time, so its requests count under a shorter one */
 };
 

@@ -28,7 +28,7 @@ struct slow_request {
     const char *error; /* a static string; NULL if the request succeeded */
     struct slow_step {
         const char *name; /* a static string */
-        int64_t took; /* the step's duration; if 0, the step is not reported */
+        int64_t took;     /* the step's duration; if 0, the step is not reported */
     } steps[SLOW_STEPS_MAX];
 };
 

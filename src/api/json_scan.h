@@ -23,11 +23,11 @@ enum json_scan {
 /* The state of a scan. A zeroed scanner expects the start of a new value. */
 struct json_scanner {
     uint8_t state;
-    bool at_key; /* the current string is an object key, or a key's colon is next */
-    uint8_t hex_left; /* hex digits still expected in a \u escape */
+    bool at_key;                         /* the current string is an object key, or a key's colon is next */
+    uint8_t hex_left;                    /* hex digits still expected in a \u escape */
     unsigned depth;                      /* number of open brackets */
-    const char *word; /* the characters still expected of true, false or null */
-    const char *whole; /* all of the literal that `word` is the rest of */
+    const char *word;                    /* the characters still expected of true, false or null */
+    const char *whole;                   /* all of the literal that `word` is the rest of */
     uint8_t objects[JSON_DEPTH_MAX / 8]; /* one bit per open bracket: set for an object, clear for an array */
     char reason[96];
 };

@@ -32,14 +32,14 @@ enum api_class {
 enum api_trait {
     /* applications use it to store or read data; the other methods are maintenance */
     API_OF_APPLICATIONS = 1 << 0,
-    API_READS_KEYS = 1 << 1, /* the call may read ranges of keys */
-    API_WRITES_KEYS = 1 << 2, /* the call may put or delete the keys that it names */
-    API_ADDS_KEYS = 1 << 3, /* the call may put the keys that it names */
-    API_IS_WRITE = 1 << 4,        /* an everyday change of keys or leases, which goes through the log */
-    API_IS_QUICK = 1 << 5,        /* a healthy member answers at once, unless the answer is large */
-    API_MAY_TAKE_LONG = 1 << 6,   /* a long call is no sign of trouble */
-    API_QUEUES = 1 << 7, /* the call waits in a queue behind other clients, for a lock or an election */
-    API_IS_ENDLESS = 1 << 8,      /* a stream that lasts until its client ends it */
+    API_READS_KEYS = 1 << 1,    /* the call may read ranges of keys */
+    API_WRITES_KEYS = 1 << 2,   /* the call may put or delete the keys that it names */
+    API_ADDS_KEYS = 1 << 3,     /* the call may put the keys that it names */
+    API_IS_WRITE = 1 << 4,      /* an everyday change of keys or leases, which goes through the log */
+    API_IS_QUICK = 1 << 5,      /* a healthy member answers at once, unless the answer is large */
+    API_MAY_TAKE_LONG = 1 << 6, /* a long call is no sign of trouble */
+    API_QUEUES = 1 << 7,     /* the call waits in a queue behind other clients, for a lock or an election */
+    API_IS_ENDLESS = 1 << 8, /* a stream that lasts until its client ends it */
     API_FOLLOWS_CLUSTER = 1 << 9, /* a stream that would fall silent without a leader */
 };
 
@@ -62,10 +62,10 @@ enum api_learner {
 enum api_audit {
     /* only refusals, because the method is routine or makes other calls that are audited */
     API_AUDIT_REFUSALS,
-    API_AUDIT_READ, /* recorded as a read, whatever --audit-log-prefixes says */
+    API_AUDIT_READ,   /* recorded as a read, whatever --audit-log-prefixes says */
     API_AUDIT_CHANGE, /* recorded as a change, whatever --audit-log-prefixes says */
-    API_AUDIT_KEYS, /* as a change if keys have changed, else as a read; --audit-log-prefixes applies */
-    API_AUDIT_LEASE, /* as a change; with --audit-log-prefixes, only if it deletes a key under them */
+    API_AUDIT_KEYS,   /* as a change if keys have changed, else as a read; --audit-log-prefixes applies */
+    API_AUDIT_LEASE,  /* as a change; with --audit-log-prefixes, only if it deletes a key under them */
     API_AUDIT_ACTION, /* as a change, unless the request's field 1 is 0, which marks a query */
 };
 
@@ -98,7 +98,7 @@ struct api_method {
     enum api_audit audit;
     enum api_accounting accounting;
     enum api_proxy proxy;
-    uint32_t list_field; /* the number of the response's field that holds an unbounded list; 0: none */
+    uint32_t list_field;    /* the number of the response's field that holds an unbounded list; 0: none */
     const char *json_paths; /* paths in the JSON gateway after "/v3/", separated by blanks: "kv/range" */
 };
 

@@ -44,10 +44,10 @@ static inline struct time_period time_period_since(int64_t since, int64_t now)
 
 /* What happened to the recorder and its clock between a reading and the previous one. */
 enum time_link {
-    TIME_FOLLOWS, /* the recorder and its clock ran without interruption */
+    TIME_FOLLOWS,     /* the recorder and its clock ran without interruption */
     TIME_AFTER_PAUSE, /* the recorder may have been stopped, and its clock may have been set meanwhile */
     TIME_AFTER_STEP,  /* the clock was set while the recorder ran */
-    TIME_AFTER_LOSS, /* readings were lost, along with the changes that they recorded */
+    TIME_AFTER_LOSS,  /* readings were lost, along with the changes that they recorded */
 };
 
 /* One clock reading: the cluster had reached this revision and index by the time `at.latest`. */

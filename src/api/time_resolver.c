@@ -18,8 +18,8 @@ struct place {
     /* its changes may have happened after `earliest`, and certainly have by `latest` */
     struct time_period made;
     bool is_set_aside; /* the clock was certainly wrong at this reading */
-    bool is_suspect; /* `made` was widened to allow for a wrong clock */
-    bool goes_back; /* the clock went back, so this begins a new "stretch": a run of rising times */
+    bool is_suspect;   /* `made` was widened to allow for a wrong clock */
+    bool goes_back;    /* the clock went back, so this begins a new "stretch": a run of rising times */
 };
 
 struct time_resolver {

@@ -28,7 +28,7 @@ enum time_doubt {
     TIME_NO_EVIDENCE,
     TIME_EXACT,
     TIME_BEFORE_START, /* the time precedes all readings, so there is no lower bound */
-    TIME_AFTER_END, /* the time follows all readings, so there is no upper bound */
+    TIME_AFTER_END,    /* the time follows all readings, so there is no upper bound */
     TIME_NOT_DATED,    /* the changes are known, but not their exact times */
     TIME_NOT_RECORDED, /* the changes between the bounds are missing */
     TIME_WRONG_CLOCK,
@@ -52,9 +52,9 @@ struct time_answer {
     struct time_bound lower, upper;
     struct time_period pause; /* the break between two readings, if `time` falls into one; otherwise zero */
     /* These are private. */
-    int64_t soon; /* the revision at time + TIME_TOLERANCE, to detect clocks that disagree; 0: unknown */
+    int64_t soon;     /* the revision at time + TIME_TOLERANCE, to detect clocks that disagree; 0: unknown */
     bool is_disputed; /* the bounds are the exact answers of clocks that disagree */
-    bool is_single; /* the lower bound is a lone state such as a backup, not a record's last reading */
+    bool is_single;   /* the lower bound is a lone state such as a backup, not a record's last reading */
 };
 
 struct time_resolver;

@@ -15,7 +15,7 @@
 enum {
     USAGE_DEPTH_MAX = 32,
     USAGE_ROWS_MAX = 10000, /* the most directories, and the most keys, in a response */
-    USAGE_PATH_MAX = 4096, /* a longer key is truncated, and a longer prefix does not count as a directory */
+    USAGE_PATH_MAX = 4096,  /* a longer key is truncated, and a longer prefix does not count as a directory */
 };
 
 /* The numbers of a cetcdpb.Usage. */

@@ -12,7 +12,7 @@ enum wait {
     WAIT_APPLY,     /* the applying of committed entries, including the call's own */
     WAIT_PAGES,     /* pages of the database that are not in memory */
     WAIT_LOCK,      /* the holder of a lock */
-    WAIT_READER, /* the call's own client, which is not reading what its stream sends */
+    WAIT_READER,    /* the call's own client, which is not reading what its stream sends */
     WAIT_OTHER,     /* only in the tools: calls are under way, and the metrics do not say why */
     WAITS,
 };

@@ -71,10 +71,10 @@ struct backend_options {
 };
 
 struct backend_metrics {
-    struct metric_histogram commit;                  /* etcd_disk_backend_commit_duration_seconds */
+    struct metric_histogram commit; /* etcd_disk_backend_commit_duration_seconds */
     /* the commit's phases: etcd_debugging_disk_backend_commit_* */
     struct metric_histogram rebalance, spill, write;
-    struct metric_histogram defragment;              /* etcd_disk_backend_defrag_duration_seconds */
+    struct metric_histogram defragment; /* etcd_disk_backend_defrag_duration_seconds */
     /* etcd_disk_backend_snapshot_duration_seconds; updated by the sender of a snapshot. */
     struct metric_histogram snapshot;
     metric_gauge defragmenting; /* etcd_disk_defrag_inflight */

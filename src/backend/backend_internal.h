@@ -44,7 +44,7 @@ struct backend_batch {
     size_t blob_capacity;
     size_t blob_bytes;
     size_t operations;
-    bool met_damage; /* the commit of this batch failed, because it found damage in the file */
+    bool met_damage;        /* the commit of this batch failed, because it found damage in the file */
     atomic_uint references; /* held by the node side, and by a defragmentation that must repeat the batch */
     struct backend_batch *retired; /* the previous batch, which the commit side frees */
 };
@@ -62,7 +62,7 @@ struct backend_file {
 struct recording {
     bool active;
     uint64_t generation; /* generation of the file that is copied */
-    bool overflowed; /* the batches exceeded RECORDING_MAX bytes, and were all dropped */
+    bool overflowed;     /* the batches exceeded RECORDING_MAX bytes, and were all dropped */
     struct backend_batch **batches;
     size_t count;
     size_t capacity;
@@ -79,12 +79,12 @@ struct backend {
     bool is_preserved; /* the next backend_install must keep the old file (backend_preserve) */
     /* the current file; written with file_lock and write_lock held, read with either */
     struct backend_file *file;
-    pthread_mutex_t file_lock; /* guards `file` and `replaced`; held only briefly */
+    pthread_mutex_t file_lock;     /* guards `file` and `replaced`; held only briefly */
     struct backend_file *replaced; /* files without readers, to be closed; under file_lock */
-    atomic_uint open_files; /* counts `file`, and the replaced files with or without readers */
+    atomic_uint open_files;        /* counts `file`, and the replaced files with or without readers */
     pthread_mutex_t write_lock;    /* held while writing to `file` */
     pthread_mutex_t defragment_lock;
-    atomic_bool is_ending; /* defragmentations fail from now on (backend_stop_defragmenting) */
+    atomic_bool is_ending;      /* defragmentations fail from now on (backend_stop_defragmenting) */
     uint64_t generation;        /* number of files installed so far; under write_lock */
     struct recording recording; /* the batches that a running defragmentation must repeat; under write_lock */
     size_t written;             /* bytes of batches since pages were last released; under write_lock */

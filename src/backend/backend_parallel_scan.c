@@ -17,7 +17,7 @@ struct part {
     void *context;
     struct bytes from;
     struct bytes to;     /* empty: the end of the bucket */
-    struct bytes first; /* the key of the first row at or after `from`; empty: none */
+    struct bytes first;  /* the key of the first row at or after `from`; empty: none */
     struct bytes behind; /* the key of the first row at or after `to` */
     bool stopped;        /* `visit` has returned false */
     struct error *error;

@@ -40,7 +40,7 @@ enum {
 
 struct budget_share {
     atomic_size_t held;
-    atomic_uint waiting; /* the number of claims that wait for memory */
+    atomic_uint waiting;  /* the number of claims that wait for memory */
     atomic_uint shortage; /* counts refusals of those that hold nothing; see budget_shortage */
 };
 
@@ -69,8 +69,8 @@ struct budget_queue {
 
 struct budget_claim {
     struct budget_account *account; /* the account to charge; set by the claim's owner */
-    size_t size; /* the bytes that the claim holds, or waits for */
-    struct budget_queue *queue; /* the queue in which the claim waits; NULL if it does not wait */
+    size_t size;                    /* the bytes that the claim holds, or waits for */
+    struct budget_queue *queue;     /* the queue in which the claim waits; NULL if it does not wait */
     struct fair_item item;
 };
 

@@ -6,7 +6,7 @@
 #include "base/flag.h"
 
 enum command_syntax {
-    SYNTAX_WORDS, /* splits words, honouring quotes and backslashes */
+    SYNTAX_WORDS,   /* splits words, honouring quotes and backslashes */
     SYNTAX_SYSTEMD, /* also expands variables */
     SYNTAX_SHELL,   /* also splits commands, and puts the word ";" between them */
 };
@@ -19,7 +19,7 @@ void command_line_split(struct arena *arena, const char *text, enum command_synt
 
 /* A line of an environment file that some version of systemd would not read as it was meant. */
 struct command_line_doubt {
-    size_t line; /* the line number, from 1 */
+    size_t line;        /* the line number, from 1 */
     const char *advice; /* how to fix the line; NULL if no line is in doubt */
 };
 

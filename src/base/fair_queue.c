@@ -19,7 +19,7 @@ struct fair_flow {
     struct fair_flow *parent;
     UT_hash_handle hh;
 
-    int64_t start; /* when its next item starts, in the parent's virtual time */
+    int64_t start;           /* when its next item starts, in the parent's virtual time */
     struct heap_node finish; /* when that item finishes; the key in the parent's heap of children */
     struct fair_item *next;
 

@@ -29,7 +29,7 @@ struct fair_item {
 };
 
 struct fair_queue {
-    size_t count; /* the number of waiting items */
+    size_t count;                   /* the number of waiting items */
     struct fair_flow *root, *flows; /* private */
 };
 

@@ -12,7 +12,7 @@ enum { METRICS_FAMILIES_MAX = 512 };
 struct metrics_family {
     const char *name, *type;
     size_t from, to; /* the offsets of the family's output in metrics_writer.text */
-    size_t samples; /* the offset of the family's first sample */
+    size_t samples;  /* the offset of the family's first sample */
 };
 
 /* Zero-initialised means empty. Names are borrowed. */

@@ -81,7 +81,7 @@ struct reading {
     char zone_name[8]; /* without has_zone: a name of the local zone, or "" */
     bool has_clock;
     bool is_complete; /* the whole text has the form of a date */
-    bool is_stamp; /* the text has seconds or a "T", like a timestamp written by a program */
+    bool is_stamp;    /* the text has seconds or a "T", like a timestamp written by a program */
     bool may_be_span; /* the zone offset could also be the end of a span, as in 03:00-05:00 */
 };
 

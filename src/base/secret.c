@@ -120,7 +120,7 @@ static void remember(struct bytes value)
 struct scan {
     struct bytes text;
     size_t at, copied;
-    bool is_word; /* the text is one argument: quotes mean nothing, and a value extends to its end */
+    bool is_word;    /* the text is one argument: quotes mean nothing, and a value extends to its end */
     bool is_foreign; /* the text is from another program, so "name: value" is masked too */
     bool remembers;
     struct buf *out;

@@ -30,7 +30,7 @@ struct document_value {
     const struct document_value **items; /* for DOCUMENT_LIST */
     /* for DOCUMENT_BLOCK, a YAML mapping; unique keys, sorted by byte value */
     struct document_entry *entries;
-    size_t count;                        /* the number of items or entries */
+    size_t count; /* the number of items or entries */
 };
 
 struct document_entry {

@@ -125,8 +125,7 @@ struct error *bolt_check_mapped(const struct bolt_tx *tx, uint64_t first, uint64
     for (uint64_t id = first; id < first + count; id++) {
         const uint8_t *page = tx->map->data + id * tx->db->page_size;
         if (!differs(tx->db, id, page)) continue;
-        if (!tx->writable)
-            /* no second try for a writer, which may have copied wrong rows already */
+        if (!tx->writable) /* no second try for a writer, which may have copied wrong rows already */
             bolt_read_again(tx, bytes_of(page, tx->db->page_size));
         if (tx->writable || differs(tx->db, id, page))
             return bolt_note_damage(tx->db, wrong_page(tx->db, id));

@@ -15,7 +15,7 @@ struct lookup {
     struct bytes key;
     uint64_t page_id;
     struct page page;
-    uint32_t index; /* the element's index in `page`: first the guess, then the result */
+    uint32_t index;           /* the element's index in `page`: first the guess, then the result */
     uint64_t rank, low, high; /* rank_of the key, of the page's first key, and of the next page's first key */
 };
 

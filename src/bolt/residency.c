@@ -21,7 +21,7 @@ enum {
 /* The blocks of one section of the file that were seen in the page cache. */
 struct bolt_section {
     uint32_t cached; /* one bit for each block */
-    uint32_t epoch; /* the bits are out of date unless this equals bolt_residency.epoch */
+    uint32_t epoch;  /* the bits are out of date unless this equals bolt_residency.epoch */
 };
 
 static uint64_t end_of(struct bolt_extent extent)
@@ -308,7 +308,7 @@ void bolt_fetch_leaves(const struct bolt_tx *tx, const struct page *branch, stru
         ARRAY_ADD(leaves.items, leaves.count, blocks_of(tx, child.child, 1));
     }
 
-    bolt_fetch(tx, &spans, borrowed); /* read the merged extents first, in few large reads */
+    bolt_fetch(tx, &spans, borrowed);  /* read the merged extents first, in few large reads */
     bolt_fetch(tx, &leaves, borrowed); /* then read the rest of any long pages */
     free(spans.items);
     free(leaves.items);

@@ -33,18 +33,18 @@ struct bolt_extents {
 
 enum {
     BOLT_MISSED_MAX = 16384, /* the most extents in `missed`; further misses are not recorded */
-    BOLT_RUNS = 16, /* how many concurrent sequential scans are tracked for read-ahead */
+    BOLT_RUNS = 16,          /* how many concurrent sequential scans are tracked for read-ahead */
 };
 
 /* What is known about which pages are cached. Initialize it with zeros; one thread at a time may use it. */
 struct bolt_residency {
     /* the extents to fetch; each miss adds to the list, and the owner empties it */
     struct bolt_extents missed;
-    bool waits;                 /* a miss is no error: the reader waits while the missed blocks are read */
+    bool waits; /* a miss is no error: the reader waits while the missed blocks are read */
     /* how many further pages a cursor asks for when it misses a leaf while moving forward */
     uint32_t pages_ahead;
     uint64_t questions; /* how often the kernel was asked since bolt_residency_expire */
-    uint64_t waited;      /* how often a reader has waited */
+    uint64_t waited;    /* how often a reader has waited */
 
     /* Private */
     struct bolt_section *sections;

@@ -14,7 +14,7 @@
 struct scan {
     struct bolt *db;
     _Atomic uint64_t *seen; /* a bitmap of the pages visited so far */
-    _Atomic uint64_t *now; /* a bitmap of the pages of the current level */
+    _Atomic uint64_t *now;  /* a bitmap of the pages of the current level */
     _Atomic uint64_t *next; /* a bitmap of the pages of the next level */
     size_t words;
     struct page_checksums *checksums;

@@ -38,7 +38,7 @@ struct tree_node {
     uint32_t count;
     uint32_t capacity;
     uint64_t bytes; /* size on the page, including the header */
-    uint64_t page; /* the page to which the commit writes the node */
+    uint64_t page;  /* the page to which the commit writes the node */
     struct tree_item *items;
 };
 
@@ -51,7 +51,7 @@ struct bolt_tree {
     uint64_t sequence;
     struct tree_node *root; /* the root node in memory; NULL if the tree is unchanged */
     struct tree_node *last; /* the last leaf, if known, where ascending keys are appended */
-    uint64_t changes; /* counts changes, so that cursors can notice them */
+    uint64_t changes;       /* counts changes, so that cursors can notice them */
 };
 
 /* Inserts or replaces a row. Key and value must stay valid until the transaction ends. Returns ERROR_INVALID

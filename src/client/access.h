@@ -39,7 +39,7 @@ struct access {
     struct access_range *ranges; /* sorted; they neither overlap nor adjoin */
     size_t range_count;
     struct access *writes; /* the keys that the user may write, in the same form; NULL: all, or not known */
-    struct grants grants; /* the roles' permissions behind `ranges`, if access_query has read the roles */
+    struct grants grants;  /* the roles' permissions behind `ranges`, if access_query has read the roles */
     struct arena *arena;
 };
 

@@ -34,8 +34,8 @@ struct times_inquiry {
     int64_t timeout;
     Cetcdpb__RevisionTimesRequest request;
     struct time_period *periods; /* when each of the request's revisions was made, if it has any */
-    uint64_t cluster; /* the cluster id in the first answer */
-    char **endpoints; /* the endpoints to ask: the client's, and then those from the member list */
+    uint64_t cluster;            /* the cluster id in the first answer */
+    char **endpoints;            /* the endpoints to ask: the client's, and then those from the member list */
     size_t endpoint_count, asked;
 };
 
@@ -65,7 +65,7 @@ struct times_source {
 
 struct times_found {
     struct time_answer answer;
-    int64_t now; /* the latest current time that any source has reported */
+    int64_t now;  /* the latest current time that any source has reported */
     size_t asked; /* how many of the sources were needed */
 };
 

@@ -23,7 +23,7 @@ struct side {
     struct arena *arena;      /* holds the current page */
     struct size *sizes;
     size_t count, at;
-    bool is_fenced; /* the request ends at a fence (fence_next_page), before the end of `part` */
+    bool is_fenced;         /* the request ends at a fence (fence_next_page), before the end of `part` */
     int64_t limit_at_fence; /* if the request begins at a fence, the page limit used before that; else 0 */
 };
 

@@ -38,7 +38,7 @@ struct witness {
 /* A range of keys that have not been read. */
 struct gap {
     struct bytes after, end; /* both are excluded; `after` is a key, or empty before the first page */
-    size_t depth; /* the length of the next prefix of `after` to try for splitting the gap */
+    size_t depth;            /* the length of the next prefix of `after` to try for splitting the gap */
     double count;
     const struct weight *left, *right; /* the mean size per key in the pages on both sides, or no_page */
 };

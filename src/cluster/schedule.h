@@ -37,7 +37,7 @@ struct schedule_question {
 
 enum schedule_reply {
     SCHEDULE_SILENT,      /* no answer, or the member has heard a newer question */
-    SCHEDULE_ANSWERED, /* the member has answered, so the fields of schedule_answer are valid */
+    SCHEDULE_ANSWERED,    /* the member has answered, so the fields of schedule_answer are valid */
     SCHEDULE_UNSUPPORTED, /* the member does not know this protocol */
 };
 
@@ -47,7 +47,7 @@ struct schedule_answer {
     bool is_defragmenting, is_backing_up;
     uint64_t free_bytes;     /* space that a defragmentation would free; 0: not needed now */
     int64_t backup_interval; /* seconds between backups; 0: the member makes no backups */
-    int64_t backup_age; /* age of the member's newest backup in seconds; -1: none */
+    int64_t backup_age;      /* age of the member's newest backup in seconds; -1: none */
 };
 
 /* ---- a member ---- */
@@ -59,7 +59,7 @@ struct schedule_member {
 
 enum schedule_heard {
     SCHEDULE_OBSOLETE, /* an older question: do not answer */
-    SCHEDULE_AGAIN, /* a repeated question: answer, but do not begin any work */
+    SCHEDULE_AGAIN,    /* a repeated question: answer, but do not begin any work */
     SCHEDULE_NEWEST,
 };
 

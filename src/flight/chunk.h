@@ -25,7 +25,7 @@ enum chunk_kind {
     CHUNK_EVENT,
     /* The next three are samples. Their kind lets a reader skip uneventful ones without decoding them. */
     CHUNK_NORMAL,
-    CHUNK_TROUBLED, /* a sample with signs of trouble that have not changed for a while */
+    CHUNK_TROUBLED,   /* a sample with signs of trouble that have not changed for a while */
     CHUNK_TRANSITION, /* a sample in which signs of trouble have just begun, changed or ended */
     CHUNK_UNKNOWN,
 };

@@ -23,10 +23,10 @@ enum {
     /* the minutes tier's burst allowance in bytes: every sample for about 15 minutes */
     MINUTES_BURST = 400000,
     RECORD_OVERHEAD = 16,
-    EVENTS_BURST = 100, /* the most events of one topic in a burst */
+    EVENTS_BURST = 100,    /* the most events of one topic in a burst */
     SPACE_LOW = 128 << 20, /* free bytes below which the files stop growing: two WAL segments */
     SPACE_LAST = 2 << 20,
-    BACKLOG_SIZE = 256000, /* the backlog's limit in encoded bytes; beyond half, only samples are kept */
+    BACKLOG_SIZE = 256000,   /* the backlog's limit in encoded bytes; beyond half, only samples are kept */
     BACKLOG_STRIDE = 30,     /* a half-full backlog takes one sample in this many */
     CHECK_ENTRIES = 10,      /* entries between two checks of the free space */
     SIGN_SAMPLES = 5,        /* samples for which a sign of trouble persists, to smooth flapping */

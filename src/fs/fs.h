@@ -25,7 +25,7 @@ struct buf;
 struct fs;
 struct fs_file;
 
-enum { FS_BLOCK = 4096 }; /* bytes; the block size of common file systems */
+enum { FS_BLOCK = 4096 };            /* bytes; the block size of common file systems */
 enum { FS_SECTION = 32 * FS_BLOCK }; /* the most bytes that one call of fs_file_survey covers */
 
 enum fs_open_flags {

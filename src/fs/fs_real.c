@@ -35,9 +35,9 @@ enum {
     DIRECTORY_MODE = 0700,
     FILE_MODE = 0600,
     UMASK_FILE_MODE = 0666,
-    LINKS_MAX = 40, /* the most symbolic links followed in a row, as in Linux */
+    LINKS_MAX = 40,               /* the most symbolic links followed in a row, as in Linux */
     REMOVE_TREE_DESCRIPTORS = 16, /* folders that nftw() keeps open at a time */
-    DISCARD_BYTES = 8 << 20, /* how much real_discard cuts off a file in one step */
+    DISCARD_BYTES = 8 << 20,      /* how much real_discard cuts off a file in one step */
     /* per POSIX_FADV_WILLNEED call; Linux may ignore the rest of a larger range */
     READ_AHEAD_BYTES = 128 << 10,
     FORGET_BYTES = 8 << 20, /* how much of a map real_forget releases in one madvise call */
@@ -51,7 +51,7 @@ struct real_file {
     char *path;
     bool is_writable, is_nameless;
     bool bypasses_cache; /* fs_file_bypass_cache was called */
-    bool is_direct; /* the descriptor has O_DIRECT */
+    bool is_direct;      /* the descriptor has O_DIRECT */
     /* Only after fs_real_lock_maps: the file's newest map, its length, and how many of its bytes are locked
      * in RAM. */
     _Atomic(const uint8_t *) map;

@@ -35,10 +35,10 @@ enum grpc_channel_state {
 };
 
 struct grpc_channel_config {
-    const char *address;    /* "host:port" or "unix:PATH"; copied */
-    const char *authority;  /* :authority; NULL: the address ("localhost" for unix); copied */
+    const char *address;   /* "host:port" or "unix:PATH"; copied */
+    const char *authority; /* :authority; NULL: the address ("localhost" for unix); copied */
     bool is_early; /* ask a member that still waits for a quorum to answer anyway (net/early_probe.h) */
-    const char *user_agent; /* NULL: "PROGRAM/VERSION"; copied */
+    const char *user_agent;                    /* NULL: "PROGRAM/VERSION"; copied */
     const struct transport_security *security; /* NULL: plain text; borrowed */
     const char *server_name; /* expected in the server's certificate; NULL: the host of the address; copied */
     /* Optional; replaces transport_connect, and must return a connected socket for the address at once. */

@@ -23,7 +23,7 @@ struct grpc_frame_reader {
 
 enum grpc_frame_result {
     GRPC_FRAME_MORE,      /* all input was consumed; the message is incomplete */
-    GRPC_FRAME_MESSAGE, /* *message is valid until the next call, and only as long as the input is */
+    GRPC_FRAME_MESSAGE,   /* *message is valid until the next call, and only as long as the input is */
     GRPC_FRAME_TOO_LARGE, /* longer than the limit; the stream cannot be read any further */
 };
 

@@ -58,7 +58,7 @@ struct method_slot {
 struct grpc_server {
     struct loop *loop;
     struct grpc_server_config config;
-    int64_t warned_of_full; /* when the server last logged that a connection is at its stream limit */
+    int64_t warned_of_full;    /* when the server last logged that a connection is at its stream limit */
     struct method_slot *slots; /* hash table with slot_mask + 1 slots, keyed by "/service/method" */
     uint32_t slot_mask;
     struct grpc_server_metrics *metrics;
@@ -134,13 +134,13 @@ struct grpc_connection {
         goaway; /* limits the wait for the client: between the two GOAWAY frames, and after them */
     struct loop_timer full; /* runs while the client may open no further stream */
     int64_t opened_at, last_read;
-    int64_t round_trip; /* ns until the client acknowledged our first SETTINGS; 0: not acknowledged yet */
-    int64_t preface_limit;      /* deadline for the client's SETTINGS */
-    int64_t ping_sent; /* when we sent the keepalive ping that is unanswered; 0: no ping is pending */
-    int64_t client_ping;        /* time of the last ping from the client; 0: none yet */
-    int64_t ping_acknowledged; /* when we last acknowledged a ping from the client */
+    int64_t round_trip;    /* ns until the client acknowledged our first SETTINGS; 0: not acknowledged yet */
+    int64_t preface_limit; /* deadline for the client's SETTINGS */
+    int64_t ping_sent;     /* when we sent the keepalive ping that is unanswered; 0: no ping is pending */
+    int64_t client_ping;   /* time of the last ping from the client; 0: none yet */
+    int64_t ping_acknowledged;  /* when we last acknowledged a ping from the client */
     struct loop_timer ping_ack; /* set while the acknowledgement of a ping is being delayed */
-    uint8_t ping_data[8]; /* the payload of that acknowledgement */
+    uint8_t ping_data[8];       /* the payload of that acknowledgement */
     unsigned ping_strikes;
     bool answered; /* we have sent HEADERS or DATA since the client's last ping */
     bool settings_sent, settings_received;
@@ -157,7 +157,7 @@ struct grpc_connection {
     bool is_wide;
     struct {
         int64_t since; /* when the connection was opened, and later when the current round trip began */
-        size_t bytes; /* request bytes received since then */
+        size_t bytes;  /* request bytes received since then */
     } upload;
     size_t early;          /* bytes received for calls that wait for memory */
     size_t held;           /* bytes received for paused calls */
@@ -225,7 +225,7 @@ struct local_call {
     struct transport *transport;
     const char *common_name;            /* in the call's arena; NULL: none */
     const char *peer, *connection_name; /* copies in the call's arena, for a call that has no transport */
-    bool is_for_another; /* made by grpc_local_call_for, on behalf of another call */
+    bool is_for_another;                /* made by grpc_local_call_for, on behalf of another call */
     bool stopped;
     bool finish_waits;
     struct loop_deferred resume;
@@ -257,7 +257,7 @@ struct grpc_call {
     bool response_started : 1;
     bool data_deferred : 1; /* the session waits for nghttp2_session_resume_data */
     bool trailers_submitted : 1;
-    bool high : 1;   /* grpc_call_send has returned at least GRPC_SEND_HIGH */
+    bool high : 1; /* grpc_call_send has returned at least GRPC_SEND_HIGH */
     /* the call's share of connection->reserved; while crowded_out, the bytes that it waits for */
     size_t reserved;
     bool in_work : 1, work_writable : 1, work_resume : 1;
@@ -278,8 +278,8 @@ struct grpc_call {
     enum { INTAKE_OPEN, INTAKE_UNCLAIMED, INTAKE_WAITING, INTAKE_GRANTED } intake;
     struct buf early; /* request data received while the call waits for memory (intake is not INTAKE_OPEN) */
     struct grpc_frame_reader reader;
-    struct buf kept; /* the message buffer that grpc_call_keep_message took over from `reader` */
-    struct buf held; /* request data received while the call is paused */
+    struct buf kept;   /* the message buffer that grpc_call_keep_message took over from `reader` */
+    struct buf held;   /* request data received while the call is paused */
     size_t unconsumed; /* bytes not yet returned to the flow-control window */
     struct chain output;
     uint8_t prefix[GRPC_PREFIX_SIZE]; /* storage for the prefix of the first response message */

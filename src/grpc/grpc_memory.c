@@ -13,7 +13,7 @@
 #include <sys/param.h>
 
 enum {
-    CALL_BYTES = 1024,     /* what a running call needs beyond a waiting one, including a small response */
+    CALL_BYTES = 1024, /* what a running call needs beyond a waiting one, including a small response */
     /* cap on the estimate for decoding: a large request consists of values, which are not copied */
     DECODED_MAX = 1 << 16,
     GZIP_RATIO_MAX = 1000,

@@ -42,11 +42,11 @@ static const struct {
     uint32_t burst, rate;
     const char *what;
 } allowances[ABUSE_KINDS] = {
-    [ABUSE_SETTINGS] = {100, 10, "SETTINGS frames"}, /* seen: 6 a second, from Go during large reads */
-    [ABUSE_PING] = {1000, 100, "PING frames"}, /* seen: 9 a second, from Go during large reads */
+    [ABUSE_SETTINGS] = {100, 10, "SETTINGS frames"},       /* seen: 6 a second, from Go during large reads */
+    [ABUSE_PING] = {1000, 100, "PING frames"},             /* seen: 9 a second, from Go during large reads */
     [ABUSE_EMPTY_DATA] = {1000, 100, "empty DATA frames"}, /* never seen from a client library */
-    [ABUSE_PRIORITY] = {5000, 1000, "PRIORITY frames"}, /* never seen from a client library */
-    [ABUSE_EXTENSION] = {5000, 1000, "frames of unknown types"}, /* never seen from a client library */
+    [ABUSE_PRIORITY] = {5000, 1000, "PRIORITY frames"},    /* never seen from a client library */
+    [ABUSE_EXTENSION] = {5000, 1000, "frames of unknown types"},      /* never seen from a client library */
     [ABUSE_OUR_RESET] = {5000, 1000, "streams that had to be reset"}, /* never seen from a client library */
 };
 

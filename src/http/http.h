@@ -37,7 +37,7 @@ struct http_request {
     size_t header_count;
     int major, minor;        /* HTTP version */
     int64_t content_length;  /* -1: unknown or no body */
-    void *context; /* the router's `context` */
+    void *context;           /* the router's `context` */
     const void *route_extra; /* the matching route's `extra` */
 };
 

@@ -32,7 +32,7 @@ struct http2_input {
     uint32_t last_stream;           /* highest stream that was opened */
     uint8_t held[HTTP2_RESET_SIZE]; /* the start of a frame that arrived in pieces */
     size_t held_size;
-    size_t frames_left; /* how many more frames may begin; set by the caller, and counted down here */
+    size_t frames_left;   /* how many more frames may begin; set by the caller, and counted down here */
     size_t continuations; /* CONTINUATION frames since the last HEADERS */
     bool is_flooded;      /* too many CONTINUATION frames: the caller must close the connection */
 

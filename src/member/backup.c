@@ -207,7 +207,7 @@ static bool is_former(const struct backup_origin *older, const struct backup_ori
 }
 
 enum worth {
-    WORTHLESS, /* not a valid database, or the database of a member that had not joined its cluster yet */
+    WORTHLESS,     /* not a valid database, or the database of a member that had not joined its cluster yet */
     SUPERSEDED,    /* an earlier state of the same cluster */
     IRREPLACEABLE, /* anything else, also a file that cannot be read at present */
 };

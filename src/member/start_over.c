@@ -26,7 +26,7 @@ struct site {
     struct fs *fs;
     struct arena *arena;
     struct member member; /* holds the paths and ids, but is never opened */
-    char *database; /* the database's path, with links resolved */
+    char *database;       /* the database's path, with links resolved */
     const char *decision, *kept_data, *kept_log;
     struct fs_file **locks;
     size_t lock_count;

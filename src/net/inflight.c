@@ -16,7 +16,7 @@ enum {
     STALL_POLLS =
         /* Five seconds, counted in polls and not by the clock, so that a paused server does not blame its
          * clients. */
-        5 * SECOND / BUDGET_POLL,
+    5 * SECOND / BUDGET_POLL,
     STALL_BYTES = 64 * 1024, /* a connection that moves fewer bytes during STALL_POLLS has stalled */
 };
 

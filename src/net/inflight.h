@@ -24,7 +24,7 @@ struct transport;
 /* Shared by all loops. */
 struct inflight_budget {
     struct budget requests, responses, small_responses;
-    size_t for_events; /* bytes for watch events, which the node counts itself (watch/watch.h) */
+    size_t for_events;          /* bytes for watch events, which the node counts itself (watch/watch.h) */
     atomic_size_t wide_windows; /* the bytes that inflight_widen has granted */
     metric_counter evictions;
     const struct logger *logger;

@@ -20,7 +20,7 @@ enum {
     OVERTAKES_MAX =
         /* The most jobs that a thread runs while its blocking job waits: enough for the urgent job and one
          * more. */
-        2,
+    2,
 };
 
 struct pool_job {

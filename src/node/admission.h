@@ -43,12 +43,12 @@ struct admission_flow {
 /* A write's place in the queue. Embed it, zeroed, in the write. */
 struct admission_ticket {
     struct fair_item item;
-    uint32_t work; /* estimated ns, not 0; set by the caller, who may revise it while the write waits */
-    uint32_t bytes; /* the request's size; set by the caller */
+    uint32_t work;     /* estimated ns, not 0; set by the caller, who may revise it while the write waits */
+    uint32_t bytes;    /* the request's size; set by the caller */
     bool is_held_back; /* read-only: the write waits for a commit of the database, and other writes pass it */
-    bool is_released; /* private: the write has waited for a commit, and is not held back again */
-    uint8_t lane;               /* private */
-    struct admission_flow flow; /* private */
+    bool is_released;  /* private: the write has waited for a commit, and is not held back again */
+    uint8_t lane;      /* private */
+    struct admission_flow flow;         /* private */
     TAILQ_ENTRY(admission_ticket) link; /* private */
 };
 

@@ -17,7 +17,7 @@ struct node_costs {
     struct node_kind_cost {
         uint32_t events;
         uint32_t bytes_per_key; /* response bytes per returned key; 0: unknown */
-    } kinds[NODE_COST_KINDS]; /* from the last write of each kind, indexed by kind % NODE_COST_KINDS */
+    } kinds[NODE_COST_KINDS];   /* from the last write of each kind, indexed by kind % NODE_COST_KINDS */
 };
 
 void node_costs_init(struct node *node)

@@ -5,7 +5,7 @@
 #include "node/propose.h"
 
 struct node_expiry {
-    int64_t next_at;        /* when to look for expired leases again */
+    int64_t next_at; /* when to look for expired leases again */
     /* the log index at which a full batch of revocations ends; 0: the last batch was not full */
     uint64_t revoked_until;
 };

@@ -28,8 +28,8 @@
 #include <inttypes.h>
 
 struct node_fence {
-    struct error *reason;           /* why the member must stop; NULL: it takes part */
-    int64_t origin; /* the revision with which the cluster's data began (node_recovery) */
+    struct error *reason;  /* why the member must stop; NULL: it takes part */
+    int64_t origin;        /* the revision with which the cluster's data began (node_recovery) */
     bool may_be_published; /* peers may list this member as started before its first entry (node_recovery) */
     struct raft_ids agreeing_peers; /* peers whose view does not contradict this member's data */
     struct raft_messages held;      /* messages that wait for their sender's view */

@@ -17,19 +17,19 @@ enum fitness_aspect { FITNESS_OF_LOG, FITNESS_OF_DISK, FITNESS_OF_DATA, FITNESS_
 enum fitness_state {
     FITNESS_LOG_SOUND,
     FITNESS_LOG_FENCING, /* the member has lost entries or votes, and is writing the fence file */
-    FITNESS_LOG_ASKING, /* the member asks its peers what it may have promised before the loss */
+    FITNESS_LOG_ASKING,  /* the member asks its peers what it may have promised before the loss */
     FITNESS_LOG_CATCHING_UP,
     FITNESS_LOG_FOREIGN, /* the log belongs to another history than the cluster's; the member exits */
 
     FITNESS_DISK_SOUND,
     FITNESS_DISK_STALLED, /* committed entries or calls wait for a disk */
-    FITNESS_DISK_HUNG, /* clients time out because of the disk, while another member could serve them */
+    FITNESS_DISK_HUNG,    /* clients time out because of the disk, while another member could serve them */
 
     FITNESS_DATA_SOUND,
     FITNESS_DATA_DISPUTED, /* the data differ from another member's, and nothing shows which are right */
     FITNESS_DATA_DEGRADED, /* pages are damaged, but no peer offers a database. Only reads of those pages fail */
     FITNESS_DATA_DAMAGED, /* the data are not used while a peer sends its database, but could be used again */
-    FITNESS_DATA_BROKEN, /* damage has interrupted a change, or the database is only a placeholder */
+    FITNESS_DATA_BROKEN,  /* damage has interrupted a change, or the database is only a placeholder */
     FITNESS_DATA_DIVERGED, /* a majority of the members agrees on other data */
 
     FITNESS_REPAIR_NONE,
@@ -45,7 +45,7 @@ enum fitness_right {
     MAY_VOTE = 1 << 0,
     MAY_LEAD = 1 << 1, /* without it, the member hands over leadership, and campaigns only after all others */
     MAY_APPLY = 1 << 2,   /* apply entries to its data, and answer from them */
-    MAY_SERVE = 1 << 3, /* accept all calls; without it, the member is "unfit" */
+    MAY_SERVE = 1 << 3,   /* accept all calls; without it, the member is "unfit" */
     MAY_DONATE = 1 << 4,  /* send its database to a member that needs a repair */
     MAY_ARCHIVE = 1 << 5, /* write the backup archive, and make backups */
 };

@@ -16,7 +16,7 @@ struct node_report {
     bool wants_database, has_database;
     bool wants_answer;
     bool has_agreed; /* other members have confirmed its data (node_has_agreed) */
-    uint64_t index; /* the index of the last entry applied to the member's data */
+    uint64_t index;  /* the index of the last entry applied to the member's data */
     struct node_digest digests[NODE_DIGESTS];
 };
 

@@ -16,7 +16,7 @@ struct mvcc_change;
 struct node_verdict {
     enum api_error error;
     const char *text; /* replaces the error's usual text, and must outlive the node; may be NULL */
-    int64_t wait; /* ask again after this many nanoseconds, unless the request times out */
+    int64_t wait;     /* ask again after this many nanoseconds, unless the request times out */
 };
 
 struct node_guard {

@@ -25,8 +25,8 @@
 struct node_log_memory {
     uint64_t compacted_at;  /* the applied index at the last compaction of the in-memory log */
     uint64_t slowest_index; /* the slowest member's last entry at that compaction */
-    bool has_surplus; /* the last run reached its limit for dropping entries, so the next run continues */
-    int64_t kept_until;     /* until when the log is kept for a member that has received a snapshot */
+    bool has_surplus;   /* the last run reached its limit for dropping entries, so the next run continues */
+    int64_t kept_until; /* until when the log is kept for a member that has received a snapshot */
 };
 
 void node_log_memory_init(struct node *node)

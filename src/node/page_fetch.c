@@ -39,8 +39,8 @@ struct slot {
     struct node_fetch fetch; /* belongs to the node's caller while the fetch runs */
     bool is_running;
     uint64_t first_block, extent_count; /* identify the extents that the fetch began with */
-    uint64_t ticks; /* ticks since the fetch began or ended */
-    uint64_t awaited_ticks; /* ticks since a client began to wait for the fetch; 0: none has */
+    uint64_t ticks;                     /* ticks since the fetch began or ended */
+    uint64_t awaited_ticks;             /* ticks since a client began to wait for the fetch; 0: none has */
 };
 
 /* Which pages are in the page cache, and which work waits for missing pages. */

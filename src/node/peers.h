@@ -11,22 +11,22 @@ enum { NODE_PEERS_MAX = 2 * CLUSTER_MEMBERS_MAX };
 /* What is known about another member's process. */
 struct node_peer {
     uint64_t id;
-    struct version version; /* the peer's release; zero: unknown */
+    struct version version;      /* the peer's release; zero: unknown */
     struct version last_version; /* the last value of `version` that was not zero */
     /* the highest cluster version that it would set as leader; zero: it reports none */
     struct version version_limit;
     bool sorts_like_etcd; /* the peer is a cetcd that can sort permissions by AUTH_ORDER_ETCD */
-    int64_t active_since;         /* time since which a connection is up; 0: none */
+    int64_t active_since; /* time since which a connection is up; 0: none */
     /* the peer has said, since it connected, that it has no quota override to pass on */
     bool has_no_overrides;
-    bool is_lost;                 /* there was a connection, and now there is none */
-    int64_t heartbeat_at; /* when the last heartbeat was sent to the peer */
+    bool is_lost;             /* there was a connection, and now there is none */
+    int64_t heartbeat_at;     /* when the last heartbeat was sent to the peer */
     int64_t election_timeout; /* the timeout that the peer has reported; 0: unknown */
     /* until then the peer counts as active, even if a quorum check has cleared raft's recent_active */
     int64_t counts_until;
     enum { NODE_REPORTS_UNKNOWN, NODE_REPORTS_TAKEN, NODE_REPORTS_NOT_TAKEN } reports;
     struct node_report report; /* the peer's latest report */
-    int64_t reported_at; /* when `report` arrived; 0: never */
+    int64_t reported_at;       /* when `report` arrived; 0: never */
     /* how the peer's data compare with this member's */
     enum { NODE_DATA_UNKNOWN, NODE_DATA_EQUAL, NODE_DATA_DIFFERENT } data;
 };

@@ -31,8 +31,8 @@ enum {
 };
 
 struct node_prefetch {
-    uint64_t entry; /* the index of the entry that is next to be applied */
-    unsigned fetches; /* fetches made for that entry so far */
+    uint64_t entry;    /* the index of the entry that is next to be applied */
+    unsigned fetches;  /* fetches made for that entry so far */
     uint64_t ahead_to; /* node_prefetch_ahead has seen the entries up to this index */
 };
 

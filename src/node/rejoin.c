@@ -39,7 +39,7 @@ struct node_rejoin_peer {
     struct raft_ids voters; /* the voters that the peer lists; empty: unknown */
     /* the peer could not be asked for its view, so its messages may come from a copy of it */
     bool is_unasked;
-    bool has_campaigned;    /* `term` and `end` are from its latest vote request */
+    bool has_campaigned; /* `term` and `end` are from its latest vote request */
     uint64_t term;
     struct raft_position end;
 };

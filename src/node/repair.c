@@ -27,7 +27,7 @@
 
 struct node_repair {
     int64_t ask_at, warn_at;
-    int64_t hopeless_since; /* since when all other voters need a repair, too; 0: they do not */
+    int64_t hopeless_since;        /* since when all other voters need a repair, too; 0: they do not */
     struct raft_position received; /* the last entry of the database that waits to be installed */
     uint64_t count;                /* repairs that each began within an hour of the one before */
     int64_t last_at;

@@ -7,10 +7,10 @@
 #include "node/page_fetch.h"
 
 enum {
-    KEYS_MAX = 16, /* the most keys that a short transaction compares, reads or writes */
+    KEYS_MAX = 16,           /* the most keys that a short transaction compares, reads or writes */
     ENTRY_BYTES_MAX = 65536, /* larger entries are not even parsed here */
     WATCHERS_MAX = 20000, /* with more watchers no write is short, as each change may go to every watcher */
-    CHANGES_MAX = 1000, /* the most changes of the previous write, which the next write must free */
+    CHANGES_MAX = 1000,   /* the most changes of the previous write, which the next write must free */
 };
 
 /* Protobuf field numbers, from rpc.proto. */

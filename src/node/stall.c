@@ -26,12 +26,12 @@ struct node_stall {
     uint64_t applied, batches; /* node->applied and node->batches_committed at the last tick */
 
     struct standstill log, commit, fetch; /* log writes, database commits and page fetches */
-    uint64_t stand_in_ticks; /* ticks that the node's current long run has lasted */
+    uint64_t stand_in_ticks;              /* ticks that the node's current long run has lasted */
 
     struct standstill
         apply;            /* the next entry waits for a disk, and with it all writes and linearizable reads */
     uint64_t write_ticks; /* ticks of the current commit since a write was first held back for it */
-    uint64_t read_ticks; /* ticks since a client began to wait for a fetch that is still running */
+    uint64_t read_ticks;  /* ticks since a client began to wait for a fetch that is still running */
     /* remaining ticks for which a call's timeout still counts as a sign of a hang */
     uint64_t timed_out_ticks;
     uint64_t held_back_ticks; /* remaining ticks for which node_holds_writes_back is true */

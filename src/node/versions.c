@@ -29,7 +29,7 @@ struct node_versions {
     int64_t check_at; /* when the leader checks the cluster version again */
     /* The version from which a cancelled downgrade began, if all members still run it; otherwise zero. */
     struct version returns_to;
-    struct version schema;          /* last known schema version of the database; zero: unknown */
+    struct version schema; /* last known schema version of the database; zero: unknown */
     /* a copy of the row storageVersion, so that no call has to wait for its page */
     char stored[NODE_VERSION_SIZE];
     bool is_stored_known;

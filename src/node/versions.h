@@ -43,7 +43,7 @@ void node_note_version_entry(struct node *node, struct version version, uint64_t
 /* At startup: logs why the cluster version is lower than this release, and how to raise it. */
 void node_log_version(struct node *node);
 /* These schedule the leader's check of the cluster version, and track downgrades for it. */
-void node_check_version_soon(struct node *node);              /* a downgrade began or ended: check sooner */
+void node_check_version_soon(struct node *node); /* a downgrade began or ended: check sooner */
 /* call before a downgrade's start or end is stored */
 void node_downgrade_changes(struct node *node, bool enabled);
 /* The log index up to which an etcd that may join the cluster could not read the entries. */

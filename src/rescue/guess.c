@@ -18,7 +18,7 @@ enum {
 struct key {
     struct bytes key;
     const struct state_row *newest; /* the key's newest row, or NULL */
-    const struct write *guess; /* the logged write that is guessed to supersede `newest`; NULL: none */
+    const struct write *guess;      /* the logged write that is guessed to supersede `newest`; NULL: none */
     /* A logged deletion at this index or later removes the key, even though no tombstone row shows it; 0: the
      * key is not tracked. */
     uint64_t watched_from;
@@ -42,8 +42,8 @@ struct guessing {
         size_t count;
     } watched;
     uint64_t visits;
-    int64_t logged_after; /* the log has the entries of all revisions after this one; 0: unknown */
-    size_t next_row; /* position of the first row after the start of the hole that was handled last */
+    int64_t logged_after;  /* the log has the entries of all revisions after this one; 0: unknown */
+    size_t next_row;       /* position of the first row after the start of the hole that was handled last */
     uint64_t passed_index; /* the entry that made the row before next_row */
 };
 

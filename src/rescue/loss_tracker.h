@@ -12,9 +12,9 @@
 /* Set `outcome`, and zero the rest. All keys then count as certain. */
 struct loss_tracker {
     struct rescue_outcome *outcome;
-    bool is_unverified; /* every key that is not marked otherwise counts as RESCUE_KEY_UNVERIFIED */
+    bool is_unverified;      /* every key that is not marked otherwise counts as RESCUE_KEY_UNVERIFIED */
     int64_t outdated_before; /* keys last written before this revision may be out of date */
-    bool follows_gap; /* entries are lost, so it is unknown which of the later entries were refused */
+    bool follows_gap;        /* entries are lost, so it is unknown which of the later entries were refused */
     bool has_lost_leases;    /* leases are lost, so a missing one may have existed */
     bool has_lost_rules;     /* alarms or users are lost, so a refused entry may now be accepted */
     bool has_true_revisions; /* no key, lease or user is lost, so entries have their original effect */

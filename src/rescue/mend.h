@@ -10,7 +10,7 @@
 
 struct mend_donor {
     const struct state_rows *keys; /* the donor's rows of the bucket "key", in any order */
-    const struct state *state; /* if not NULL, the donor also supplies rows of the other buckets */
+    const struct state *state;     /* if not NULL, the donor also supplies rows of the other buckets */
 };
 
 /* All pointers are borrowed, and must outlive the mended state. */

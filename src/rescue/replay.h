@@ -18,7 +18,7 @@ struct replay {
     /* Set if entries may be missing, otherwise NULL. It records the missing entries and the keys that later
      * entries write. At the end, the outcome's key list is filled in. Requires `writes`. */
     struct loss_tracker *tracker;
-    bool keeps_rows; /* keep all rows, even those that a replayed compaction would remove */
+    bool keeps_rows;      /* keep all rows, even those that a replayed compaction would remove */
     uint64_t noted_index; /* noted_revision is recorded after the entry with this index */
 
     /* Results */

@@ -23,8 +23,8 @@ enum rescue_doubt {
     RESCUE_KEY_MISSING, /* the result lacks the key, but it may have existed */
     /* the value is from an old page or from the log, and the key may never have kept it */
     RESCUE_KEY_GUESSED,
-    RESCUE_KEY_REPLAYED, /* the entry that wrote the key was applied to data with losses */
-    RESCUE_KEY_OUTDATED, /* a lost change may have replaced or deleted the key */
+    RESCUE_KEY_REPLAYED,   /* the entry that wrote the key was applied to data with losses */
+    RESCUE_KEY_OUTDATED,   /* a lost change may have replaced or deleted the key */
     RESCUE_KEY_UNVERIFIED, /* the key looks right, but is from a damaged file, and no checksum confirms it */
     RESCUE_DOUBTS,
 };

@@ -17,7 +17,7 @@ struct rescue_part {
     enum rescue_part_kind kind;
     enum rescue_condition condition;
     const char *path;
-    const char *detail; /* what is damaged, or what could not be checked; may be NULL */
+    const char *detail;          /* what is damaged, or what could not be checked; may be NULL */
     uint64_t first_index, index; /* the range of log entries that the part covers; 0: unknown */
     int64_t revision;            /* the part's highest revision; 0: unknown, or no keys */
 };
@@ -38,7 +38,7 @@ struct rescue_source {
     const char *fence; /* why the member must not rejoin its cluster, or NULL */
     bool must_heal;    /* the member starts, but has lost part of its log (node/rejoin.c) */
     bool is_removed;   /* the member was removed from its cluster; `fence` is set, too */
-    bool has_rivals; /* the source's archive has other histories, which its newest state does not continue */
+    bool has_rivals;  /* the source's archive has other histories, which its newest state does not continue */
     bool has_v2_keys; /* the data have keys of the v2 API, which a member refuses and a rescue leaves out */
     /* Why a starting member would refuse the log or lose committed entries from it, or NULL. */
     const char *log_refusal;
@@ -47,7 +47,7 @@ struct rescue_source {
     bool hides_damage;        /* the database is damaged, but a member would start on it */
     bool has_old_database;    /* the database is intact, but older than the log's snapshot */
     struct salvaged_log log;
-    bool has_diverged;        /* the member has found that its data differs from the majority's */
+    bool has_diverged; /* the member has found that its data differs from the majority's */
     struct buf passed; /* a line for each snapshot in the folder that was skipped, and why */
     /* a warning that a skipped snapshot may be the one that the operator means, or NULL */
     const char *passed_doubt;

@@ -46,7 +46,7 @@ struct state {
     enum state_proof proof;
     bool has_checksum;
     uint32_t checksum; /* what the rows should add up to */
-    bool is_current; /* this is the state that a member would see if it opened the file */
+    bool is_current;   /* this is the state that a member would see if it opened the file */
     bool is_unplaced;  /* the state is from an archive that has no raft indexes */
     const char *path;
     const char *fault;  /* the first damage found, or NULL */

@@ -56,7 +56,7 @@ struct registers {
             rank;
     } * seen;
     size_t seen_count;
-    struct buf note; /* a text that is saved in this copy's file, but is not sent to other members */
+    struct buf note;  /* a text that is saved in this copy's file, but is not sent to other members */
     struct buf annex; /* bytes that are saved like `note`; changing them does not change `version` */
     uint64_t version; /* grows whenever this copy changes */
 };

@@ -20,7 +20,7 @@ enum { NAME_SIZE_MAX = 64, CLIENT_SIZE_MAX = 128, TEXT_SIZE_MAX = 1024, IPV6_BIT
 
 static const struct action {
     const char *name;
-    unsigned measures; /* the measures that this action may limit, as bits */
+    unsigned measures;  /* the measures that this action may limit, as bits */
     const char *limits; /* the flags for those measures, for error messages */
 } actions[] = {
     {"unknown", 0, ""},

@@ -11,7 +11,7 @@ struct dependent {
     char client[96]; /* common name and host, such as "web at 10.0.0.1" */
     uint64_t authority;
     size_t connections;
-    uint64_t arrival; /* the value of dependents->arrivals at the client's last connection */
+    uint64_t arrival;  /* the value of dependents->arrivals at the client's last connection */
     bool has_moved_on; /* the client's last connection used a certificate of another CA */
 };
 

@@ -36,7 +36,7 @@ enum tls_version { TLS_VERSION_DEFAULT, TLS_VERSION_1_2, TLS_VERSION_1_3 };
 enum tls_alpn {
     TLS_ALPN_NONE,
     TLS_ALPN_H2,       /* server: selects h2 if offered; client: requires h2 */
-    TLS_ALPN_HTTP1, /* client: offers http/1.1 and EARLY_WORD (net/early_probe.h), and requires neither */
+    TLS_ALPN_HTTP1,    /* client: offers http/1.1 and EARLY_WORD (net/early_probe.h), and requires neither */
     TLS_ALPN_EARLY_H2, /* client: offers h2 and EARLY_WORD */
 };
 
@@ -49,12 +49,12 @@ struct tls_config {
     const char *crl_file;         /* server: revoked certificates */
     /* our own certificate is unusable if it has a common name, also after a renewal */
     bool forbid_common_name;
-    bool require_certificate;     /* server: require a client certificate signed by a trusted authority */
-    bool check_address;           /* server: the names in the client's certificate must match its address */
-    bool skip_verify;             /* client: accept any certificate */
+    bool require_certificate;  /* server: require a client certificate signed by a trusted authority */
+    bool check_address;        /* server: the names in the client's certificate must match its address */
+    bool skip_verify;          /* client: accept any certificate */
     const char *server_name;   /* client: name expected of every server, instead of the host of its address */
     const char *allowed_names; /* common names accepted in the other side's certificate */
-    const char *allowed_hostnames; /* the other side's certificate must match one of these host names */
+    const char *allowed_hostnames;     /* the other side's certificate must match one of these host names */
     enum tls_version minimum, maximum; /* defaults: 1.2 and the newest */
     const char *cipher_suites;         /* for TLS 1.2, by Go's names (tls_ciphers.h); none: Go's defaults */
     enum tls_alpn alpn;                /* client; a server's is chosen for each connection, by grpc/port.h */

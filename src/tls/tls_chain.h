@@ -15,9 +15,8 @@ X509 *tls_chain_anchor(const STACK_OF(X509) * shown, const STACK_OF(X509) * trus
 
 /* What the other side of a connection asks of a certificate. */
 struct tls_purpose {
-    bool accepts,
-        dials; /* used by the side that accepts (needs serverAuth), or that dials (clientAuth) */
-    const char *host; /* the name or address that is dialed; NULL: any */
+    bool accepts, dials; /* used by the side that accepts (needs serverAuth), or that dials (clientAuth) */
+    const char *host;    /* the name or address that is dialed; NULL: any */
 };
 
 enum tls_fit { TLS_FITS, TLS_LACKS_USAGE, TLS_LACKS_NAME };

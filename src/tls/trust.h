@@ -23,7 +23,7 @@ struct trust_authority {
     uint64_t root; /* the id of the highest trusted CA above this one, or its own id */
     int64_t since; /* when the CA became valid, in seconds since 1970 */
     char name[65];
-    bool is_kept; /* the CA has left the file, but is still trusted */
+    bool is_kept;      /* the CA has left the file, but is still trusted */
     bool signs_others; /* the CA has signed another trusted CA */
     bool can_sign; /* this is an unexpired CA, rather than a single certificate that is trusted directly */
 };
@@ -43,7 +43,7 @@ struct trust {
     bool has_too_many;
     uint64_t signer;        /* the highest trusted CA above our own certificate; 0: none */
     struct trust_path path; /* how our own certificate leads to a trusted CA */
-    int64_t expiry; /* when our own certificate expires, in seconds since 1970 */
+    int64_t expiry;         /* when our own certificate expires, in seconds since 1970 */
 };
 
 /* The stages of replacing a CA: one root is trusted; several are; our own certificate is from the newest of
@@ -62,7 +62,7 @@ struct trust_path trust_path_of_peer(struct transport *transport);
 /* ---- CAs that have left the file. These functions never wait for a disk, and `tls` may be NULL. ---- */
 
 enum trust_use {
-    TRUST_OF_ABSENT, /* the newest known certificate of a peer that is not connected */
+    TRUST_OF_ABSENT,    /* the newest known certificate of a peer that is not connected */
     TRUST_OF_CONNECTED, /* the newest known certificate of a connected peer */
     /* the certificate of an open peer stream: it keeps no CA trusted, but its connections stay open */
     TRUST_ON_STREAM,

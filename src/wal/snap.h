@@ -44,7 +44,7 @@ struct snap_metrics {
 struct snap_options {
     struct fs *fs;
     const struct logger *logger;
-    struct snap_metrics *metrics;   /* may be NULL */
+    struct snap_metrics *metrics; /* may be NULL */
     /* a clock in nanoseconds, for the metrics; NULL: durations are not measured */
     uint64_t (*now)(void *context);
     void *now_context;

@@ -31,14 +31,14 @@ static const uint64_t SLOW_SYNC_NANOSECONDS = SECOND;
 
 struct wal {
     struct wal_options options;
-    char *directory; /* the log's folder; before wal_publish, the folder that it will move to */
-    char *build; /* temporary folder of a new log; NULL after wal_publish */
+    char *directory;              /* the log's folder; before wal_publish, the folder that it will move to */
+    char *build;                  /* temporary folder of a new log; NULL after wal_publish */
     bool fills;                   /* `directory` already exists and is kept: `build` is inside it */
     struct wal_segments segments; /* the open segments; the last one is written to */
-    struct wal_writer writer; /* appends to the last segment */
-    bool is_unchanged; /* the log was opened, and wal_resume has not been called yet */
+    struct wal_writer writer;     /* appends to the last segment */
+    bool is_unchanged;            /* the log was opened, and wal_resume has not been called yet */
     bool unsynced;                /* something was written after the last sync */
-    uint64_t unsynced_time; /* nanoseconds spent in writes since the last sync */
+    uint64_t unsynced_time;       /* nanoseconds spent in writes since the last sync */
     uint32_t chain;
     struct buf metadata;
     struct raft_hard_state state; /* last saved state */
@@ -47,14 +47,14 @@ struct wal {
     uint64_t synced;              /* `written` at the last sync */
     uint64_t usual_sync;          /* moving average of the bytes in a sync */
     struct wal_spare *next;       /* the next segment; NULL: not prepared */
-    unsigned next_count; /* number of segments prepared so far; selects "0.tmp" or "1.tmp" */
+    unsigned next_count;          /* number of segments prepared so far; selects "0.tmp" or "1.tmp" */
     bool is_next_begun; /* a spare from wal_begin_next has not yet come back through wal_take_next */
     /* preparing the next segment failed; wal_begin_next does not retry until the log moves to a new
      * segment */
     bool is_next_missed;
-    bool is_filled;               /* the current segment was filled with zeros before use */
+    bool is_filled;        /* the current segment was filled with zeros before use */
     bool is_copy_on_write; /* the current segment is on a copy-on-write file system */
-    uint64_t allocated; /* the current segment's file size when writing to it began */
+    uint64_t allocated;    /* the current segment's file size when writing to it began */
     enum write_mode { MODE_NOT_LOGGED, MODE_UNKNOWN, MODE_CACHED, MODE_DIRECT } logged_mode;
     char *failure; /* text of the first failure; nothing is written after it */
     enum error_kind failure_kind;

@@ -40,7 +40,7 @@ struct wal_spare;
 enum {
     /* target size in bytes; the last save may overshoot it, unless the next segment is already prepared */
     WAL_SEGMENT_SIZE = 64000000,
-    WAL_PENDING_MAX = 4 << 20,   /* bytes collected in memory before they are written */
+    WAL_PENDING_MAX = 4 << 20, /* bytes collected in memory before they are written */
 };
 
 /* These have the names and buckets of etcd_disk_wal_*. */

@@ -9,7 +9,7 @@ struct wal_segment {
     uint64_t sequence;
     uint64_t index; /* index of the first entry that may be in it, from its name */
     char *path;
-    struct fs_file *file;     /* NULL: not open */
+    struct fs_file *file; /* NULL: not open */
     /* checksum of the bytes that wal_read_segments has read, and of those written since */
     struct wal_digest digest;
 };

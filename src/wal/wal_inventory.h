@@ -16,10 +16,10 @@ struct wal_position {
 struct wal_inventory {
     struct fs *fs;
     const char *directory;
-    pthread_mutex_t lock; /* guards `segments` and `snapshot` */
+    pthread_mutex_t lock;         /* guards `segments` and `snapshot` */
     struct wal_segments segments; /* the segments that a restart needs; `path` and `file` are not set */
     struct wal_position snapshot; /* the snapshot that a restart needs; index 0: none */
-    _Atomic uint64_t newest;        /* the sequence number of the last segment */
+    _Atomic uint64_t newest;      /* the sequence number of the last segment */
     /* see wal_scrub_renewal_index. While it is 0, only the scrub changes it; otherwise only the writer
      * does */
     _Atomic uint64_t renewal_index;

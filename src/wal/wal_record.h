@@ -86,7 +86,7 @@ struct wal_decoder {
     size_t count;
     size_t current;  /* index of the current source */
     uint64_t offset; /* end of the last valid record in the current source */
-    size_t place; /* records returned so far from the current source */
+    size_t place;    /* records returned so far from the current source */
     uint32_t chain;
     struct buf window; /* the bytes of the source from window_offset on */
     uint64_t window_offset;

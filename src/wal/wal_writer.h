@@ -21,8 +21,8 @@
 struct wal_writer {
     struct buf frames; /* append frames here */
     uint64_t offset;   /* the position of the first new frame in the segment */
-    size_t block; /* private: offset in `frames` of the first block to write */
-    size_t fresh; /* private: offset in `frames` of the first new frame */
+    size_t block;      /* private: offset in `frames` of the first block to write */
+    size_t fresh;      /* private: offset in `frames` of the first new frame */
 };
 
 void wal_writer_deinit(struct wal_writer *writer);

@@ -69,9 +69,9 @@ struct watch_message {
     /* Not a response (size 0) but the last message: the client sends requests without reading.
      * Close the stream. */
     bool overflow;
-    bool is_aborted; /* also a last message without a response, sent by watch_stream_abort */
-    bool is_history; /* the events were read from the store, for a watcher that was behind */
-    bool is_merged; /* the message holds several revisions for a synced watcher */
+    bool is_aborted;   /* also a last message without a response, sent by watch_stream_abort */
+    bool is_history;   /* the events were read from the store, for a watcher that was behind */
+    bool is_merged;    /* the message holds several revisions for a synced watcher */
     bool is_compacted; /* the message cancels a watcher whose revision is compacted */
     uint8_t head_size;
     uint8_t head[WATCH_HEAD_MAX];
@@ -149,7 +149,7 @@ struct watch_stats {
     size_t streams;
     size_t watchers;      /* as in etcd, compacted ones count until they are cancelled */
     size_t slow_watchers; /* the watchers that are unsynced */
-    size_t queued_bytes; /* of responses not yet taken by watch_hub_take */
+    size_t queued_bytes;  /* of responses not yet taken by watch_hub_take */
     size_t unsent_bytes;  /* not yet delivered, including queued ones */
     uint64_t events;      /* put into responses since the hub was created */
 };

@@ -12,7 +12,7 @@ struct slice {
     size_t max_rows;
     size_t rows;
     int64_t scanned_to; /* last revision visited */
-    bool stopped; /* the scan ended before it reached the newest row */
+    bool stopped;       /* the scan ended before it reached the newest row */
     size_t hungry;      /* number of watchers that can still take events */
     struct watcher_list watchers;
     struct watcher_list batches;

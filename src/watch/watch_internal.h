@@ -12,7 +12,7 @@
 #include "watch/watch_index.h"
 
 enum {
-    WATCH_CATCH_UP_WATCHERS = 512, /* the most watchers that one slice serves */
+    WATCH_CATCH_UP_WATCHERS = 512,   /* the most watchers that one slice serves */
     WATCH_CATCH_UP_REVISIONS = 1000, /* the most revisions in one response */
 };
 
@@ -42,8 +42,8 @@ struct watcher {
     bool no_put;
     bool no_delete;
     bool batch_is_open; /* the batch can still grow, and is counted in stream->batch_count */
-    bool had_events; /* the watcher got events since the stream's last progress notification */
-    uint8_t fetches; /* how often in a row the watcher was set aside to wait for uncached pages */
+    bool had_events;    /* the watcher got events since the stream's last progress notification */
+    uint8_t fetches;    /* how often in a row the watcher was set aside to wait for uncached pages */
 
     /* The response that is being built. Its bytes are included in stream->unsent_bytes. */
     struct watch_message *batch;
@@ -56,7 +56,7 @@ struct watcher {
     /* The batch of a synced watcher may wait for later revisions. */
     int64_t complete_to;    /* the last revision of the waiting batch */
     uint64_t sent_position; /* where the watcher's previous response ends in the stream */
-    uint64_t held_until; /* the watcher stays in stream->held while stream->deliveries is below this */
+    uint64_t held_until;    /* the watcher stays in stream->held while stream->deliveries is below this */
     TAILQ_ENTRY(watcher) waiting_link;
 
     int64_t id;
@@ -79,12 +79,12 @@ struct watch_stream {
     int64_t latest_start; /* latest start revision that any watcher asked for */
     size_t batch_count;   /* watchers whose batch can still grow */
     struct watcher_list blocked;
-    struct watcher_list due; /* watchers whose batches wait for watch_hub_take */
+    struct watcher_list due;  /* watchers whose batches wait for watch_hub_take */
     struct watcher_list held; /* watchers whose batches wait for watch_delivered */
     uint64_t deliveries;      /* calls of watch_delivered */
     int64_t notified;         /* the last revision that one of its synced watchers got */
     bool is_throttled;        /* the full window has held a watcher back, and not all are synced again */
-    bool owes_progress; /* the client asked for progress while is_throttled was set */
+    bool owes_progress;       /* the client asked for progress while is_throttled was set */
 
     struct watcher_list compacted; /* oldest first */
     size_t compacted_count;
@@ -115,7 +115,7 @@ struct watch_stream {
 
     TAILQ_ENTRY(watch_stream) link;
     TAILQ_ENTRY(watch_stream) ready_link; /* hub->ready, if is_ready */
-    bool is_ready; /* the next watch_hub_take will visit this stream */
+    bool is_ready;                        /* the next watch_hub_take will visit this stream */
 };
 
 TAILQ_HEAD(watch_stream_list, watch_stream);

@@ -54,7 +54,7 @@ struct app_edges {
     void (*answer_command)(void *context, const struct run *run, bool yes); /* answers app_run_asks */
     void (*send_text_to_command)(void *context, const struct run *run,
                                  struct bytes text); /* a secret or value */
-    void (*terminal)(void *context); /* lends the terminal to etcdctl's interactive shell */
+    void (*terminal)(void *context);                 /* lends the terminal to etcdctl's interactive shell */
     /* Reads the saved contexts, as contexts_read does. NULL if the user cannot switch to another cluster. */
     struct error *(*read_contexts)(struct contexts *contexts, struct arena *arena);
     /* Start and stop a feed of watch events. Together they form the app's feed_source. */
@@ -88,7 +88,7 @@ struct app_outcome {
     bool comparisons_failed, can_undo, is_dry;
     const struct endpoint_hashes *hashes; /* from `endpoint hashkv`; may be NULL */
     /* The fields below are filled in by the app. */
-    bool is_declined; /* the user declined the command's question */
+    bool is_declined;    /* the user declined the command's question */
     struct bytes output; /* what the command printed since its last question */
 };
 
@@ -101,14 +101,14 @@ struct app_job {
     struct bytes input;
     bool is_typed;        /* the line is in the shell's language; otherwise its words are quoted as in Go */
     bool is_for_programs; /* the command formats its output for programs, and asks nothing */
-    bool has_page; /* the output goes to the pager from the start, instead of the status line */
+    bool has_page;        /* the output goes to the pager from the start, instead of the status line */
     /* when the command ends, its output and its bash equivalent are removed from the log of runs */
     bool shows_secret;
     /* the command or `then` asks for a password. For a typed line, app_run sets this itself */
     bool asks_secret;
-    const char *done; /* message shown on success, in place of the output */
+    const char *done;     /* message shown on success, in place of the output */
     const char *conflict; /* message shown if a transaction's comparisons have failed */
-    const char *retry; /* hint on how to try again, shown after the reason for a failure */
+    const char *retry;    /* hint on how to try again, shown after the reason for a failure */
     /* Called when the command has ended, with the view that started it. May replace the status message. */
     void (*then)(struct view *view, struct app *app, const struct app_outcome *outcome);
 };

@@ -68,9 +68,9 @@ enum { TRAIL_MAX = 64 }; /* beyond this, the earliest steps are forgotten */
 /* One view on the trail, the stack of views that leads to the visible one (app_trail.c). */
 struct step {
     struct view *view;
-    bool is_followed; /* the user came here by following a link in a pane */
+    bool is_followed;    /* the user came here by following a link in a pane */
     struct arena *arena; /* holds the data of the fields below; NULL until it is needed */
-    const char *crumb; /* breadcrumb text: the object whose link led to the next step */
+    const char *crumb;   /* breadcrumb text: the object whose link led to the next step */
     /* The view's position, saved when a later step reused the same view, and restored on the way back. */
     struct place place;
     const char *filter;
@@ -125,7 +125,7 @@ struct app {
     int64_t question_number; /* the number that the user must type to confirm */
     struct run_log runs;
     struct run *asking_run; /* the run whose question is open; or NULL */
-    uint64_t ended_run; /* the number of the run that ended last */
+    uint64_t ended_run;     /* the number of the run that ended last */
     struct app_identity identity;
     char badge[64]; /* "root@prod [dry run]", for the bottom line */
     bool is_dry;
@@ -195,7 +195,7 @@ bool app_only_moves(const struct binding *binding);
 
 /* Why an action cannot run. */
 struct obstacle {
-    const char *brief; /* the reason in a few words; NULL if the action can run */
+    const char *brief;    /* the reason in a few words; NULL if the action can run */
     const char *sentence; /* shown after the action's label in the status line; NULL: `brief` is shown */
     enum model_severity severity;
 };

@@ -57,8 +57,8 @@ void cell_refused(struct cell *cell);
 /* ---- Rows ---- */
 
 struct row {
-    struct bytes id; /* identifies the row across refreshes; places refer to it */
-    const void *item; /* passed to the list's callbacks; valid during a layout, a draw or a key press */
+    struct bytes id;   /* identifies the row across refreshes; places refer to it */
+    const void *item;  /* passed to the list's callbacks; valid during a layout, a draw or a key press */
     struct bytes name; /* what y copies, and what commands get; empty: the id */
     struct bytes more; /* further text that the filter searches; may be empty */
     /* the row stays below the preceding row when sorted, and passes the filter together with it */
@@ -69,7 +69,7 @@ struct list;
 
 struct list_type {
     const char *title; /* of the table; NULL: the view's name */
-    const char *none; /* the text shown if the list is complete and has no rows */
+    const char *none;  /* the text shown if the list is complete and has no rows */
     const struct column *columns;
     size_t column_count;
     /* For a ranking: the selection stays on the top row, whichever that is, until the user moves it. Only for a
@@ -99,7 +99,7 @@ struct list {
     struct arena *arena; /* is emptied before `fill` */
     /* the scope of the place that the view was sent to, such as the client that a page shows */
     struct buf scope;
-    struct buf subject;  /* the name of the row on which the last action began, for use after a prompt */
+    struct buf subject; /* the name of the row on which the last action began, for use after a prompt */
 
     /* `fill` may set these. They begin as the list_type says, or as zero. */
     const char *title, *none;
@@ -123,7 +123,7 @@ struct list {
     size_t row_count, row_capacity, unfiltered_count;
     struct selection window;
     struct buf selected; /* the id that the selection follows */
-    bool is_awaited; /* the row `selected` has not appeared in the list yet */
+    bool is_awaited;     /* the row `selected` has not appeared in the list yet */
     bool has_moved;
     struct list_mark *marks;
     size_t sort; /* the sort column's index + 1; 0: the natural order */

@@ -37,7 +37,7 @@ struct pane {
     struct pane_line *lines;
     size_t line_count, line_capacity;
     struct pane_position at;
-    bool is_page;     /* there is no table, so the focus cannot leave the pane */
+    bool is_page; /* there is no table, so the focus cannot leave the pane */
     /* set while describing a row in which Enter has another use, and so follows no reference */
     bool keeps_enter;
 

@@ -21,9 +21,9 @@ struct pending {
     enum client_rpc rpc;
     int64_t sent_at;
     struct buf name;          /* the user or role that the request is about */
-    int64_t revision; /* the revision that a range request asked for */
-    bool may_lack_leases; /* the request is a keys-only range, whose response may omit the leases */
-    bool is_for_leases; /* the request repeats a keys-only range, to get the leases */
+    int64_t revision;         /* the revision that a range request asked for */
+    bool may_lack_leases;     /* the request is a keys-only range, whose response may omit the leases */
+    bool is_for_leases;       /* the request repeats a keys-only range, to get the leases */
     struct key_answer listed; /* the answer to the first range, without its keys */
 };
 

@@ -7,7 +7,7 @@
 #include "tui/app/app.h"
 
 enum {
-    RUNS_MAX = 100, /* the most runs that the log keeps */
+    RUNS_MAX = 100,       /* the most runs that the log keeps */
     RUNS_ACTIVE_MAX = 16, /* the most commands that may run at the same time */
 };
 
@@ -28,19 +28,19 @@ struct run {
 
     enum run_state state;
     enum run_state ends_as; /* RUN_STOPPED or RUN_DECLINED if the user has ended it; else RUN_ACTIVE */
-    bool is_apart; /* the run has its own session, so other commands can run meanwhile */
-    bool is_slow; /* the run has taken long enough to be shown in the panel */
-    bool has_asked; /* the run has asked the user a question */
+    bool is_apart;          /* the run has its own session, so other commands can run meanwhile */
+    bool is_slow;           /* the run has taken long enough to be shown in the panel */
+    bool has_asked;         /* the run has asked the user a question */
     bool owns_page; /* the run was started to show its output in the pager, so leaving the pager stops it */
     bool borrows_page; /* the pager is open only to show what a question is about */
 
     /* Times in nanoseconds. `wall` and `started` are 0 until app_time_runs first sees the run. */
-    int64_t wall; /* start time, since 1970 */
+    int64_t wall;    /* start time, since 1970 */
     int64_t started; /* start time on the monotonic clock */
     int64_t slow_at; /* when is_slow becomes true; 0: the next app_time_runs sets it */
     int64_t elapsed;
 
-    struct buf bash; /* the equivalent command line for bash; may be empty */
+    struct buf bash;          /* the equivalent command line for bash; may be empty */
     struct buf output;        /* the oldest lines are dropped if it grows large */
     size_t answered_at;       /* the size of the output when the user last answered a question */
     struct buf progress;      /* one line, or empty */

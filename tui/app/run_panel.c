@@ -18,7 +18,7 @@ struct row {
     struct bytes text;
     enum style style;
     int indent;
-    const char *mark; /* glyph in front of the text, or NULL */
+    const char *mark;        /* glyph in front of the text, or NULL */
     const struct run *timed; /* the run whose elapsed time is shown at the right; or NULL */
 };
 
@@ -26,7 +26,7 @@ struct row {
 struct rows {
     struct row items[ROWS_MAX];
     int count;
-    int room; /* the most rows that may be added */
+    int room;    /* the most rows that may be added */
     bool is_cut; /* something did not fit */
 };
 

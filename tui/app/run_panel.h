@@ -11,7 +11,7 @@
 struct run_panel {
     const struct run_log *log;
     const struct run *run; /* NULL: there is no panel */
-    bool is_on_page; /* the view above already shows the output, so the panel leaves it out */
+    bool is_on_page;       /* the view above already shows the output, so the panel leaves it out */
     const struct glyphs *glyphs;
     int width, height_most;
 };

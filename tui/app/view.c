@@ -15,7 +15,7 @@
 enum {
     FAR = 1 << 24,    /* more rows than any view has */
     TITLE_LEAST = 24, /* columns of the top line that a long verdict leaves to the view */
-    GAP = 2, /* blank columns between the view's title and the verdict */
+    GAP = 2,          /* blank columns between the view's title and the verdict */
 };
 
 const struct view_type *const view_types[VIEW_COUNT] = {

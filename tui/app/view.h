@@ -41,9 +41,9 @@ enum { BINDING_KEYS_MAX = 4 };
 struct binding {
     /* unused slots are INPUT_NONE; an action without keys is reached only through menus */
     uint32_t keys[BINDING_KEYS_MAX];
-    const char *shown;               /* the keys as text: "F1 ?" */
-    const char *label;               /* for the bottom line: "help" */
-    const char *help;                /* a sentence for the help page; NULL: another binding explains it */
+    const char *shown; /* the keys as text: "F1 ?" */
+    const char *label; /* for the bottom line: "help" */
+    const char *help;  /* a sentence for the help page; NULL: another binding explains it */
     unsigned flags;
     void (*run)(struct view *view, struct app *app);
     /* Optional: returns why the action cannot run now, as a static text such as "this member is not a
@@ -96,7 +96,7 @@ struct view_type {
     const char *name;       /* for the title, the bottom line, the settings and the command line (:name) */
     const char *aliases[2]; /* other names on the command line, which completion does not offer; or NULL */
     const char *saved_name; /* in the settings, if not `name` */
-    bool is_unlisted; /* the view is not offered on the command line: only other views open it */
+    bool is_unlisted;       /* the view is not offered on the command line: only other views open it */
     /* The keys that lead here from other views, as in a binding; or none. */
     uint32_t keys[BINDING_KEYS_MAX];
     const char *shown, *help;
@@ -178,8 +178,8 @@ extern const struct view_type *const view_types[VIEW_COUNT];
 /* The beginning of every view's state. */
 struct view {
     const struct view_type *type;
-    struct app *app;         /* NULL in the laboratory, which uses only the pager */
-    char *filter; /* the filter's text; "": none */
+    struct app *app;        /* NULL in the laboratory, which uses only the pager */
+    char *filter;           /* the filter's text; "": none */
     struct filter *matcher; /* `filter` in parsed form, for filter_passes */
     struct pane *pane; /* the details pane, set by `layout` if the view has one; the app handles its keys */
     bool tells_completeness; /* set by `layout` if `draw` shows the completeness itself */

@@ -39,8 +39,8 @@ struct accounts {
     enum accounts_state state; /* whether authentication is on; etcd 3.4 does not report it */
     bool is_state_asked;
     bool only_own;              /* the lists have just the present user and their roles */
-    size_t awaited; /* requests that have not been answered yet */
-    size_t ticks; /* refreshes since the last reload */
+    size_t awaited;             /* requests that have not been answered yet */
+    size_t ticks;               /* refreshes since the last reload */
     uint64_t access_generation; /* the model's access.generation at the last reload */
 };
 

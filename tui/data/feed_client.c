@@ -25,7 +25,7 @@ struct subscription {
     struct feed_client *feeds;
     struct feed *feed;          /* NULL once the feed has been dropped */
     struct client_watch *watch; /* NULL while waiting to start the next watch */
-    bool asks_for_start; /* a request of `inquiry` is in flight, to find the start revision */
+    bool asks_for_start;        /* a request of `inquiry` is in flight, to find the start revision */
     struct times_inquiry inquiry;
     bool is_canceled;  /* the server has canceled the watch */
     int64_t compacted; /* the compact revision, if a compaction canceled the watch */

@@ -31,7 +31,7 @@ struct key_detail {
     int64_t answered; /* time of the answer; 0: never */
     char *failure;    /* why the last request failed; NULL: it was answered */
     uint64_t value_id, history_id, next_id;
-    bool is_stale; /* the current value must be requested again */
+    bool is_stale;     /* the current value must be requested again */
     bool with_history; /* earlier values are wanted, too */
     enum key_history_state history_state;
     struct completeness history_failure;

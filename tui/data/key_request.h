@@ -19,7 +19,7 @@ enum key_request_kind {
     KEY_REQUEST_VALUE,   /* one key with its value, at `revision` (0: now) */
     KEY_REQUEST_LEASE,   /* the remaining time of the lease `lease`, and its keys */
     KEY_REQUEST_METRICS, /* the metrics page of the member `member` */
-    KEY_REQUEST_RAFT, /* the member's /debug/vars page, which includes raft's state */
+    KEY_REQUEST_RAFT,    /* the member's /debug/vars page, which includes raft's state */
     KEY_REQUEST_ACCESS,  /* what the user may read and write; it goes through the raft log */
     /* calls `method` with `message` at `member`. If that is 0, any member answers, and the call may take
      * long */
@@ -37,7 +37,7 @@ struct key_request {
     enum key_request_kind kind;
     struct bytes key;
     struct bytes range_end; /* empty: one key */
-    bool with_values; /* for LIST: fetch the values, too */
+    bool with_values;       /* for LIST: fetch the values, too */
     int64_t limit;
     int64_t revision;
     int64_t lease;
@@ -61,11 +61,11 @@ struct key_answer {
     int64_t now;
     /* For KEY_REQUEST_LEASE: */
     int64_t lease, left, granted; /* `left` and `granted` are seconds; `left` is -1 if the lease is gone */
-    uint64_t term; /* the Raft term of the member that answered */
-    int64_t took; /* nanoseconds from the request to the answer */
+    uint64_t term;                /* the Raft term of the member that answered */
+    int64_t took;                 /* nanoseconds from the request to the answer */
     const ProtobufCBinaryData *keys;
     size_t key_count;
-    struct bytes page; /* the HTTP body, for METRICS and RAFT */
+    struct bytes page;           /* the HTTP body, for METRICS and RAFT */
     const struct access *access; /* the user's permissions, for ACCESS */
     /* CALL: the member that was asked, and the code of the error. */
     uint64_t member;

@@ -42,9 +42,9 @@ struct keyspace {
     struct filter *matcher;
     struct value_options values;
     int64_t values_fetch;
-    bool in_values; /* the filter applies to values instead of paths */
+    bool in_values;       /* the filter applies to values instead of paths */
     struct buf range_end; /* range end of the last request */
-    struct buf reopened; /* the directories to open as they load, from keyspace_reopen */
+    struct buf reopened;  /* the directories to open as they load, from keyspace_reopen */
 
     void (*write_row)(void *context, const struct key_node *node, struct buf *out);
     void *row_context;

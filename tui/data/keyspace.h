@@ -27,11 +27,11 @@ struct key_node {
     size_t path_size;
     size_t name_at; /* offset of the node's own name in the path */
     bool is_directory, is_open, is_marked;
-    int64_t lease; /* a key's lease; 0: none */
+    int64_t lease;                   /* a key's lease; 0: none */
     int64_t count;                   /* number of keys inside; -1: unknown */
-    uint64_t count_id, list_id; /* ids of the requests in flight; 0: none */
+    uint64_t count_id, list_id;      /* ids of the requests in flight; 0: none */
     bool count_failed, count_is_old; /* an old count is shown until the new one is there */
-    int64_t counted; /* keys counted so far; counting takes one request for each readable range */
+    int64_t counted;         /* keys counted so far; counting takes one request for each readable range */
     struct buf count_resume; /* the key at which counting continues; empty: at the beginning */
     struct key_node **children;
     size_t child_count, child_capacity;
@@ -39,7 +39,7 @@ struct key_node {
     bool is_complete;             /* all children are loaded */
     struct buf resume;            /* where the listing continues */
     struct completeness *failure; /* why the listing stopped, or NULL */
-    bool was_complete; /* the listing was complete before the reload that is in progress */
+    bool was_complete;            /* the listing was complete before the reload that is in progress */
     int64_t listed_revision,
         listed_at; /* revision of the listing's first answer, and time of its last; 0: none */
 };

@@ -13,26 +13,26 @@ enum { LEASE_KEYS_KEPT = 200, LEASE_REQUESTS_MAX = 64 };
 
 /* When a lease last got its whole TTL: by its grant, by a renewal, or from a new leader. */
 struct lease_start {
-    int64_t at; /* estimated time of the start, to within a second; 0: not known */
-    int64_t latest; /* upper bound for the time of the start */
-    uint64_t term; /* the Raft term in which the start was observed */
-    bool is_renewal; /* the start is known to be a renewal */
+    int64_t at;             /* estimated time of the start, to within a second; 0: not known */
+    int64_t latest;         /* upper bound for the time of the start */
+    uint64_t term;          /* the Raft term in which the start was observed */
+    bool is_renewal;        /* the start is known to be a renewal */
     int64_t renewed_before; /* time of the previous renewal; 0: not known */
 };
 
 struct lease {
     int64_t id;
-    bool is_listed; /* the lease is in the model's list of leases */
-    bool is_due; /* lease_table_ask should request it again */
+    bool is_listed;   /* the lease is in the model's list of leases */
+    bool is_due;      /* lease_table_ask should request it again */
     bool is_searched; /* the lease has been read since lease_table_reload */
-    bool answered; /* the last request succeeded; otherwise `failure` may say why not */
+    bool answered;    /* the last request succeeded; otherwise `failure` may say why not */
     bool is_refused;
     char *failure;
     int64_t left, granted; /* seconds; `left` is negative if it has ended */
-    int64_t at; /* time of the last answer; all times are monotonic */
+    int64_t at;            /* time of the last answer; all times are monotonic */
     struct lease_start start;
     size_t key_count;
-    struct arena *arena; /* holds the first LEASE_KEYS_KEPT keys, in ascending order */
+    struct arena *arena;          /* holds the first LEASE_KEYS_KEPT keys, in ascending order */
     struct bytes *keys, searched; /* `searched` has the same keys as lines of text, for the filter */
 };
 

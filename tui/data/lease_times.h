@@ -23,8 +23,8 @@ struct lease_times {
     struct timed_lease {
         int64_t lease;
         struct lease_time time; /* as of the last answer */
-        int64_t answered; /* time of the last answer; 0: never */
-        uint64_t request; /* id of the request in flight; 0: none */
+        int64_t answered;       /* time of the last answer; 0: never */
+        uint64_t request;       /* id of the request in flight; 0: none */
         bool is_wanted;
     } leases[LEASE_TIMES_MAX];
     size_t next_place; /* where the search for a free place begins */

@@ -23,7 +23,7 @@ struct stream {
     int64_t start_time;          /* if not 0, from the first revision after this time */
     struct value_options values; /* how values are decoded for summaries, the filter and the file */
     struct watch_budget *budget; /* limits an automatic stream; NULL if the user asked for the stream */
-    uint64_t serial; /* unique id of the stream */
+    uint64_t serial;             /* unique id of the stream */
 
     struct feed feed;
     bool was_suspended;        /* the budget has stopped the feed */
@@ -47,7 +47,7 @@ struct stream_list {
     size_t count, selected;
     uint64_t last_serial;
     struct watch_budget budget; /* the automatic streams share it */
-    uint64_t generation; /* the access.generation for which the automatic streams were opened */
+    uint64_t generation;        /* the access.generation for which the automatic streams were opened */
 };
 
 /* Returns the stream's index, or list->count if it has been closed. */

@@ -9,7 +9,7 @@
 #include "kv.pb-c.h"
 
 enum {
-    WATCH_BUDGET_PAST = 16, /* a watch starts this many revisions before the present */
+    WATCH_BUDGET_PAST = 16,   /* a watch starts this many revisions before the present */
     WATCH_BUDGET_RANGES = 16, /* the most watches at a time */
 };
 
@@ -17,7 +17,7 @@ enum {
 struct watch_budget {
     int64_t ticked, revision; /* the time and the cluster's revision at the last refresh */
     int64_t size;             /* the bytes in use in the largest database, when that was last known */
-    bool knows_rate; /* two refreshes have reported a revision, so the write rate is known */
+    bool knows_rate;          /* two refreshes have reported a revision, so the write rate is known */
     int64_t rests_until;
     int64_t started_at; /* the revision after which values are charged */
     double credit;      /* bytes that may still arrive */

@@ -90,7 +90,7 @@ struct controller {
     bool is_out_of_actions; /* the limits allow no further action, and the task will not be done by waiting */
     struct deviation dead_end; /* a deviation that lasts until the page is reset */
     const char *failed_command;
-    char failure[MESSAGE_SIZE];             /* the error text of failed_command */
+    char failure[MESSAGE_SIZE]; /* the error text of failed_command */
     /* for each page, the latest run that led to it, as saved text; empty: none */
     struct buf page_runs[LESSON_PAGES_MAX];
     bool follows_solutions;         /* since the lesson began, only the lesson has moved the cluster */

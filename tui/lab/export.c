@@ -27,7 +27,7 @@ struct screencast {
     struct controller *controller;
     struct buf cast, transcript;
     struct canvas canvas, before;
-    int64_t time; /* the current time within the screencast, in nanoseconds */
+    int64_t time;    /* the current time within the screencast, in nanoseconds */
     unsigned starts; /* history.starts when the transcript was last extended */
     uint64_t noted;
     uint64_t end; /* the last event to show */

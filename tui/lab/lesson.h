@@ -89,7 +89,7 @@ struct lesson {
     struct error *warning; /* about the first line that is probably a mistake; NULL: none */
     const char *name;      /* the file name without number and extension */
     const char *path;      /* "": the lesson was parsed from a string */
-    uint32_t checksum; /* checksum of the lines that set the cluster up and judge a run */
+    uint32_t checksum;     /* checksum of the lines that set the cluster up and judge a run */
     struct lesson_source {
         const char *value;
         unsigned line;

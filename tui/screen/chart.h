@@ -33,7 +33,7 @@ struct chart {
     struct unit_text (*format)(double value);
     double floor;             /* the scale goes at least this high, so that noise does not look like peaks */
     const struct ring *times; /* the time of each value, in seconds since 1970 */
-    double interval; /* seconds between values; extends the axis left of the oldest value */
+    double interval;          /* seconds between values; extends the axis left of the oldest value */
     const struct chart_series *series;
     size_t series_count;
     const struct chart_mark *marks; /* events on the time axis; if two share a column, the later entry wins */

@@ -8,7 +8,7 @@ enum { GLYPHS_LEVELS = 8 };
 enum { GLYPHS_TOP_LEFT, GLYPHS_TOP_RIGHT, GLYPHS_BOTTOM_LEFT, GLYPHS_BOTTOM_RIGHT, GLYPHS_CORNERS };
 
 struct glyphs {
-    bool ascii;                                        /* the signs below are ASCII */
+    bool ascii;      /* the signs below are ASCII */
     bool ascii_text; /* all text is ASCII too: other characters are shown as ? */
     /* status signs, so that a state is never shown by colour alone */
     const char *good, *bad, *warning, *note, *unknown;

@@ -22,13 +22,13 @@ struct prompt {
          * shortcuts */
         is_field;
     struct buf text;
-    size_t cursor;                  /* in bytes */
-    bool is_suggested;              /* the text is a suggestion: typing replaces it, any other key keeps it */
-    bool is_path; /* typing replaces a suggestion only if it begins with / or " */
-    bool is_hidden; /* the text is a password, and is not shown */
-    bool was_marked; /* invalid UTF-8 was typed, and has left a mark in the text (see prompt_key) */
+    size_t cursor;     /* in bytes */
+    bool is_suggested; /* the text is a suggestion: typing replaces it, any other key keeps it */
+    bool is_path;      /* typing replaces a suggestion only if it begins with / or " */
+    bool is_hidden;    /* the text is a password, and is not shown */
+    bool was_marked;   /* invalid UTF-8 was typed, and has left a mark in the text (see prompt_key) */
     struct prompt_history *history; /* borrowed, or NULL */
-    size_t history_at; /* the history line being shown; history->count means the new line */
+    size_t history_at;              /* the history line being shown; history->count means the new line */
     /* Completes text[0..cursor): appends the text that can be added and, if there are several possibilities,
      * fills `choices`. May be NULL. */
     void (*complete)(struct bytes before, struct buf *addition, struct buf *choices);

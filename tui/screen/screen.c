@@ -28,7 +28,7 @@ static enum theme_background background;
 static SCREEN *screen;
 static bool is_open, has_colour, has_own_colours, shows_colour;
 static struct sigaction stop_action; /* curses' SIGTSTP handler, saved while the terminal is lent */
-static char held[8]; /* an ESC and the bytes after it, while they may still become a key's sequence */
+static char held[8];         /* an ESC and the bytes after it, while they may still become a key's sequence */
 static uint8_t character[4]; /* the bytes of an incomplete UTF-8 character */
 static size_t character_size;
 static bool marks_pastes, is_in_paste, is_paste_spoiled;

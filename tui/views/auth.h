@@ -12,7 +12,7 @@ struct auth {
     struct accounts accounts;
     void (*when_read)(struct view *view,
                       struct app *app); /* called once the accounts have been read; may be NULL */
-    struct buf user, role; /* the user and the role of the most recent grant */
+    struct buf user, role;              /* the user and the role of the most recent grant */
 };
 
 struct accounts *auth_accounts(const struct view *view);

@@ -12,7 +12,7 @@
 #include <sys/param.h>
 
 #define NODE_SHARE_LEAST      0.005 /* the smallest share of node time to mention; less would print as 0% */
-#define THROTTLED_BYTES_LEAST 1e5 /* bytes per second; a lighter load is throttled by calls instead */
+#define THROTTLED_BYTES_LEAST 1e5   /* bytes per second; a lighter load is throttled by calls instead */
 
 enum { DETAILS_MAX = 50 }; /* the most entries to request for each list on one client's page */
 

@@ -21,7 +21,7 @@ enum keys_column { KEYS_NAME, KEYS_LEASE, KEYS_SIZE, KEYS_COUNT, KEYS_COLUMNS };
 struct keys_wanted {
     struct buf path; /* the row's key or prefix; empty: no row is wanted */
     bool is_directory;
-    bool is_missing; /* the listing is complete, and does not have the row */
+    bool is_missing;    /* the listing is complete, and does not have the row */
     bool may_narrow;    /* the path may become the tree's root if too many rows come before it */
     size_t rows_before; /* the number of rows when the wait began */
 };
@@ -37,7 +37,7 @@ struct keys_view {
     struct value_options values; /* as on the command line, except that managed fields can be toggled */
     struct buf revealed;         /* the key whose Secret is shown, as long as it stays selected */
     size_t version;              /* the index of the selected version in the history; 0: the current one */
-    uint64_t access_generation; /* identifies the user's permissions when the tree was listed */
+    uint64_t access_generation;  /* identifies the user's permissions when the tree was listed */
     bool wants_sizes;
     int64_t listed, listed_revision; /* the time and revision at which the tree was last requested */
     bool has_moved;                  /* the selection has moved since the last page was loaded */
@@ -58,7 +58,7 @@ struct keys_view {
      * longer one. */
     struct buf prefix;
     struct keys_wanted wanted;
-    size_t restored_top;  /* the first visible row after coming back, until the user moves; 0: none */
+    size_t restored_top; /* the first visible row after coming back, until the user moves; 0: none */
     /* a link from another view has set the prefix, so q goes back instead of showing all keys */
     bool is_prefix_given;
     bool has_been_sent; /* keys_go has set a place, and the view's `enter` callback has not run since */

@@ -13,7 +13,7 @@
 /* One row of the list. Its texts are formatted once and cached, not rebuilt for each frame. */
 struct log_row {
     struct member_log_line line; /* its strings are owned by log_view.source */
-    struct bytes id, whole; /* `whole` is the message followed by its details */
+    struct bytes id, whole;      /* `whole` is the message followed by its details */
 };
 
 struct log_view {

@@ -15,13 +15,13 @@
 #include <sys/param.h>
 
 enum {
-    TABLE_WIDTH = 78, /* the minimum width of each table when tables are side by side */
-    TABLE_HEIGHT = 5, /* the minimum height of each table when tables are stacked */
+    TABLE_WIDTH = 78,   /* the minimum width of each table when tables are side by side */
+    TABLE_HEIGHT = 5,   /* the minimum height of each table when tables are stacked */
     SUMMARY_LEAST = 16, /* the minimum screen height for the summary line about all watchers */
-    GAP = 2, /* blanks between columns */
+    GAP = 2,            /* blanks between columns */
     AUTHOR_MOST = 24,
     KEY_LEAST = 14,
-    VALUE_LEAST = 16, /* the width that VALUE keeps before TIME or REV is shown */
+    VALUE_LEAST = 16,  /* the width that VALUE keeps before TIME or REV is shown */
     VALUE_WISHED = 28, /* the width that VALUE keeps before SIZE or BY is shown */
 };
 

@@ -24,7 +24,7 @@ struct stream_table {
 struct stream_view {
     struct view view;
     struct stream_list *streams;
-    bool is_sent; /* the user was sent to one particular stream since the last layout */
+    bool is_sent;    /* the user was sent to one particular stream since the last layout */
     bool awaits_all; /* the automatic streams are to be opened as soon as the permissions are known */
 
     /* Set by stream_view_layout. */

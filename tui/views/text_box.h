@@ -13,7 +13,7 @@ struct text_box {
     struct coloured text;
     uint32_t *starts;          /* the offset of each row in the text */
     size_t count, top, height; /* the number of rows, the first visible one, and how many are visible */
-    int left; /* how many columns are scrolled out of sight to the left */
+    int left;                  /* how many columns are scrolled out of sight to the left */
 };
 
 void text_box_deinit(struct text_box *box);

@@ -44,7 +44,7 @@ struct evidence {
     const struct archive_series *series;
     const struct series_file *backup;
     struct rows_sums sums; /* the hashes of the backup's rows */
-    uint32_t digest; /* changes_digest of the backup's newest revision, unless that is compacted */
+    uint32_t digest;       /* changes_digest of the backup's newest revision, unless that is compacted */
     struct changes_mark before, after; /* the recorded states just before and after the backup */
     bool agrees, differs;
 };

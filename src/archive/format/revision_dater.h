@@ -22,7 +22,7 @@
 /* What the member's previous process has left on disk. */
 struct dater_log {
     uint64_t committed; /* the stored commit index, or the end of a sole voter's log */
-    int64_t date; /* the modification time of the newest log or database file; 0: unknown */
+    int64_t date;       /* the modification time of the newest log or database file; 0: unknown */
 };
 
 /* The member's clocks and state at one moment. */

@@ -52,8 +52,8 @@ struct revision_times {
     int64_t known_until; /* up to this time, the cluster made no revision after the newest one here */
     int64_t reading;     /* the last reading of the wall clock */
     int64_t steady;      /* the monotonic clock at that reading; 0: an earlier process took it */
-    uint32_t boot; /* identifies the host's boot in which the member last wrote its log; 0: unknown */
-    bool was_whole; /* the file was read to its end, and reached the newest revision in its header */
+    uint32_t boot;       /* identifies the host's boot in which the member last wrote its log; 0: unknown */
+    bool was_whole;      /* the file was read to its end, and reached the newest revision in its header */
 };
 
 void revision_times_deinit(struct revision_times *times);

@@ -23,7 +23,7 @@ struct series_reader {
     const struct series_file *file; /* the change file that is being read */
     uint64_t bytes;                 /* the size of the entries so far */
     bool is_stopped;                /* `visit` has returned false */
-    const char *foreign_file; /* the path of a file that belongs to another history, or NULL */
+    const char *foreign_file;       /* the path of a file that belongs to another history, or NULL */
 };
 
 /* Reads the entries after `base`. Returns ERROR_CORRUPT if a damaged or missing file keeps it from reaching

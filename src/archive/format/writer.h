@@ -32,16 +32,16 @@ struct writer_config {
 struct writer {
     struct writer_config config;
     struct archive_series series; /* the series and its files, as of the last writer_refresh */
-    struct changes_mark tail; /* the last mark of the series, from any writer */
-    bool has_tail; /* this writer wrote the tail; if several did, the lowest id wins */
+    struct changes_mark tail;     /* the last mark of the series, from any writer */
+    bool has_tail;                /* this writer wrote the tail; if several did, the lowest id wins */
     bool is_tail_torn;            /* unreadable bytes follow the tail, as after a power failure */
-    int64_t steady; /* the series' own clock (changes_mark.steady), as of the last writer_refresh */
+    int64_t steady;    /* the series' own clock (changes_mark.steady), as of the last writer_refresh */
     int64_t marked_at; /* `steady` at the last mark that this process wrote; 0: none */
-    uint64_t written;             /* the bytes appended so far */
+    uint64_t written;  /* the bytes appended so far */
     /* The writer's caller may set the next two fields. */
     /* the newest hash of the cluster; copied into marks that have reached its position */
     struct changes_checksum checksum;
-    uint64_t file_size;               /* a file is finished at this size, or at 16 MiB */
+    uint64_t file_size; /* a file is finished at this size, or at 16 MiB */
     /* These are private. */
     struct arena *arena, *listing;
     struct arena *scratch; /* reset by each writer_refresh */

@@ -22,8 +22,8 @@ struct inventory {
     struct arena *arena;
     /* all series, with their files listed; oldest first within each directory */
     struct archive_series *series;
-    struct changes_mark *ends;     /* the last mark of each series */
-    const char **forks;            /* for each series, the note from fork_split, or NULL */
+    struct changes_mark *ends; /* the last mark of each series */
+    const char **forks;        /* for each series, the note from fork_split, or NULL */
     size_t count;
     /* The snapshot files below have their positions set. Revision 0 means that a file cannot be read. */
     struct series_file *backups; /* the full backups, oldest first */

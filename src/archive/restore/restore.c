@@ -32,7 +32,7 @@ struct restoring {
     struct series_reader reader;
     uint64_t made_leases;
     bool has_shrunk;
-    bool has_checksum; /* the replay has yet to reach the position of the cluster's recorded hash */
+    bool has_checksum;   /* the replay has yet to reach the position of the cluster's recorded hash */
     bool is_compacted;   /* nothing was replayed since the keys were last read and compacted */
     struct error *error; /* set by a callback that cannot return it */
 };

@@ -29,8 +29,8 @@ struct archive_target {
 struct archive_loose {
     const char *path;
     int64_t time;            /* when the file was modified; 0: unknown */
-    const char *problem; /* why the snapshot cannot be read, or NULL */
-    const char *member; /* if the file is a member's database, its data directory; else NULL */
+    const char *problem;     /* why the snapshot cannot be read, or NULL */
+    const char *member;      /* if the file is a member's database, its data directory; else NULL */
     int64_t member_revision; /* the revision that replaying that member's log reaches; 0: unknown */
 };
 
@@ -65,7 +65,7 @@ struct error *archive_report_progress(const struct archive_progress *progress, e
 
 enum archive_purpose {
     ARCHIVE_FOR_MEMBER,
-    ARCHIVE_FOR_TRIAL, /* a test restore: like FOR_MEMBER, but neither defragmented nor synced */
+    ARCHIVE_FOR_TRIAL,   /* a test restore: like FOR_MEMBER, but neither defragmented nor synced */
     ARCHIVE_FOR_READING, /* skips compactions and hashes, so that old revisions can be read */
 };
 
@@ -83,7 +83,7 @@ enum { ARCHIVE_NOTES_MAX = 16, ARCHIVE_RIVALS_MAX = 6 };
 
 /* The kinds of notes, as bits. A note tells the operator why a restore may not be exact. */
 enum archive_doubt {
-    ARCHIVE_DOUBT_REST = 1,   /* the keys are exact, but leases, users and the compaction may not be */
+    ARCHIVE_DOUBT_REST = 1, /* the keys are exact, but leases, users and the compaction may not be */
     /* the archive's clock readings do not cover the time, or there may be a newer point */
     ARCHIVE_DOUBT_MOMENT = 2,
     ARCHIVE_DOUBT_DAMAGE = 8, /* a file is damaged, or the hash is wrong */

@@ -19,10 +19,10 @@ struct restore_plan {
     const struct series_file *base; /* NULL: there is no plan */
     struct changes_mark at;         /* where the replay ends */
     uint64_t bytes, entries;
-    uint64_t made_by; /* the raft index of the entry that made the last revision; 0: unknown */
+    uint64_t made_by;          /* the raft index of the entry that made the last revision; 0: unknown */
     struct time_answer answer; /* if the target is a time: what this series alone says about it */
     bool is_loose;             /* the base is a loose snapshot */
-    const char *passed; /* a line for each loose snapshot that was not used; may be NULL */
+    const char *passed;        /* a line for each loose snapshot that was not used; may be NULL */
     struct archive_notes notes;
     struct archive_rivals rivals;
     struct archive_bounds bounds;

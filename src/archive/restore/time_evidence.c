@@ -9,7 +9,7 @@
 struct wanted {
     int64_t revision;
     uint32_t digest;
-    size_t place; /* the revision's index in the caller's list */
+    size_t place;                /* the revision's index in the caller's list */
     struct time_period recorded; /* the period that the series being read has for it */
 };
 

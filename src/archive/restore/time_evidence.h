@@ -10,7 +10,7 @@
 
 struct series_evidence {
     struct time_resolver *resolver; /* its bounds have the series as their `source` */
-    struct error *damage; /* the last read error that begins before the time `focus`, or NULL */
+    struct error *damage;           /* the last read error that begins before the time `focus`, or NULL */
     struct changes_mark readable;   /* the state just before that damage */
     /* The last entry before `focus` that a writer rebuilt from the database after an interruption. Only the
      * times of revisions are known there, so this state has the leases and users from the end of the

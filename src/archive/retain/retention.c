@@ -38,7 +38,7 @@ struct survey {
     struct archive_series own;
     struct changes_mark tail;
     struct changes_position position; /* the cluster's current position */
-    struct unit *units; /* oldest first, with those of the writer's own series last */
+    struct unit *units;               /* oldest first, with those of the writer's own series last */
     size_t count;
 };
 

@@ -71,7 +71,7 @@ struct retention_loss {
     int64_t from, until, span;
     size_t unshipped; /* files removed before they were shipped */
     size_t backups;   /* redundant full backups removed */
-    bool has_spared; /* space is still short, and protected files of other clusters or histories use some */
+    bool has_spared;  /* space is still short, and protected files of other clusters or histories use some */
 };
 
 /* Removes just enough files to have need->bytes free. Keeps all restore points if removing them would not be

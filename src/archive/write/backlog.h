@@ -17,10 +17,10 @@ struct backlog {
     struct changes_mark from, to; /* the states before and after the entries; `to` has no digest */
     /* These are private. */
     struct buf bytes;
-    size_t head, tail;       /* offsets of the complete entries; the unfinished entry follows */
+    size_t head, tail; /* offsets of the complete entries; the unfinished entry follows */
     /* the distance from the start of the last entry that made a revision to `tail`; 0: no such entry */
     uint32_t since_revision;
-    bool is_dropping;        /* the unfinished entry has exceeded BACKLOG_SIZE_MAX */
+    bool is_dropping; /* the unfinished entry has exceeded BACKLOG_SIZE_MAX */
     /* after backlog_hold: dropped entries, before `head`, are kept; they start at `held_from` */
     bool is_holding;
     struct changes_mark held_from;
@@ -43,7 +43,7 @@ static inline size_t backlog_size(const struct backlog *backlog)
 
 /* How the tail of a series relates to a backlog. */
 enum backlog_fit {
-    BACKLOG_FITS, /* the member has been in the tail's state, and has all entries since */
+    BACKLOG_FITS,      /* the member has been in the tail's state, and has all entries since */
     BACKLOG_TOO_LATE,  /* entries between the tail and the backlog are missing */
     BACKLOG_TOO_EARLY, /* the member has not reached the tail yet */
     BACKLOG_DIFFERS,   /* the member has another history */

@@ -47,7 +47,7 @@ struct session {
     struct buf entries;              /* received, but not yet written */
     struct changes_mark mark;        /* the state after `entries` */
     struct changes_position written; /* the state before `entries`: the writer's tail */
-    struct poll complete; /* the last poll whose revision the watch has reached */
+    struct poll complete;            /* the last poll whose revision the watch has reached */
     /* The next revision expected from the watch. Those up to `mark` are only compared with the series. */
     int64_t next_revision;
     struct poll poll;

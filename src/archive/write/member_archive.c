@@ -31,7 +31,7 @@ struct member_archive {
     int64_t lost_after;
     uint64_t left_series; /* the id of the last series that could not be continued */
     bool fits;            /* in this step, the series' tail was a state of this member */
-    bool marked_behind; /* the member was catching up with its cluster when it last appended */
+    bool marked_behind;   /* the member was catching up with its cluster when it last appended */
     /* A newer series, which another member may be writing, and its tail when it was first seen. */
     struct writer *candidate;
     struct changes_mark candidate_tail;

@@ -27,9 +27,9 @@ struct series_trail {
     struct series_memory memory;
     /* These are private. */
     uint64_t up_to_date; /* the series that was entered last, once it has reached the cluster's state */
-    uint64_t unfilled; /* a lost series, until it has returned and is up to date again; 0: none */
+    uint64_t unfilled;   /* a lost series, until it has returned and is up to date again; 0: none */
     uint64_t other_gaps; /* how many gaps were open before that loss */
-    bool owes_note; /* the last series_trail_choose found a loss that has no note file yet */
+    bool owes_note;      /* the last series_trail_choose found a loss that has no note file yet */
 };
 
 /* Call this about once a second, and before beginning a series, with the result of series_list. Updates the

@@ -14,7 +14,7 @@ enum installer_step {
     INSTALLER_RESTART,
     INSTALLER_READ_LOG,
     INSTALLER_CHANGE_FLAG,     /* a sentence on how to change a flag */
-    INSTALLER_SETTINGS, /* where the member's flags are set, as a phrase that can follow "in" */
+    INSTALLER_SETTINGS,        /* where the member's flags are set, as a phrase that can follow "in" */
     INSTALLER_RENEW,           /* renews all certificates of this host, but no CA */
     INSTALLER_RESTART_CLIENTS, /* restarts the clients that must read the renewed files */
     INSTALLER_ROTATE_CA,       /* the name of a procedure in the installer's manual */

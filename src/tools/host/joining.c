@@ -55,7 +55,7 @@ static unsigned compare(const struct host_url *url, char *const *others, size_t 
 
 struct probe {
     bool is_over;
-    int status; /* the HTTP status; 0: no answer */
+    int status;     /* the HTTP status; 0: no answer */
     enum sign sign; /* the kind of error, as classified by sign_of */
 };
 

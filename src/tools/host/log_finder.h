@@ -23,7 +23,7 @@ struct log_finder {
     const struct host *host;
     const struct host_member *member;
     struct arena *arena; /* for names and problems */
-    int64_t since; /* lines from this time on are wanted; some earlier ones may come, too */
+    int64_t since;       /* lines from this time on are wanted; some earlier ones may come, too */
     size_t limit;        /* only about this many bytes at the end of each source are wanted */
     /* Ignores `since`, and reads only the last file with text, the last two containers, and the journal's last lines. */
     bool wants_tail;

@@ -13,7 +13,7 @@ struct postmortem_subject {
     uint64_t serial, cluster_id;
     char endpoint[MODEL_TEXT], peer_url[MODEL_TEXT];
     char name[MODEL_TEXT]; /* set only if other members advertise the same endpoint */
-    bool is_silent; /* the member does not answer, so it needs a postmortem */
+    bool is_silent;        /* the member does not answer, so it needs a postmortem */
     bool is_refused;       /* nothing listens at the endpoint */
     bool is_mute;          /* something listens, but has never answered like a member */
     bool is_late;          /* requests to the endpoint time out */

@@ -72,8 +72,7 @@ struct run_end run_end_of(const struct member_log *log, size_t start, size_t end
     struct run_end told = {RUN_END_ERROR, sign, run_end_quote(arena, line), line, is_status ? last : NULL};
     if (is_status ? sign == SIGN_SIGNALED || sign == SIGN_EXIT_FAILURE : sign == SIGN_PRINTED)
         told.kind = RUN_END_ABRUPT;
-    if (sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS)
-        told.kind = RUN_END_STOP;
+    if (sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS) told.kind = RUN_END_STOP;
     /* without an error field, quote the other fields */
     else if (line->error[0] == 0 && line->details[0] != 0)
         told.cause = arena_printf(arena, "%s (%s)", line->message, line->details);

@@ -24,7 +24,7 @@ struct query {
     const char *url;
     bool is_over;
     bool is_verified;                    /* TLS has verified the peer against the member's CA */
-    uint64_t cluster_id; /* from the peer's answer; 0 if there was no answer */
+    uint64_t cluster_id;                 /* from the peer's answer; 0 if there was no answer */
     struct words peer_urls, client_urls; /* one entry per member in each; "" for a missing URL */
 };
 

@@ -39,7 +39,7 @@ struct incident {
         struct postmortem_subject subject;
         uint64_t id;
         const char *label;
-        int64_t started; /* wall time at which the member last started; 0 if unknown */
+        int64_t started;  /* wall time at which the member last started; 0 if unknown */
         const char *lack; /* why the member's recorder is missing, or NULL */
     } members[MODEL_MEMBERS_MAX];
     size_t member_count;

@@ -15,7 +15,7 @@ enum { LOG_NAME_SIZE = 128, LOG_QUOTING_MAX = 4, LOG_LABELS_MAX = 16 };
 
 enum log_entry_kind {
     LOG_ENTRY_UNKNOWN,
-    LOG_ENTRY_BARE,  /* not a record, but recognized, such as a stack trace */
+    LOG_ENTRY_BARE, /* not a record, but recognized, such as a stack trace */
     /* `message` is a part of a line that a container runtime has split, and more parts follow */
     LOG_ENTRY_PIECE,
     LOG_ENTRY_RECORD,
@@ -45,8 +45,8 @@ struct log_parser {
     struct buf pieces; /* the parts of a split line so far, which the caller collects */
 
     struct buf unquoted[LOG_QUOTING_MAX], fields, value;
-    size_t depth;        /* how many of `unquoted` are in use */
-    size_t failures;     /* objects in this line that failed to parse as records */
+    size_t depth;    /* how many of `unquoted` are in use */
+    size_t failures; /* objects in this line that failed to parse as records */
     /* this file's JSON frames keep each line's \n, so a text without \n is a part of a split line */
     bool keeps_newlines;
     char labels[LOG_LABELS_MAX][LOG_NAME_SIZE]; /* unknown prefixes seen before records */

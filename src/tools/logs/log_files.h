@@ -11,7 +11,7 @@
 #include "tools/logs/log_line.h"
 
 enum {
-    LOG_FILES_HEAD = 4096,                  /* the number of bytes that log_sink.claims sees */
+    LOG_FILES_HEAD = 4096, /* the number of bytes that log_sink.claims sees */
     /* the largest file passed to on_file; a larger one gets on_end with a problem */
     LOG_FILES_CLAIM_MAX = 64 * 1024 * 1024,
 };

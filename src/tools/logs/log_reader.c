@@ -39,7 +39,7 @@ struct log_reader {
     struct buf row;
     uint64_t number;
     bool follows_return; /* the last row has ended with \r */
-    bool is_overlong; /* the current row exceeds LOG_LINE_MAX, so its rest is dropped */
+    bool is_overlong;    /* the current row exceeds LOG_LINE_MAX, so its rest is dropped */
 
     struct buf held, joined; /* an unfinished JSON object: as zero-terminated rows, and as one line */
     uint64_t held_number;

@@ -16,9 +16,9 @@
  * the full second. */
 #define TICK_DELAY (250 * MILLISECOND)
 /* a sample this old is overdue; a live collector waits equally long for an answer */
-#define OVERDUE    (2 * SECOND)
-#define LEAD_IN    (MODEL_WINDOW * SECOND)
-#define TIME_MAX   (INT64_MAX / 2)
+#define OVERDUE  (2 * SECOND)
+#define LEAD_IN  (MODEL_WINDOW * SECOND)
+#define TIME_MAX (INT64_MAX / 2)
 
 enum {
     FOUNDING_MS = 15000, /* how long a new member may take to start */
@@ -31,7 +31,7 @@ enum presence {
     ABSENT,  /* the recording does not cover the tick */
     STOPPED, /* the member was between two runs */
     STALLED, /* the process stood still: its next sample is overdue */
-    HELD, /* there is no sample for this second, so the previous sample is reused */
+    HELD,    /* there is no sample for this second, so the previous sample is reused */
     SAMPLED, /* the member took a sample in the last second */
 };
 

@@ -17,7 +17,7 @@ struct log_sink;
 /* A member that has a recording. Valid until another file is added. */
 struct flight_member {
     uint64_t id, cluster_id;
-    const char *name; /* escaped, so it is safe to print */
+    const char *name;         /* escaped, so it is safe to print */
     const struct span *spans; /* the periods with samples, oldest first; a restart begins a new one */
     size_t span_count;
 };

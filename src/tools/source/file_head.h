@@ -5,7 +5,7 @@
 #include "fs/fs.h"
 
 enum file_content {
-    FILE_UNKNOWN, /* the content cannot be determined without unpacking the whole file */
+    FILE_UNKNOWN,  /* the content cannot be determined without unpacking the whole file */
     FILE_DATABASE, /* a database, or a tar or zip file with a database near its start */
     FILE_OTHER,
 };

@@ -40,7 +40,7 @@ enum opener_reason {
  * end. If the folder was copied without its file times, that is all of them. The remaining files are unpacked
  * only if the archive lacks the requested state (archive_place.widen). */
 enum opener_effort {
-    OPENER_QUICK, /* only the newest such file; enough for looking at keys */
+    OPENER_QUICK,    /* only the newest such file; enough for looking at keys */
     OPENER_THOROUGH, /* all such files */
 };
 

@@ -30,7 +30,7 @@ struct entry {
     struct entry *parent, *root; /* the root is the packed file on the host */
     struct entry *original;      /* for a hard link, the entry that has the content */
     struct stat status;
-    int descriptor; /* the temporary file with the content; -1 if there is none, or it was dropped */
+    int descriptor;          /* the temporary file with the content; -1 if there is none, or it was dropped */
     bool is_pipe, is_broken; /* only in a root entry: its input is a pipe; unpacking it has failed */
     UT_hash_handle hh;
 };

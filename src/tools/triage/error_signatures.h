@@ -15,13 +15,13 @@ enum sign_place {
     AT_PEER = 1 << 2,         /* the error of one member's connection to another */
     AT_SYSTEM = 1 << 3,       /* the error of a member's system call */
     AT_END = 1 << 4, /* a member's fatal error that is not from a system call; used together with AT_SYSTEM */
-    AT_CALL = 1 << 5,         /* the error with which a member refused a client's call */
-    AT_MESSAGE = 1 << 6,      /* a warning of a member that runs */
-    AT_LINE = 1 << 7, /* a log line that marks a stage in the life of a member's process */
-    AT_UNIT = 1 << 8, /* systemd's message about what it did to the member's process */
-    AT_EXIT = 1 << 9,         /* how the process exited, according to systemd */
-    AT_PAST = 1 << 15, /* a warning that is classified only for the timeline of past events */
-    AT_CALLER = 1 << 10,      /* why a member has turned a caller away, in its log */
+    AT_CALL = 1 << 5,    /* the error with which a member refused a client's call */
+    AT_MESSAGE = 1 << 6, /* a warning of a member that runs */
+    AT_LINE = 1 << 7,    /* a log line that marks a stage in the life of a member's process */
+    AT_UNIT = 1 << 8,    /* systemd's message about what it did to the member's process */
+    AT_EXIT = 1 << 9,    /* how the process exited, according to systemd */
+    AT_PAST = 1 << 15,   /* a warning that is classified only for the timeline of past events */
+    AT_CALLER = 1 << 10, /* why a member has turned a caller away, in its log */
 };
 
 /* What following a piece of advice, or running a command, requires or causes. */

@@ -47,16 +47,16 @@ struct model_finding {
     char client[16];            /* the id of the client at fault; "": none, or not known */
     bool hurts;                 /* clients are affected */
     bool is_guess;              /* `cause` only lists candidates */
-    bool is_intermittent; /* the problem comes and goes, and may be absent at the moment */
-    int64_t since; /* wall time at which the problem began */
+    bool is_intermittent;       /* the problem comes and goes, and may be absent at the moment */
+    int64_t since;              /* wall time at which the problem began */
     char text[MODEL_TEXT];      /* what is wrong, in one line */
     char evidence[MODEL_EVIDENCE_MAX][MODEL_TEXT * 2]; /* the most informative line first */
     size_t evidence_count;
     char cause[MODEL_TEXT * 5];
-    char advice[MODEL_TEXT * 7]; /* the one step to take now */
+    char advice[MODEL_TEXT * 7];  /* the one step to take now */
     char more[MODEL_TEXT * 10];   /* later steps and alternatives, one on each line */
     char command[MODEL_TEXT * 6]; /* the next command, as arguments of etcdctl; "": none */
-    char check[MODEL_TEXT * 2]; /* how to verify that the advice has worked */
+    char check[MODEL_TEXT * 2];   /* how to verify that the advice has worked */
     unsigned advice_effects;      /* what following the advice entails: a set of enum effect */
     unsigned command_effects;
     /* Short texts that keep the rest of a report consistent with the finding; NULL leaves the default. */

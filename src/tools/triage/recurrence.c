@@ -6,8 +6,8 @@
 
 #define BURSTS_APART 3.0
 /* three occurrences within this time are a fault even if they form a single burst */
-#define BURST_RAPID  10.0
-#define BURST_LASTS  5.0
+#define BURST_RAPID 10.0
+#define BURST_LASTS 5.0
 #define PAUSE_GROWTH                                                                                         \
     1.25 /* overdue after this times the last two pauses' sum; covers gRPC's backoff (1.6, with jitter) */
 #define PAUSE_LONGEST 150.0 /* the longest backoff of a gRPC client */

@@ -15,7 +15,7 @@
 #include "base/buf.h"
 
 enum {
-    VALUE_HEX_MAX = 256 * 1024, /* the most bytes of a value that a hex dump shows */
+    VALUE_HEX_MAX = 256 * 1024,            /* the most bytes of a value that a hex dump shows */
     VALUE_UNPACKED_MAX = 16 * 1024 * 1024, /* the most bytes that gzip data are decompressed to */
     VALUE_GZIP_LAYERS_MAX = 4,
 };

@@ -127,7 +127,7 @@ enum lab_life {
 struct lab_entry {
     uint64_t term;                  /* 0: the member does not have this entry */
     char text[LAB_TEXT];            /* a short form of the content, such as "x=1" */
-    bool is_committed; /* committed as §5.3 defines it, though no member may know yet */
+    bool is_committed;              /* committed as §5.3 defines it, though no member may know yet */
     bool is_known_committed;        /* some member's commit index has reached it */
     struct lab_checksums checksums; /* set only for a put */
 };
@@ -232,20 +232,20 @@ struct lab_frame {
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* cut[from][to]: the link loses all messages */
     bool has_slow_link, has_fast_link;          /* `slow` has set a delay above or below the default */
     bool pre_vote, check_quorum;
-    bool holds_timers;                                          /* elections begin only on command */
+    bool holds_timers; /* elections begin only on command */
     /* keep the behaviour of old saved runs; see stage_options */
     bool has_old_commands, has_old_conditions, has_old_grading;
-    bool one_by_one;                                            /* each message carries only one entry */
+    bool one_by_one;         /* each message carries only one entry */
     uint64_t snapshot_count; /* entries between snapshots; 0: etcd's default */
     bool is_joint;
     enum lab_behaviour behaviour;
     struct lab_settings settings;
     /* a bit for each rule of figure 2 (enum lab_step) that was applied when a member last acted */
     unsigned fired;
-    int fired_by;   /* the member that applied the rules in `fired` */
+    int fired_by;                         /* the member that applied the rules in `fired` */
     struct lab_flaw flaws[LAB_FLAWS_MAX]; /* why Raft cannot reach the state that the user typed */
     size_t flaw_count;
-    bool is_typed; /* the user has typed this state, and nothing has happened since */
+    bool is_typed;      /* the user has typed this state, and nothing has happened since */
     bool was_corrupted; /* a rule was off, or a disk or a matchIndex was corrupted */
     enum lab_log log;
     unsigned rules_off; /* a bit for each enum lab_rule */
@@ -265,10 +265,10 @@ struct lab_frame {
     size_t note_count;
     uint64_t notes_in_all;
     struct lab_note last_event;
-    struct lab_note mistake;     /* the step that `find` has marked, once it has happened; or LAB_NOTE_NONE */
+    struct lab_note mistake; /* the step that `find` has marked, once it has happened; or LAB_NOTE_NONE */
     /* the latest answer to a client within the last LAB_NOTES_MAX changes; or LAB_NOTE_NONE */
     struct lab_note last_answer;
-    uint64_t trace;              /* digest of all events */
+    uint64_t trace; /* digest of all events */
 };
 
 /* Whether the note echoes a command of the user, instead of reporting what a member has done. */

@@ -13,7 +13,7 @@ enum { LAB_NOTES_KEPT = 1 << 14 };
 struct lab_notes {
     struct lab_note *ring; /* grows up to LAB_NOTES_KEPT notes */
     uint64_t count;        /* number of all notes so far */
-    uint64_t changes; /* number of all notes except refused votes */
+    uint64_t changes;      /* number of all notes except refused votes */
 };
 
 static inline void lab_notes_deinit(struct lab_notes *notes)

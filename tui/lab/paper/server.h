@@ -22,7 +22,7 @@ struct paper_command {
     enum paper_operation operation;
     const char *key, *value;
     struct paper_config config;
-    size_t call; /* the number of the client call that sent the command, from 1; 0: none */
+    size_t call;       /* the number of the client call that sent the command, from 1; 0: none */
     uint64_t typed_at; /* the log index at which the user typed the entry in; 0: not typed in */
     size_t request;    /* a number that a write shares with its retries, from 1; 0: none */
     bool has_serial;   /* servers may use `request` to detect a retry */

@@ -24,7 +24,7 @@ struct lab_picture {
     int64_t clock;          /* the displayed time, which lies between the frame's event and the next */
     uint64_t end;           /* the furthest event that this timeline has reached */
     int member;             /* selected member */
-    uint64_t message; /* the number of the message that the text explains; 0: the next one to arrive */
+    uint64_t message;       /* the number of the message that the text explains; 0: the next one to arrive */
     /* the plain picture instead of the detailed one; whether the plain picture shows heartbeats (the detailed
      * one always does) */
     bool is_plain, shows_heartbeats;
@@ -33,7 +33,7 @@ struct lab_picture {
     bool shows_variables;
     bool shows_properties;
     bool is_projected; /* projector mode shows only the ring, the logs and the text; it implies is_plain */
-    bool has_letters; /* also label the logs from S2 on as (a), (b), ... */
+    bool has_letters;  /* also label the logs from S2 on as (a), (b), ... */
     unsigned scrolled; /* how many of the newest entries are scrolled off the screen */
     size_t branch, branch_count;
     uint64_t fork_points[LAB_BRANCHES_MAX]; /* the event after which each other branch leaves this one */
@@ -42,7 +42,7 @@ struct lab_picture {
     double speed;
     /* the lesson's text; if empty, the panel shows recent events */
     struct lab_paragraph panel[LAB_PARAGRAPHS_MAX];
-    bool is_welcome;                                /* the panel shows the greeting, not a lesson */
+    bool is_welcome; /* the panel shows the greeting, not a lesson */
     size_t panel_count;
     bool has_lesson;
     /* The last paragraph is a hint. If the panel has no room for it, it is shown only while `is_hint_asked`, in a box
@@ -51,7 +51,7 @@ struct lab_picture {
     /* the lesson's text is not about this moment, so projector mode narrates the current event instead */
     bool is_text_idle;
     const struct lab_note *news; /* the last event, if it belongs to this moment; NULL: none */
-    const char *advice; /* a tip on how to continue, drawn only if there is spare room; NULL: none */
+    const char *advice;          /* a tip on how to continue, drawn only if there is spare room; NULL: none */
     const char *aside;           /* a remark on the panel; NULL: none */
     unsigned pointed;            /* a bit for each enum lab_part that the panel's text refers to */
 };

@@ -15,7 +15,7 @@ struct columns {
     uint64_t first, last;
     uint64_t first_wide; /* entries from this index on show their content, not only their term */
     int wide;            /* the minimum width of a cell that shows content */
-    bool is_folded; /* consecutive entries that look alike share one column (folds.h) */
+    bool is_folded;      /* consecutive entries that look alike share one column (folds.h) */
 };
 
 /* The indexes that one column shows. */

@@ -11,7 +11,7 @@ enum {
     SENTENCE_ROWS = 2,
     LESSON_ROWS = 4,
     MEMBERS_WITH_CORNER = 4,
-    MARK_COLUMNS = 3, /* the width of a safety property's tick or cross, plus the spaces around its title */
+    MARK_COLUMNS = 3,   /* the width of a safety property's tick or cross, plus the spaces around its title */
     COLUMNS_PER_ROW = 7 /* the ring's maximum width per row of height; a flatter ring would not look round */
 };
 

@@ -31,7 +31,7 @@ struct lab_command {
     const char *arguments; /* the usage, which the help shows and grammar.h checks */
     enum lab_command_kind kind;
     uint32_t keys[LAB_BINDING_KEYS];
-    const char *shown; /* the names of `keys`, as the help shows them; NULL: no key */
+    const char *shown;   /* the names of `keys`, as the help shows them; NULL: no key */
     const char *typed;   /* the command line that the keys enter */
     enum lab_text label; /* the key's label in the bottom line; SAY_NOTHING: not listed */
     enum lab_text help;

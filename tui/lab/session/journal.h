@@ -50,7 +50,7 @@ struct search_progress {
     bool has_found, was_stopped;
     enum lab_behaviour behaviour;
     unsigned rules_off, runs, moves;
-    unsigned random_runs; /* how many of `runs` were randomized */
+    unsigned random_runs;        /* how many of `runs` were randomized */
     struct search_state *states; /* the states found so far, for resuming; the history owns them */
     size_t count;
     size_t followed; /* how many of the states have had all their moves tried */
@@ -63,11 +63,11 @@ struct history {
     /* All timelines, oldest first. branches[branch] is stale, because the current timeline is in `journal`. */
     struct journal branches[JOURNAL_BRANCHES_MAX];
     size_t branch, branch_count;
-    unsigned starts;                        /* counts the calls of history_begin */
+    unsigned starts;             /* counts the calls of history_begin */
     char task[JOURNAL_LINE_MAX]; /* the name of the student's current homework; "": none */
     /* the choice that the student made on each lesson page, from 1; 0: none */
     uint8_t predictions[JOURNAL_PAGES_MAX];
-    uint64_t reached;                       /* the last event of the current run */
+    uint64_t reached;   /* the last event of the current run */
     bool wants_process; /* an external run must be rewound to `reached`, which takes a new process */
     struct search_progress search; /* the most recent search for a violation */
     bool is_replay;                /* the run is never rewound, so it needs no checkpoints */

@@ -31,7 +31,7 @@ struct player {
     struct lab_frame frame; /* the result of player_frame */
     /* running ahead: these events will be undone, and only the messages' outcomes are kept */
     bool looks_ahead;
-    size_t done;            /* number of journal actions that were carried out */
+    size_t done; /* number of journal actions that were carried out */
 };
 
 /* The player whose cluster is currently loaded in the memory region (stage/region.h). */

@@ -17,7 +17,7 @@ enum { DEAD_ENDS_MAX = 4000 };
 
 struct call_record {
     struct call_request call;
-    char *key, *value; /* owned copies of the strings that `call` points to */
+    char *key, *value;     /* owned copies of the strings that `call` points to */
     uint64_t began, ended; /* times on call_history.clock; `ended` is NEVER until the call succeeds */
     bool is_forgotten;
 };
@@ -102,9 +102,9 @@ struct search {
     size_t value_count;
     size_t *order; /* the order built so far, as positions in `steps` */
     size_t placed;
-    size_t first; /* the position of the first step that is not placed in the order yet */
+    size_t first;            /* the position of the first step that is not placed in the order yet */
     size_t gets, increments; /* how many gets and increments are not placed yet */
-    uint64_t hash; /* identifies the set of calls placed so far */
+    uint64_t hash;           /* identifies the set of calls placed so far */
     /* states known to lead nowhere, each stored as `hash` plus the position of the key's value */
     uint64_t *dead_ends;
     size_t dead_end_count;

@@ -13,7 +13,7 @@ struct decision {
     uint64_t previous_term; /* the term of the receiver's entry at the message's index */
     uint64_t conflict;      /* the first index at which the message and the log differ; 0: none */
     uint64_t match, next;   /* the receiver's matchIndex and nextIndex for the sender */
-    bool has_counted; /* the receiver had already counted the sender's vote */
+    bool has_counted;       /* the receiver had already counted the sender's vote */
 
     /* The hooks fill these in while the message is handled. */
     bool compared_logs, checked_previous;

@@ -11,12 +11,12 @@
 struct joint_history;
 
 struct hooks {
-    unsigned rules_off;          /* a bit for each enum lab_rule */
+    unsigned rules_off;       /* a bit for each enum lab_rule */
     bool insists_on_timeouts; /* the `timeout` command starts an election even if a heartbeat arrives first */
-    bool holds_timers;           /* no election timer runs out by itself */
+    bool holds_timers;        /* no election timer runs out by itself */
     bool is_without_bookkeeping; /* members log neither their names nor the cluster's version */
     struct raft_ids started; /* the members that have run before; tracked only if is_without_bookkeeping */
-    struct raft_ids wiped;       /* the members that have lost their disk, and so remember no peer */
+    struct raft_ids wiped;   /* the members that have lost their disk, and so remember no peer */
     struct joint_history *joints;
     /* Called after a member has handled a message. `other` is the raft id for lab_outcome.other. */
     void (*on_outcome)(void *context, const struct raft_message *message, const struct lab_outcome *outcome,

@@ -43,7 +43,7 @@ struct paper_cluster {
     uint32_t trace;
     struct paper_call *calls; /* all requests so far; stage.call_count is their number */
     size_t first_waiting;     /* the index of the oldest unfinished call */
-    size_t requests; /* the number of client writes so far, not counting retries */
+    size_t requests;          /* the number of client writes so far, not counting retries */
     bool loses_reply;         /* the next reply to a client is dropped */
     struct lab_given given;   /* which variables the user has typed */
     bool has_lost_data;       /* a disk was damaged, so terms and votes must no longer be inferred */

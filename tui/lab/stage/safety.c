@@ -46,7 +46,7 @@ struct leader {
 /* How far the leader of one term has replicated its own entries. */
 struct replication {
     uint64_t term;
-    int leader; /* LAB_NOBODY: unknown, because the term began before the user typed a state in */
+    int leader;     /* LAB_NOBODY: unknown, because the term began before the user typed a state in */
     uint64_t first; /* the index of the term's first entry */
     uint32_t chain; /* the checksum of the leader's log up to `first` */
     unsigned quorums[2];

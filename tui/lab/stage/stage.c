@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define WAIT_MAX       (60000 * MILLISECOND)
+#define WAIT_MAX (60000 * MILLISECOND)
 /* how long a highlight lasts: enough for a member to write a message to disk and answer it */
 #define HIGHLIGHT_TIME (4 * MILLISECOND)
 /* how long to wait for the next highlight; exceeds a client's request timeout */
-#define IDLE_TIME      (10 * SECOND)
+#define IDLE_TIME (10 * SECOND)
 
 /* ---- creating a stage ---- */
 
@@ -96,8 +96,7 @@ static void remember_highlight(struct stage *stage)
 static bool run_event(struct stage *stage, int64_t until, bool *is_new)
 {
     if (stage->engine->next(stage) > until) return false;
-    stage->outcome =
-        (struct lab_outcome){.verdict = LAB_FINDS_FROZEN}; /* kept if the receiver is frozen */
+    stage->outcome = (struct lab_outcome){.verdict = LAB_FINDS_FROZEN}; /* kept if the receiver is frozen */
     stage->firing.steps = 0;
     /* The effects of the setup commands are on the screen already, so the first step does not stop for them. */
     if (stage->paper != NULL && stage_event(stage) == 0) stage->is_notable = false;

@@ -50,8 +50,8 @@ struct stage {
     int64_t latency, jitter; /* the delay and jitter of links that `slow` has not changed */
     /* [from][to]: `slow` has given the link a delay without jitter */
     bool has_exact_delay[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX];
-    struct stage_steps firing;                              /* the rules applied in the current event */
-    struct stage_steps fired;                               /* the rules that the screen shows as applied */
+    struct stage_steps firing; /* the rules applied in the current event */
+    struct stage_steps fired;  /* the rules that the screen shows as applied */
     struct stage_options options;
     struct node_limits limits; /* the nodes' limits, kept for members that are added later */
     struct hooks hooks;
@@ -67,9 +67,9 @@ struct stage {
     /* a rule was off or data was lost, so one index may be committed with two different entries */
     bool may_commit_twice;
     bool is_fenced[LAB_MEMBERS_MAX];
-    bool is_asked[LAB_MEMBERS_MAX];             /* the member has not run since it received a request */
-    unsigned numbers; /* the last number put into x; a put without a value writes the next number */
-    bool wants_to_join;                         /* a member was added and waits for its start */
+    bool is_asked[LAB_MEMBERS_MAX]; /* the member has not run since it received a request */
+    unsigned numbers;   /* the last number put into x; a put without a value writes the next number */
+    bool wants_to_join; /* a member was added and waits for its start */
     struct stage_member known[LAB_MEMBERS_MAX]; /* the state after the last event, to detect changes */
     struct lab_member disks[LAB_MEMBERS_MAX];   /* what members that are down have stored */
     uint64_t disk_first_index[LAB_MEMBERS_MAX]; /* the log index of disks[i].entries[0] */
@@ -84,7 +84,7 @@ struct stage {
     struct lab_note last_event, mistake;
     bool has_delivered;
     struct lab_outcome outcome; /* what became of the message that was just delivered or dropped */
-    bool is_notable; /* the current event is worth stopping at (see stage_step_highlight) */
+    bool is_notable;            /* the current event is worth stopping at (see stage_step_highlight) */
     bool has_arrival;           /* the current event delivers a message that is not routine */
     struct stage_stops stops, highlights;
     int64_t highlight_ends; /* events up to this time belong to the last highlight */

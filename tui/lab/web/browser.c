@@ -18,7 +18,7 @@
 
 static struct controller *controller; /* this file owns the controller and its session */
 static struct grade_lessons own;      /* the teacher's own lessons */
-static bool searches; /* a search is paused, and continues at the next `advance` call */
+static bool searches;                 /* a search is paused, and continues at the next `advance` call */
 
 /* ---- lessons and runs ---- */
 

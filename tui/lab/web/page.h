@@ -10,8 +10,8 @@
 
 struct page_options {
     bool is_recording;    /* write a recording; always set if the WebAssembly was not built */
-    bool has_language; /* --language was given; otherwise a live page uses the browser's language */
-    bool has_run; /* embed the session's current run, so that the page opens with it */
+    bool has_language;    /* --language was given; otherwise a live page uses the browser's language */
+    bool has_run;         /* embed the session's current run, so that the page opens with it */
     struct words lessons; /* names for lesson_open; the first is the lesson open in the controller */
 };
 

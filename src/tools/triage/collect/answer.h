@@ -18,7 +18,7 @@ enum answer_kind {
     ANSWER_CONDITIONS,
     ANSWER_USAGE, /* UsageResponse for all keys; for an original etcd, an estimate */
     ANSWER_CLIENTS,
-    ANSWER_LOCAL,   /* evidence from the local host, as text in failure.why */
+    ANSWER_LOCAL, /* evidence from the local host, as text in failure.why */
     /* MemberListResponse from an extra endpoint (model_alias); `serial` identifies that alias */
     ANSWER_ALIAS,
     ANSWER_WAITING, /* Waiting: sent instead of metrics by a member that awaits a quorum */
@@ -33,8 +33,8 @@ struct answer {
     struct model_failure failure;    /* failure.why is NULL if the request succeeded */
     const ProtobufCMessage *message; /* of the type that answer_descriptor gives; NULL for ANSWER_METRICS */
     struct bytes page;               /* the metrics page; only for ANSWER_METRICS */
-    int64_t round_trip; /* nanoseconds from the request to the answer */
-    int64_t now, wall; /* monotonic and wall time at which the answer arrived */
+    int64_t round_trip;              /* nanoseconds from the request to the answer */
+    int64_t now, wall;               /* monotonic and wall time at which the answer arrived */
 };
 
 void answer_apply(const struct answer *answer, struct model *model);

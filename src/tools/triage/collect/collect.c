@@ -22,7 +22,7 @@
 
 enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 
-#define USUAL_TIMEOUT     (COLLECT_TIMEOUT_SECONDS * SECOND)
+#define USUAL_TIMEOUT (COLLECT_TIMEOUT_SECONDS * SECOND)
 /* stalls of this program that add up to less are not reported to the user */
 #define DELAY_TOLD        (2 * SECOND)
 #define ADVERTISED_PERIOD (10 * SECOND)
@@ -51,16 +51,16 @@ struct question {
     enum answer_kind kind;
     uint64_t serial; /* serial of the member asked; 0: any member */
     int64_t started;
-    struct delay delay; /* how long this program itself has stalled since `started` */
-    int64_t revision;           /* ANSWER_HASH: the revision hashed */
-    struct client_call *call;   /* NULL for ANSWER_METRICS */
-    struct buf cancel_reason;   /* ANSWER_STATUS: why we canceled it; empty: we did not */
+    struct delay delay;       /* how long this program itself has stalled since `started` */
+    int64_t revision;         /* ANSWER_HASH: the revision hashed */
+    struct client_call *call; /* NULL for ANSWER_METRICS */
+    struct buf cancel_reason; /* ANSWER_STATUS: why we canceled it; empty: we did not */
     /* the classification of cancel_reason, or of the error that led to a TLS probe */
     enum model_trouble trouble;
-    bool was_plain; /* ANSWER_METRICS: the request that failed before the TLS probe was sent without TLS */
+    bool was_plain;  /* ANSWER_METRICS: the request that failed before the TLS probe was sent without TLS */
     bool is_waiting; /* ANSWER_METRICS: the member answered that it is not serving yet (net/early_probe.h) */
     bool is_keyless; /* ANSWER_READ: the test read fetches the member list instead of a key */
-    bool is_over; /* the request has ended */
+    bool is_over;    /* the request has ended */
     /* ANSWER_METRICS: certificate dates and clock offset as metrics lines; during a TLS probe, the first
      * error */
     struct buf connection;

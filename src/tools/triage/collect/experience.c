@@ -13,7 +13,7 @@
 #define STUCK        (3 * SECOND / 2)
 #define BAD_SHARE    0.2  /* the share of bad reads or writes that is a problem */
 #define FAILED_SHARE 0.05 /* the share of calls failing through the member's fault that is a problem */
-#define DENIED_SHARE 0.3 /* the share of calls failing through the client's fault that is a problem */
+#define DENIED_SHARE 0.3  /* the share of calls failing through the client's fault that is a problem */
 
 /* The minimum counts for a problem. A single slow call may be an election or chance. */
 enum { BAD_LEAST = 2, FAILED_LEAST = 3, DENIED_LEAST_PER_SECOND = 3 };

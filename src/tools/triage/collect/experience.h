@@ -37,10 +37,10 @@ enum experience_span {
 /* What clients experience at one member. Durations of type double are in seconds, and NAN means unknown. */
 struct experience {
     struct experience_read ring[EXPERIENCE_READS_MAX];
-    size_t ring_count;       /* all reads added since experience_forget */
+    size_t ring_count; /* all reads added since experience_forget */
     /* how many of our test reads, and of our failed ones, the member's metrics include */
     uint64_t asked, refused;
-    char read_error[100];    /* the error of the last failed read */
+    char read_error[100]; /* the error of the last failed read */
     /* bit i: gRPC code i comes from traffic rules, so such calls do not count as failures */
     unsigned ruled_codes;
     struct distance distance;

@@ -8,15 +8,15 @@
 #include <sys/param.h>
 
 /* a link that is silent for longer is cut; even idle members exchange messages every two seconds */
-#define SILENCE         (3 * SECOND)
+#define SILENCE (3 * SECOND)
 /* milliseconds without a TCP acknowledgement, after which the peer's host counts as silent */
-#define UNACKNOWLEDGED  1000
+#define UNACKNOWLEDGED 1000
 /* milliseconds for which a failed test handshake counts; covers two tests that time out */
 #define HANDSHAKE_VALID 12000
 #define LOSS_HIGH       0.05
 #define BREAKS_WINDOW   30000 /* milliseconds for which a broken connection is counted */
 /* breaks within this many milliseconds count as one, since both streams of a link break at once */
-#define BREAKS_APART    1000
+#define BREAKS_APART 1000
 
 enum {
     LOST_LEAST = 4, /* the fewest lost packets that can make a link lossy */

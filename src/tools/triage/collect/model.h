@@ -53,9 +53,9 @@ enum {
 };
 
 /* Thresholds that events, facts and views share. */
-#define MODEL_FSYNC_SLOW  0.010 /* a median WAL fsync of more seconds than this is slow */
-#define MODEL_CPU_HIGH    0.7 /* CPU use, as a share of one core, from which a member counts as busy */
-#define MODEL_QUOTA_HIGH  0.80
+#define MODEL_FSYNC_SLOW 0.010 /* a median WAL fsync of more seconds than this is slow */
+#define MODEL_CPU_HIGH   0.7   /* CPU use, as a share of one core, from which a member counts as busy */
+#define MODEL_QUOTA_HIGH 0.80
 /* a report this many milliseconds old is late; members exchange reports every second */
 #define MODEL_REPORT_LATE 1500
 
@@ -72,7 +72,7 @@ enum model_trouble {
     MODEL_EXPIRED,       /* a certificate has expired or is not yet valid */
     MODEL_LOGIN_REFUSED, /* wrong user name, password or token */
     MODEL_FORBIDDEN,     /* the user lacks permission */
-    MODEL_LOGIN_SLOW, /* the login, which precedes the request, has timed out */
+    MODEL_LOGIN_SLOW,    /* the login, which precedes the request, has timed out */
     MODEL_TROUBLES
 };
 
@@ -86,7 +86,7 @@ struct model_fetch {
     bool asked;        /* an answer or a failure has arrived */
     bool good;         /* the last result was an answer */
     int64_t answered;  /* time of the last answer; 0: never */
-    int64_t period; /* time between requests; 0: the model's interval */
+    int64_t period;    /* time between requests; 0: the model's interval */
     unsigned failures; /* the number of consecutive failures */
     /* The last failure: its kind, the signature that its error text matches, and that text. */
     enum model_trouble trouble;
@@ -132,7 +132,7 @@ struct model_member {
     /* `applied` and `revision` are unchanged since the previous status, so they belong together */
     bool is_at_rest;
     int64_t revision, db_size, db_in_use, quota; /* quota 0: not reported */
-    int64_t round_trip; /* of the last status request, in nanoseconds */
+    int64_t round_trip;                          /* of the last status request, in nanoseconds */
     char downgrade_to[16];                       /* "": no downgrade enabled */
     char errors[MODEL_TEXT];                     /* errors it reports, except alarms and a missing leader */
     struct model_alarm alarms[MODEL_ALARMS_MAX]; /* the whole cluster's alarms, as this member knows them */
@@ -154,8 +154,8 @@ struct model_member {
     uint8_t good_pages, rejected_pages;
     char rejection[MODEL_TEXT]; /* the error text of the last rejected metrics request */
     uint16_t late_answers; /* bit history: statuses and metrics that were as late as after a retransmission */
-    uint64_t intruder; /* a server id in this endpoint's metrics that is no known member's; 0: none */
-    int64_t intruded_at; /* monotonic time at which `intruder` was last seen */
+    uint64_t intruder;     /* a server id in this endpoint's metrics that is no known member's; 0: none */
+    int64_t intruded_at;   /* monotonic time at which `intruder` was last seen */
 
     /* start times of its process that we have seen, newest first; seconds since 1970 */
     double starts[MODEL_STARTS_MAX];
@@ -163,7 +163,7 @@ struct model_member {
 
     /* The member's last report about itself, received directly or through another member. The original etcd
      * sends no reports. */
-    struct model_fetch conditions; /* the outcome of our own requests for the report */
+    struct model_fetch conditions;      /* the outcome of our own requests for the report */
     const Cetcdpb__Report *last_report; /* in report_arena; NULL: there has been none */
     struct arena *report_arena;
     int64_t reported; /* monotonic time at which last_report was made */
@@ -180,7 +180,7 @@ struct model_member {
      * the cluster's load. */
     struct model_own {
         uint64_t ranges, events, range_bytes;
-        uint64_t refusals; /* how many of `ranges` were refused */
+        uint64_t refusals;      /* how many of `ranges` were refused */
         uint64_t keyless_reads; /* test reads that fetched the member list instead of a key */
         int64_t served; /* monotonic; when it last served us, perhaps through a load balancer; 0: never */
         bool is_watching;
@@ -196,21 +196,21 @@ struct model_member {
     bool is_up, is_fresh, has_metrics;
     bool is_isolated;  /* runs but knows no leader, while others have one */
     bool is_connected; /* it is the leader, or the leader reaches it */
-    bool disk_hangs; /* a write to its WAL has been pending for seconds */
+    bool disk_hangs;   /* a write to its WAL has been pending for seconds */
     double lag;        /* entries behind the leader's index */
     double put_rate; /* keys written per second, also in transactions; the same on all members that keep up */
     double range_rate, delete_rate, txn_rate, failure_rate, proposal_rate, cpu; /* per second */
-    double event_rate; /* events sent to watchers per second */
+    double event_rate;             /* events sent to watchers per second */
     double sent_rate;              /* bytes per second to clients */
-    double grant_rate; /* leases granted per second */
-    double growth; /* the database's growth in bytes per second */
-    int64_t growth_span; /* for how long `growth` has been observed */
+    double grant_rate;             /* leases granted per second */
+    double growth;                 /* the database's growth in bytes per second */
+    int64_t growth_span;           /* for how long `growth` has been observed */
     int64_t grown_since, grown_at; /* monotonic times at which the database began to grow, and last grew */
-    int64_t grown_from, grown_to; /* the database's size in bytes at grown_since, and now */
+    int64_t grown_from, grown_to;  /* the database's size in bytes at grown_since, and now */
     double fsync, commit, range;   /* 99th percentiles, in seconds */
     double fsync_typical;          /* median, in seconds; NAN also if there were too few syncs */
-    struct waits waits; /* where calls spent their time, over the last MODEL_WINDOW scrapes */
-    double quota_used; /* the database's size as a fraction of the quota */
+    struct waits waits;            /* where calls spent their time, over the last MODEL_WINDOW scrapes */
+    double quota_used;             /* the database's size as a fraction of the quota */
     int64_t down_since; /* wall time at which it stopped answering; 0: it is up, or was never seen up */
     bool was_up, was_slow;
     /* with model.is_glance: a status request failed after an earlier success, or hung after connecting */
@@ -259,17 +259,17 @@ struct model_usage {
 /* A finding that was seen recently. */
 struct model_episode {
     struct model_finding finding; /* the finding as it was last seen */
-    size_t times; /* how many times the finding has appeared */
-    struct recurrence seen; /* when it appeared, in seconds since 1970 */
-    int64_t first, last; /* wall times at which it was first and last seen */
-    uint64_t generation; /* the model's generation when it was last seen */
+    size_t times;                 /* how many times the finding has appeared */
+    struct recurrence seen;       /* when it appeared, in seconds since 1970 */
+    int64_t first, last;          /* wall times at which it was first and last seen */
+    uint64_t generation;          /* the model's generation when it was last seen */
 };
 
 struct model {
     int64_t interval;
     /* the program named in the commands that views print; NULL: plain etcdctl */
     const struct report_program *program;
-    int64_t now, wall;                    /* times of the last refresh */
+    int64_t now, wall;   /* times of the last refresh */
     int64_t begun;       /* wall; the first refresh at which a member answered; 0: none has */
     uint64_t generation; /* number of refreshes so far */
     /* a one-shot diagnosis: there are only a few refreshes, so no check can wait for more samples */
@@ -285,7 +285,7 @@ struct model {
     enum model_login {
         MODEL_LOGIN_OPEN,     /* whoever listens there */
         MODEL_LOGIN_VERIFIED, /* only a server with a trusted certificate */
-        MODEL_LOGIN_NONE, /* nobody, because the user gave no credentials */
+        MODEL_LOGIN_NONE,     /* nobody, because the user gave no credentials */
     } login;
     /* describes what part of the flight recorders was not read in time, or NULL; borrowed */
     const char *past_limit;
@@ -314,15 +314,15 @@ struct model {
     int64_t renewed; /* wall time of the last such reset */
     int64_t revision;
     uint64_t term;
-    uint64_t leader; /* the leader's id; 0 if there is none, or no member names one */
-    uint64_t last_leader; /* the leader's id when it was last known; 0 if there was no leader */
-    int64_t leader_since; /* wall time at which the current leader was first seen */
+    uint64_t leader;            /* the leader's id; 0 if there is none, or no member names one */
+    uint64_t last_leader;       /* the leader's id when it was last known; 0 if there was no leader */
+    int64_t leader_since;       /* wall time at which the current leader was first seen */
     bool leader_since_is_known; /* false: it was already the leader when we first looked */
-    int64_t leaderless_since; /* wall time at which the leader was lost; 0 if there is or may be a leader */
+    int64_t leaderless_since;   /* wall time at which the leader was lost; 0 if there is or may be a leader */
 
     int64_t elections[MODEL_ELECTIONS_MAX]; /* wall; ring of the times at which the leader changed */
     size_t election_count;                  /* all elections seen, also those the ring has dropped */
-    int64_t moves[MODEL_ELECTIONS_MAX]; /* ring of the wall times at which MoveLeader calls were seen */
+    int64_t moves[MODEL_ELECTIONS_MAX];     /* ring of the wall times at which MoveLeader calls were seen */
     size_t move_count;
 
     struct model_fetch member_list, lease_list;
@@ -354,12 +354,12 @@ struct model {
     const struct facts *facts;
     struct arena *facts_arena;
     bool wants_usage; /* space is running short, so the collector asks what fills the database */
-    bool is_decided; /* this and the next three fields are copied from struct judgement */
+    bool is_decided;  /* this and the next three fields are copied from struct judgement */
     unsigned patience;
     char awaited[MODEL_TEXT];
     const char *broken;
     struct model_episode episodes[MODEL_EPISODES_MAX]; /* recent findings; `times` is 0 in unused entries */
-    struct model_event events[MODEL_EVENTS_MAX]; /* a ring buffer; read it with model_event_at */
+    struct model_event events[MODEL_EVENTS_MAX];       /* a ring buffer; read it with model_event_at */
     size_t event_count, event_next;
 };
 

@@ -7,10 +7,10 @@
 
 /* The recent rise of a value. All fields are zero if the value is not rising. */
 struct trend {
-    size_t steps; /* the number of scrapes in which the value rose */
-    int64_t span; /* time from the scrape before the first rise to the newest scrape */
+    size_t steps;   /* the number of scrapes in which the value rose */
+    int64_t span;   /* time from the scrape before the first rise to the newest scrape */
     size_t scrapes; /* the number of scrapes within `span` */
-    double rate; /* the value's increase per second over `span` */
+    double rate;    /* the value's increase per second over `span` */
 };
 
 /* Returns the trend of a field of struct scrape. An increase of at most `least` per second does not count as

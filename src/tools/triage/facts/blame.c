@@ -58,7 +58,7 @@ static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleSta
 struct holders {
     /* comma-separated names of the rules that refuse, and that delay calls */
     const char *refusing, *delaying;
-    double refused; /* calls that the refusing rules have refused since they were set */
+    double refused;   /* calls that the refusing rules have refused since they were set */
     double throttled; /* the share of the cluster's writes that the delaying rules apply to */
 };
 

@@ -43,7 +43,7 @@ static inline size_t mask_first(uint64_t members)
 enum layer {
     LAYER_ROOT,
     LAYER_TLS,       /* our own handshake fails */
-    LAYER_RUNS, /* a member's process restarts */
+    LAYER_RUNS,      /* a member's process restarts */
     LAYER_PROCESSOR, /* the process stands still */
     LAYER_DISK,
     LAYER_STORAGE, /* a member's complaints about its files, descriptors or memory */
@@ -53,7 +53,7 @@ enum layer {
     LAYER_JOINING,
     LAYER_QUORUM,
     LAYER_PATH,    /* a member runs, but not for clients */
-    LAYER_DOWN, /* a member does not serve clients */
+    LAYER_DOWN,    /* a member does not serve clients */
     LAYER_SILENCE, /* a member does not answer, for no known reason */
     LAYER_SPACE,
     LAYER_LOAD,
@@ -70,7 +70,7 @@ enum layer {
     LAYER_PROBE, /* one of triage's own requests fails */
     LAYER_HINT,
     LAYER_CONTEXT, /* background that is no problem by itself */
-    LAYER_DOUBT, /* no problem yet: asks to keep watching for as many rounds as the fact's value */
+    LAYER_DOUBT,   /* no problem yet: asks to keep watching for as many rounds as the fact's value */
 };
 
 enum fact_unit { UNIT_NONE, UNIT_COUNT, UNIT_EXACT, UNIT_BYTES, UNIT_SECONDS, UNIT_AGE, UNIT_SHARE };
@@ -85,9 +85,9 @@ enum fact_trait {
     RECORDED = 1 << 5,
     INFERRED = 1 << 6,
     FORECAST = 1 << 7,
-    CALLS_FAIL = 1 << 8,   /* the subject's clients fail while the fact holds */
-    MEMBER_DOWN = 1 << 9,  /* the fact's subject is not running */
-    BY_LINES = 1 << 10, /* each log line counts as a separate occurrence of the fact */
+    CALLS_FAIL = 1 << 8,  /* the subject's clients fail while the fact holds */
+    MEMBER_DOWN = 1 << 9, /* the fact's subject is not running */
+    BY_LINES = 1 << 10,   /* each log line counts as a separate occurrence of the fact */
     /* the text names a rule or setting, and each one gets its own episode in the timeline */
     BY_OPERATOR = 1 << 11,
 };

@@ -48,7 +48,7 @@ struct gathering {
     /* The remaining fields are zero if the subject is the cluster. */
     const struct model_member *member;
     const Cetcdpb__Report *report; /* the member's current report, or NULL */
-    double report_age;                      /* seconds since the member's last report was made */
+    double report_age;             /* seconds since the member's last report was made */
     /* the member's part of the survey of this host; NULL if it runs elsewhere */
     const struct host_report_member *local;
     /* The member's recent warnings, slow calls and earlier runs. They come from `report`, or else from its

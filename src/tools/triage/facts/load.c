@@ -6,21 +6,21 @@
 #include "tools/triage/collect/trend.h"
 #include "tools/triage/facts/gather_internal.h"
 
-#define BUSY_SHARE       0.2   /* the share of a member's time that makes it busy */
-#define CALL_EXPENSIVE   1e-3 /* a call that takes this many seconds of the node's time is expensive */
-#define READ_CPU         5e-4 /* the most CPU seconds that an ordinary read takes in the original etcd */
+#define BUSY_SHARE     0.2  /* the share of a member's time that makes it busy */
+#define CALL_EXPENSIVE 1e-3 /* a call that takes this many seconds of the node's time is expensive */
+#define READ_CPU       5e-4 /* the most CPU seconds that an ordinary read takes in the original etcd */
 /* the most CPU seconds for any other ordinary call, including its watch events */
 #define CALL_CPU         3e-3
 #define READ_HIGH        5e6 /* bytes per second of large answers to one client that count as heavy reading */
 #define READ_LARGE       200e3 /* an answer of this many bytes is large */
-#define EVENT_LARGE      20e3 /* the largest plausible mean size of a watch event, in bytes */
+#define EVENT_LARGE      20e3  /* the largest plausible mean size of a watch event, in bytes */
 #define SENT_HIGH        20e6 /* bytes per second to all clients that merit a warning even without symptoms */
 #define RECEIVED_HIGH    5e6
 #define HOT_BYTES        500e3 /* bytes written per second that make a key hot */
-#define ERRORS_HIGH      0.7 /* errors per second of one kind of request that suggest a retry loop */
+#define ERRORS_HIGH      0.7   /* errors per second of one kind of request that suggest a retry loop */
 #define COMPACTIONS_HIGH 0.2
 enum {
-    SEVERAL = 4, /* this many refusals in about ten seconds are worth reporting */
+    SEVERAL = 4,      /* this many refusals in about ten seconds are worth reporting */
     GRANTS_HIGH = 30, /* leases granted to one client per second that count as too many */
     GRANTS_MANY = 100,
     EXPIRIES_MANY = 50,
@@ -36,7 +36,7 @@ enum {
     SLOW_WATCHERS_MANY = 100,
     WATCHERS_MANY = 2000,
     WATCHERS_GAINED = 50,
-    BACKLOG_SOME = 16384, /* bytes of unsent watch events that are a reason to keep watching */
+    BACKLOG_SOME = 16384,   /* bytes of unsent watch events that are a reason to keep watching */
     LOCK_WAITERS_MANY = 10, /* fewer waiters for a lock are normal, such as standby copies of a program */
     LOCK_HELD_LONG_MS = 10000,
 };

@@ -9,9 +9,9 @@
 enum {
     REPORTED_WINDOW = 60,
     REPEATED_WINDOW = 10,
-    SYNC_LATE = 1, /* a sync this long counts as slow; etcd logs no shorter one */
-    FILES_MISSED = 35,    /* a member whose files are gone stops within this time */
-    AFTERMATH = 30,       /* failed calls are remembered this long after a repair */
+    SYNC_LATE = 1,     /* a sync this long counts as slow; etcd logs no shorter one */
+    FILES_MISSED = 35, /* a member whose files are gone stops within this time */
+    AFTERMATH = 30,    /* failed calls are remembered this long after a repair */
     /* an outvoted member repeats its warning within this time, as long as it keeps its former database */
     OUTVOTED_REPEATS = 4,
     DISPUTE_REPEATS = 70, /* a member whose data still differs warns again within this time */

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 /* a clock offset of this many seconds is reported; the Date header's resolution is one second */
-#define CLOCK_OFF      2.0
+#define CLOCK_OFF 2.0
 /* for this long after an election, any member's fault may have affected all clients */
 #define AFTER_ELECTION (15 * SECOND)
 #define SUCCESSOR_NEWS (10 * MINUTE)

@@ -10,7 +10,7 @@
 #define STARTED_TOGETHER 1.0
 #define STALLED_SHARE    0.25
 /* share of time stalled that counts as starvation if clients suffer and other members stall much less */
-#define STALLED_SUSPECT  0.08
+#define STALLED_SUSPECT 0.08
 enum {
     RESTARTS_RAPID =
         120, /* several restarts within this time leave a member unreliable, whatever their reason */

@@ -8,7 +8,7 @@
 /* seconds without a sync after which a disk hangs; must not exceed the silence after which a link is
  * blamed */
 #define WITHOUT_SYNC    1.5
-#define BUSY_SHARE      0.2  /* the share of time spent defragmenting that matters */
+#define BUSY_SHARE      0.2 /* the share of time spent defragmenting that matters */
 #define QUOTA_NEARLY    0.95
 #define QUOTA_HALF      0.5
 #define REQUEST_LARGEST (1.5 * MIB)
@@ -24,7 +24,7 @@ enum {
     /* a disk is singled out if it is this many times slower than the fastest member's */
     SLOWER_THAN_OTHERS = 3,
     HISTORY_LONG = 10000, /* more uncompacted revisions than this are a long history */
-    RECORD_BYTES = 48,      /* what a version of a key takes in the file, besides key and value */
+    RECORD_BYTES = 48,    /* what a version of a key takes in the file, besides key and value */
     INODES_LOW = 10000, /* fewer free inodes are low, provided that they are also under a twentieth of all */
     INODES_LAST = 10,
     /* The remaining limits are in seconds. */

@@ -15,8 +15,8 @@
 #define WATCH_LONGEST (9 * SECOND) /* the usual time after which no further round begins */
 /* how long a round waits for answers; later ones count for the next round */
 #define ROUND_LONGEST (400 * MILLISECOND)
-#define DELAY_MADE_UP (40 * SECOND)       /* the most by which our own stalls extend the examination */
-#define WAIT_UNTOLD   (2 * SECOND)        /* after this time, the user is told what we are waiting for */
+#define DELAY_MADE_UP (40 * SECOND) /* the most by which our own stalls extend the examination */
+#define WAIT_UNTOLD   (2 * SECOND)  /* after this time, the user is told what we are waiting for */
 
 struct examination {
     struct loop *loop;

@@ -18,7 +18,7 @@ struct judgement {
      * negated age; refresh.c converts both. */
     struct model_finding findings[MODEL_FINDINGS_MAX];
     size_t finding_count;
-    bool is_decided;          /* the first finding explains why clients suffer, so watching can stop */
+    bool is_decided; /* the first finding explains why clients suffer, so watching can stop */
     /* how many rounds of polling are worthwhile to settle an open doubt; 0 if there is none */
     unsigned patience;
     char awaited[MODEL_TEXT]; /* what that doubt waits for; completes the phrase "waiting for " */

@@ -13,10 +13,10 @@ int tolerance_spare(const struct facts *facts);
 
 struct tolerance_answer {
     enum model_answer may_stop;
-    int quorum; /* the number of voters needed; 0: unknown */
-    uint64_t remaining; /* the voters that can certainly be counted on after the stop */
+    int quorum;             /* the number of voters needed; 0: unknown */
+    uint64_t remaining;     /* the voters that can certainly be counted on after the stop */
     bool awaits_links;      /* the state of some link may soon be known, so ask again */
-    struct words reasons; /* sentences that explain the answer */
+    struct words reasons;   /* sentences that explain the answer */
     struct words unchecked; /* sentences on what cannot be known; they do not change the answer */
 };
 

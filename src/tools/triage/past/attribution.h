@@ -16,7 +16,7 @@ enum { WRITERS_MAX = 4096, WRITERS_URLS_MAX = 256 };
 /* A stretch of one file that comes from one member. No string is NULL. */
 struct writer {
     const char *file, *origin;
-    uint64_t id; /* the member's ID; 0: not known */
+    uint64_t id;      /* the member's ID; 0: not known */
     const char *name; /* the member's name; "": not known */
     /* times of the member's first and last line; 0 if all lines are from other programs */
     int64_t first, last;

@@ -24,7 +24,7 @@ enum {
     LARGE_READ_KEYS = 10000,
 };
 
-#define MILD_SECONDS  1.0 /* shorter delays are mild; equals the default election timeout */
+#define MILD_SECONDS  1.0   /* shorter delays are mild; equals the default election timeout */
 #define DELAY_LONGEST 86400 /* cap, in seconds, on a delay read from a log line */
 /* etcd logs that a peer does not answer only after it has waited for about this long. */
 #define STREAM_TIMEOUT  (4 * SECOND)
@@ -336,8 +336,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         break;
     case EVENT_PEER_REFUSES:
         event->sign = SIGN_PEER_FOREIGN;
-        if (!has(line->message, "got "))
-            /* a message with "got" has cluster IDs, not a peer's */
+        if (!has(line->message, "got ")) /* a message with "got" has cluster IDs, not a peer's */
             event->peer_id = peer_of(classifier, line);
         break;
     case EVENT_REJECTS:

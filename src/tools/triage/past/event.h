@@ -13,7 +13,7 @@ enum event_kind {
     /* The kinds before EVENT_FIRST_REPEATING happen at a single instant. */
     /* a warning or error that matches no known message, and was not logged for a while before */
     EVENT_NEW_ERROR,
-    EVENT_STARTS,    /* `value` is the seconds since the previous line, or 0 without one */
+    EVENT_STARTS, /* `value` is the seconds since the previous line, or 0 without one */
     EVENT_SERVES,
     EVENT_STOPS,  /* an orderly stop on a signal */
     EVENT_FAILS,  /* a fatal error, logged or sent to a peer */
@@ -84,7 +84,7 @@ struct event {
     uint64_t peer_id;   /* the peer that the event is about, or 0 */
     uint64_t line;      /* the number of the line with the longest delay, or else of the first */
     char *quote;        /* the message and error of that line */
-    uint32_t topic; /* for an unknown warning or error: a hash of its words; otherwise 0 */
+    uint32_t topic;     /* for an unknown warning or error: a hash of its words; otherwise 0 */
     uint32_t name;      /* a hash of the name of the traffic rule or setting that it is about; otherwise 0 */
     uint32_t writer;
     uint8_t member, peer; /* member indexes, set by history_close; FACTS_CLUSTER if none or unknown */

@@ -1,7 +1,7 @@
 /* leaders: finds the changes of leader in the logs, and the times in which a member had none. */
 #include "tools/triage/past/history_internal.h"
 
-#define TRANSFER_TAKES (2 * SECOND) /* the longest time from a leadership transfer to the election */
+#define TRANSFER_TAKES (2 * SECOND)  /* the longest time from a leadership transfer to the election */
 #define CAMPAIGN_PAUSE (15 * SECOND) /* the longest gap between the lines of a member without a leader */
 
 size_t leaders_at(const struct history *history, int64_t time)

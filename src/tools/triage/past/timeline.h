@@ -26,10 +26,10 @@ struct episode_step {
 struct episode {
     /* of the whole episode, and of its cause; times are at most 0 if the log has none */
     struct span span, cause_span;
-    const char *code;             /* the code of the cause's row in the catalogue */
+    const char *code; /* the code of the cause's row in the catalogue */
     const char *title, *cause;
     const char *advice;           /* one step on each line */
-    bool is_advice_for_later; /* the advice applies only if the problem happens again */
+    bool is_advice_for_later;     /* the advice applies only if the problem happens again */
     enum model_severity severity; /* MODEL_ALERT: calls failed. Above MODEL_NOTE, it is an incident */
     Cetcdpb__Resource resource;
     uint64_t members; /* the members at fault; bit i is timeline.members[i] */
