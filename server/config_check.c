@@ -17,7 +17,8 @@
 
 enum { ENVIRONMENT_FILE_MAX = 1 << 20 };
 
-static void say(struct config_check *check, const char *level, const char *subject, struct error *error)
+static void print_problem(struct config_check *check, const char *level, const char *subject,
+                          struct error *error)
 {
     if (error == NULL) return;
     const char *text =
@@ -30,13 +31,13 @@ bool config_check_expect(struct config_check *check, const char *subject, struct
 {
     bool is_good = error == NULL;
     check->errors += !is_good;
-    say(check, "Error", subject, error);
+    print_problem(check, "Error", subject, error);
     return is_good;
 }
 
 void config_check_warn(struct config_check *check, const char *subject, struct error *error)
 {
-    say(check, "Warning", subject, error);
+    print_problem(check, "Warning", subject, error);
 }
 
 /* ---- reading the options that the member would start with ---- */

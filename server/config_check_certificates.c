@@ -13,7 +13,7 @@
 
 /* Checks the validity period, usage and host name of the certificate in `path`. The chain is not verified,
  * because clients may trust a CA that the member does not know. */
-static struct error *check_served(const char *path, const char *host)
+static struct error *check_server_certificate(const char *path, const char *host)
 {
     STACK_OF(X509) *chain = NULL;
     TRY(tls_certificates_read(path, &chain));
@@ -40,7 +40,8 @@ static void check_url(struct config_check *check, const struct security *securit
     if (!bytes_starts_with(text, BYTES_LITERAL("https:")) || !call_succeeds(cluster_url_parse(text, &url)))
         return;
     const char *host = arena_string(check->arena, url.host);
-    if (!config_check_expect(check, arena_string(check->arena, text), check_served(files->cert_file, host)))
+    if (!config_check_expect(check, arena_string(check->arena, text),
+                             check_server_certificate(files->cert_file, host)))
         return;
 
     if (files == &check->options->peer_tls)

@@ -23,7 +23,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { MADE_MAX = 16 };
+enum { CREATED_FOLDERS_MAX = 16 };
 
 /* ---- recording and logging what the sandbox blocks ---- */
 
@@ -37,7 +37,7 @@ static struct refusals {
     char path[PATH_MAX];
 } * refusals;
 
-static void note_call(const char *name)
+static void note_blocked_syscall(const char *name)
 {
     atomic_store(&refusals->call, name);
 }
@@ -53,7 +53,7 @@ static bool is_permitted(const char *path, bool is_write)
     return is_open;
 }
 
-static void note_path(const char *path, bool is_write)
+static void note_blocked_path(const char *path, bool is_write)
 {
     __typeof__(atomic_load(&refusals->state)) expected = PATH_FREE;
     if (!is_permitted(path, is_write) ||
@@ -83,12 +83,12 @@ static int route_call(const struct path_call *call)
 
     result = path_call_make(call);
     if (result >= 0 || errno != EACCES) return result;
-    note_path(call->path, call->operation != PATH_OPEN || (call->flags & O_ACCMODE) != O_RDONLY);
+    note_blocked_path(call->path, call->operation != PATH_OPEN || (call->flags & O_ACCMODE) != O_RDONLY);
     errno = EACCES;
     return -1;
 }
 
-static bool is_due(int64_t *told)
+static bool may_log_again(int64_t *told)
 {
     if (*told != 0 && clock_monotonic() - *told < MINUTE) return false;
     *told = clock_monotonic();
@@ -101,14 +101,14 @@ void confinement_log_refusals(const struct logger *logger)
     if (refusals == NULL) return;
 
     const char *call = atomic_exchange(&refusals->call, NULL);
-    if (call != NULL && is_due(&call_told))
+    if (call != NULL && may_log_again(&call_told))
         log_error(logger,
                   "the sandbox (--confine) blocked a system call that this server never makes; unless a "
                   "preloaded library needs it, suspect an attack",
                   LOG_STRING("system-call", call), LOG_STRING("to-turn-off", "--confine=false"));
 
     if (atomic_load(&refusals->state) != PATH_WAITING) return;
-    if (is_due(&path_told))
+    if (may_log_again(&path_told))
         log_error(logger,
                   "the sandbox (--confine) blocked access to a file, because its path has pointed somewhere "
                   "else since startup or etcd-files and its spare were both killed; restart the member",
@@ -122,7 +122,7 @@ void confinement_log_refusals(const struct logger *logger)
 
 /* Allows reading the folder of a loaded library. Name resolution loads modules from beside the C library, and a
  * preloaded library may have files of its own. */
-static int read_beside_library(struct dl_phdr_info *library, size_t size, void *rules)
+static int allow_library_folder(struct dl_phdr_info *library, size_t size, void *rules)
 {
     (void)size;
     if (strchr(library->dlpi_name, '/') == NULL) return 0;
@@ -132,7 +132,7 @@ static int read_beside_library(struct dl_phdr_info *library, size_t size, void *
     return 0;
 }
 
-static void read_system(struct landlock *rules)
+static void allow_system_files(struct landlock *rules)
 {
     /* Allow all of /etc: its files get replaced, and a rule for a single file would not cover the
      * replacement. */
@@ -185,10 +185,10 @@ static void read_system(struct landlock *rules)
         }
         free(list);
     }
-    dl_iterate_phdr(read_beside_library, rules);
+    dl_iterate_phdr(allow_library_folder, rules);
 }
 
-static void read_certificates(struct landlock *rules, const struct options *options)
+static void allow_certificate_files(struct landlock *rules, const struct options *options)
 {
     const struct options_tls *const sides[] = {&options->client_tls, &options->peer_tls};
     const char *const discovery[] = {options->discovery_cert, options->discovery_key,
@@ -206,36 +206,37 @@ static void read_certificates(struct landlock *rules, const struct options *opti
 
 /* The folders that make_folder has created, outermost first. */
 static struct {
-    char *paths[MADE_MAX];
+    char *paths[CREATED_FOLDERS_MAX];
     size_t count;
-} made;
+} created_folders;
 
 /* Creates a folder, because Landlock can allow only what exists. A failure is reported later, when the data are
  * opened. */
 static void make_folder(struct landlock *rules, const char *folder)
 {
-    size_t first = made.count;
-    for (size_t end = 1, size = strlen(folder); end <= size && made.count < MADE_MAX; end++) {
+    size_t first = created_folders.count;
+    for (size_t end = 1, size = strlen(folder); end <= size && created_folders.count < CREATED_FOLDERS_MAX;
+         end++) {
         if (end < size && folder[end] != '/') continue;
         char *path = mem_printf("%.*s", (int)end, folder);
         if (access(path, F_OK) != 0)
-            made.paths[made.count++] = path;
+            created_folders.paths[created_folders.count++] = path;
         else
             free(path);
     }
     error_free(datadir_make_folder(fs_real(), folder));
-    if (made.count > first) landlock_allow_rmdir(rules, made.paths[first]);
+    if (created_folders.count > first) landlock_allow_rmdir(rules, created_folders.paths[first]);
 }
 
 void confinement_undo_folders(void)
 {
-    while (made.count > 0) {
-        (void)rmdir(made.paths[--made.count]);
-        free(made.paths[made.count]);
+    while (created_folders.count > 0) {
+        (void)rmdir(created_folders.paths[--created_folders.count]);
+        free(created_folders.paths[created_folders.count]);
     }
 }
 
-static void write_data(struct landlock *rules, const struct server *server)
+static void allow_data_directories(struct landlock *rules, const struct server *server)
 {
     datadir_init(&own_data, server->options->data_dir, server->options->wal_dir);
     make_folder(rules, own_data.root);
@@ -295,7 +296,7 @@ static struct error *start_broker(struct buf *writable, const struct server *ser
 
 /* Allows writing to the folder for core dumps, because the kernel writes them with the process's own rights.
  * No rule is needed if core dumps are off, or go to a program or socket. */
-static void write_cores(struct landlock *rules)
+static void allow_core_dumps(struct landlock *rules)
 {
     char pattern[PATH_MAX] = "core";
     struct rlimit limit;
@@ -317,10 +318,10 @@ static void write_cores(struct landlock *rules)
 static void add_rules(struct landlock *rules, const struct server *server)
 {
     const struct options *options = server->options;
-    read_system(rules);
-    read_certificates(rules, options);
-    write_data(rules, server);
-    write_cores(rules);
+    allow_system_files(rules);
+    allow_certificate_files(rules, options);
+    allow_data_directories(rules, server);
+    allow_core_dumps(rules);
 }
 
 void confinement_begin(const struct server *server)
@@ -342,7 +343,7 @@ void confinement_begin(const struct server *server)
     if (landlock_error == NULL) landlock_error = landlock_enforce(rules);
     if (landlock_error == NULL) path_call_set_router(route_call);
 
-    struct error *seccomp_error = syscall_filter_enforce(note_call);
+    struct error *seccomp_error = syscall_filter_enforce(note_blocked_syscall);
     bool is_whole = landlock_error == NULL && seccomp_error == NULL;
     LOG_AT(server->logger, is_whole ? LOG_INFO : LOG_WARN,
            is_whole ? "confined the process" : "this system does not fully support the sandbox (--confine)",

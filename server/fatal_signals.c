@@ -14,17 +14,17 @@
 
 enum { WAIT_STEPS = 100, WAIT_STEP_MS = 5, END_SECONDS = 1 };
 
-static const int numbers[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGHUP, SIGXCPU};
+static const int fatal_signal_numbers[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGHUP, SIGXCPU};
 
 static struct {
     uv_async_t async;
     atomic_int number; /* the first fatal signal received; 0: none */
-    atomic_bool is_own, lacks_memory, is_told;
+    atomic_bool is_own, lacks_memory, is_report_sent;
     atomic_bool is_catching;
     struct sigaction former_bus_action;
 } state;
 
-static void tell(uv_async_t *async)
+static void report_signal(uv_async_t *async)
 {
     int number = state.number;
     struct error *error =
@@ -34,7 +34,7 @@ static void tell(uv_async_t *async)
     self_monitor_fail(async->data, error);
     LOG_AT(&flight_recorder_unlogged, LOG_FATAL, "the member has failed", LOG_STRING("error", error->text));
     error_free(error);
-    state.is_told = true;
+    state.is_report_sent = true;
     if (!state.is_own) signals_end_by(number);
 }
 
@@ -65,7 +65,7 @@ static void on_signal(int number, siginfo_t *info, void *context)
         uv_async_send(&state.async);
     }
     if (is_own) {
-        for (int step = 0; step < WAIT_STEPS && !state.is_told; step++) poll(NULL, 0, WAIT_STEP_MS);
+        for (int step = 0; step < WAIT_STEPS && !state.is_report_sent; step++) poll(NULL, 0, WAIT_STEP_MS);
         restore_defaults();
     }
     errno = cause;
@@ -73,10 +73,10 @@ static void on_signal(int number, siginfo_t *info, void *context)
 
 static void restore_defaults(void)
 {
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+    for (size_t i = 0; i < sizeof(fatal_signal_numbers) / sizeof(fatal_signal_numbers[0]); i++) {
         struct sigaction old;
-        if (sigaction(numbers[i], NULL, &old) == 0 && old.sa_sigaction == on_signal)
-            (void)signal(numbers[i], SIG_DFL);
+        if (sigaction(fatal_signal_numbers[i], NULL, &old) == 0 && old.sa_sigaction == on_signal)
+            (void)signal(fatal_signal_numbers[i], SIG_DFL);
     }
 }
 
@@ -100,10 +100,11 @@ void fatal_signals_zero_unreadable_pages(void)
 
 void fatal_signals_catch(struct server *server)
 {
-    uv_async_init(loop_uv(server->control), &state.async, tell);
+    uv_async_init(loop_uv(server->control), &state.async, report_signal);
     state.async.data = server;
     state.is_catching = true;
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) signals_catch(numbers[i], on_signal);
+    for (size_t i = 0; i < sizeof(fatal_signal_numbers) / sizeof(fatal_signal_numbers[0]); i++)
+        signals_catch(fatal_signal_numbers[i], on_signal);
 }
 
 void fatal_signals_release(void)

@@ -77,7 +77,7 @@ static void housekeeping_due(struct loop *loop, struct loop_timer *timer)
         server->is_housekeeping = false;
 }
 
-static void purge_is_wanted(struct loop *loop, struct loop_task *task)
+static void on_purge_requested(struct loop *loop, struct loop_task *task)
 {
     struct server *server = CONTAINER(task, struct server, purge);
     atomic_store(&server->is_purge_posted, false);
@@ -92,7 +92,7 @@ void housekeeping_purge_soon(void *context)
 {
     struct server *server = context;
     if (atomic_exchange(&server->is_purge_posted, true)) return;
-    server->purge.run = purge_is_wanted;
+    server->purge.run = on_purge_requested;
     loop_post(server->control, &server->purge);
 }
 

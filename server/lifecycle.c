@@ -18,7 +18,7 @@
 /* How long a removed member keeps answering the other members before it stops. */
 #define REMOVAL_DELAY SECOND
 
-static void tell_init(struct server *server)
+static void notify_init_daemon(struct server *server)
 {
     struct error *error = NULL;
     log_info(server->logger, "notifying init daemon");
@@ -41,7 +41,7 @@ static void serve_clients(struct loop *loop, struct loop_task *task)
     self_monitor_measure(server);
     atomic_store(&server->services.is_open, true);
     ports_serve_clients(server);
-    tell_init(server);
+    notify_init_daemon(server);
 }
 
 static void on_published(void *context)

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define START_USUAL (2 * SECOND)
+#define EARLY_ACCEPT_DELAY (2 * SECOND)
 
 /* Returns the connection limit for all addresses together, or 0 if there are too few file descriptors to serve
  * clients. */
@@ -229,7 +229,7 @@ static void on_early(struct loop *loop, struct loop_timer *timer)
 void ports_answer_early(struct server *server)
 {
     server->early.run = on_early;
-    loop_timer_set(server->control, &server->early, clock_monotonic() + START_USUAL);
+    loop_timer_set(server->control, &server->early, clock_monotonic() + EARLY_ACCEPT_DELAY);
 }
 
 static void open_ports(struct loop *loop, struct loop_task *task)

@@ -52,7 +52,7 @@ static char **needed_variables(struct arena *arena, char **environment)
     return kept;
 }
 
-static void tell(const struct options *options, const struct error *error)
+static void report_to_peers(const struct options *options, const struct error *error)
 {
     struct security security = {0};
     struct error *words = error_new(ERROR_INVALID, "it refuses its settings: %s", error->text);
@@ -73,7 +73,7 @@ void refused_start_report(int argc, char **argv, char **environment, const struc
     const struct options *options = &parsed.options;
     if (failure == NULL && options->data_dir[0] != '\0' &&
         access(arena_printf(arena, "%s/member", options->data_dir), F_OK) == 0)
-        tell(options, error);
+        report_to_peers(options, error);
     error_free(failure);
     options_deinit(&parsed);
     arena_free(arena);

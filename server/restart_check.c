@@ -15,7 +15,7 @@
 
 /* How long to wait before warning of a removed CA that is still trusted. In this time the other members show
  * whether they still need that CA (server/peer/peer_trust.c). */
-#define PEERS_SHOW_NEEDS (2500 * MILLISECOND)
+#define KEPT_CA_WARNING_DELAY (2500 * MILLISECOND)
 
 /* ---- whether files have changed ---- */
 
@@ -85,7 +85,7 @@ static void check_peers(struct restart_check *restart_check, const struct option
 
 /* Describes in `text` which ports still trust a CA that was removed from its file, and which clients depend
  * on that CA. Returns whether one of this member's own certificates needs such a CA. */
-static bool describe_kept(const struct security *security, struct buf *text)
+static bool describe_kept_cas(const struct security *security, struct buf *text)
 {
     /* limits for the list of clients, so that it fits in one line of a diagnosis */
     enum { CLIENTS_SIZE = 110, WITH_METRICS_SIZE = 140 };
@@ -115,13 +115,13 @@ static void check_kept_authorities(struct restart_check *restart_check, const st
                                    const struct logger *logger, int64_t now)
 {
     struct buf text = {0};
-    bool is_for_own = describe_kept(security, &text);
+    bool is_for_own = describe_kept_cas(security, &text);
     if (text.size == 0)
         restart_check->kept_since = 0;
     else if (restart_check->kept_since == 0)
         restart_check->kept_since = now;
     bool is_kept = text.size > 0 && (is_for_own || restart_check->has_kept_ca ||
-                                     now - restart_check->kept_since >= PEERS_SHOW_NEEDS);
+                                     now - restart_check->kept_since >= KEPT_CA_WARNING_DELAY);
 
     if (is_kept)
         log_warn(restart_check->has_kept_ca ? &conditions_unlogged : logger,

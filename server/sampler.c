@@ -23,7 +23,7 @@
 
 /* Refresh intervals, in samples: for the member and client lists (on a busy and on an idle member), and for
  * the gauges. A client list covers the last three to four seconds. */
-enum { LISTS_BUSY = 3, LISTS_IDLE = 15, GAUGES_PERIOD = 15 };
+enum { LISTS_PERIOD_BUSY = 3, LISTS_PERIOD_IDLE = 15, GAUGES_PERIOD = 15 };
 enum {
     NODE_SHARE = 1000, /* building the lists may take 1/NODE_SHARE of the node's time */
     CLIENTS_KEPT = 5,
@@ -88,7 +88,7 @@ static void trim_prefixes(Cetcdpb__Client *client)
     if (client->n_prefixes > 0) client->prefixes[0] = prefix;
 }
 
-static void answer(struct engine *engine, struct node *node, struct engine_task *task)
+static void build_lists(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct sampler *sampler = CONTAINER(task, struct sampler, question.task);
     struct question *question = &sampler->question;
@@ -106,7 +106,7 @@ static void answer(struct engine *engine, struct node *node, struct engine_task 
     atomic_store(&question->is_answered, true);
 }
 
-static void ask_when_due(struct sampler *sampler, int64_t now)
+static void fetch_lists_when_due(struct sampler *sampler, int64_t now)
 {
     struct node_metrics *node = sampler->server->metrics.node;
     uint64_t activity =
@@ -114,8 +114,9 @@ static void ask_when_due(struct sampler *sampler, int64_t now)
     if (activity != sampler->activity) sampler->active = sampler->count;
     sampler->activity = activity;
 
-    uint32_t period = sampler->count - sampler->active <= 3 * LISTS_BUSY ? LISTS_BUSY : LISTS_IDLE;
-    bool is_due = sampler->count <= LISTS_BUSY ||
+    uint32_t period =
+        sampler->count - sampler->active <= 3 * LISTS_PERIOD_BUSY ? LISTS_PERIOD_BUSY : LISTS_PERIOD_IDLE;
+    bool is_due = sampler->count <= LISTS_PERIOD_BUSY ||
                   (sampler->count - sampler->asked >= period && now >= sampler->quiet_until);
     if (!is_due || sampler->question.arena != NULL) return;
 
@@ -396,7 +397,7 @@ static void record_sample(struct sampler *sampler, int64_t now)
 
 static void schedule(struct sampler *sampler, int64_t now)
 {
-    ask_when_due(sampler, now);
+    fetch_lists_when_due(sampler, now);
     sampler->due = now + SECOND - (now + sampler->clock_offset) % SECOND + MILLISECOND;
     loop_timer_set(sampler->server->control, &sampler->timer, sampler->due);
 }
@@ -423,7 +424,7 @@ struct sampler *sampler_start(struct server *server)
     int64_t now = clock_monotonic();
     sampler->server = server;
     sampler->timer.run = on_second;
-    sampler->question.task.run = answer;
+    sampler->question.task.run = build_lists;
     sampler->memory_file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     read_clocks(sampler, now);
     schedule(sampler, now);

@@ -74,7 +74,7 @@ static void step(uv_work_t *work)
     while (scrubber->error == NULL && !scrubber->is_pass_over && scrubber->bytes < STEP_BYTES);
 }
 
-static void step_is_done(uv_work_t *work, int status)
+static void on_step_done(uv_work_t *work, int status)
 {
     struct scrubber *scrubber = CONTAINER(work, struct scrubber, work);
     struct server *server = scrubber->server;
@@ -99,13 +99,13 @@ static void ask_for_snapshot(struct engine *engine, struct node *node, struct en
                             atomic_exchange(&CONTAINER(task, struct scrubber, renewal)->renewal_index, 0));
 }
 
-static void step_is_due(struct loop *loop, struct loop_timer *timer)
+static void on_step_due(struct loop *loop, struct loop_timer *timer)
 {
     struct scrubber *scrubber = CONTAINER(timer, struct scrubber, timer);
     if (scrubber->server->is_stopping) return;
     uint64_t index = wal_scrub_renewal_index(scrubber->log);
     if (index == 0) {
-        scrubber->is_reading = uv_queue_work(loop_uv(loop), &scrubber->work, step, step_is_done) == 0;
+        scrubber->is_reading = uv_queue_work(loop_uv(loop), &scrubber->work, step, on_step_done) == 0;
         return;
     }
 
@@ -119,7 +119,7 @@ struct scrubber *scrubber_start(struct server *server, struct wal *wal)
     if (server->options->scrub_rate == 0) return NULL;
     struct scrubber *scrubber = arena_alloc(server->memory, sizeof(*scrubber));
     *scrubber = (struct scrubber){.server = server,
-                                  .timer.run = step_is_due,
+                                  .timer.run = on_step_due,
                                   .log = wal_scrub_new(wal, server->member.directory.snap),
                                   .renewal.run = ask_for_snapshot};
     loop_timer_set(server->control, &scrubber->timer, clock_monotonic() + pause_between_passes(server));

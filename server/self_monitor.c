@@ -26,14 +26,14 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#define TICK             (100 * MILLISECOND)
-#define STALL_LEAST      (50 * MILLISECOND)
-#define MEASURE_INTERVAL SECOND
-#define GROUP_INTERVAL   (3 * SECOND)
-#define WARN_INTERVAL    (30 * SECOND)
-#define SPACE_LOW        (4 * WAL_SEGMENT_SIZE)
-#define INODES_LOW       10000 /* warn below this many free inodes, if also below 5 % */
-#define INODES_LAST      10
+#define TICK                 (100 * MILLISECOND)
+#define STALL_MIN            (50 * MILLISECOND)
+#define MEASURE_INTERVAL     SECOND
+#define CGROUP_READ_INTERVAL (3 * SECOND)
+#define WARN_INTERVAL        (30 * SECOND)
+#define SPACE_LOW            (4 * WAL_SEGMENT_SIZE)
+#define INODES_LOW           10000 /* warn below this many free inodes, if also below 5 % */
+#define INODES_CRITICAL      10
 
 /* Returns the number after `name` at the start of a line in a /proc file, or 0 if there is none. */
 static long long read_named_number(const char *path, const char *name)
@@ -153,7 +153,7 @@ static void check_disks(struct server *server)
 
     const struct self_monitor_inodes inodes = server->self_monitor.disks_seen.inodes;
     if (may_warn && most_crowded != NULL &&
-        (inodes.available < INODES_LAST ||
+        (inodes.available < INODES_CRITICAL ||
          (inodes.available < INODES_LOW && inodes.available < inodes.total / 20))) {
         log_warn(server->logger,
                  "the disk has few inodes left; the member stops when it cannot create a file",
@@ -247,7 +247,7 @@ static void consider_limit(Cetcdpb__Report *report, unsigned resource, const cha
 /* Rereads the cgroup's memory limit and CPU throttling every few seconds, because limits can change at any time. */
 static void read_control_group(struct self_monitor *monitor, int64_t now)
 {
-    if (monitor->group_read_at != 0 && now - monitor->group_read_at < GROUP_INTERVAL) return;
+    if (monitor->group_read_at != 0 && now - monitor->group_read_at < CGROUP_READ_INTERVAL) return;
     uint64_t group = cgroup_memory(""), host = uv_get_total_memory(), throttled = cgroup_throttled("");
     uint64_t passed = (uint64_t)((now - monitor->group_read_at) / MICROSECOND);
     uint64_t more =
@@ -371,7 +371,7 @@ static void on_tick(struct loop *loop, struct loop_timer *timer)
     struct server *server = CONTAINER(timer, struct server, self_monitor.tick);
     struct self_monitor *monitor = &server->self_monitor;
     int64_t now = clock_monotonic();
-    if (now - monitor->tick_due >= STALL_LEAST) conditions_add_stall(now - monitor->tick_due);
+    if (now - monitor->tick_due >= STALL_MIN) conditions_add_stall(now - monitor->tick_due);
     confinement_log_refusals(server->logger);
     if (now - monitor->measured_at >= MEASURE_INTERVAL) self_monitor_measure(server);
     monitor->tick_due = clock_next_multiple(TICK);
@@ -397,8 +397,8 @@ void self_monitor_start(struct server *server)
 
 /* Sends a final report to the other members. If this member failed before it contacted any, their URLs are
  * taken from --initial-cluster. */
-static void tell_others(const struct options *options, const struct tls *dial, uint64_t cluster_id,
-                        bool has_failed)
+static void send_final_report(const struct options *options, const struct tls *dial, uint64_t cluster_id,
+                              bool has_failed)
 {
     struct arena *arena = arena_new();
     struct cluster_initial initial = {0};
@@ -418,7 +418,7 @@ static void tell_others(const struct options *options, const struct tls *dial, u
 
 void self_monitor_announce_stop(struct server *server)
 {
-    tell_others(server->options, server->security.dial, server->member.cluster_id, false);
+    send_final_report(server->options, server->security.dial, server->member.cluster_id, false);
 }
 
 void self_monitor_stop(struct server *server)
@@ -431,7 +431,7 @@ void self_monitor_stop(struct server *server)
 void self_monitor_fail(struct server *server, const struct error *error)
 {
     conditions_set_fatal_error(error->text);
-    tell_others(server->options, server->security.dial, server->member.cluster_id, true);
+    send_final_report(server->options, server->security.dial, server->member.cluster_id, true);
     run_history_end(&server->self_monitor.runs, error->text);
 }
 
@@ -442,7 +442,7 @@ void self_monitor_fail_to_start(const struct options *options, const struct tls 
     report.name = (char *)(uintptr_t)options->name;
     conditions_set_measurements(&report);
     conditions_set_fatal_error(error->text);
-    tell_others(options, dial, 0, true);
+    send_final_report(options, dial, 0, true);
 }
 
 void self_monitor_announce_wait(const struct options *options, const struct tls *dial,

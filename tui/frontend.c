@@ -100,13 +100,13 @@ struct error *frontend_open(struct frontend *frontend, struct options *options, 
                             void (*draw)(void *context), void (*on_job_end)(void *context, int status))
 {
     screen_set_theme(options->theme);
-    struct error *unfit = screen_open(options->colour);
-    if (unfit != NULL) {
-        struct error *error = error_new(ERROR_INVALID, "%s, or use --once", unfit->text);
-        error_free(unfit);
+    struct error *screen_error = screen_open(options->colour);
+    if (screen_error != NULL) {
+        struct error *error = error_new(ERROR_INVALID, "%s, or use --once", screen_error->text);
+        error_free(screen_error);
         return error;
     }
-    screen_mark_pastes();
+    screen_enable_bracketed_paste();
 
     struct app_edges all = *edges;
     all.context = frontend;

@@ -19,7 +19,7 @@ struct playback_mode {
     bool is_paused;
 };
 
-static const char not_here[] = "this is a recording: queries and actions are not available";
+static const char unavailable_message[] = "this is a recording: queries and actions are not available";
 
 static void draw(void *context)
 {
@@ -29,7 +29,9 @@ static void draw(void *context)
     /* There is no cluster to ask, so fail the views' requests at once, and draw again to show that. */
     bool refused = false;
     while (app_next_request(mode->frontend.app, &request)) {
-        const struct key_answer answer = {.id = request.id, .kind = request.kind, .error = not_here};
+        const struct key_answer answer = {.id = request.id,
+                                          .kind = request.kind,
+                                          .error = unavailable_message};
         app_answer(mode->frontend.app, &answer);
         refused = true;
     }
@@ -52,7 +54,7 @@ static void show(struct playback_mode *mode)
 
 /* Schedules the next recorded refresh after the delay that it had in the recording, but at most two refresh
  * intervals. */
-static void play_on(struct playback_mode *mode)
+static void schedule_next_refresh(struct playback_mode *mode)
 {
     loop_timer_clear(mode->frontend.loop, &mode->play_timer);
     if (mode->is_paused || mode->at + 1 >= recording_refreshes(mode->recording)) return;
@@ -62,20 +64,20 @@ static void play_on(struct playback_mode *mode)
     loop_timer_set(mode->frontend.loop, &mode->play_timer, clock_monotonic() + gap);
 }
 
-static void go(struct playback_mode *mode, long refreshes)
+static void move_by(struct playback_mode *mode, long refreshes)
 {
     int64_t last = (int64_t)recording_refreshes(mode->recording) - 1;
     mode->at = (size_t)clamp_int64((int64_t)mode->at + refreshes, 0, last);
     recording_go(mode->recording, mode->at);
     show(mode);
-    play_on(mode);
+    schedule_next_refresh(mode);
 }
 
 static void on_play_timer(struct loop *loop, struct loop_timer *timer)
 {
     struct playback_mode *mode = CONTAINER(timer, struct playback_mode, play_timer);
     (void)loop;
-    go(mode, 1);
+    move_by(mode, 1);
     draw(mode);
 }
 
@@ -85,14 +87,14 @@ static void edge_command(void *context, struct run *run, size_t columns)
 {
     struct playback_mode *mode = context;
     (void)columns;
-    app_run_prints(mode->frontend.app, run, bytes_from_string(not_here));
+    app_run_prints(mode->frontend.app, run, bytes_from_string(unavailable_message));
     app_run_ends(mode->frontend.app, run, (struct app_outcome){.status = SHELL_OK});
 }
 
 static void edge_follow(void *context, struct feed *feed)
 {
     (void)context;
-    watch_feed_end(feed, FEED_ENDED, not_here);
+    watch_feed_end(feed, FEED_ENDED, unavailable_message);
 }
 
 static bool edge_save(void *context, struct stream *stream, const char *path)
@@ -115,16 +117,16 @@ static void edge_pause(void *context, bool paused)
     mode->is_paused = paused;
     /* Resuming at the end of the recording restarts it from the beginning. */
     if (!paused && mode->at + 1 == recording_refreshes(mode->recording))
-        go(mode, -(long)recording_refreshes(mode->recording));
+        move_by(mode, -(long)recording_refreshes(mode->recording));
     show(mode);
-    play_on(mode);
+    schedule_next_refresh(mode);
 }
 
 static void edge_step(void *context, long refreshes)
 {
     struct playback_mode *mode = context;
     mode->is_paused = true;
-    go(mode, refreshes);
+    move_by(mode, refreshes);
 }
 
 struct error *playback_mode_run(struct options *options, int *status)
@@ -143,7 +145,7 @@ struct error *playback_mode_run(struct options *options, int *status)
     struct error *error = frontend_open(&mode.frontend, options, loop, model, &edges, draw, NULL);
     if (error == NULL) {
         /* Skip ahead to the first refresh in which a member is up. */
-        do go(&mode, 1);
+        do move_by(&mode, 1);
         while (model->members_up == 0 && mode.at + 1 < recording_refreshes(mode.recording));
         draw(&mode);
         *status = frontend_run(&mode.frontend);

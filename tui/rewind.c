@@ -11,7 +11,7 @@
 
 #include <stdlib.h>
 
-#define MARGIN HOUR /* extra time that is fetched on each side, so that nearby steps need no fetch */
+#define FETCH_MARGIN HOUR /* extra time that is fetched on each side, so that nearby steps need no fetch */
 
 /* Filling the charts waits at most this many refreshes to learn which kind of etcd each member runs. */
 enum { LEARNING_REFRESHES = 4 };
@@ -108,9 +108,10 @@ static void show_time(struct rewind *rewind, int64_t wall, int64_t step)
 
 /* ---- fetching flight recorder data from the members ---- */
 
-static void proceed(struct rewind *rewind);
+static void continue_pending_work(struct rewind *rewind);
 
-static void on_lack(void *context, const struct model_member *member, bool is_partial, const char *why)
+static void on_member_data_missing(void *context, const struct model_member *member, bool is_partial,
+                                   const char *why)
 {
     struct rewind *rewind = context;
     (void)is_partial;
@@ -130,7 +131,7 @@ static void on_fetched(void *context)
 {
     struct rewind *rewind = context;
     end_fetch(rewind);
-    proceed(rewind);
+    continue_pending_work(rewind);
     rewind->on_change(rewind->context);
 }
 
@@ -150,7 +151,7 @@ static bool ensure_fetched(struct rewind *rewind, struct span span, int64_t marg
     rewind->history.lacks = "";
     rewind->fetch =
         flight_fetch_start(rewind->history.recorders, rewind->client, rewind->present, rewind->fetching,
-                           &(struct flight_fetch_handler){rewind, on_lack, on_fetched});
+                           &(struct flight_fetch_handler){rewind, on_member_data_missing, on_fetched});
     if (rewind->fetch == NULL) end_fetch(rewind);
     return rewind->fetch == NULL;
 }
@@ -160,7 +161,7 @@ static struct span chart_span(int64_t wall, int64_t step)
     return (struct span){wall - RING_SIZE * step - MINUTE, wall};
 }
 
-static void proceed(struct rewind *rewind)
+static void continue_pending_work(struct rewind *rewind)
 {
     struct recorder_data *recorders = rewind->history.recorders;
     if (rewind->charts == CHARTS_WANTED) {
@@ -172,7 +173,7 @@ static void proceed(struct rewind *rewind)
     }
 
     struct span span = chart_span(rewind->wall, rewind->step != 0 ? rewind->step : MINUTE);
-    if (rewind->wall == 0 || !ensure_fetched(rewind, span, MARGIN)) return;
+    if (rewind->wall == 0 || !ensure_fetched(rewind, span, FETCH_MARGIN)) return;
     /* If the requested time is before the oldest fetched record, also fetch the span in between. The user can then
      * be told where the records really begin. */
     span.end = recorder_data_span(recorders).begin;
@@ -194,7 +195,7 @@ void rewind_go(struct rewind *rewind, int64_t wall, int64_t step)
     rewind->wall = wall > 0 ? wall : 1;
     rewind->step = step;
     app_message(rewind->app, MODEL_NOTE, "reading the members' flight recorders");
-    proceed(rewind);
+    continue_pending_work(rewind);
 }
 
 void rewind_fill_charts(struct rewind *rewind)
@@ -207,7 +208,7 @@ void rewind_fill_charts(struct rewind *rewind)
     }
 
     rewind->charts = CHARTS_WANTED;
-    proceed(rewind);
+    continue_pending_work(rewind);
 }
 
 const struct app_history *rewind_history(struct rewind *rewind, int64_t since)

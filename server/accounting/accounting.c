@@ -19,8 +19,8 @@
 
 /* ---- identifying the caller ---- */
 
-static void rename_connection(struct accounting *accounting, struct connection *connection, struct bytes user,
-                              struct bytes agent)
+static void change_connection_caller(struct accounting *accounting, struct connection *connection,
+                                     struct bytes user, struct bytes agent)
 {
     struct caller_names names = connection->names->names;
     names.user = user;
@@ -40,14 +40,14 @@ static void rename_connection(struct accounting *accounting, struct connection *
     pthread_mutex_unlock(&accounting->users);
 }
 
-/* Updates the connection's user and agent if they have changed. `agent` must be truncated already (caller_cut). */
-static inline void name_connection(struct accounting *accounting, struct connection *connection,
-                                   struct bytes user, struct bytes agent)
+/* Updates the connection's user and agent if they have changed. `agent` must be truncated already (caller_truncate_name). */
+static inline void set_connection_caller(struct accounting *accounting, struct connection *connection,
+                                         struct bytes user, struct bytes agent)
 {
     const struct caller *known = connection->caller;
-    if (known == NULL || !bytes_equal(known->names.user, caller_cut(user)) ||
+    if (known == NULL || !bytes_equal(known->names.user, caller_truncate_name(user)) ||
         !bytes_equal(known->names.agent, agent))
-        rename_connection(accounting, connection, user, agent);
+        change_connection_caller(accounting, connection, user, agent);
 }
 
 static struct bytes latest_user(const struct connection *connection)
@@ -55,10 +55,10 @@ static struct bytes latest_user(const struct connection *connection)
     return connection->caller == NULL ? BYTES_EMPTY : connection->caller->names.user;
 }
 
-static void name_by_user(struct accounting *accounting, struct connection *connection,
-                         const struct node_identity *identity, struct bytes user, struct bytes agent)
+static void set_caller_from_user(struct accounting *accounting, struct connection *connection,
+                                 const struct node_identity *identity, struct bytes user, struct bytes agent)
 {
-    name_connection(accounting, connection, user, agent);
+    set_connection_caller(accounting, connection, user, agent);
     if (identity->kind != NODE_IDENTITY_TOKEN || user.size == 0) return;
     buf_clear(&connection->token);
     buf_append_bytes(&connection->token, identity->text);
@@ -66,16 +66,16 @@ static void name_by_user(struct accounting *accounting, struct connection *conne
 
 /* Sets the connection's user from a request's identity. The last token is cached, which saves a lookup and still
  * gives the user if the request itself has invalidated the token. */
-static inline void name_by_identity(struct accounting *accounting, struct node *node,
-                                    struct connection *connection, const struct node_identity *identity,
-                                    struct bytes agent)
+static inline void set_caller_from_identity(struct accounting *accounting, struct node *node,
+                                            struct connection *connection,
+                                            const struct node_identity *identity, struct bytes agent)
 {
     if (identity->kind == NODE_IDENTITY_NONE)
-        name_connection(accounting, connection, BYTES_EMPTY, agent);
+        set_connection_caller(accounting, connection, BYTES_EMPTY, agent);
     else if (connection->token.size > 0 && bytes_equal(identity->text, buf_bytes(&connection->token)))
-        name_connection(accounting, connection, latest_user(connection), agent);
+        set_connection_caller(accounting, connection, latest_user(connection), agent);
     else
-        name_by_user(accounting, connection, identity, node_user(node, identity), agent);
+        set_caller_from_user(accounting, connection, identity, node_user(node, identity), agent);
 }
 
 /* Returns the account of the request's connection, or NULL if the server made the request itself. */
@@ -84,7 +84,7 @@ static struct ledger_connection *account_of(struct accounting *accounting, struc
 {
     struct connection *connection = identity->origin.connection;
     if (connection == NULL) return NULL;
-    name_by_identity(accounting, node, connection, identity, identity->origin.agent);
+    set_caller_from_identity(accounting, node, connection, identity, identity->origin.agent);
     return connection->account;
 }
 
@@ -156,8 +156,8 @@ static struct kind kind_of(enum api_method_id method, const struct keys *keys)
 /* ---- requests ---- */
 
 /* Charges the time of a TLS handshake or a login to the connection. `node` is NULL once the node has stopped. */
-static void charge_admission(struct node *node, struct connection *connection, int64_t took,
-                             bool has_connected)
+static void charge_handshake_or_login(struct node *node, struct connection *connection, int64_t took,
+                                      bool has_connected)
 {
     ledger_charge(connection->account, COST_ADMISSION_TIME, (uint64_t)took);
     ledger_charge(connection->account, COST_CONNECTIONS, has_connected);
@@ -174,7 +174,7 @@ static inline void count(struct accounting *accounting, struct node *node, struc
     ledger_count(accounting->ledger, connection->account, kind, cost);
     if (connection->is_counted) return;
     connection->is_counted = true;
-    charge_admission(node, connection, connection->handshake_time, true);
+    charge_handshake_or_login(node, connection, connection->handshake_time, true);
 }
 
 /* Whether this status proves that the request had no effect. After a timeout, for example, a write may still be
@@ -187,13 +187,13 @@ static bool is_refusal(enum grpc_code code)
 
 /* Whether a traffic rule caused this error. The rule counts such refusals, so they do not count as errors of
  * the client. */
-static bool is_of_rule(struct bytes error)
+static bool is_rule_refusal(struct bytes error)
 {
     return api_error_is_of_rule(api_error_by_text(error));
 }
 
-static void expect_entry(struct accounting *accounting, uint64_t proposal, enum api_method_id method,
-                         struct caller *caller)
+static void remember_pending_author(struct accounting *accounting, uint64_t proposal,
+                                    enum api_method_id method, struct caller *caller)
 {
     struct pending_author *place = &accounting->pending_authors[proposal % PENDING_AUTHORS_MAX];
     caller_unref(place->caller);
@@ -281,7 +281,7 @@ static void on_outcome(void *context, struct node *node, const struct node_outco
     if (outcome->page_time > 0) ledger_charge(account, COST_PAGE_TIME, (uint64_t)outcome->page_time);
 
     if (outcome->proposal != 0 && !outcome->is_applied)
-        expect_entry(accounting, outcome->proposal, origin->method, ledger_caller(account));
+        remember_pending_author(accounting, outcome->proposal, origin->method, ledger_caller(account));
 
     int64_t arrived = origin->began != 0 ? origin->began : request->submitted_at;
     if (slow_log_wants(accounting->slow_log, outcome->ended, outcome->ended - arrived, outcome->worked))
@@ -302,7 +302,7 @@ static void on_outcome(void *context, struct node *node, const struct node_outco
 
 static void on_expiry(void *context, uint64_t proposal)
 {
-    expect_entry(context, proposal, API_METHOD_LEASE_REVOKE, NULL);
+    remember_pending_author(context, proposal, API_METHOD_LEASE_REVOKE, NULL);
 }
 
 /* Finds the call that caused an applied entry. Returns false if there is no known call, for example because
@@ -324,7 +324,7 @@ static bool find_author(struct accounting *accounting, const struct node_effect 
     *author = (struct pending_author){.method = API_METHOD_COMPACT};
     if (connection == NULL) return effect->kind == NODE_APPLY_COMPACTION;
     if (accounting_ends_on_loop(origin->method)) return false;
-    name_by_user(accounting, connection, &request->identity, effect->user, origin->agent);
+    set_caller_from_user(accounting, connection, &request->identity, effect->user, origin->agent);
     *author = (struct pending_author){.method = origin->method, .caller = connection->caller};
     if (effect->kind == NODE_APPLY_LEASE_GRANT && effect->lease != 0)
         ledger_lease_granted(accounting->ledger, connection->account, effect->lease);
@@ -416,11 +416,11 @@ static void on_effect(void *context, struct node *node, const struct node_effect
     ledger_changed(accounting->ledger, has_author ? author.caller : NULL, effect->changes,
                    effect->change_count);
     /* Do not record root as the author of a revocation: expired leases are revoked in root's name too. */
-    bool is_doubtful =
+    bool may_be_expiry =
         effect->kind == NODE_APPLY_LEASE_REVOKE && bytes_equal(effect->user, BYTES_LITERAL("root"));
     if (effect->change_count > 0 && has_author)
         authors_add(accounting->authors, effect->revision, author.caller);
-    else if (effect->change_count > 0 && !is_doubtful)
+    else if (effect->change_count > 0 && !may_be_expiry)
         authors_add_user(accounting->authors, effect->revision, effect->user);
     if (effect->kind == NODE_APPLY_TXN || (effect->kind != NODE_APPLY_PUT && accounting->locks.keys != NULL))
         client_waits_apply_changes(accounting, effect, has_author ? author.caller : NULL);
@@ -498,7 +498,7 @@ static void on_watch_request(void *context, struct node *node, const struct node
     const struct common_cost cost = {{
         [COST_CALLS] = 1,
         [COST_BYTES_IN] = keys.key.size + keys.range_end.size,
-        [COST_ERRORS] = refusal != NULL && !is_of_rule(bytes_from_string(refusal)),
+        [COST_ERRORS] = refusal != NULL && !is_rule_refusal(bytes_from_string(refusal)),
     }};
     count(accounting, node, identity->origin.connection, &kind, &cost);
 
@@ -568,10 +568,11 @@ static void count_login(struct accounting *accounting, struct node *node, const 
     struct connection *connection = note->connection;
     struct bytes user = node_login_name(note->end.request);
     /* Record only the names of existing users: an unknown name may be a password typed in the wrong place. */
-    if (node != NULL && node_has_user(node, user)) name_connection(accounting, connection, user, note->agent);
+    if (node != NULL && node_has_user(node, user))
+        set_connection_caller(accounting, connection, user, note->agent);
     count(accounting, node, connection, &(struct kind){.method = note->end.method}, cost);
-    charge_admission(node, connection, note->ended - note->began, false);
-    name_connection(accounting, connection, BYTES_EMPTY, note->agent);
+    charge_handshake_or_login(node, connection, note->ended - note->began, false);
+    set_connection_caller(accounting, connection, BYTES_EMPTY, note->agent);
 }
 
 void accounting_apply_note(struct accounting *accounting, struct node *node, const struct note *note)
@@ -585,9 +586,9 @@ void accounting_apply_note(struct accounting *accounting, struct node *node, con
 
     ledger_advance(accounting->ledger, note->ended);
     if (end->identity != NULL && node != NULL)
-        name_by_identity(accounting, node, connection, end->identity, note->agent);
+        set_caller_from_identity(accounting, node, connection, end->identity, note->agent);
     else
-        name_connection(accounting, connection, latest_user(connection), note->agent);
+        set_connection_caller(accounting, connection, latest_user(connection), note->agent);
     if (connection->is_placeholder) return;
 
     bool is_stream_closed = end->code == GRPC_CANCELED && api_method(end->method)->kind != GRPC_UNARY;
@@ -595,7 +596,7 @@ void accounting_apply_note(struct accounting *accounting, struct node *node, con
         [COST_CALLS] = 1,
         [COST_BYTES_IN] = note->bytes_in,
         [COST_BYTES_OUT] = note->bytes_out,
-        [COST_ERRORS] = end->code != GRPC_OK && !is_stream_closed && !is_of_rule(end->text),
+        [COST_ERRORS] = end->code != GRPC_OK && !is_stream_closed && !is_rule_refusal(end->text),
     }};
     if (end->method == API_METHOD_AUTHENTICATE)
         count_login(accounting, node, note, &cost);
@@ -620,7 +621,7 @@ void accounting_apply_note(struct accounting *accounting, struct node *node, con
 
 /* ---- answering the calls of the cetcdpb.Clients service ---- */
 
-struct killing {
+struct kill_context {
     const Cetcdpb__ClientKillRequest *request;
     const struct connection *asker;
     Cetcdpb__ClientKillResponse *response;
@@ -628,21 +629,21 @@ struct killing {
 
 static void kill_connection(void *context, void *owner)
 {
-    struct killing *killing = context;
+    struct kill_context *kill_context = context;
     struct connection *connection = owner;
-    if (connection == killing->asker || atomic_load(&connection->is_killed)) return;
-    killing->response->connections++;
-    if (!killing->request->dry_run) connection_kill(connection);
+    if (connection == kill_context->asker || atomic_load(&connection->is_killed)) return;
+    kill_context->response->connections++;
+    if (!kill_context->request->dry_run) connection_kill(connection);
 }
 
 /* Returns the caller if it is etcdtop, otherwise NULL. This serves to omit etcdtop's own polling from the
  * lists sent to it. A client cannot hide by posing as etcdtop, because all other clients still see it. */
-static const struct caller *dashboard_of(struct accounting *accounting, struct node *node,
-                                         const struct node_request *request)
+static const struct caller *caller_if_etcdtop(struct accounting *accounting, struct node *node,
+                                              const struct node_request *request)
 {
     const struct ledger_connection *account = account_of(accounting, node, &request->identity);
-    bool is_one = account != NULL && caller_is_dashboard(ledger_caller(account)->names.agent);
-    return is_one ? ledger_caller(account) : NULL;
+    bool is_etcdtop = account != NULL && caller_is_dashboard(ledger_caller(account)->names.agent);
+    return is_etcdtop ? ledger_caller(account) : NULL;
 }
 
 static void list_lease_states(const struct lessor *lessor, const Cetcdpb__ClientListRequest *request,
@@ -674,7 +675,7 @@ static void answer(void *context, struct node *node, const struct node_request *
     int64_t now = clock_monotonic();
     ledger_advance(accounting->ledger, now);
 
-    const struct caller *left_out = dashboard_of(accounting, node, request);
+    const struct caller *left_out = caller_if_etcdtop(accounting, node, request);
     const Cetcdpb__ClientListRequest *list = request->message;
     if (origin->method == API_METHOD_CLIENT_LIST && list->n_leases > 0) {
         size_t count = list->n_leases < SUMMARY_LEASE_STATES_MAX ? list->n_leases : SUMMARY_LEASE_STATES_MAX;
@@ -690,11 +691,11 @@ static void answer(void *context, struct node *node, const struct node_request *
     } else if (origin->method == API_METHOD_AUTHORS) {
         authors_list(accounting->authors, request->message, arena, response);
     } else if (origin->method == API_METHOD_CLIENT_KILL) {
-        struct killing killing = {.request = request->message,
-                                  .asker = origin->connection,
-                                  .response = response};
-        killing.response->client =
-            ledger_match(accounting->ledger, killing.request->target, kill_connection, &killing, arena);
+        struct kill_context kill_context = {.request = request->message,
+                                            .asker = origin->connection,
+                                            .response = response};
+        kill_context.response->client = ledger_match(accounting->ledger, kill_context.request->target,
+                                                     kill_connection, &kill_context, arena);
     }
 
     message_pack(out, response);

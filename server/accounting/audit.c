@@ -21,7 +21,7 @@
 #include "rpc.pb-c.h"
 
 /* A line lists at most KEYS_MAX keys or KEY_BYTES_MAX bytes of them, and only counts the rest. */
-enum { KEYS_MAX = 1000, KEY_BYTES_MAX = 256 << 10, SCRATCH_KEPT = 1 << 20 };
+enum { KEYS_MAX = 1000, KEY_BYTES_MAX = 256 << 10, LINE_CAPACITY_KEPT_MAX = 1 << 20 };
 
 static const char *const event_names[AUDIT_EVENTS] = {"change", "read", "refusal"};
 
@@ -201,7 +201,7 @@ static bool wants_range(const struct audit *audit, struct bytes key, struct byte
     return wants_key(audit, key);
 }
 
-static bool has_first_field(struct bytes request)
+static bool is_first_field_nonzero(struct bytes request)
 {
     struct wire_reader reader = wire_reader_of(request);
     struct wire_field field;
@@ -218,7 +218,7 @@ static enum audit_event event_of(const struct audit_record *record)
     if (record->error.size > 0 && !record->is_unconfirmed)
         return record->caller != NULL ? AUDIT_REFUSAL : AUDIT_EVENTS;
     if (rule == API_AUDIT_KEYS || rule == API_AUDIT_READ) return AUDIT_READ;
-    if (rule == API_AUDIT_REFUSALS || (rule == API_AUDIT_ACTION && !has_first_field(record->request)))
+    if (rule == API_AUDIT_REFUSALS || (rule == API_AUDIT_ACTION && !is_first_field_nonzero(record->request)))
         return AUDIT_EVENTS;
     return AUDIT_CHANGE;
 }
@@ -240,7 +240,7 @@ static void write_bytes(struct buf *out, const char *name, struct bytes bytes)
     buf_deinit(&json);
 }
 
-static bool has_room(struct audit *audit, size_t size)
+static bool reserve_key_slot(struct audit *audit, size_t size)
 {
     audit->key_count++;
     if (audit->listed_count == KEYS_MAX || audit->listed_bytes > KEY_BYTES_MAX) return false;
@@ -268,9 +268,9 @@ static void list_range(struct audit *audit, struct bytes key, struct bytes range
     json_close(out, '}');
 }
 
-static void list_asked(struct audit *audit, struct bytes key, struct bytes range_end)
+static void list_requested_keys(struct audit *audit, struct bytes key, struct bytes range_end)
 {
-    if (!has_room(audit, key.size + range_end.size)) return;
+    if (!reserve_key_slot(audit, key.size + range_end.size)) return;
     if (range_end.size > 0)
         list_range(audit, key, range_end);
     else
@@ -281,7 +281,7 @@ static void list_changes(struct audit *audit, const struct audit_record *record)
 {
     for (size_t i = 0; i < record->change_count; i++) {
         const struct mvcc_change *change = &record->changes[i];
-        if (!wants_key(audit, change->key) || !has_room(audit, change->key.size)) continue;
+        if (!wants_key(audit, change->key) || !reserve_key_slot(audit, change->key.size)) continue;
         list_key(audit, LIST_KEYS, change->key);
         if (change->deleted && record->method == API_METHOD_TXN) list_key(audit, LIST_DELETED, change->key);
     }
@@ -331,7 +331,7 @@ static void list_field(struct audit *audit, const struct audit_record *record,
                 : NULL;
         if (field->type == WIRE_LENGTH)
             write_bytes(out, name,
-                        event_of(record) == AUDIT_CHANGE ? field->bytes : caller_cut(field->bytes));
+                        event_of(record) == AUDIT_CHANGE ? field->bytes : caller_truncate_name(field->bytes));
         else if (choice != NULL)
             write_bytes(out, name, bytes_from_string(choice->name));
         else if (descriptor->type == PROTOBUF_C_TYPE_BOOL)
@@ -404,7 +404,7 @@ static void list_request(struct audit *audit, const struct audit_record *record,
             write_bytes(&audit->lists[LIST_PEER_URLS], NULL, field.bytes);
     }
 
-    if (descriptor == &authpb__permission__descriptor && !has_first_field(message))
+    if (descriptor == &authpb__permission__descriptor && !is_first_field_nonzero(message))
         /* READ is the default value, which protobuf does not encode. */
         json_add_string(&audit->lists[LIST_FIELDS], "permission", "READ");
 
@@ -416,7 +416,7 @@ static void list_request(struct audit *audit, const struct audit_record *record,
         return;
     }
     if (api_method(record->method)->audit != API_AUDIT_KEYS || wants_range(audit, key, range_end))
-        list_asked(audit, key, range_end);
+        list_requested_keys(audit, key, range_end);
 }
 
 static bool has_changed(const struct audit_record *record, struct bytes key)
@@ -440,7 +440,7 @@ static void list_reads(struct audit *audit, const struct audit_record *record,
         struct bytes key = message_bytes(op->request_range->key),
                      end = message_bytes(op->request_range->range_end);
         if (wants_range(audit, key, end) && (end.size > 0 || !has_changed(record, key)))
-            list_asked(audit, key, end);
+            list_requested_keys(audit, key, end);
     }
 }
 
@@ -511,7 +511,7 @@ static void write_line(struct audit *audit, enum audit_event event, const struct
 
     int64_t revision = event == AUDIT_CHANGE ? audit->now.revision : 0;
     audit_file_add(audit->file, buf_bytes(line), (struct audit_span){revision, revision});
-    if (line->capacity > SCRATCH_KEPT) buf_deinit(line);
+    if (line->capacity > LINE_CAPACITY_KEPT_MAX) buf_deinit(line);
 }
 
 static void clear_lists(struct audit *audit)
@@ -561,7 +561,7 @@ void audit_drop_refusal(struct audit *audit)
 
 /* Logs that changes between two revisions may be missing. Both ends are included, because changes to leases, users
  * and members do not raise the revision. */
-static void mark_gap(struct audit *audit, int64_t from, int64_t to, const char *reason)
+static void log_revision_gap(struct audit *audit, int64_t from, int64_t to, const char *reason)
 {
     const struct audit_span gap = {from < 1 ? 1 : from < to ? from : to, to};
     if (!audit_wants(audit, AUDIT_CHANGE)) return;
@@ -585,11 +585,11 @@ void audit_note_position(struct audit *audit, const struct node_position *positi
     if (position->event == NODE_STARTED) audit->first_proposal = position->next_proposal;
     if (position->event == NODE_STARTED && position->index > past->whole.index &&
         position->revision >= past->last_revision)
-        mark_gap(audit, recorded, position->revision, "start");
+        log_revision_gap(audit, recorded, position->revision, "start");
     if (position->event == NODE_STARTED && audit->is_forced)
-        mark_gap(audit, position->revision, position->revision, "force-new-cluster");
+        log_revision_gap(audit, position->revision, position->revision, "force-new-cluster");
     if (position->event == NODE_INSTALLED && !joins)
-        mark_gap(audit, audit->now.revision, position->revision, "snapshot");
+        log_revision_gap(audit, audit->now.revision, position->revision, "snapshot");
 
     audit->is_stopping = position->event == NODE_STOPPING;
     audit->now = (struct audit_mark){position->index, position->revision};

@@ -32,10 +32,10 @@ enum { PIECE_MAX = 64 << 10, CLOSE_SECONDS = 3, TAIL_MAX = 1 << 20, MARK_SIZE = 
 struct audit_file {
     const struct logger *logger;
     struct log_rotation *output;
-    char *path;       /* the log file's path; NULL: the output is not a regular file */
-    char *mark_path;  /* the path of member/audit; NULL before audit_file_read_past */
-    uint32_t foreign; /* checksum of the last line that an earlier data directory logged */
-    size_t piece_max; /* the most bytes in one write, unless a single line is longer */
+    char *path;                     /* the log file's path; NULL: the output is not a regular file */
+    char *mark_path;                /* the path of member/audit; NULL before audit_file_read_past */
+    uint32_t foreign_line_checksum; /* checksum of the last line that an earlier data directory logged */
+    size_t piece_max;               /* the most bytes in one write, unless a single line is longer */
     pthread_t thread;
     bool is_started;
     metric_counter written, dropped; /* numbers of lines */
@@ -57,10 +57,10 @@ struct audit_file {
     struct audit_span unreported_span;
     bool is_torn; /* the file ends within a line */
     bool is_failing;
-    int64_t complained; /* monotonic time at which the failure was last logged */
+    int64_t failure_logged_at; /* monotonic time at which the failure was last logged */
 };
 
-static void widen(struct audit_span *span, struct audit_span other)
+static void widen_span(struct audit_span *span, struct audit_span other)
 {
     if (other.to == 0) return;
     if (span->to == 0 || other.from < span->from) span->from = other.from;
@@ -70,10 +70,10 @@ static void widen(struct audit_span *span, struct audit_span other)
 /* Records whether the last write failed. A lasting failure is logged once a minute, with errno. */
 static void set_failing(struct audit_file *file, bool is_failing)
 {
-    if (is_failing && (!file->is_failing || clock_monotonic() - file->complained >= MINUTE)) {
+    if (is_failing && (!file->is_failing || clock_monotonic() - file->failure_logged_at >= MINUTE)) {
         log_error(file->logger, "failed to write the audit log; lines are dropped until this is fixed",
                   LOG_STRING("error", strerror(errno)));
-        file->complained = clock_monotonic();
+        file->failure_logged_at = clock_monotonic();
     }
     file->is_failing = is_failing;
 }
@@ -129,7 +129,7 @@ static void write_lines(struct audit_file *file, struct bytes lines, struct audi
         lines = bytes_skip(lines, size);
     }
 
-    if (lines.size > 0) widen(&file->unreported_span, span);
+    if (lines.size > 0) widen_span(&file->unreported_span, span);
     file->unreported += bytes_count(lines, '\n');
     metric_add(&file->dropped, bytes_count(lines, '\n'));
 }
@@ -142,7 +142,7 @@ static void write_mark(const struct audit_file *file, struct audit_mark mark)
 {
     char text[MARK_SIZE];
     int size = snprintf(text, sizeof(text), "1 %020" PRIu64 " %020" PRId64 "\n%08" PRIx32 "\n", mark.index,
-                        mark.revision, file->foreign);
+                        mark.revision, file->foreign_line_checksum);
     int descriptor = open(file->mark_path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
     if (descriptor < 0) return;
     if (write(descriptor, text, (size_t)size) == size) (void)fdatasync(descriptor);
@@ -159,22 +159,24 @@ static bool read_mark(struct audit_file *file, struct audit_mark *mark)
     struct audit_mark read = {.index = strtoull(text + 1, &at, 10)};
     read.revision = strtoll(at, &at, 10);
     if (text[0] == '1' && text[1] == ' ' && *at == '\n' && read.revision >= 0) *mark = read;
-    file->foreign = (uint32_t)strtoul(at, NULL, 16);
+    file->foreign_line_checksum = (uint32_t)strtoul(at, NULL, 16);
     return true;
 }
 
 /* Waits up to a second for the reader to empty the output pipe, and returns whether it did. Lines left in the
  * pipe may never be read, so they do not count as logged. */
-static bool is_drained(const struct audit_file *file)
+static bool wait_until_pipe_drained(const struct audit_file *file)
 {
     for (int i = 0; i < DRAIN_TRIES && log_rotation_is_unread(file->output); i++)
         nanosleep(&(struct timespec){.tv_nsec = 10 * MILLISECOND}, NULL);
     return !log_rotation_is_unread(file->output);
 }
 
-static void finish(const struct audit_file *file)
+static void sync_and_save_position(const struct audit_file *file)
 {
-    if (file->unreported > 0 || file->end.index == 0 || file->mark_path == NULL || !is_drained(file)) return;
+    if (file->unreported > 0 || file->end.index == 0 || file->mark_path == NULL ||
+        !wait_until_pipe_drained(file))
+        return;
     int descriptor = file->path == NULL ? -1 : path_open(file->path, O_WRONLY | O_CLOEXEC | O_NONBLOCK, 0);
     bool is_durable = descriptor < 0 || fdatasync(descriptor) == 0;
     if (descriptor >= 0) close(descriptor);
@@ -241,8 +243,8 @@ struct audit_past audit_file_read_past(struct audit_file *file, const char *fold
     int64_t last = file->path == NULL ? 0 : read_last_revision(file->path, member_id, &checksum);
     /* Ignore an audit log that is older than the data directory, as after a restore: it describes other
      * data. */
-    if (!past.is_known && !is_written_since_origin(file, folder)) file->foreign = checksum;
-    if (checksum != file->foreign) past.last_revision = last;
+    if (!past.is_known && !is_written_since_origin(file, folder)) file->foreign_line_checksum = checksum;
+    if (checksum != file->foreign_line_checksum) past.last_revision = last;
 
     if (!past.is_known) write_mark(file, past.whole);
     return past;
@@ -282,7 +284,7 @@ static void *run(void *context)
         pthread_mutex_unlock(&file->lock);
 
         write_lines(file, buf_bytes(&lines), span);
-        widen(&file->unreported_span, lost_span);
+        widen_span(&file->unreported_span, lost_span);
         file->unreported += lost;
         report_loss(file);
         buf_clear(&lines);
@@ -291,7 +293,7 @@ static void *run(void *context)
         nanosleep(&(struct timespec){.tv_nsec = BATCH_TIME}, NULL);
     }
 
-    finish(file);
+    sync_and_save_position(file);
     return NULL;
 }
 
@@ -303,10 +305,10 @@ void audit_file_add(struct audit_file *file, struct bytes line, struct audit_spa
         file->is_full = true;
     if (line.size > 0 && !file->is_full) {
         buf_append_bytes(&file->waiting, line);
-        widen(&file->waiting_span, revisions);
+        widen_span(&file->waiting_span, revisions);
     } else {
         file->lost++;
-        widen(&file->lost_span, revisions);
+        widen_span(&file->lost_span, revisions);
         metric_add(&file->dropped, 1);
     }
 

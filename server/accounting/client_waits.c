@@ -19,10 +19,10 @@ static bool ends_like_a_lease(struct bytes key)
     return at > 0 && at < key.size && (key.data[at - 1] == '/' || key.data[at - 1] == '-');
 }
 
-static bool is_contender(struct bytes encoded, struct mvcc_key_value *row)
+static bool parse_lock_contender(struct bytes encoded, struct mvcc_key_value *row)
 {
     return mvcc_key_value_parse(encoded, row) && row->value.size == 0 &&
-           locks_key_is_of(row->key, row->lease);
+           locks_key_matches_lease(row->key, row->lease);
 }
 
 void client_waits_apply_changes(struct accounting *accounting, const struct node_effect *effect,
@@ -35,7 +35,7 @@ void client_waits_apply_changes(struct accounting *accounting, const struct node
         if (change->deleted)
             locks_remove(&accounting->locks, change->key, effect->at);
         else if (change->created == change->revision.main &&
-                 is_contender(blob_bytes(change->key_value), &row))
+                 parse_lock_contender(blob_bytes(change->key_value), &row))
             locks_add(&accounting->locks, change->key, row.lease, author, effect->at);
     }
 }
@@ -58,12 +58,12 @@ static void find_contender(void *context, struct bytes key, int64_t lease)
     struct mvcc_key_value row;
     struct bytes encoded;
     bool exists = false;
-    if (!ends_like_a_lease(key) || !locks_key_is_of(key, lease)) return;
+    if (!ends_like_a_lease(key) || !locks_key_matches_lease(key, lease)) return;
 
     /* A read error is ignored here; the first request for that key reports it. */
     struct error *error =
         mvcc_get(search->store, key, mvcc_revision(search->store), &exists, &entry, &encoded);
-    if (error == NULL && exists && is_contender(encoded, &row))
+    if (error == NULL && exists && parse_lock_contender(encoded, &row))
         ARRAY_ADD(search->found, search->count, (struct contender){key, lease, entry.created});
     error_free(error);
 }

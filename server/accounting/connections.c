@@ -23,7 +23,7 @@ enum {
     NOTE_REQUEST_MAX = 4096,
     /* A host's connections without calls appear in the client list only if the host has this many
      * connections. A few are normal: they ask for metrics or health. */
-    MANY_OF_ONE_HOST = 16,
+    LISTED_HOST_CONNECTIONS_MIN = 16,
 };
 
 #define BATCH_TIME   (100 * MILLISECOND)
@@ -218,7 +218,7 @@ static struct connection *connection_new(struct accounting *accounting, struct t
     return connection;
 }
 
-static bool is_dismissed(struct connection *connection, int64_t now)
+static bool should_close_surplus(struct connection *connection, int64_t now)
 {
     if (!atomic_exchange(&connection->is_surplus, false) || now - connection->opened_at < GRACE_TIME)
         return false;
@@ -229,7 +229,7 @@ static bool is_dismissed(struct connection *connection, int64_t now)
 static void list_placeholder(struct loop *event_loop, struct loop_timer *timer)
 {
     struct connection *connection = CONTAINER(timer, struct connection, silence);
-    if (connection_slot_host_count(connection->transport) < MANY_OF_ONE_HOST) return;
+    if (connection_slot_host_count(connection->transport) < LISTED_HOST_CONNECTIONS_MIN) return;
     connection->is_listed = true;
     add_note(connection)->ended = loop_now(event_loop);
 }
@@ -267,7 +267,7 @@ static void close_killed(struct loop *event_loop, struct loop_task *task)
     struct connection *connection;
     atomic_store(&loop->is_kill_posted, false);
     LIST_FOREACH (connection, &loop->connections, link)
-        if (atomic_load(&connection->is_killed) || is_dismissed(connection, loop_now(event_loop)))
+        if (atomic_load(&connection->is_killed) || should_close_surplus(connection, loop_now(event_loop)))
             transport_close(connection->transport, NULL);
 }
 
@@ -366,7 +366,7 @@ void accounting_begin_call(struct accounting *accounting, struct grpc_call *call
 struct node_origin accounting_origin(struct grpc_call *call, enum api_method_id method)
 {
     struct connection *connection = connection_of_call(call);
-    struct bytes agent = caller_cut(grpc_call_agent(call));
+    struct bytes agent = caller_truncate_name(grpc_call_agent(call));
     struct inflight *inflight = grpc_call_inflight(call);
     return (struct node_origin){
         .connection = connection,
@@ -395,7 +395,7 @@ void accounting_end_call(struct grpc_call *call, const struct accounting_end *en
         arena_copy(arena,
                    bytes_of(end->text.data, end->text.size < NOTE_TEXT_MAX ? end->text.size : NOTE_TEXT_MAX));
     if (end->request.size <= NOTE_REQUEST_MAX) note->end.request = arena_copy(arena, end->request);
-    note->agent = arena_copy(arena, caller_cut(grpc_call_agent(call)));
+    note->agent = arena_copy(arena, caller_truncate_name(grpc_call_agent(call)));
     note->began = grpc_call_started(call);
     note->ended = clock_monotonic();
     grpc_call_traffic(call, &note->bytes_in, &note->bytes_out);

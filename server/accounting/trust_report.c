@@ -24,7 +24,7 @@ void trust_report_refresh(struct accounting *accounting)
     }
 }
 
-static Cetcdpb__Authority *find(Cetcdpb__Authority *const *list, size_t count, uint64_t id)
+static Cetcdpb__Authority *find_authority(Cetcdpb__Authority *const *list, size_t count, uint64_t id)
 {
     for (size_t i = 0; i < count; i++)
         if (list[i]->id == id) return list[i];
@@ -53,7 +53,7 @@ static Cetcdpb__Authority *authority_new(const struct trust_authority *from, str
 static Cetcdpb__Authority *list_issuing(Cetcdpb__Trust *side, const struct trust_authority *from,
                                         uint64_t root, struct arena *arena)
 {
-    Cetcdpb__Authority *issuing = find(side->issuing, side->n_issuing, from->id);
+    Cetcdpb__Authority *issuing = find_authority(side->issuing, side->n_issuing, from->id);
     if (issuing != NULL) return issuing;
     issuing = authority_new(from, arena);
     issuing->root = root;
@@ -75,7 +75,8 @@ static Cetcdpb__Authority *issuing_of(Cetcdpb__Trust *side, const struct trust *
     }
 
     if (path->sent.id == 0 || path->sent.id == anchor->id) return NULL;
-    if (side->n_issuing >= ISSUING_MAX && find(side->issuing, side->n_issuing, path->sent.id) == NULL) {
+    if (side->n_issuing >= ISSUING_MAX &&
+        find_authority(side->issuing, side->n_issuing, path->sent.id) == NULL) {
         side->has_too_many = true;
         return NULL;
     }
@@ -94,7 +95,7 @@ static void add_certificate(Cetcdpb__Trust *side, const struct trust *trust, str
     if (issuing != NULL) issuing->signs_own = true;
 }
 
-static Cetcdpb__Trust *side_of(const struct trust *trust, struct arena *arena)
+static Cetcdpb__Trust *trust_to_message(const struct trust *trust, struct arena *arena)
 {
     Cetcdpb__Trust *side = (void *)message_new(&cetcdpb__trust__descriptor, arena);
     side->has_too_many = trust->has_too_many;
@@ -103,7 +104,7 @@ static Cetcdpb__Trust *side_of(const struct trust *trust, struct arena *arena)
         const struct trust_authority *from = &trust->authorities[i];
         if (from->root != from->id) {
             if (from->can_sign && !from->signs_others) list_issuing(side, from, from->root, arena);
-        } else if (find(side->authorities, side->n_authorities, from->id) == NULL) {
+        } else if (find_authority(side->authorities, side->n_authorities, from->id) == NULL) {
             ARRAY_ADD_IN(arena, side->authorities, side->n_authorities, authority_new(from, arena));
         }
     }
@@ -131,7 +132,7 @@ static bool count_client(void *context, const struct connection *connection, con
 
     const struct trust_authority *anchor = anchor_of(census->trust, &connection->path);
     Cetcdpb__Authority *root =
-        anchor == NULL ? NULL : find(side->authorities, side->n_authorities, anchor->root);
+        anchor == NULL ? NULL : find_authority(side->authorities, side->n_authorities, anchor->root);
     add_client(root != NULL ? root : side->dropped, caller, census->arena);
     add_client(issuing_of(side, census->trust, &connection->path, census->arena), caller, census->arena);
     return true;
@@ -144,12 +145,12 @@ void trust_report_write(struct accounting *accounting, struct arena *arena,
     const struct trust_report report = accounting->trust;
     pthread_mutex_unlock(&accounting->users);
 
-    response->peer_trust = side_of(&report.trust[TRUST_OF_PEERS], arena);
+    response->peer_trust = trust_to_message(&report.trust[TRUST_OF_PEERS], arena);
     if (response->peer_trust->n_authorities > 0)
         add_certificate(response->peer_trust, &report.trust[TRUST_OF_DIALING], arena);
 
     struct census census = {.trust = &report.trust[TRUST_OF_CLIENTS], .arena = arena};
-    census.side = response->client_trust = side_of(census.trust, arena);
+    census.side = response->client_trust = trust_to_message(census.trust, arena);
     census.side->dropped = (void *)message_new(&cetcdpb__authority__descriptor, arena);
     if (census.trust->count > 0) connections_review(accounting, count_client, &census);
 }

@@ -10,9 +10,9 @@
 
 enum {
     ROUND_TRIP_SLOW_US = 250000, /* high enough that delayed ACKs alone cannot reach it */
-    GONE_MS = 2000,              /* ignore the losses of a client that is silent for this long */
+    CLIENT_GONE_MS = 2000,       /* ignore the losses of a client that is silent for this long */
     STUCK_TIMEOUTS = 3,
-    FORGOTTEN_MS = 300000,
+    STUCK_SILENCE_MAX_MS = 300000,
     /* A sample with more packets than this is ignored: in a bulk transfer, some loss is normal congestion
      * control. */
     BULK_PACKETS = 1000,
@@ -65,10 +65,10 @@ void client_links_add(struct client_links *links, struct bytes host, const struc
     double lost = (double)(after->packets_lost - before->packets_lost) -
                   (after->duplicates - before->duplicates) + (after->received_early - before->received_early);
 
-    if (after->timeouts >= STUCK_TIMEOUTS && after->silence_ms < FORGOTTEN_MS)
+    if (after->timeouts >= STUCK_TIMEOUTS && after->silence_ms < STUCK_SILENCE_MAX_MS)
         note_stuck(row_of(links, host, true, now), before->timeouts > 0 && after->arrived != before->arrived,
                    now);
-    if (after->silence_ms >= GONE_MS || packets > BULK_PACKETS) return;
+    if (after->silence_ms >= CLIENT_GONE_MS || packets > BULK_PACKETS) return;
 
     bool is_slow = after->round_trip_us > ROUND_TRIP_SLOW_US;
     struct client_link *row = row_of(links, host, lost > 0 || is_slow, now);
@@ -94,8 +94,8 @@ void client_links_report(const struct client_links *links, int64_t now, Cetcdpb_
     for (size_t i = 0; i < CLIENT_LINKS_MAX; i++) {
         const struct client_link row = decayed(links->rows[i], now);
         bool is_stuck = row.stuck_at != 0 && now - row.stuck_at < 3 * SECOND;
-        bool has_lasted =
-            row.troubled_at - row.troubled_since > GONE_MS * MILLISECOND && now - row.troubled_at < MINUTE;
+        bool has_lasted = row.troubled_at - row.troubled_since > CLIENT_GONE_MS * MILLISECOND &&
+                          now - row.troubled_at < MINUTE;
         if (!is_stuck && !has_lasted) continue;
 
         Cetcdpb__ClientLink *entry =

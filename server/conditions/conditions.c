@@ -17,7 +17,7 @@
 #define RETENTION           (10 * MINUTE)
 #define REFUSALS_DECAY_TIME (10.0 * SECOND)
 
-enum { HEARD_MAX = 16, REFUSALS_MAX = 8 };
+enum { PEER_REPORTS_MAX = 16, REFUSALS_MAX = 8 };
 
 struct occurrences {
     struct occurrence {
@@ -60,7 +60,7 @@ static struct {
     struct occurrences stalls, slow_calls;
     struct client_links client_links;
     struct refusal refusals[REFUSALS_MAX];
-    struct stored_report measurements, links, heard[HEARD_MAX];
+    struct stored_report measurements, links, peer_reports[PEER_REPORTS_MAX];
     char *listeners;
     char last_words[800];
 } state = {.mutex = PTHREAD_MUTEX_INITIALIZER};
@@ -71,7 +71,7 @@ uint32_t conditions_milliseconds(int64_t nanoseconds)
     return milliseconds < 0 ? 0 : milliseconds > UINT32_MAX ? UINT32_MAX : (uint32_t)milliseconds;
 }
 
-static void occur(struct occurrences *occurrences, int64_t took)
+static void add_occurrence(struct occurrences *occurrences, int64_t took)
 {
     size_t at = occurrences->count++ % CONDITIONS_RECENT_MAX;
     occurrences->ring[at] = (struct occurrence){.at = clock_monotonic(), .took = took};
@@ -212,7 +212,8 @@ static void raise_condition(const struct log_record *record)
     append_field(condition->detail, sizeof(condition->detail), record, reasons);
     append_request_kind(condition->detail, sizeof(condition->detail), record);
 
-    occur(&condition->occurrences, took != NULL && took->kind == LOG_FIELD_DURATION ? took->integer : 0);
+    add_occurrence(&condition->occurrences,
+                   took != NULL && took->kind == LOG_FIELD_DURATION ? took->integer : 0);
     pthread_mutex_unlock(&state.mutex);
 }
 
@@ -274,7 +275,7 @@ void conditions_close(void)
     pthread_mutex_lock(&state.mutex);
     store_report(&state.measurements, NULL);
     store_report(&state.links, NULL);
-    for (size_t i = 0; i < HEARD_MAX; i++) store_report(&state.heard[i], NULL);
+    for (size_t i = 0; i < PEER_REPORTS_MAX; i++) store_report(&state.peer_reports[i], NULL);
     free(state.listeners);
     state.listeners = NULL;
     state.stalls.count = state.slow_calls.count = 0;
@@ -288,7 +289,7 @@ void conditions_close(void)
 void conditions_add_stall(int64_t took)
 {
     pthread_mutex_lock(&state.mutex);
-    occur(&state.stalls, took);
+    add_occurrence(&state.stalls, took);
     pthread_mutex_unlock(&state.mutex);
     /* Count a long stall as a slow call too. Calls that arrived during the stall are timed only from its end,
      * so their own timing misses the delay. */
@@ -299,7 +300,8 @@ void conditions_add_slow_call(int64_t took)
 {
     struct occurrences *calls = &state.slow_calls;
     pthread_mutex_lock(&state.mutex);
-    if (calls->count == 0 || clock_monotonic() - took > last_time(calls) + SECOND) occur(calls, took);
+    if (calls->count == 0 || clock_monotonic() - took > last_time(calls) + SECOND)
+        add_occurrence(calls, took);
     struct occurrence *last = &calls->ring[(calls->count - 1) % CONDITIONS_RECENT_MAX];
     int64_t now = clock_monotonic(), span = last->span + now - last->at;
     *last = (struct occurrence){now, took > last->took ? took : last->took, took > span ? took : span};
@@ -390,9 +392,10 @@ void conditions_set_fatal_error(const char *error)
 }
 
 /* Returns the stored report of another member, or NULL. */
-static struct stored_report *heard_from(uint64_t member_id)
+static struct stored_report *find_peer_report(uint64_t member_id)
 {
-    for (struct stored_report *stored = state.heard; stored < state.heard + HEARD_MAX; stored++)
+    for (struct stored_report *stored = state.peer_reports; stored < state.peer_reports + PEER_REPORTS_MAX;
+         stored++)
         if (stored->arena != NULL && stored->report->member_id == member_id) return stored;
     return NULL;
 }
@@ -400,9 +403,9 @@ static struct stored_report *heard_from(uint64_t member_id)
 void conditions_store_peer_report(const Cetcdpb__Report *report)
 {
     pthread_mutex_lock(&state.mutex);
-    struct stored_report *known = heard_from(report->member_id), *oldest = state.heard;
-    for (size_t i = 1; i < HEARD_MAX; i++)
-        if (state.heard[i].at < oldest->at) oldest = &state.heard[i];
+    struct stored_report *known = find_peer_report(report->member_id), *oldest = state.peer_reports;
+    for (size_t i = 1; i < PEER_REPORTS_MAX; i++)
+        if (state.peer_reports[i].at < oldest->at) oldest = &state.peer_reports[i];
     /* A periodic report that arrives late must not replace the report of that member's fatal error. */
     bool is_late = known != NULL && known->report->last_words[0] != 0 && report->last_words[0] == 0 &&
                    known->report->started == report->started && report->uptime <= known->report->uptime;
@@ -488,7 +491,7 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
 Cetcdpb__Report *conditions_peer_report(uint64_t member_id, struct arena *arena)
 {
     pthread_mutex_lock(&state.mutex);
-    const struct stored_report *stored = heard_from(member_id);
+    const struct stored_report *stored = find_peer_report(member_id);
     Cetcdpb__Report *report = stored == NULL ? NULL : copy_of(stored, arena);
     if (report != NULL) report->age = conditions_milliseconds(clock_monotonic() - stored->at);
     pthread_mutex_unlock(&state.mutex);
@@ -498,7 +501,7 @@ Cetcdpb__Report *conditions_peer_report(uint64_t member_id, struct arena *arena)
 bool conditions_peer_has_trouble(uint64_t member_id)
 {
     pthread_mutex_lock(&state.mutex);
-    const struct stored_report *stored = heard_from(member_id);
+    const struct stored_report *stored = find_peer_report(member_id);
     bool has_trouble =
         stored != NULL && (clock_monotonic() - stored->at > 2 * SECOND || !stored->report->is_serving ||
                            stored->report->is_stopping || stored->report->last_words[0] != 0 ||
@@ -514,8 +517,8 @@ bool conditions_has_lost_users(void)
     pthread_mutex_lock(&state.mutex);
     const Cetcdpb__Report *own = state.measurements.report;
     bool is_unsure = own != NULL && own->fitness != CETCDPB__REPORT__FITNESS__FIT && !own->has_authentication;
-    for (size_t i = 0; is_unsure && i < HEARD_MAX; i++)
-        is_enabled |= state.heard[i].arena != NULL && state.heard[i].report->has_authentication;
+    for (size_t i = 0; is_unsure && i < PEER_REPORTS_MAX; i++)
+        is_enabled |= state.peer_reports[i].arena != NULL && state.peer_reports[i].report->has_authentication;
     pthread_mutex_unlock(&state.mutex);
     return is_enabled;
 }

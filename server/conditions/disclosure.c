@@ -56,7 +56,7 @@ static const char *withhold(const char *error, struct arena *arena)
     return *error == '\0' ? "" : WITHHELD;
 }
 
-static ProtobufCMessage *limit(const ProtobufCMessage *whole, struct arena *arena);
+static ProtobufCMessage *copy_public_fields(const ProtobufCMessage *whole, struct arena *arena);
 
 /* Copies a field from one message's struct to another's, and strips nested messages to their public
  * fields. */
@@ -77,10 +77,10 @@ static void copy_field(const ProtobufCFieldDescriptor *field, const char *from, 
     if (field->type != PROTOBUF_C_TYPE_MESSAGE) return;
 
     ProtobufCMessage **inner = values;
-    for (size_t i = 0; i < count && inner[i] != NULL; i++) inner[i] = limit(inner[i], arena);
+    for (size_t i = 0; i < count && inner[i] != NULL; i++) inner[i] = copy_public_fields(inner[i], arena);
 }
 
-static ProtobufCMessage *limit(const ProtobufCMessage *whole, struct arena *arena)
+static ProtobufCMessage *copy_public_fields(const ProtobufCMessage *whole, struct arena *arena)
 {
     const ProtobufCMessageDescriptor *type = whole->descriptor;
     struct policy policy = {type, "", ""};
@@ -102,7 +102,7 @@ static ProtobufCMessage *limit(const ProtobufCMessage *whole, struct arena *aren
 
 Cetcdpb__Report *disclosure_limit(const Cetcdpb__Report *report, struct arena *arena)
 {
-    Cetcdpb__Report *limited = (Cetcdpb__Report *)limit(&report->base, arena);
+    Cetcdpb__Report *limited = (Cetcdpb__Report *)copy_public_fields(&report->base, arena);
     limited->is_limited = true;
     return limited;
 }

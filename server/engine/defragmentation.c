@@ -25,7 +25,7 @@ static void close_old_file(uv_work_t *work)
     for (int i = 0; !backend_close_replaced(backend) && i < PAUSES_MAX; i++) uv_sleep(PAUSE_MS);
 }
 
-static void old_file_is_closed(uv_work_t *work, int status)
+static void on_old_file_closed(uv_work_t *work, int status)
 {
     (void)status;
     end(CONTAINER(work, struct defragmentation, work));
@@ -34,7 +34,7 @@ static void old_file_is_closed(uv_work_t *work, int status)
 static void reads_have_moved(struct loop *loop, struct loop_task *task)
 {
     struct defragmentation *defragmentation = CONTAINER(task, struct defragmentation, moved);
-    int failure = uv_queue_work(loop_uv(loop), &defragmentation->work, close_old_file, old_file_is_closed);
+    int failure = uv_queue_work(loop_uv(loop), &defragmentation->work, close_old_file, on_old_file_closed);
     assert(failure == 0);
 }
 
@@ -54,7 +54,7 @@ static void copy(uv_work_t *work)
     defragmentation->error = backend_defragment(defragmentation->backend, &defragmentation->is_fatal);
 }
 
-static void is_copied(uv_work_t *work, int status)
+static void on_copied(uv_work_t *work, int status)
 {
     struct defragmentation *defragmentation = CONTAINER(work, struct defragmentation, work);
     (void)status;
@@ -74,6 +74,6 @@ void defragmentation_begin(struct defragmentation *defragmentation)
     defragmentation->replaced.run = move_reads;
     defragmentation->moved.run = reads_have_moved;
     log_info(defragmentation->logger, "starting defragment");
-    int failure = uv_queue_work(loop_uv(defragmentation->loop), &defragmentation->work, copy, is_copied);
+    int failure = uv_queue_work(loop_uv(defragmentation->loop), &defragmentation->work, copy, on_copied);
     assert(failure == 0);
 }

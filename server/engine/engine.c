@@ -98,14 +98,14 @@ struct stand_in {
 };
 
 /* An I/O loop triggers a run of the node after posting this many tasks, at the latest. */
-enum { GATHERED_MAX = 128 };
+enum { BATCHED_TASKS_MAX = 128 };
 
 /* Returns the most waiting tasks for which a thread with other duties runs the node itself. The limit is
  * higher on one or two processors, where waking the node thread would only displace the caller or the WAL
  * writer. */
-static size_t choose_tasks_here_max(void)
+static size_t choose_inline_tasks_max(void)
 {
-    return parallel_processors() <= 2 ? GATHERED_MAX : 16;
+    return parallel_processors() <= 2 ? BATCHED_TASKS_MAX : 16;
 }
 
 struct engine {
@@ -117,7 +117,7 @@ struct engine {
     struct node_ready ready;  /* results of the last run; belongs to the thread that has the claim */
     struct alarm_clock alarm; /* rings on config.loop when the next run is due */
     int64_t alarm_at; /* the time for which `alarm` is set; belongs to the thread that has the claim */
-    size_t tasks_here_max;
+    size_t inline_tasks_max;
     struct backend *backend;
     struct member_log log; /* its WAL is used by log_job */
     struct worker node_worker, backend_worker, segment_worker;
@@ -133,7 +133,7 @@ struct engine {
     struct mailbox log_written; /* the writes from `log_writes`, once they are durable */
     struct engine_task stop_task;
     atomic_bool failed;
-    atomic_bool end_workers; /* the threads of run_works end once their mailboxes are empty */
+    atomic_bool end_workers; /* the threads of run_worker end once their mailboxes are empty */
     bool stopping;           /* node thread; finish pending work and then end */
     bool withdraws, published, removed;
 };
@@ -192,7 +192,7 @@ static void fail_unless_damage(struct engine *engine, struct error *error)
 }
 
 /* Runs the backend, fetch and segment threads. */
-static void *run_works(void *argument)
+static void *run_worker(void *argument)
 {
     struct worker *worker = argument;
     for (;;) {
@@ -229,7 +229,7 @@ static void commit_batch(struct engine *engine, struct work *work)
     if (!atomic_load(&engine->failed)) engine_post(engine, &engine->commit.done);
 }
 
-static void batch_is_committed(struct engine *engine, struct node *node, struct engine_task *task)
+static void on_batch_committed(struct engine *engine, struct node *node, struct engine_task *task)
 {
     (void)task;
     struct backend_batch *batch = engine->commit.batch;
@@ -260,7 +260,7 @@ static void free_former_state(struct engine *engine, struct work *work)
     engine->install.state = NULL;
 }
 
-static void database_is_installed(struct engine *engine, struct node *node, struct engine_task *task)
+static void on_database_installed(struct engine *engine, struct node *node, struct engine_task *task)
 {
     (void)task;
     if (engine->install.damage != NULL)
@@ -283,7 +283,7 @@ static void rebuild_part(struct engine *engine, struct work *work)
     engine_post(engine, &rebuild->done);
 }
 
-static void part_is_rebuilt(struct engine *engine, struct node *node, struct engine_task *task)
+static void on_part_rebuilt(struct engine *engine, struct node *node, struct engine_task *task)
 {
     (void)task;
     node_rebuilt(node, engine->rebuild.success);
@@ -301,7 +301,7 @@ static void fetch_pages(struct engine *engine, struct work *work)
         engine_post(engine, &fetch->done);
 }
 
-static void pages_are_fetched(struct engine *engine, struct node *node, struct engine_task *task)
+static void on_pages_fetched(struct engine *engine, struct node *node, struct engine_task *task)
 {
     (void)engine;
     node_fetched(node, CONTAINER(task, struct fetch, done)->pages);
@@ -318,7 +318,7 @@ static void hand_out_fetches(struct engine *engine, struct mail *mail)
         fetch->pages = pages;
         if (!fetch->has_thread)
             fetch->has_thread =
-                thread_start(&fetch->worker.thread, "etcd-fetch", run_works, &fetch->worker) == 0;
+                thread_start(&fetch->worker.thread, "etcd-fetch", run_worker, &fetch->worker) == 0;
         worker_put(fetch->has_thread ? &fetch->worker : &engine->fetches[0].worker, &fetch->work.mail);
     }
 }
@@ -466,7 +466,7 @@ static void run_tasks(struct engine *engine, struct mail *mail)
     }
 }
 
-static void count_run(struct stand_in *stand_in)
+static void mark_run_boundary(struct stand_in *stand_in)
 {
     size_t run = atomic_load_explicit(&stand_in->run, memory_order_relaxed);
     atomic_store_explicit(&stand_in->run, run + 1, memory_order_release);
@@ -491,7 +491,7 @@ static void run_once(struct engine *engine, struct error *(*run)(struct node *no
     struct mail *tasks = mailbox_take(&engine->node_worker.mailbox);
     int64_t now = clock_monotonic(); /* no task is newer than this, even if the process pauses */
     atomic_store_explicit(&stand_in->began, now, memory_order_relaxed);
-    count_run(stand_in);
+    mark_run_boundary(stand_in);
     node_tick(node, now, wall_ms());
     run_tasks(engine, stand_in->held);
     stand_in->held = NULL;
@@ -502,7 +502,7 @@ static void run_once(struct engine *engine, struct error *(*run)(struct node *no
     node_collect(node, &engine->ready);
     hand_out(engine, &engine->ready);
     set_alarm(engine, now);
-    count_run(stand_in);
+    mark_run_boundary(stand_in);
     pthread_mutex_unlock(&stand_in->lock);
 }
 
@@ -514,7 +514,7 @@ static bool run_is_long(struct stand_in *stand_in)
 /* Yields the CPU between the slices of long work. The kernel often wakes an I/O thread on the node's
  * processor, and would let that thread and its responses wait there for milliseconds. *not_before delays the
  * next yield by more than this one took, so that other programs cannot starve the node. */
-static void give_way(int64_t *not_before)
+static void yield_cpu(int64_t *not_before)
 {
     const int64_t least_work = 100 * MICROSECOND;
     int64_t began = clock_monotonic();
@@ -533,7 +533,7 @@ static void *run_node(void *argument)
         run_once(engine, node_run);
         if (engine->stopping && is_drained(engine)) return NULL;
         if (engine->ready.more) {
-            give_way(&gives_way_at);
+            yield_cpu(&gives_way_at);
             continue;
         }
         if (!claim_return(&engine->node_claim, seen)) continue;
@@ -566,13 +566,13 @@ static void offer_run(struct engine *engine, bool here)
         if (run_is_long(&engine->stand_in)) worker_wake(&engine->stand_in.worker);
         return;
     }
-    if (here && mailbox_waiting(&engine->node_worker.mailbox) <= engine->tasks_here_max)
+    if (here && mailbox_waiting(&engine->node_worker.mailbox) <= engine->inline_tasks_max)
         run_here(engine);
     else
         pass_to_node_thread(engine);
 }
 
-static void run_is_due(void *context)
+static void on_run_due(void *context)
 {
     offer_run(context, true);
 }
@@ -613,7 +613,7 @@ bool engine_refer(struct engine *engine, struct node_request *request)
     return true;
 }
 
-static void hold(struct stand_in *stand_in, struct mail *mail)
+static void hold_task(struct stand_in *stand_in, struct mail *mail)
 {
     if (stand_in->held == NULL) stand_in->end = &stand_in->held;
     mail->next = NULL;
@@ -632,7 +632,7 @@ static int64_t step_stand_in(struct engine *engine)
         struct engine_task *task = (struct engine_task *)mail;
         mail = mail->next;
         if (task->stand_in == NULL || !task->stand_in(engine, engine->node, task))
-            hold(&engine->stand_in, &task->mail);
+            hold_task(&engine->stand_in, &task->mail);
     }
     struct error *error = node_stand_in_end(engine->node, &ready);
     if (error != NULL) engine_fail(engine, error);
@@ -699,7 +699,7 @@ static void make_segment(struct engine *engine, struct work *work)
 }
 
 /* Lets the segment thread make the next segment while the current one is in use. */
-static void look_ahead(struct engine *engine)
+static void prepare_next_segment(struct engine *engine)
 {
     struct next_segment *next = &engine->next_segment;
     if (next->spare == NULL) {
@@ -712,7 +712,7 @@ static void look_ahead(struct engine *engine)
     }
 }
 
-static void log_is_durable(struct engine *engine, struct node *node, struct engine_task *task)
+static void on_log_durable(struct engine *engine, struct node *node, struct engine_task *task)
 {
     (void)task;
     struct mail *mail = mailbox_take(&engine->log_written);
@@ -734,7 +734,7 @@ static void write_log(void *context)
     struct error *error = atomic_load(&engine->failed) ? NULL : member_log_write(&engine->log, writes);
     if (error != NULL) engine_fail(engine, error);
     if (atomic_load(&engine->failed)) return; /* acknowledge no more writes */
-    look_ahead(engine);
+    prepare_next_segment(engine);
     bool was_empty = false;
     size_t entries = 0;
     while (writes != NULL) {
@@ -745,7 +745,7 @@ static void write_log(void *context)
     }
     if (was_empty) {
         mailbox_put(&engine->node_worker.mailbox, &engine->log_done.mail);
-        offer_run(engine, entries <= engine->tasks_here_max);
+        offer_run(engine, entries <= engine->inline_tasks_max);
     }
 }
 
@@ -797,7 +797,7 @@ void engine_post_from(struct engine *engine, struct loop *loop, struct engine_ta
     gathered.engine = engine;
     gathered.at_end.run = on_end_of_turn;
     mailbox_put(&engine->node_worker.mailbox, &task->mail);
-    if (++gathered.count >= GATHERED_MAX)
+    if (++gathered.count >= BATCHED_TASKS_MAX)
         offer_gathered(loop, false);
     else
         loop_defer(loop, &gathered.at_end);
@@ -842,7 +842,7 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     engine->config = *config;
     engine->node_config = *config->node;
     engine->snap_directory = mem_strdup(config->snap_directory);
-    engine->tasks_here_max = choose_tasks_here_max();
+    engine->inline_tasks_max = choose_inline_tasks_max();
     engine->backend = config->recovery.backend;
     engine->log = (struct member_log){
         .member = config->member,
@@ -855,17 +855,17 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
         .snap_directory = engine->snap_directory,
     };
     engine->commit.work.run = commit_batch;
-    engine->commit.done.run = batch_is_committed;
+    engine->commit.done.run = on_batch_committed;
     engine->install.work.run = install_database;
-    engine->install.done.run = database_is_installed;
+    engine->install.done.run = on_database_installed;
     engine->install.clean_up.run = free_former_state;
     engine->rebuild.work.run = rebuild_part;
-    engine->rebuild.done.run = part_is_rebuilt;
+    engine->rebuild.done.run = on_part_rebuilt;
     for (struct fetch *fetch = engine->fetches; fetch < engine->fetches + NODE_FETCHES; fetch++) {
-        *fetch = (struct fetch){.work.run = fetch_pages, .done.run = pages_are_fetched};
+        *fetch = (struct fetch){.work.run = fetch_pages, .done.run = on_pages_fetched};
         worker_init(&fetch->worker, engine);
     }
-    engine->log_done = (struct engine_task){.run = log_is_durable, .stand_in = engine_task_stands_in};
+    engine->log_done = (struct engine_task){.run = on_log_durable, .stand_in = engine_task_stands_in};
     claim_init(&engine->node_claim, true); /* the node thread holds the claim at first */
     mailbox_init(&engine->log_writes);
     mailbox_init(&engine->log_written);
@@ -883,7 +883,7 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
     }
     alarm_clock_init(&engine->stand_in.alarm);
     alarm_clock_init(&engine->alarm);
-    alarm_clock_watch(&engine->alarm, loop_uv(engine->config.loop), run_is_due, engine);
+    alarm_clock_watch(&engine->alarm, loop_uv(engine->config.loop), on_run_due, engine);
     engine->log_job = thread_pool_add(config->pool, &(const struct pool_job_config){.run = write_log,
                                                                                     .context = engine,
                                                                                     .descriptor = -1,
@@ -894,9 +894,9 @@ struct error *engine_new(const struct engine_config *config, struct engine **res
 
 void engine_start(struct engine *engine)
 {
-    start_thread(&engine->segment_worker, run_works, "etcd-segment");
-    start_thread(&engine->backend_worker, run_works, "etcd-backend");
-    start_thread(&engine->fetches[0].worker, run_works, "etcd-fetch");
+    start_thread(&engine->segment_worker, run_worker, "etcd-segment");
+    start_thread(&engine->backend_worker, run_worker, "etcd-backend");
+    start_thread(&engine->fetches[0].worker, run_worker, "etcd-fetch");
     engine->fetches[0].has_thread = true;
     start_thread(&engine->stand_in.worker, run_stand_in, "etcd-stand-in");
     start_thread(&engine->node_worker, run_node, "etcd-node");
@@ -919,7 +919,7 @@ struct error *engine_stop(struct engine *engine)
     worker_join(&engine->segment_worker);
     if (engine->next_segment.spare != NULL) wal_take_next(engine->log.wal, engine->next_segment.spare);
     struct engine_task last = {0};
-    log_is_durable(engine, engine->node, &last);
+    on_log_durable(engine, engine->node, &last);
     return wal_close(engine->log.wal);
 }
 

@@ -43,7 +43,7 @@ static struct helper_job *next_job(struct helper_pool *pool)
     return job;
 }
 
-static void *help(void *argument)
+static void *run_helper_thread(void *argument)
 {
     struct helper_pool *pool = argument;
     struct helper_job *job;
@@ -83,7 +83,7 @@ void helper_pool_free(struct helper_pool *pool)
 static void start_thread(struct helper_pool *pool)
 {
     if (pool->idle > 0 || pool->thread_count == pool->threads_max) return;
-    if (thread_start(&pool->threads[pool->thread_count], "etcd-helper", help, pool) == 0)
+    if (thread_start(&pool->threads[pool->thread_count], "etcd-helper", run_helper_thread, pool) == 0)
         pool->thread_count++;
 }
 

@@ -19,7 +19,7 @@
 
 #include "rpc.pb-c.h"
 
-#define LOOK_INTERVAL (200 * MILLISECOND)
+#define TICK_INTERVAL (200 * MILLISECOND)
 /* How long to wait after a save has failed. */
 #define RETRY_INTERVAL (10 * SECOND)
 #define BOOT_ID        "/proc/sys/kernel/random/boot_id"
@@ -73,7 +73,7 @@ static void row_changed(void *context, enum backend_bucket bucket, struct bytes 
 {
     struct revision_clock *clock = context;
     if (bucket == BUCKET_KEY && value != NULL) clock->revision = (int64_t)be64_get(key.data);
-    if (clock->listener.row_changed == NULL || !changes_records(bucket, key, value == NULL)) return;
+    if (clock->listener.row_changed == NULL || !changes_is_row_recorded(bucket, key, value == NULL)) return;
     const struct changes_operation operation = {value == NULL ? CHANGES_DELETE : CHANGES_PUT, bucket, key,
                                                 value == NULL ? BYTES_EMPTY : *value};
     clock->listener.row_changed(clock->listener.context, &operation);
@@ -90,7 +90,7 @@ static void entry_applied(void *context, uint64_t index)
     if (clock->listener.entry_applied != NULL) clock->listener.entry_applied(clock->listener.context, &entry);
 }
 
-static struct error *begin_anew(void *context)
+static struct error *restart_from_database(void *context)
 {
     struct revision_clock *clock = context;
     struct backend_reader reader;
@@ -162,7 +162,7 @@ static void save(uv_work_t *work)
     free(temporary);
 }
 
-static void has_saved(uv_work_t *work, int status)
+static void on_saved(uv_work_t *work, int status)
 {
     struct revision_clock *clock = work->data;
     struct saving *saving = &clock->saving;
@@ -178,12 +178,12 @@ static void has_saved(uv_work_t *work, int status)
 
 /* ---- the timer ---- */
 
-static void has_read(struct rpc *rpc)
+static void on_read_done(struct rpc *rpc)
 {
     struct revision_clock *clock = rpc->context;
     blob_unref(rpc->request.response);
     pthread_mutex_lock(&clock->mutex);
-    if (rpc->request.error == API_OK) revision_dater_has_read(&clock->dater, view_of(clock), clock->read_at);
+    if (rpc->request.error == API_OK) revision_dater_on_read(&clock->dater, view_of(clock), clock->read_at);
     pthread_mutex_unlock(&clock->mutex);
     clock->read_at = 0;
 }
@@ -193,14 +193,14 @@ static void begin_read(struct revision_clock *clock)
     clock->read = (struct rpc){
         .request = {.operation = NODE_MEMBER_LIST, .message = &clock->read_request, .internal = true},
         .loop = clock->config.loop,
-        .done = has_read,
+        .done = on_read_done,
         .context = clock,
     };
     clock->read_at = clock_wall();
     rpc_start(&clock->read, clock->config.engine);
 }
 
-static void look(struct loop *loop, struct loop_timer *timer)
+static void on_clock_tick(struct loop *loop, struct loop_timer *timer)
 {
     struct revision_clock *clock = CONTAINER(timer, struct revision_clock, timer);
     pthread_mutex_lock(&clock->mutex);
@@ -211,15 +211,15 @@ static void look(struct loop *loop, struct loop_timer *timer)
     if (must_read && clock->read_at == 0 && metric_gauge_read(&clock->node->has_leader) != 0)
         begin_read(clock);
     if (!clock->saving.is_under_way && prepare_saving(clock, false))
-        clock->saving.is_under_way = uv_queue_work(loop_uv(loop), &clock->saving.work, save, has_saved) == 0;
-    loop_timer_set(loop, timer, clock_next_multiple(must_read ? LOOK_INTERVAL / 10 : LOOK_INTERVAL));
+        clock->saving.is_under_way = uv_queue_work(loop_uv(loop), &clock->saving.work, save, on_saved) == 0;
+    loop_timer_set(loop, timer, clock_next_multiple(must_read ? TICK_INTERVAL / 10 : TICK_INTERVAL));
 }
 
 /* ---- the interface ---- */
 
 /* Returns when the file last changed, or 0. Uses the later of mtime and ctime, because tools can set mtime
  * back, but not ctime. */
-static int64_t date_of(const char *path)
+static int64_t file_change_time(const char *path)
 {
     struct stat status;
     if (stat(path, &status) != 0) return 0;
@@ -244,11 +244,11 @@ int64_t revision_clock_last_write(const char *data_directory, const char *wal_di
     char **names = NULL;
     size_t count = 0;
     datadir_init(&directory, data_directory, wal_directory);
-    int64_t date = date_of(directory.database);
+    int64_t date = file_change_time(directory.database);
     error_free(fs_list(fs_real(), directory.wal, &names, &count));
     for (size_t i = 0; i < count; i++) {
         char *path = mem_printf("%s/%s", directory.wal, names[i]);
-        date = max_int64(date, date_of(path));
+        date = max_int64(date, file_change_time(path));
         free(path);
     }
     fs_names_free(names, count);
@@ -262,7 +262,7 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
     clock->config = *config;
     clock->path = mem_printf("%s/" REVISION_TIMES_FILE, config->directory);
     clock->node = engine_node_metrics(config->engine);
-    clock->timer.run = look;
+    clock->timer.run = on_clock_tick;
     clock->saving.work.data = clock;
     etcdserverpb__member_list_request__init(&clock->read_request);
     clock->read_request.linearizable = true;
@@ -272,10 +272,10 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
     revision_times_load(&clock->dater.times, config->cluster_id, fs_real(), clock->path);
     revision_dater_start(&clock->dater, config->log, read_boot(), config->election_timeout);
     /* for a damaged database, this happens once it is replaced */
-    if (backend_damage(config->backend) == NULL) TRY(begin_anew(clock));
-    backend_observe(config->backend,
-                    &(const struct backend_observer){row_changed, entry_applied, begin_anew, clock});
-    loop_timer_set(config->loop, &clock->timer, clock_monotonic() + LOOK_INTERVAL);
+    if (backend_damage(config->backend) == NULL) TRY(restart_from_database(clock));
+    backend_observe(config->backend, &(const struct backend_observer){row_changed, entry_applied,
+                                                                      restart_from_database, clock});
+    loop_timer_set(config->loop, &clock->timer, clock_monotonic() + TICK_INTERVAL);
     return NULL;
 }
 
@@ -296,7 +296,7 @@ void revision_clock_free(struct revision_clock *clock)
     backend_observe(clock->config.backend, NULL);
     prepare_saving(clock, true);
     save(&clock->saving.work);
-    has_saved(&clock->saving.work, 0);
+    on_saved(&clock->saving.work, 0);
     buf_deinit(&clock->saving.header);
     buf_deinit(&clock->saving.periods);
     revision_times_deinit(&clock->dater.times);

@@ -30,7 +30,7 @@ static void submit(struct engine *engine, struct node *node, struct engine_task 
     node_submit(node, &rpc->request);
 }
 
-static bool refer(struct engine *engine, struct node *node, struct engine_task *task)
+static bool answer_in_stand_in(struct engine *engine, struct node *node, struct engine_task *task)
 {
     struct rpc *rpc = CONTAINER(task, struct rpc, submit);
     (void)node;
@@ -85,7 +85,7 @@ void rpc_start(struct rpc *rpc, struct engine *engine)
 {
     rpc->engine = engine;
     rpc->request.runs_copies = true;
-    rpc->submit = (struct engine_task){.run = submit, .stand_in = refer};
+    rpc->submit = (struct engine_task){.run = submit, .stand_in = answer_in_stand_in};
     rpc->cancel = (struct engine_task){.run = cancel};
     rpc->deliver.run = deliver;
     rpc->forget.run = forget;

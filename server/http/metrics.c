@@ -186,7 +186,7 @@ static void write_applies(struct metrics_writer *writer, struct node_metrics *no
                               &node->range[success], SECONDS);
 }
 
-static void write_answers(struct metrics_writer *writer, struct node_metrics *node)
+static void write_request_durations(struct metrics_writer *writer, struct node_metrics *node)
 {
     char labels[LABELS_MAX];
     metrics_begin(writer, "etcd_server_request_duration_seconds", "histogram",
@@ -210,7 +210,7 @@ static void write_node(struct metrics_writer *writer, struct node_metrics *node)
     }
     write_histograms(writer, node_histograms, sizeof(node_histograms) / sizeof(node_histograms[0]), node);
     write_applies(writer, node);
-    write_answers(writer, node);
+    write_request_durations(writer, node);
 }
 
 static void write_watches(struct metrics_writer *writer, struct service_watch_metrics *watches)
@@ -235,8 +235,8 @@ static void write_watches(struct metrics_writer *writer, struct service_watch_me
 
 /* ---- metrics of the disk ---- */
 
-static void seconds(struct metrics_writer *writer, const char *name, const char *help,
-                    struct metric_histogram *histogram)
+static void write_seconds_histogram(struct metrics_writer *writer, const char *name, const char *help,
+                                    struct metric_histogram *histogram)
 {
     metrics_begin(writer, name, "histogram", help);
     metrics_histogram(writer, NULL, histogram, SECONDS);
@@ -244,42 +244,47 @@ static void seconds(struct metrics_writer *writer, const char *name, const char 
 
 static void write_disk(struct metrics_writer *writer, struct metrics_sources *sources)
 {
-    seconds(writer, "etcd_disk_wal_fsync_duration_seconds",
-            "Duration of one fsync of the write-ahead log, including its writes. Every put waits for one.",
-            &sources->wal->fsync_duration);
-    seconds(writer, "etcd_disk_wal_write_duration_seconds",
-            "Duration of one write to the write-ahead log, excluding the fsync.",
-            &sources->wal->write_duration);
+    write_seconds_histogram(
+        writer, "etcd_disk_wal_fsync_duration_seconds",
+        "Duration of one fsync of the write-ahead log, including its writes. Every put waits for one.",
+        &sources->wal->fsync_duration);
+    write_seconds_histogram(writer, "etcd_disk_wal_write_duration_seconds",
+                            "Duration of one write to the write-ahead log, excluding the fsync.",
+                            &sources->wal->write_duration);
     metrics_single(writer, "etcd_disk_wal_write_bytes_total", "gauge",
                    "Bytes appended to the write-ahead log since startup.",
                    (double)metric_gauge_read(&sources->wal->write_bytes));
-    seconds(writer, "etcd_disk_backend_commit_duration_seconds",
-            "Time to commit one batch of changes to the database file.", &sources->backend->commit);
-    seconds(writer, "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
-            "Time that a database commit spends merging and splitting tree nodes.",
-            &sources->backend->rebalance);
-    seconds(writer, "etcd_debugging_disk_backend_commit_spill_duration_seconds",
-            "Time that a database commit spends assigning pages.", &sources->backend->spill);
-    seconds(writer, "etcd_debugging_disk_backend_commit_write_duration_seconds",
-            "Time that a database commit spends writing and syncing pages.", &sources->backend->write);
-    seconds(writer, "etcd_disk_backend_defrag_duration_seconds", "Time of one defragmentation.",
-            &sources->backend->defragment);
-    seconds(writer, "etcd_disk_backend_snapshot_duration_seconds",
-            "Time to stream the database to a client, as for etcdctl snapshot save.",
-            &sources->backend->snapshot);
+    write_seconds_histogram(writer, "etcd_disk_backend_commit_duration_seconds",
+                            "Time to commit one batch of changes to the database file.",
+                            &sources->backend->commit);
+    write_seconds_histogram(writer, "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
+                            "Time that a database commit spends merging and splitting tree nodes.",
+                            &sources->backend->rebalance);
+    write_seconds_histogram(writer, "etcd_debugging_disk_backend_commit_spill_duration_seconds",
+                            "Time that a database commit spends assigning pages.", &sources->backend->spill);
+    write_seconds_histogram(writer, "etcd_debugging_disk_backend_commit_write_duration_seconds",
+                            "Time that a database commit spends writing and syncing pages.",
+                            &sources->backend->write);
+    write_seconds_histogram(writer, "etcd_disk_backend_defrag_duration_seconds",
+                            "Time of one defragmentation.", &sources->backend->defragment);
+    write_seconds_histogram(writer, "etcd_disk_backend_snapshot_duration_seconds",
+                            "Time to stream the database to a client, as for etcdctl snapshot save.",
+                            &sources->backend->snapshot);
     metrics_single(writer, "etcd_disk_defrag_inflight", "gauge",
                    "1 while this member defragments its database.",
                    (double)metric_gauge_read(&sources->backend->defragmenting));
-    seconds(writer, "etcd_snap_fsync_duration_seconds", "Time to sync a .snap file.",
-            &sources->snap->fsync_duration);
-    seconds(writer, "etcd_snap_db_fsync_duration_seconds",
-            "Time to sync a database received from the leader.", &sources->snap->db_fsync_duration);
-    seconds(writer, "etcd_snap_db_save_total_duration_seconds",
-            "Time to store a database received from the leader.", &sources->snap->db_save_duration);
-    seconds(writer, "etcd_debugging_snap_save_marshalling_duration_seconds", "Time to encode a .snap file.",
-            &sources->snap->marshalling_duration);
-    seconds(writer, "etcd_debugging_snap_save_total_duration_seconds",
-            "Time to encode, write and sync a .snap file.", &sources->snap->save_duration);
+    write_seconds_histogram(writer, "etcd_snap_fsync_duration_seconds", "Time to sync a .snap file.",
+                            &sources->snap->fsync_duration);
+    write_seconds_histogram(writer, "etcd_snap_db_fsync_duration_seconds",
+                            "Time to sync a database received from the leader.",
+                            &sources->snap->db_fsync_duration);
+    write_seconds_histogram(writer, "etcd_snap_db_save_total_duration_seconds",
+                            "Time to store a database received from the leader.",
+                            &sources->snap->db_save_duration);
+    write_seconds_histogram(writer, "etcd_debugging_snap_save_marshalling_duration_seconds",
+                            "Time to encode a .snap file.", &sources->snap->marshalling_duration);
+    write_seconds_histogram(writer, "etcd_debugging_snap_save_total_duration_seconds",
+                            "Time to encode, write and sync a .snap file.", &sources->snap->save_duration);
 }
 
 /* ---- metrics that dashboards expect, but of features that do not exist here ---- */
@@ -293,7 +298,7 @@ static const struct {
     uint64_t first;
     unsigned count;
     double unit;
-} idle_rows[] = {
+} placeholder_rows[] = {
     {"etcd_debugging_store_expires_total", "counter", no_v2_store, 0, 0, 1},
     {"etcd_debugging_store_watch_requests_total", "counter", no_v2_store, 0, 0, 1},
     {"etcd_debugging_store_watchers", "gauge", no_v2_store, 0, 0, 1},
@@ -306,15 +311,16 @@ static const struct {
      "Always empty: compaction has no separate pause for the index.", 500000, 14, MILLISECONDS},
 };
 
-static void write_idle(struct metrics_writer *writer)
+static void write_placeholders(struct metrics_writer *writer)
 {
-    for (size_t i = 0; i < sizeof(idle_rows) / sizeof(idle_rows[0]); i++) {
-        metrics_begin(writer, idle_rows[i].name, idle_rows[i].type, idle_rows[i].help);
-        struct metric_histogram empty = METRIC_HISTOGRAM(idle_rows[i].first, idle_rows[i].count);
-        if (idle_rows[i].count == 0)
+    for (size_t i = 0; i < sizeof(placeholder_rows) / sizeof(placeholder_rows[0]); i++) {
+        metrics_begin(writer, placeholder_rows[i].name, placeholder_rows[i].type, placeholder_rows[i].help);
+        struct metric_histogram empty =
+            METRIC_HISTOGRAM(placeholder_rows[i].first, placeholder_rows[i].count);
+        if (placeholder_rows[i].count == 0)
             metrics_sample(writer, NULL, 0);
         else
-            metrics_histogram(writer, NULL, &empty, idle_rows[i].unit);
+            metrics_histogram(writer, NULL, &empty, placeholder_rows[i].unit);
     }
     metrics_begin(writer, "etcd_debugging_store_reads_total", "counter", no_v2_store);
     metrics_sample(writer, "action=\"getRecursive\"", 0);
@@ -583,8 +589,8 @@ static void write_go(struct metrics_writer *writer)
 
 /* ---- the server ---- */
 
-static void one_label(struct metrics_writer *writer, const char *name, const char *help, const char *label,
-                      const char *value)
+static void write_info_gauge(struct metrics_writer *writer, const char *name, const char *help,
+                             const char *label, const char *value)
 {
     char labels[LABELS_MAX];
     snprintf(labels, sizeof(labels), "%s=\"%s\"", label, value);
@@ -596,20 +602,21 @@ static void write_identity(struct metrics_writer *writer, struct metrics_sources
 {
     char text[64];
     int64_t cluster = metric_gauge_read(&sources->node->cluster_version);
-    one_label(writer, "etcd_server_version", "Always 1; the label is the version that this member reports.",
-              "server_version", sources->version);
-    one_label(writer, "etcd_server_release", "Always 1; the label is this member's release of cetcd.",
-              "release", PACKAGE_VERSION);
-    one_label(writer, "etcd_server_go_version",
-              "Always 1, with the version 'none': this server has no Go runtime.", "server_go_version",
-              "none");
+    write_info_gauge(writer, "etcd_server_version",
+                     "Always 1; the label is the version that this member reports.", "server_version",
+                     sources->version);
+    write_info_gauge(writer, "etcd_server_release", "Always 1; the label is this member's release of cetcd.",
+                     "release", PACKAGE_VERSION);
+    write_info_gauge(writer, "etcd_server_go_version",
+                     "Always 1, with the version 'none': this server has no Go runtime.", "server_go_version",
+                     "none");
     snprintf(text, sizeof(text), "%llx", (unsigned long long)sources->member_id);
-    one_label(writer, "etcd_server_id", "Always 1; the label is this member's id.", "server_id", text);
+    write_info_gauge(writer, "etcd_server_id", "Always 1; the label is this member's id.", "server_id", text);
     if (cluster != 0) {
         snprintf(text, sizeof(text), "%d.%d", (int)(cluster / 1000), (int)(cluster % 1000));
-        one_label(writer, "etcd_cluster_version",
-                  "Always 1; the label is the version on which the members have agreed.", "cluster_version",
-                  text);
+        write_info_gauge(writer, "etcd_cluster_version",
+                         "Always 1; the label is the version on which the members have agreed.",
+                         "cluster_version", text);
     }
     metrics_single(writer, "etcd_server_quota_backend_bytes", "gauge",
                    "Database size at which the NOSPACE alarm is raised (--quota-backend-bytes).",
@@ -824,8 +831,8 @@ static void write_links(struct metrics_writer *writer, struct metrics_sources *s
 }
 
 /* Writes etcd_network_known_peers. As in etcd, this member is listed too. */
-static void write_known(struct metrics_writer *writer, struct metrics_sources *sources,
-                        const struct peer_list *list)
+static void write_known_peers(struct metrics_writer *writer, struct metrics_sources *sources,
+                              const struct peer_list *list)
 {
     char labels[LABELS_MAX];
     metrics_begin(writer, "etcd_network_known_peers", "gauge",
@@ -896,7 +903,7 @@ static void write_peers(struct metrics_writer *writer, struct metrics_sources *s
     struct peer_list list = {.count = 0};
     char labels[LABELS_MAX];
     if (sources->peers != NULL) peers_visit_metrics(sources->peers, gather_peer, &list);
-    write_known(writer, sources, &list);
+    write_known_peers(writer, sources, &list);
     if (list.count == 0) return;
     peer_family(writer, &list, "etcd_network_peer_sent_bytes_total",
                 "Bytes of raft messages and snapshots sent to the peer.", "To",
@@ -965,7 +972,7 @@ static void write_certificates(struct metrics_writer *writer, const struct metri
                           floor((double)(files.validities[i].ends - now) / (24 * 3600)));
 }
 
-static void write_rotation(struct metrics_writer *writer, const struct metrics_sources *sources)
+static void write_ca_rotation(struct metrics_writer *writer, const struct metrics_sources *sources)
 {
     const char *previous = ""; /* to skip duplicates: the client and metrics ports share their files */
     metrics_begin(
@@ -987,7 +994,7 @@ static void write_rotation(struct metrics_writer *writer, const struct metrics_s
 static void write_maintenance(struct metrics_writer *writer, const struct metrics_sources *sources)
 {
     write_certificates(writer, sources);
-    write_rotation(writer, sources);
+    write_ca_rotation(writer, sources);
     if (sources->maintenance != NULL) auto_maintenance_write_metrics(sources->maintenance, writer);
     archiver_write_metrics(sources->archiver, auto_maintenance_backups(sources->maintenance), writer);
 }
@@ -1014,7 +1021,7 @@ void metrics_write(struct buf *out, struct metrics_sources *sources, bool is_pro
     write_node(writer, sources->node);
     write_watches(writer, sources->watches);
     write_disk(writer, sources);
-    write_idle(writer);
+    write_placeholders(writer);
     metrics_write_program(writer, sources);
     call_observer_metrics(writer, sources->calls);
     write_identity(writer, sources);

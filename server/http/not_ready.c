@@ -19,7 +19,7 @@ static void respond(struct http_exchange *exchange, const Cetcdpb__Waiting *wait
     buf_deinit(&packed);
 }
 
-static void tell(struct http_exchange *exchange, const struct node_request *listed)
+static void respond_with_reports(struct http_exchange *exchange, const struct node_request *listed)
 {
     struct arena *arena = http_exchange_arena(exchange);
     Cetcdpb__Waiting waiting = CETCDPB__WAITING__INIT;
@@ -50,7 +50,7 @@ static void tell(struct http_exchange *exchange, const struct node_request *list
 static void on_listed(struct rpc *rpc)
 {
     struct http_exchange *exchange = rpc->context;
-    if (http_exchange_is_live(exchange)) tell(exchange, &rpc->request);
+    if (http_exchange_is_live(exchange)) respond_with_reports(exchange, &rpc->request);
     blob_unref(rpc->request.response);
     http_exchange_unref(exchange);
 }

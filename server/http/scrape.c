@@ -14,7 +14,7 @@ static struct bytes next_item(struct bytes *text, char separator)
     return part;
 }
 
-static bool is(struct bytes text, const char *word)
+static bool equals_ignoring_case(struct bytes text, const char *word)
 {
     return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
 }
@@ -25,7 +25,7 @@ static struct bytes parameter(struct bytes item, const char *name)
     next_item(&item, ';');
     while (item.size > 0) {
         struct bytes value = next_item(&item, ';'), found = next_item(&value, '=');
-        if (is(found, name)) return next_item(&value, ';');
+        if (equals_ignoring_case(found, name)) return next_item(&value, ';');
     }
     return BYTES_EMPTY;
 }
@@ -42,15 +42,16 @@ static double weight(struct bytes item)
 static bool is_protobuf(struct bytes item)
 {
     struct bytes type = item;
-    return is(next_item(&type, ';'), "application/vnd.google.protobuf") &&
-           is(parameter(item, "proto"), "io.prometheus.client.MetricFamily") &&
-           is(parameter(item, "encoding"), "delimited");
+    return equals_ignoring_case(next_item(&type, ';'), "application/vnd.google.protobuf") &&
+           equals_ignoring_case(parameter(item, "proto"), "io.prometheus.client.MetricFamily") &&
+           equals_ignoring_case(parameter(item, "encoding"), "delimited");
 }
 
 static bool is_text(struct bytes item)
 {
     struct bytes type = item, version = parameter(item, "version");
-    return is(next_item(&type, ';'), "text/plain") && (version.size == 0 || is(version, "0.0.4"));
+    return equals_ignoring_case(next_item(&type, ';'), "text/plain") &&
+           (version.size == 0 || equals_ignoring_case(version, "0.0.4"));
 }
 
 static bool wants_protobuf(const struct http_exchange *exchange)
@@ -74,7 +75,7 @@ static bool accepts_gzip(const struct http_exchange *exchange)
     if (!http_request_header(exchange, "accept-encoding", &list)) return false;
     while (list.size > 0) {
         struct bytes item = next_item(&list, ','), coding = item;
-        if (is(next_item(&coding, ';'), "gzip") && weight(item) > 0) return true;
+        if (equals_ignoring_case(next_item(&coding, ';'), "gzip") && weight(item) > 0) return true;
     }
     return false;
 }

@@ -65,7 +65,7 @@ static struct {
     uint64_t dropped; /* lines that an output has lost since the last report */
     /* For logging_loss, which must not wait for the mutex. */
     _Atomic uint64_t lost;
-    atomic_int lost_by;
+    atomic_int loss_errno;
     atomic_bool is_stalled;
     /* Number of messages per level and text in the current second, indexed by hash. A collision only drops a
      * few more lines. */
@@ -172,7 +172,7 @@ static bool is_sampled_out(const struct log_record *record, int64_t wall)
 }
 
 /* Returns how many milliseconds a line of this level may wait for the output's reader. */
-static int patience(const struct output *output, enum log_level level)
+static int reader_wait_ms(const struct output *output, enum log_level level)
 {
     if (level >= LOG_FATAL) return FATAL_WAIT_MS;
     return output->is_stalled ? 0 : READER_WAIT_MS;
@@ -192,7 +192,7 @@ static bool has_room(const struct output *output, int wait_ms)
 
 static void note_loss(int system)
 {
-    atomic_store(&state.lost_by, system);
+    atomic_store(&state.loss_errno, system);
     atomic_fetch_add(&state.lost, 1);
 }
 
@@ -221,7 +221,7 @@ static bool write_text(struct output *output, struct bytes text, int wait_ms)
 
 static bool write_line(struct output *output, struct bytes line, enum log_level level)
 {
-    int wait_ms = patience(output, level);
+    int wait_ms = reader_wait_ms(output, level);
     output->is_stalled = (output->is_torn && !write_text(output, BYTES_LITERAL("\n"), wait_ms)) ||
                          !write_text(output, line, wait_ms);
     return !output->is_stalled;
@@ -294,7 +294,7 @@ static bool write_record(const struct log_record *record, int64_t wall)
     struct bytes line = buf_bytes(&state.shown);
     if (outputs->is_journal) {
         struct output *journal = &outputs->files[0];
-        journal->is_stalled = !has_room(journal, patience(journal, record->level));
+        journal->is_stalled = !has_room(journal, reader_wait_ms(journal, record->level));
         return !journal->is_stalled &&
                (write_journal(outputs, line, record) || write_line(&outputs->files[1], line, record->level));
     }
@@ -336,7 +336,7 @@ static void emit(void *context, const struct log_record *record)
 
 struct logging_loss logging_loss(void)
 {
-    return (struct logging_loss){atomic_load(&state.lost), atomic_load(&state.lost_by),
+    return (struct logging_loss){atomic_load(&state.lost), atomic_load(&state.loss_errno),
                                  atomic_load(&state.is_stalled)};
 }
 

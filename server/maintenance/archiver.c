@@ -74,7 +74,7 @@ static void cancel_reading(struct archiver *archiver)
 }
 
 /* Logs when writing begins to fail, and when it works again (`trouble` NULL). Requires the mutex. */
-static void report(struct archiver *archiver, const char *trouble)
+static void set_write_failure(struct archiver *archiver, const char *trouble)
 {
     bool had_failed = metric_gauge_read(&archiver->health.has_failed) != 0;
     metric_set(&archiver->health.has_failed, trouble != NULL);
@@ -134,19 +134,19 @@ bool archiver_is_member_corrupt(struct engine *engine, uint64_t member_id)
     return false;
 }
 
-/* Returns the archive's clock: monotonic time, plus TIME_BREAK for each suspension of the host. The monotonic
+/* Returns the archive's clock: monotonic time, plus TIME_READING_GAP_MAX for each suspension of the host. The monotonic
  * clock stands still during a suspension, which would otherwise look like a step of the wall clock instead of
  * a pause. Adding the suspension's whole length would make files expire. */
 static int64_t read_clock(struct archiver *archiver)
 {
     int64_t suspended = clock_read(CLOCK_BOOTTIME) - clock_read(CLOCK_MONOTONIC);
     if (suspended - archiver->suspended > TIME_TOLERANCE)
-        metric_set(&archiver->skipped, metric_gauge_read(&archiver->skipped) + TIME_BREAK);
+        metric_set(&archiver->skipped, metric_gauge_read(&archiver->skipped) + TIME_READING_GAP_MAX);
     archiver->suspended = suspended;
     return clock_monotonic() + metric_gauge_read(&archiver->skipped);
 }
 
-static bool look(void *context, struct backlog *backlog, struct member_archive_view *view)
+static bool collect_view_and_changes(void *context, struct backlog *backlog, struct member_archive_view *view)
 {
     struct archiver *archiver = context;
     if (!enter(archiver)) return false;
@@ -164,7 +164,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
         .is_stopping = archiver->detached.is_stopping,
         .database = size,
         /* Leave disk space for the next full backup and, on a shared disk, for the member's own files. */
-        .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : backup_room(size),
+        .reserve = archiver->shares_disk ? 2 * size + OWN_DISK_RESERVE : backup_space_needed(size),
     };
 
     pthread_mutex_lock(&archiver->fresh_mutex);
@@ -203,8 +203,8 @@ static struct revision_period period_of(void *context, int64_t revision)
     return revision_clock_find(((struct archiver *)context)->config.clock, revision);
 }
 
-static void has_series(void *context, const struct archive_series *series, const char *why,
-                       int64_t lost_after)
+static void on_series_begun(void *context, const struct archive_series *series, const char *why,
+                            int64_t lost_after)
 {
     struct archiver *archiver = context;
     if (!enter(archiver)) return;
@@ -223,7 +223,8 @@ static void has_series(void *context, const struct archive_series *series, const
     detached_leave(&archiver->detached);
 }
 
-static void remember(void *context, const struct archive_series *series, const struct series_memory *memory)
+static void save_series_memory(void *context, const struct archive_series *series,
+                               const struct series_memory *memory)
 {
     struct archiver *archiver = context;
     (void)series;
@@ -283,7 +284,7 @@ void archiver_log_event(const struct logger *logger, const char *directory, enum
     }
 }
 
-static void tell(void *context, enum archive_event event, const char *text)
+static void log_archive_event(void *context, enum archive_event event, const char *text)
 {
     struct archiver *archiver = context;
     if (!enter(archiver)) return;
@@ -309,7 +310,7 @@ static void run(void *context)
             error_free(error);
             return;
         }
-        if (!error_is(error, ERROR_CANCELED)) report(archiver, error == NULL ? NULL : error->text);
+        if (!error_is(error, ERROR_CANCELED)) set_write_failure(archiver, error == NULL ? NULL : error->text);
         detached_leave(&archiver->detached);
         error_free(error);
 
@@ -320,7 +321,7 @@ static void run(void *context)
 
 /* ---- the shipper's thread ---- */
 
-static void tell_shipping(void *context, const char *trouble)
+static void log_shipping_state(void *context, const char *trouble)
 {
     const struct archiver *archiver = context;
     if (trouble != NULL)
@@ -353,7 +354,7 @@ static void watch_thread(struct loop *loop, struct loop_timer *timer)
     if (pthread_mutex_trylock(&archiver->detached.mutex) != 0) return;
     if (clock_monotonic() - archiver->seen_at > HANGS_AFTER) {
         cancel_reading(archiver);
-        report(archiver, "the directory is not responding");
+        set_write_failure(archiver, "the directory is not responding");
     }
     remind_of_loss(archiver);
     pthread_mutex_unlock(&archiver->detached.mutex);
@@ -383,7 +384,8 @@ static struct member_archive *make_archive(struct archiver *archiver)
         .retention = {config->options->archive_retention, bytes_max, .awaits_shipping = ships},
         .memory = series_memory_read(&archiver->memory_file),
         .seed = (uint64_t)clock_wall() ^ config->member_id,
-        .member = {look, read_database, end_reading, period_of, remember, has_series, tell, archiver},
+        .member = {collect_view_and_changes, read_database, end_reading, period_of, save_series_memory,
+                   on_series_begun, log_archive_event, archiver},
         .health = &archiver->health,
     });
 }
@@ -424,7 +426,8 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
         log_warn(config->logger, "--backup-ship-command may have lost its placeholder",
                  LOG_STRING("error", ship_command_warning(prepared_command)));
     if (prepared_command != NULL)
-        TRY(shipper_new(prepared_command, archiver->directory, tell_shipping, archiver, &archiver->shipper));
+        TRY(shipper_new(prepared_command, archiver->directory, log_shipping_state, archiver,
+                        &archiver->shipper));
     prepared_command = NULL;
     if (options->archive_retention == 0) return NULL;
 

@@ -48,9 +48,9 @@ struct auto_maintenance {
     bool is_catching_up;
     struct backup_thread *thread; /* writes the backup; NULL: none is running */
     struct loop_task thread_ended;
-    bool is_looking;  /* `thread` is searching for the newest backup, not making one */
-    bool is_given_up; /* the current backup or search was already reported as failed */
-    _Atomic int64_t backs_up_until, backup_moved_at;
+    bool is_searching; /* `thread` is searching for the newest backup, not making one */
+    bool is_given_up;  /* the current backup or search was already reported as failed */
+    _Atomic int64_t backup_deadline, backup_progressed_at;
     int64_t started_at; /* monotonic time at which this struct was created */
     metric_counter backups[2], yields, unshipped_losses;
     metric_gauge last_backup, last_size, last_failed;
@@ -86,7 +86,7 @@ static uint64_t find_nospace(struct auto_maintenance *maintenance)
     return 0;
 }
 
-static struct maintainer_view look(struct auto_maintenance *maintenance)
+static struct maintainer_view current_view(struct auto_maintenance *maintenance)
 {
     struct tm local;
     time_t seconds = time(NULL);
@@ -104,13 +104,13 @@ static struct maintainer_view look(struct auto_maintenance *maintenance)
         .is_behind = metric_gauge_read(&maintenance->node->published) == 0 ||
                      metric_gauge_read(&maintenance->node->applying_snapshot) != 0,
         .is_corrupt = archiver_is_member_corrupt(maintenance->config.engine, maintenance->config.member_id),
-        .backup_moved_at = atomic_load(&maintenance->backup_moved_at),
+        .backup_progressed_at = atomic_load(&maintenance->backup_progressed_at),
     };
 }
 
 /* ---- the alarm ---- */
 
-static void is_disarmed(struct rpc *rpc)
+static void on_disarmed(struct rpc *rpc)
 {
     struct auto_maintenance *maintenance = rpc->context;
     if (rpc->request.error == API_OK)
@@ -142,7 +142,7 @@ static void disarm_when_there_is_room(struct auto_maintenance *maintenance,
     maintenance->rpc = (struct rpc){
         .request = {.operation = NODE_ALARM, .message = &maintenance->alarm, .internal = true},
         .loop = maintenance->config.loop,
-        .done = is_disarmed,
+        .done = on_disarmed,
         .context = maintenance,
     };
     maintenance->rpc.request.raw = buf_bytes(&maintenance->raw);
@@ -152,7 +152,7 @@ static void disarm_when_there_is_room(struct auto_maintenance *maintenance,
 
 /* ---- defragmenting ---- */
 
-static void is_defragmented(struct defragmentation *defragmentation, struct error *error)
+static void on_defragmented(struct defragmentation *defragmentation, struct error *error)
 {
     struct auto_maintenance *maintenance =
         CONTAINER(defragmentation, struct auto_maintenance, defragmentation);
@@ -174,7 +174,7 @@ static void defragment(struct auto_maintenance *maintenance, const struct mainta
         .backend = maintenance->config.backend,
         .loop = maintenance->config.loop,
         .logger = maintenance->config.logger,
-        .done = is_defragmented,
+        .done = on_defragmented,
     };
     defragmentation_begin(&maintenance->defragmentation);
 }
@@ -213,20 +213,20 @@ static void end_backup(struct auto_maintenance *maintenance, struct error *error
 
 /* Records the result of the startup search for backups, if that ended only after DIRECTORY_WAIT. If the
  * directory is unusable, the first backup logs why. */
-static void end_look(struct auto_maintenance *maintenance, struct error *error, int64_t newest)
+static void end_backup_search(struct auto_maintenance *maintenance, struct error *error, int64_t newest)
 {
     metric_set(&maintenance->last_failed, error != NULL);
     metric_set(&maintenance->last_backup, newest);
     maintainer_directory_answers(&maintenance->maintainer, newest);
-    maintenance->is_given_up = maintenance->is_looking = false;
+    maintenance->is_given_up = maintenance->is_searching = false;
     error_free(error);
 }
 
-/* Cancels the backup if maintainer_backup_obstacle finds a reason to. Returns whether the backup has been
+/* Cancels the backup if maintainer_backup_abandon_reason finds a reason to. Returns whether the backup has been
  * given up, now or earlier. */
 static bool give_up_if_hindered(struct auto_maintenance *maintenance, const struct maintainer_view *view)
 {
-    const char *obstacle = maintainer_backup_obstacle(&maintenance->maintainer, view);
+    const char *obstacle = maintainer_backup_abandon_reason(&maintenance->maintainer, view);
     if (obstacle == NULL || maintenance->is_given_up) return maintenance->is_given_up;
     char *why =
         mem_printf("gave up while waiting for %s, because %s",
@@ -244,8 +244,8 @@ static bool backup_goes_on(void *context)
 {
     struct auto_maintenance *maintenance = context;
     int64_t now = clock_monotonic();
-    atomic_store(&maintenance->backup_moved_at, now);
-    return now < atomic_load(&maintenance->backs_up_until) &&
+    atomic_store(&maintenance->backup_progressed_at, now);
+    return now < atomic_load(&maintenance->backup_deadline) &&
            !archiver_is_member_corrupt(maintenance->config.engine, maintenance->config.member_id);
 }
 
@@ -290,8 +290,8 @@ static void on_thread_ended(struct loop *loop, struct loop_task *task)
         log_warn(maintenance->config.logger, "failed to remove an old backup",
                  LOG_STRING("error", made.cleanup_error->text));
     error_free(made.cleanup_error);
-    if (maintenance->is_looking) {
-        end_look(maintenance, error, made.at);
+    if (maintenance->is_searching) {
+        end_backup_search(maintenance, error, made.at);
         return;
     }
     if (error == NULL) report_backup(maintenance, &made);
@@ -311,7 +311,7 @@ static struct backup_thread_config thread_config(struct auto_maintenance *mainte
         .reserve = WAL_SEGMENT_SIZE,
         .daily = options->backup_keep_daily,
         .weekly = options->backup_keep_weekly,
-        .spares_former_history = clock_monotonic() - maintenance->started_at < RETENTION_SECOND_TRY,
+        .spares_former_history = clock_monotonic() - maintenance->started_at < RETENTION_GRACE_PERIOD,
         .former_until = metric_gauge_read(maintenance->config.former_until),
     };
     return (struct backup_thread_config){
@@ -327,10 +327,10 @@ static struct backup_thread_config thread_config(struct auto_maintenance *mainte
     };
 }
 
-static void has_caught_up(struct rpc *rpc)
+static void on_caught_up(struct rpc *rpc)
 {
     struct auto_maintenance *maintenance = rpc->context;
-    struct maintainer_view view = look(maintenance);
+    struct maintainer_view view = current_view(maintenance);
     struct backup_thread_config config = thread_config(maintenance);
     struct error *error = NULL;
     blob_unref(rpc->request.response);
@@ -352,7 +352,7 @@ static void back_up(struct auto_maintenance *maintenance)
     maintenance->catch_up = (struct rpc){
         .request = {.operation = NODE_BACK_UP, .internal = true},
         .loop = maintenance->config.loop,
-        .done = has_caught_up,
+        .done = on_caught_up,
         .context = maintenance,
     };
     maintenance->is_catching_up = true;
@@ -361,13 +361,13 @@ static void back_up(struct auto_maintenance *maintenance)
 
 /* Finds the time of the newest backup at startup. An unusable directory is an error. A hanging one is not,
  * but this member makes no backups until it responds. */
-static struct error *look_at_backups(struct auto_maintenance *maintenance, int64_t *newest)
+static struct error *find_newest_backup(struct auto_maintenance *maintenance, int64_t *newest)
 {
     struct backup_thread_config config = thread_config(maintenance);
     struct backup_made made;
     TRY(backup_thread_find_newest(&config, &maintenance->thread));
-    maintenance->is_looking = !backup_thread_wait(maintenance->thread, DIRECTORY_WAIT);
-    if (maintenance->is_looking) {
+    maintenance->is_searching = !backup_thread_wait(maintenance->thread, DIRECTORY_WAIT);
+    if (maintenance->is_searching) {
         report_failure(maintenance, "the directory is not responding");
         return NULL;
     }
@@ -378,7 +378,7 @@ static struct error *look_at_backups(struct auto_maintenance *maintenance, int64
 }
 
 /* Cancels the backup thread and abandons it, after a short wait that lets it remove its unfinished file. */
-static void leave_thread(struct auto_maintenance *maintenance)
+static void abandon_thread(struct auto_maintenance *maintenance)
 {
     backup_thread_cancel(maintenance->thread);
     if (!maintenance->is_given_up) backup_thread_wait(maintenance->thread, DIRECTORY_WAIT);
@@ -406,12 +406,13 @@ static bool answer_leader(void *context, const struct schedule_question *questio
                           struct schedule_answer *answer)
 {
     struct auto_maintenance *maintenance = context;
-    struct maintainer_view view = look(maintenance);
+    struct maintainer_view view = current_view(maintenance);
     struct maintainer_work work;
     maintenance->maintainer.policy = read_settings(maintenance);
-    if (maintenance->is_closed || !maintainer_hear(&maintenance->maintainer, &view, question, answer, &work))
+    if (maintenance->is_closed ||
+        !maintainer_handle_question(&maintenance->maintainer, &view, question, answer, &work))
         return false;
-    atomic_store(&maintenance->backs_up_until, maintainer_backup_deadline(&maintenance->maintainer));
+    atomic_store(&maintenance->backup_deadline, maintainer_backup_deadline(&maintenance->maintainer));
     if (work.defragment) defragment(maintenance, &view);
     if (work.back_up) back_up(maintenance);
     return true;
@@ -429,37 +430,37 @@ static void ask_everybody(struct auto_maintenance *maintenance, const struct sch
                        clock_monotonic() + maintenance->maintainer.policy.step / 2, done, maintenance);
 }
 
-static void everybody_knows(void *context, const struct schedule_answer *answers, size_t count)
+static void ignore_answers(void *context, const struct schedule_answer *answers, size_t count)
 {
     (void)context;
     (void)answers;
     (void)count;
 }
 
-static void have_answers(void *context, const struct schedule_answer *others, size_t count)
+static void on_answers(void *context, const struct schedule_answer *others, size_t count)
 {
     struct auto_maintenance *maintenance = context;
-    struct maintainer_view view = look(maintenance);
+    struct maintainer_view view = current_view(maintenance);
     struct schedule_answer answers[CLUSTER_MEMBERS_MAX] = {maintenance->own_answer};
     struct schedule_question question;
     if (count > CLUSTER_MEMBERS_MAX - 1) count = CLUSTER_MEMBERS_MAX - 1;
     for (size_t i = 0; i < count; i++) answers[1 + i] = others[i];
     if (maintainer_choose(&maintenance->maintainer, &view, answers, 1 + count, &question) &&
         !maintenance->is_closed)
-        ask_everybody(maintenance, &question, everybody_knows);
+        ask_everybody(maintenance, &question, ignore_answers);
 }
 
 static void step(struct loop *loop, struct loop_timer *timer)
 {
     struct auto_maintenance *maintenance = CONTAINER(timer, struct auto_maintenance, timer);
-    struct maintainer_view view = look(maintenance);
+    struct maintainer_view view = current_view(maintenance);
     struct schedule_question question;
     maintenance->maintainer.policy = read_settings(maintenance);
     loop_timer_set(loop, timer, view.clock + maintenance->maintainer.policy.step);
     disarm_when_there_is_room(maintenance, &view);
     give_up_if_hindered(maintenance, &view);
     if (maintainer_step(&maintenance->maintainer, &view, &question))
-        ask_everybody(maintenance, &question, have_answers);
+        ask_everybody(maintenance, &question, on_answers);
 }
 
 /* ---- start and end ---- */
@@ -477,13 +478,13 @@ struct error *auto_maintenance_new(const struct auto_maintenance_config *config,
     maintenance->thread_ended.run = on_thread_ended;
     *out = maintenance;
     if (policy.backup_interval > 0) {
-        struct error *error = look_at_backups(maintenance, &newest);
+        struct error *error = find_newest_backup(maintenance, &newest);
         if (error != NULL) return error_wrap(error, "--backup-dir %s", maintenance->options.backup_dir);
     }
 
     metric_set(&maintenance->last_backup, newest);
     maintainer_init(&maintenance->maintainer, config->member_id, &policy, newest);
-    if (maintenance->is_looking) maintainer_directory_hangs(&maintenance->maintainer);
+    if (maintenance->is_searching) maintainer_directory_hangs(&maintenance->maintainer);
     peers_set_schedule(config->peers, answer_leader, maintenance);
     maintenance->timer.run = step;
     loop_timer_set(config->loop, &maintenance->timer, clock_monotonic() + policy.step);
@@ -499,7 +500,7 @@ void auto_maintenance_close(struct auto_maintenance *maintenance, void (*closed)
     maintenance->closed_context = context;
     if (maintenance->is_disarming) rpc_cancel(&maintenance->rpc);
     if (maintenance->is_catching_up && !maintenance->is_given_up) rpc_cancel(&maintenance->catch_up);
-    if (maintenance->thread != NULL) leave_thread(maintenance);
+    if (maintenance->thread != NULL) abandon_thread(maintenance);
     close_when_idle(maintenance);
 }
 

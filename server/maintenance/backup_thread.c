@@ -16,7 +16,7 @@
 struct backup_thread {
     struct backup_thread_config config;
     struct arena *arena;
-    struct backup_origin origin; /* tells backup_look which backups belong to this cluster */
+    struct backup_origin origin; /* tells backup_find_newest which backups belong to this cluster */
     uint64_t size;               /* the size of the database to back up, in bytes */
     struct error *(*work)(struct backup_thread *thread);
     struct error *error;
@@ -72,12 +72,12 @@ static struct error *read_image(void *context, uint64_t offset, void *data, size
     return error;
 }
 
-static struct error *look(struct backup_thread *thread)
+static struct error *find_newest_backup(struct backup_thread *thread)
 {
-    return backup_look(&thread->config.backup.place, &thread->origin, &thread->made.at);
+    return backup_find_newest(&thread->config.backup.place, &thread->origin, &thread->made.at);
 }
 
-static struct error *make(struct backup_thread *thread)
+static struct error *make_backup(struct backup_thread *thread)
 {
     const struct snapshot_source source = {thread->size, read_image, goes_on, thread};
     struct full_backup *backup = &thread->config.backup;
@@ -137,7 +137,7 @@ struct error *backup_thread_find_newest(const struct backup_thread_config *confi
     struct error *error = backend_read_begin(config->backend, &thread->reader);
     if (error == NULL) error = backup_origin_read(&thread->reader, &thread->origin);
     end_reader(thread);
-    thread->work = look;
+    thread->work = find_newest_backup;
     /* Ignore corruption: a member with a damaged database must still start, to get a copy from another
      * member. Until then it just knows of no backup. */
     return start(thread, error_ignore(ERROR_CORRUPT, error), started);
@@ -152,7 +152,7 @@ struct error *backup_thread_make(const struct backup_thread_config *config, stru
     struct changes_mark mark = {0};
     if (error == NULL) error = rows_read_mark(&thread->reader, &mark, NULL);
     thread->config.backup.position = mark.position;
-    thread->work = make;
+    thread->work = make_backup;
     return start(thread, error, started);
 }
 

@@ -12,8 +12,8 @@
 #include <inttypes.h>
 #include <strings.h>
 
-#define TEBIBYTE (INT64_C(1) << 40)
-#define LONGEST  (366 * DAY)
+#define TEBIBYTE     (INT64_C(1) << 40)
+#define DURATION_MAX (366 * DAY)
 
 enum { QUOTA_MIN = 1 << 20, REVISIONS_MIN = 100 };
 
@@ -37,7 +37,7 @@ static struct error *set_retention(struct options *options, const char *text, st
     if (!string_starts_with(text, "periodic:"))
         return error_new(ERROR_INVALID, "the mode must be periodic or revision");
     TRY(quantity_parse_duration(amount + 1, HOUR, &number));
-    if (number != 0 && (number < SECOND || number > LONGEST))
+    if (number != 0 && (number < SECOND || number > DURATION_MAX))
         return error_new(ERROR_INVALID, "keep 1s to 366d, or 0 for all; a plain number counts hours unless "
                                         "you add auto-compaction-mode=revision");
     options->auto_compaction_mode = "periodic";
@@ -66,7 +66,8 @@ const struct changeable changeables[] = {
     {"auto-defrag-min-bytes", .most = TEBIBYTE, .allowed = "at most 1TiB"},
     {.name = "auto-defrag-window"},
     {"auto-disarm-nospace", .allowed = "true or false"},
-    {"backup-interval", .least = MINUTE, .most = LONGEST, .allowed = "1m to 366d", .needs_backups = true},
+    {"backup-interval", .least = MINUTE, .most = DURATION_MAX, .allowed = "1m to 366d",
+     .needs_backups = true},
     {"backup-keep", .most = 10000, .allowed = "0 to 10000", .needs_backups = true},
     {"backup-keep-daily", .most = 10000, .allowed = "0 to 10000", .needs_backups = true},
     {"backup-keep-weekly", .most = 1000, .allowed = "0 to 1000", .needs_backups = true},
@@ -144,8 +145,8 @@ struct error *changeable_check_quota(const struct options *options, uint64_t siz
 
 /* Loads the option's effective value, and returns that value's type. Where a flag has several ways to say the
  * same thing, such as a quota of 0 for the default, the value is normalized. */
-static enum option_type load(const struct options *options, const struct option *option,
-                             union option_value *value)
+static enum option_type load_effective_value(const struct options *options, const struct option *option,
+                                             union option_value *value)
 {
     option_load(options, option, value);
     switch (option->offset) {
@@ -167,7 +168,7 @@ char *options_text(const struct options *options, const char *name, struct arena
 {
     union option_value value;
     struct buf text = {0};
-    switch (load(options, option_find(bytes_from_string(name)), &value)) {
+    switch (load_effective_value(options, option_find(bytes_from_string(name)), &value)) {
     case OPTION_BOOL:
         return arena_strdup(arena, value.boolean ? "true" : "false");
     case OPTION_UINT:

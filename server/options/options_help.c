@@ -34,7 +34,7 @@ static const struct help_text_group *group_at(const struct option *option)
     return NULL;
 }
 
-static const char *mark_of(const struct option *option)
+static const char *not_in_etcd_note(const struct option *option)
 {
     return option->is_ours ? " Not in etcd." : "";
 }
@@ -52,7 +52,8 @@ void options_help(struct buf *out)
         }
         if (option->help == NULL) continue;
         help_text_lines(help, 2, arena_printf(arena, "--%s '%s'", option->name, option->initial));
-        help_text_lines(help, TEXT_INDENT, arena_printf(arena, "%s%s", option->help, mark_of(option)));
+        help_text_lines(help, TEXT_INDENT,
+                        arena_printf(arena, "%s%s", option->help, not_in_etcd_note(option)));
     }
     arena_free(arena);
 }
@@ -76,7 +77,7 @@ static void append_file_key(struct buf *out, const struct option *option)
     buf_append_string(out, ".\n");
 }
 
-static bool is_earlier(const struct option *option)
+static bool is_renamed_or_removed(const struct option *option)
 {
     return option->help == NULL && strcmp(option->name, "help") != 0 && strcmp(option->name, "h") != 0;
 }
@@ -110,7 +111,7 @@ static void append_earlier_names(struct buf *out)
         out, ".SH RENAMED AND REMOVED OPTIONS\nOptions of etcd 3.2 to 3.6 that were renamed or removed. "
              "Using one logs a warning.\n");
     for (const struct option *option = option_table; option < option_table + option_count; option++) {
-        if (!is_earlier(option)) continue;
+        if (!is_renamed_or_removed(option)) continue;
         if (is_silently_ignored(option))
             buf_printf(&ignored, "%s--%s", ignored.size > 0 ? ", " : "", option->name);
         else
@@ -127,7 +128,7 @@ void options_manual(struct buf *out)
         if (group != NULL) roff_printf(out, ".SS %s\n", group->title);
         if (option->help == NULL) continue;
         roff_printf(out, ".TP\n.BI --%s =%s\n%s%s\n", option->name,
-                    option->type == OPTION_BOOL ? "BOOL" : "VALUE", option->help, mark_of(option));
+                    option->type == OPTION_BOOL ? "BOOL" : "VALUE", option->help, not_in_etcd_note(option));
         if (*option->initial != '\0') roff_printf(out, "Default: %s.\n", option->initial);
         append_file_key(out, option);
     }

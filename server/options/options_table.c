@@ -12,7 +12,7 @@
 #define LIVE(name, type, field, initial, ...)                                                                \
     ROW(name, type, OPTION_LIVE, initial, .offset = offsetof(struct options, field), .help = __VA_ARGS__)
 #define LIVE_IN(name, type, field, key, ...) LIVE(name, type, field, __VA_ARGS__, .file = (key))
-#define OURS(...)                            LIVE(__VA_ARGS__, .is_ours = true)
+#define NOT_IN_ETCD(...)                     LIVE(__VA_ARGS__, .is_ours = true)
 #define FLAG_ONLY(...)                       LIVE(__VA_ARGS__, .file = "")
 enum { OF_ETCD, OF_OURS };
 #define SIZE(name, type, origin, ...) LIVE(name, type, __VA_ARGS__, .is_size = true, .is_ours = (origin))
@@ -20,9 +20,10 @@ enum { OF_ETCD, OF_OURS };
     LIVE(name, OPTION_CHOICE, field, initial, __VA_ARGS__, .choices = (list))
 
 /* Accepted options that have no effect, because the feature does not exist here or needs no tuning. */
-#define IDLE(name, type, initial, ...)    ROW(name, type, OPTION_WITHOUT_EFFECT, initial, .help = __VA_ARGS__)
-#define RETIRED(name, type, initial, why) IDLE(name, type, initial, NULL, .text = (why))
-#define IGNORED(name)                     IDLE(name, OPTION_ANYTHING, "", NULL, .file = "")
+#define INEFFECTIVE(name, type, initial, ...)                                                                \
+    ROW(name, type, OPTION_WITHOUT_EFFECT, initial, .help = __VA_ARGS__)
+#define RETIRED(name, type, initial, why) INEFFECTIVE(name, type, initial, NULL, .text = (why))
+#define IGNORED(name)                     INEFFECTIVE(name, OPTION_ANYTHING, "", NULL, .file = "")
 #define RENAMED(name, present)            ROW(name, OPTION_STRING, OPTION_RENAMED, NULL, .other = (present))
 #define GATE(name, initial, gate)         ROW(name, OPTION_BOOL, OPTION_GATE, initial, .other = (gate))
 #define REMOVED(name, type, initial, why) ROW(name, type, OPTION_REFUSED, initial, .text = (why))
@@ -92,10 +93,11 @@ const struct option option_table[] = {
          "Reject membership changes that would cause the loss of quorum."),
     LIVE("max-learners", OPTION_INT, max_learners, "1",
          "Maximum number of learners in the cluster. Must be the same on all members."),
-    OURS("max-cluster-version", OPTION_STRING, max_cluster_version, "",
-         "Highest cluster version that this member proposes as leader, from 3.4 to 3.7. If empty, a new "
-         "cluster starts at the lowest version of its members, at most 3.6, and an existing cluster stays "
-         "at its version. An etcd older than the cluster version cannot open the data directory."),
+    NOT_IN_ETCD(
+        "max-cluster-version", OPTION_STRING, max_cluster_version, "",
+        "Highest cluster version that this member proposes as leader, from 3.4 to 3.7. If empty, a new "
+        "cluster starts at the lowest version of its members, at most 3.6, and an existing cluster stays "
+        "at its version. An etcd older than the cluster version cannot open the data directory."),
     LIVE("downgrade-check-time", OPTION_DURATION, downgrade_check_time, "5s",
          "Interval between checks of the members' versions during a downgrade."),
 
@@ -107,16 +109,18 @@ const struct option option_table[] = {
          "compaction."),
     LIVE("auto-compaction-mode", OPTION_STRING, auto_compaction_mode, "periodic",
          "What --auto-compaction-retention counts: 'periodic' for time, 'revision' for revisions."),
-    OURS("auto-defrag-threshold", OPTION_UINT, auto_defrag_threshold, "0",
-         "Defragment the database automatically when this percentage of it is free; 0: never. Members take "
-         "turns, followers first, and only while all members are available. Set it on every member."),
+    NOT_IN_ETCD(
+        "auto-defrag-threshold", OPTION_UINT, auto_defrag_threshold, "0",
+        "Defragment the database automatically when this percentage of it is free; 0: never. Members take "
+        "turns, followers first, and only while all members are available. Set it on every member."),
     SIZE("auto-defrag-min-bytes", OPTION_UINT, OF_OURS, auto_defrag_min_bytes, "104857600",
          "Minimum free space in bytes for automatic defragmentation, in addition to the threshold."),
-    OURS("auto-defrag-window", OPTION_STRING, auto_defrag_window, "",
-         "Local time of day in which automatic defragmentation may run, such as 22:00-04:30; empty: any "
-         "time. A member whose database is full does not wait for the window."),
-    OURS("auto-disarm-nospace", OPTION_BOOL, auto_disarm_nospace, "false",
-         "Disarm the NOSPACE alarm of this member once its database is below 90 % of the quota."),
+    NOT_IN_ETCD(
+        "auto-defrag-window", OPTION_STRING, auto_defrag_window, "",
+        "Local time of day in which automatic defragmentation may run, such as 22:00-04:30; empty: any "
+        "time. A member whose database is full does not wait for the window."),
+    NOT_IN_ETCD("auto-disarm-nospace", OPTION_BOOL, auto_disarm_nospace, "false",
+                "Disarm the NOSPACE alarm of this member once its database is below 90 % of the quota."),
     LIVE("bootstrap-defrag-threshold-megabytes", OPTION_UINT, bootstrap_defrag_threshold_megabytes, "0",
          "Defragment the database at startup if at least this many megabytes are free; 0: never."),
     LIVE("compaction-batch-limit", OPTION_INT, compaction_batch_limit, "0",
@@ -124,29 +128,33 @@ const struct option option_table[] = {
     LIVE("compaction-sleep-interval", OPTION_DURATION, compaction_sleep_interval, "0s",
          "Pause between the batches of a compaction; 0: 10ms."),
 
-    OURS("backup-dir", OPTION_STRING, backup_dir, "",
-         "Directory for automatic backups and the archive of changes; empty: none. One member makes the "
-         "backups, and another takes over "
-         "if it fails. Set it on every member."),
-    OURS("backup-interval", OPTION_DURATION, backup_interval, "24h0m0s", "Time between automatic backups."),
-    OURS("backup-keep", OPTION_UINT, backup_keep, "7",
-         "Number of backups to keep; older ones are deleted. 0: all."),
-    OURS("backup-keep-daily", OPTION_UINT, backup_keep_daily, "0",
-         "Also keep the last backup of each day for this many days."),
-    OURS("backup-keep-weekly", OPTION_UINT, backup_keep_weekly, "0",
-         "Also keep the last backup of each week for this many weeks."),
-    OURS("backup-ship-command", OPTION_STRING, backup_ship_command, "",
-         "Command that copies each finished file in --backup-dir to other storage, such as: rclone copyto "
-         "{path} remote:{name}. It is not run through a shell. {path} or %p is the file's path, {name} or %f "
-         "its name, and {dir} or %d the directory. "
-         "No file expires until it has been shipped."),
-    OURS("backup-ship-interval", OPTION_DURATION, backup_ship_interval, "1m0s",
-         "With --backup-ship-command, an archive file is closed this long after its first change."),
-    OURS("backup-ship-timeout", OPTION_DURATION, backup_ship_timeout, "15m0s",
-         "Timeout for --backup-ship-command, after which it is killed and retried."),
-    OURS("archive-retention", OPTION_DURATION, archive_retention, "72h0m0s",
-         "How far back point-in-time restore reaches. Every change in this period is kept in an archive in "
-         "--backup-dir. 0: no archive."),
+    NOT_IN_ETCD(
+        "backup-dir", OPTION_STRING, backup_dir, "",
+        "Directory for automatic backups and the archive of changes; empty: none. One member makes the "
+        "backups, and another takes over "
+        "if it fails. Set it on every member."),
+    NOT_IN_ETCD("backup-interval", OPTION_DURATION, backup_interval, "24h0m0s",
+                "Time between automatic backups."),
+    NOT_IN_ETCD("backup-keep", OPTION_UINT, backup_keep, "7",
+                "Number of backups to keep; older ones are deleted. 0: all."),
+    NOT_IN_ETCD("backup-keep-daily", OPTION_UINT, backup_keep_daily, "0",
+                "Also keep the last backup of each day for this many days."),
+    NOT_IN_ETCD("backup-keep-weekly", OPTION_UINT, backup_keep_weekly, "0",
+                "Also keep the last backup of each week for this many weeks."),
+    NOT_IN_ETCD(
+        "backup-ship-command", OPTION_STRING, backup_ship_command, "",
+        "Command that copies each finished file in --backup-dir to other storage, such as: rclone copyto "
+        "{path} remote:{name}. It is not run through a shell. {path} or %p is the file's path, {name} or %f "
+        "its name, and {dir} or %d the directory. "
+        "No file expires until it has been shipped."),
+    NOT_IN_ETCD("backup-ship-interval", OPTION_DURATION, backup_ship_interval, "1m0s",
+                "With --backup-ship-command, an archive file is closed this long after its first change."),
+    NOT_IN_ETCD("backup-ship-timeout", OPTION_DURATION, backup_ship_timeout, "15m0s",
+                "Timeout for --backup-ship-command, after which it is killed and retried."),
+    NOT_IN_ETCD(
+        "archive-retention", OPTION_DURATION, archive_retention, "72h0m0s",
+        "How far back point-in-time restore reaches. Every change in this period is kept in an archive in "
+        "--backup-dir. 0: no archive."),
     SIZE("archive-max-bytes", OPTION_UINT, OF_OURS, archive_max_bytes, "0",
          "Maximum size of the archive; above it, the oldest files are deleted early. 0: four times the "
          "quota."),
@@ -223,24 +231,28 @@ const struct option option_table[] = {
     LIVE("cors", OPTION_ORIGINS, cors, "*", "Origins whose web pages may use the HTTP API (CORS); *: all."),
     LIVE("host-whitelist", OPTION_LIST, host_whitelist, "*",
          "Host names that are accepted in HTTP requests; *: all."),
-    OURS("confine", OPTION_BOOL, confine, "true",
-         "Sandbox the server after startup: it can write only to paths given in the options, read only those "
-         "paths and what system libraries need, and run no programs."),
+    NOT_IN_ETCD(
+        "confine", OPTION_BOOL, confine, "true",
+        "Sandbox the server after startup: it can write only to paths given in the options, read only those "
+        "paths and what system libraries need, and run no programs."),
 
-    OURS("audit-log-path", OPTION_STRING, audit_log_path, "",
-         "File in which to log one line of JSON for each change requested through this member: time, "
-         "revision, user, address, operation and keys, but no values. Set it on every member. Can also be "
-         "stdout or stderr. Empty: no audit log."),
-    OURS("audit-log-events", OPTION_LIST, audit_log_events, "changes",
-         "What the audit log records, separated by commas: changes, reads, refusals."),
-    OURS("audit-log-prefixes", OPTION_LIST, audit_log_prefixes, "",
-         "The audit log records only keys with one of these prefixes, separated by commas; empty: all keys. "
-         "Changes to users, roles and members are always recorded."),
-    OURS("audit-log-exclude-prefixes", OPTION_LIST, audit_log_exclude_prefixes, "",
-         "The audit log skips keys with one of these prefixes, separated by commas, unless a longer prefix "
-         "in --audit-log-prefixes matches them."),
-    OURS("audit-log-rotation-config-json", OPTION_STRING, audit_log_rotation_config_json,
-         "{\"maxsize\": 100}", "Limits for audit log rotation, as in --log-rotation-config-json."),
+    NOT_IN_ETCD(
+        "audit-log-path", OPTION_STRING, audit_log_path, "",
+        "File in which to log one line of JSON for each change requested through this member: time, "
+        "revision, user, address, operation and keys, but no values. Set it on every member. Can also be "
+        "stdout or stderr. Empty: no audit log."),
+    NOT_IN_ETCD("audit-log-events", OPTION_LIST, audit_log_events, "changes",
+                "What the audit log records, separated by commas: changes, reads, refusals."),
+    NOT_IN_ETCD(
+        "audit-log-prefixes", OPTION_LIST, audit_log_prefixes, "",
+        "The audit log records only keys with one of these prefixes, separated by commas; empty: all keys. "
+        "Changes to users, roles and members are always recorded."),
+    NOT_IN_ETCD(
+        "audit-log-exclude-prefixes", OPTION_LIST, audit_log_exclude_prefixes, "",
+        "The audit log skips keys with one of these prefixes, separated by commas, unless a longer prefix "
+        "in --audit-log-prefixes matches them."),
+    NOT_IN_ETCD("audit-log-rotation-config-json", OPTION_STRING, audit_log_rotation_config_json,
+                "{\"maxsize\": 100}", "Limits for audit log rotation, as in --log-rotation-config-json."),
 
     LIVE("log-level", OPTION_STRING, log_level, "info",
          "Minimum level of logged messages: debug, info, warn, error, panic or fatal."),
@@ -259,9 +271,9 @@ const struct option option_table[] = {
          "Additional URLs that serve /metrics, /health, /livez and /readyz."),
     LIVE("metrics", OPTION_STRING, metrics, "basic",
          "Level of detail: 'basic', or 'extensive' to add latency histograms of calls."),
-    OURS("flight-recorder", OPTION_BOOL, flight_recorder, "true",
-         "Keep a week of this member's metrics, heaviest clients and events for etcdctl diagnose and "
-         "etcdtop, in at most 16 MB of the data directory."),
+    NOT_IN_ETCD("flight-recorder", OPTION_BOOL, flight_recorder, "true",
+                "Keep a week of this member's metrics, heaviest clients and events for etcdctl diagnose and "
+                "etcdtop, in at most 16 MB of the data directory."),
     LIVE("warning-apply-duration", OPTION_DURATION, warning_apply_duration, "100ms",
          "Log a warning if applying a request takes longer than this."),
     LIVE("warning-unary-request-duration", OPTION_DURATION, warning_unary_request_duration, "300ms",
@@ -283,9 +295,10 @@ const struct option option_table[] = {
     LIVE("max-txn-ops", OPTION_UINT, max_txn_ops, "128", "Maximum number of operations in a transaction."),
     LIVE("max-concurrent-streams", OPTION_UINT32, max_concurrent_streams, "4294967295",
          "Maximum number of concurrent calls on one client connection."),
-    OURS("max-range-keys", OPTION_UINT, max_range_keys, "0",
-         "Maximum number of keys in the response to a range, transaction or delete request, and in a list of "
-         "leases, users or roles; larger requests are refused. 0: no limit."),
+    NOT_IN_ETCD(
+        "max-range-keys", OPTION_UINT, max_range_keys, "0",
+        "Maximum number of keys in the response to a range, transaction or delete request, and in a list of "
+        "leases, users or roles; larger requests are refused. 0: no limit."),
     SIZE("max-inflight-bytes", OPTION_UINT, OF_OURS, max_inflight_bytes, "0",
          "Memory for the requests and responses that are under way; further ones wait. 0: a quarter of the "
          "host's or cgroup's memory, up to 384 MiB."),
@@ -304,10 +317,11 @@ const struct option option_table[] = {
          "Milliseconds without a heartbeat after which a follower starts an election."),
     LIVE("initial-election-tick-advance", OPTION_BOOL, initial_election_tick_advance, "true",
          "Shorten the first election timeout after startup, so that a leader is elected sooner."),
-    OURS("fast-election", OPTION_BOOL, fast_election, "true",
-         "Elect a new leader immediately when the leader's process exits, instead of waiting for the "
-         "election timeout. If false, this member neither starts such an election nor allows one while it is "
-         "the leader."),
+    NOT_IN_ETCD(
+        "fast-election", OPTION_BOOL, fast_election, "true",
+        "Elect a new leader immediately when the leader's process exits, instead of waiting for the "
+        "election timeout. If false, this member neither starts such an election nor allows one while it is "
+        "the leader."),
     LIVE("pre-vote", OPTION_BOOL, pre_vote, "true",
          "Hold a pre-vote before an election, so that a member that rejoins does not disrupt the leader."),
     FLAG_ONLY("raft-read-timeout", OPTION_DURATION, raft_read_timeout, "5s",
@@ -330,15 +344,15 @@ const struct option option_table[] = {
     LIVE("socket-reuse-port", OPTION_BOOL, socket_reuse_port, "false",
          "Set SO_REUSEPORT, so that several processes can listen on the same port.",
          .file = "socket-options/reuse-port"),
-    OURS("io-threads", OPTION_UINT, io_threads, "0",
-         "Number of threads that serve connections; 0: half the number of CPUs, at most 8."),
+    NOT_IN_ETCD("io-threads", OPTION_UINT, io_threads, "0",
+                "Number of threads that serve connections; 0: half the number of CPUs, at most 8."),
 
     LIVE("wal-dir", OPTION_STRING, wal_dir, "",
          "Separate directory for the write-ahead log; empty: inside the data directory."),
-    OURS("wal-direct-io", OPTION_BOOL, wal_direct_io, "true",
-         "Write the WAL with direct I/O, past the page cache, if the file system allows it."),
-    OURS("wal-zero-fill", OPTION_BOOL, wal_zero_fill, "true",
-         "Fill WAL files with zeros before they are used, where that makes syncs faster."),
+    NOT_IN_ETCD("wal-direct-io", OPTION_BOOL, wal_direct_io, "true",
+                "Write the WAL with direct I/O, past the page cache, if the file system allows it."),
+    NOT_IN_ETCD("wal-zero-fill", OPTION_BOOL, wal_zero_fill, "true",
+                "Fill WAL files with zeros before they are used, where that makes syncs faster."),
     LIVE("snapshot-count", OPTION_UINT, snapshot_count, "10000",
          "Number of applied entries after which a snapshot is written to disk. One is also written after 32 "
          "MiB of entries."),
@@ -358,11 +372,13 @@ const struct option option_table[] = {
     LIVE("unsafe-no-fsync", OPTION_BOOL, unsafe_no_fsync, "false",
          "Do not fsync. A crash can lose acknowledged writes."),
 
-    OURS("self-heal", OPTION_BOOL, self_heal, "true",
-         "Replace damaged data with a copy from the other members, and send clients to them while a disk "
-         "hangs."),
-    OURS("withdraw-when-hung", OPTION_BOOL, withdraw_when_hung, "false",
-         "Close the client ports while a disk hangs. Set it only if every client has other endpoints."),
+    NOT_IN_ETCD(
+        "self-heal", OPTION_BOOL, self_heal, "true",
+        "Replace damaged data with a copy from the other members, and send clients to them while a disk "
+        "hangs."),
+    NOT_IN_ETCD(
+        "withdraw-when-hung", OPTION_BOOL, withdraw_when_hung, "false",
+        "Close the client ports while a disk hangs. Set it only if every client has other endpoints."),
     SIZE("scrub-rate", OPTION_UINT, OF_OURS, scrub_rate, "4194304",
          "Bytes per second at which the database and the WAL are read back from the disk to find damage; 0: "
          "off."),
@@ -424,13 +440,16 @@ const struct option option_table[] = {
          .notice = "--v2-deprecation is deprecated and scheduled for removal in v3.8. The default value is "
                    "enforced, ignoring user input.",
          .names_value = true),
-    IDLE("backend-bbolt-freelist-type", OPTION_STRING, "map", "Accepted for compatibility; has no effect.",
-         .text = "--backend-bbolt-freelist-type has no effect: there is only one kind of free list"),
-    IDLE("socket-reuse-address", OPTION_BOOL, "false",
-         "Accepted for compatibility; SO_REUSEADDR is always set.", .file = "socket-options/reuse-address"),
-    IDLE("discovery-fallback", OPTION_CHOICE, "exit",
-         "Accepted for compatibility; the server always exits if discovery fails.", .choices = "exit|proxy",
-         .text = "--discovery-fallback is ignored: there is no v2 proxy to fall back to"),
+    INEFFECTIVE("backend-bbolt-freelist-type", OPTION_STRING, "map",
+                "Accepted for compatibility; has no effect.",
+                .text = "--backend-bbolt-freelist-type has no effect: there is only one kind of free list"),
+    INEFFECTIVE("socket-reuse-address", OPTION_BOOL, "false",
+                "Accepted for compatibility; SO_REUSEADDR is always set.",
+                .file = "socket-options/reuse-address"),
+    INEFFECTIVE("discovery-fallback", OPTION_CHOICE, "exit",
+                "Accepted for compatibility; the server always exits if discovery fails.",
+                .choices = "exit|proxy",
+                .text = "--discovery-fallback is ignored: there is no v2 proxy to fall back to"),
     LIVE_IN("client-cert-file", OPTION_STRING, client_tls.client_cert_file, CLIENT_TLS "client-cert-file", "",
             "Accepted for compatibility; not used."),
     LIVE_IN("client-key-file", OPTION_STRING, client_tls.client_key_file, CLIENT_TLS "client-key-file", "",

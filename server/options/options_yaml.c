@@ -102,7 +102,7 @@ static struct error *flag_text(struct file *file, const struct option *option, c
     return NULL;
 }
 
-static const char *expected(const struct option *option)
+static const char *expected_type_hint(const struct option *option)
 {
     if (option->is_ours && (option->is_size || option->type == OPTION_DURATION))
         return NULL; /* the parser's reason already says what is expected */
@@ -115,7 +115,7 @@ static const char *expected(const struct option *option)
 static struct error *refuse_value(const struct file *file, const struct option *option, const char *key,
                                   const struct document_value *value, const char *text, const char *reason)
 {
-    const char *what = expected(option);
+    const char *what = expected_type_hint(option);
     if (value->text != NULL) text = value->text;
     return value_error(file, value->line, key,
                        arena_printf(file->memory, "invalid value \"%s\": %s%s%s", text, reason,
@@ -230,7 +230,7 @@ static const struct document_entry *find_security_in(const struct document_entry
 {
     const struct document_value *value = entry->value;
     const struct document_entry *found = NULL;
-    if (value->kind != DOCUMENT_BLOCK || levels == 0 || is_template(entry)) return NULL;
+    if (value->kind != DOCUMENT_MAPPING || levels == 0 || is_template(entry)) return NULL;
     for (size_t i = 0; found == NULL && i < value->count; i++) {
         const struct document_entry *inner = &value->entries[i];
         found = asks_for_security(inner) ? inner : find_security_in(inner, levels - 1);
@@ -275,7 +275,7 @@ static struct error *apply_block(struct file *file, const char *prefix, const st
         } else if (value->kind != DOCUMENT_NULL) {
             if (option != NULL)
                 TRY(apply_value(file, option, key, value));
-            else if (value->kind != DOCUMENT_BLOCK || depth == DEPTH_MAX)
+            else if (value->kind != DOCUMENT_MAPPING || depth == DEPTH_MAX)
                 return value_error(file, value->line, key, "expected a YAML mapping");
             else
                 TRY(apply_block(file, arena_printf(file->memory, "%s/", key), value, depth + 1));
@@ -313,7 +313,7 @@ struct error *options_read_file(struct option_parser *parser, const char *path)
     buf_deinit(&content);
     if (error_is(error, ERROR_INVALID)) error = error_wrap(error, "%s", path);
     if (error != NULL) return error;
-    if (root->kind == DOCUMENT_BLOCK) return apply_block(&file, "", root, 0);
+    if (root->kind == DOCUMENT_MAPPING) return apply_block(&file, "", root, 0);
     return root->kind == DOCUMENT_NULL
                ? NULL
                : value_error(&file, root->line, "the file", "expected keys and values");

@@ -110,7 +110,8 @@ static void sleep_for(int64_t duration)
 }
 
 /* Repeats a step for as long as the service is unavailable. */
-static struct error *persist(struct seeker *seeker, struct error *(*step)(struct seeker *seeker))
+static struct error *retry_while_unavailable(struct seeker *seeker,
+                                             struct error *(*step)(struct seeker *seeker))
 {
     struct backoff backoff = {.first = FIRST_PAUSE, .longest = LONGEST_PAUSE};
     for (;;) {
@@ -156,19 +157,19 @@ static struct error *enroll(struct seeker *seeker)
  * and deleted entries need no special handling. */
 static struct error *wait_for_others(struct seeker *seeker)
 {
-    TRY(persist(seeker, read_registry));
-    size_t told = SIZE_MAX;
+    TRY(retry_while_unavailable(seeker, read_registry));
+    size_t logged_count = SIZE_MAX;
     while (seeker->registry->count < seeker->size) {
-        if (seeker->registry->count != told)
+        if (seeker->registry->count != logged_count)
             log_info(seeker->logger, "waiting for peers from discovery service",
                      LOG_UINT("found", seeker->registry->count), LOG_UINT("size", seeker->size));
-        told = seeker->registry->count;
+        logged_count = seeker->registry->count;
         int64_t began = clock_monotonic();
         seeker->service->wait(seeker->service);
-        TRY(persist(seeker, read_registry));
+        TRY(retry_while_unavailable(seeker, read_registry));
         /* If nothing has changed, pause, so that a service whose wait returns at once is not polled in a
          * tight loop. */
-        if (seeker->registry->count == told) sleep_for(began + FIRST_PAUSE - clock_monotonic());
+        if (seeker->registry->count == logged_count) sleep_for(began + FIRST_PAUSE - clock_monotonic());
     }
     return NULL;
 }
@@ -188,12 +189,12 @@ static struct error *check_names(const char *cluster, size_t size)
     return error;
 }
 
-static struct error *seek(struct seeker *seeker, struct arena *memory, const char **cluster)
+static struct error *register_and_wait(struct seeker *seeker, struct arena *memory, const char **cluster)
 {
-    TRY(persist(seeker, read_registry));
+    TRY(retry_while_unavailable(seeker, read_registry));
     if (seeker->service->enrolls_once && has_key(seeker->registry, seeker->service->own_key))
         return discovery_duplicate_id(seeker->service);
-    TRY(persist(seeker, enroll));
+    TRY(retry_while_unavailable(seeker, enroll));
     TRY(wait_for_others(seeker));
     *cluster = discovery_registry_cluster(seeker->registry, seeker->size, memory);
     TRY(check_names(*cluster, seeker->size));
@@ -230,7 +231,7 @@ static struct error *ask_service(const struct options *options, cluster_sha1 *sh
     rng_init(&seeker.rng, id ^ (uint64_t)clock_wall());
     TRY((is_v2 ? discovery_v2_open : discovery_v3_open)(options, id, logger, memory, &seeker.service));
     seeker.reading = arena_new();
-    struct error *error = seek(&seeker, memory, &found->initial_cluster);
+    struct error *error = register_and_wait(&seeker, memory, &found->initial_cluster);
     arena_free(seeker.reading);
     seeker.service->close(seeker.service);
     return error;
@@ -279,8 +280,8 @@ static bool is_own(struct dns_search *search, const char *scheme, const char *ad
     return false;
 }
 
-static void take_record(struct dns_search *search, const char *scheme, const struct dns_server *record,
-                        const struct logger *logger)
+static void add_srv_record(struct dns_search *search, const char *scheme, const struct dns_server *record,
+                           const struct logger *logger)
 {
     const char *port = arena_printf(search->memory, "%u", record->port), *mismatch = NULL;
     const char *host = arena_string(search->memory, bytes_of(record->target, strlen(record->target) - 1));
@@ -309,17 +310,17 @@ static void take_record(struct dns_search *search, const char *scheme, const str
              LOG_STRING("address", address));
 }
 
-static void take_records(struct dns_search *search, const char *scheme, const struct dns_servers *records,
-                         const struct logger *logger)
+static void add_srv_records(struct dns_search *search, const char *scheme, const struct dns_servers *records,
+                            const struct logger *logger)
 {
-    for (size_t i = 0; i < records->count; i++) take_record(search, scheme, &records->items[i], logger);
+    for (size_t i = 0; i < records->count; i++) add_srv_record(search, scheme, &records->items[i], logger);
 }
 
-static struct error *take_service(struct dns_search *search, const struct dns_service *records,
-                                  const struct logger *logger)
+static struct error *add_srv_service(struct dns_search *search, const struct dns_service *records,
+                                     const struct logger *logger)
 {
-    take_records(search, "https", &records->secure, logger);
-    take_records(search, "http", &records->plain, logger);
+    add_srv_records(search, "https", &records->secure, logger);
+    add_srv_records(search, "http", &records->plain, logger);
     if (records->secure_error != NULL && records->plain_error != NULL)
         return error_new(ERROR_NOT_FOUND,
                          "error querying DNS SRV records for _etcd-server-ssl and _etcd-server: %s; %s",
@@ -337,7 +338,7 @@ static struct error *ask_dns(const struct options *options, const struct logger 
     struct dns_service records;
     TRY(cluster_urls_parse(options->initial_advertise_peer_urls, &search.own));
     dns_find_service(memory, "etcd-server", options->discovery_srv_name, options->discovery_srv, &records);
-    struct error *error = take_service(&search, &records, logger);
+    struct error *error = add_srv_service(&search, &records, logger);
     dns_service_deinit(&records);
     found->initial_cluster = arena_string(memory, buf_bytes(&search.cluster));
     cluster_urls_deinit(&search.own);

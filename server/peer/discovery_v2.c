@@ -49,7 +49,7 @@ struct service_v2 {
     bool may_be_enrolled; /* an attempt to register has failed, perhaps after it took effect */
 };
 
-static struct service_v2 *of(struct discovery_service *service)
+static struct service_v2 *v2_of(struct discovery_service *service)
 {
     return CONTAINER(service, struct service_v2, service);
 }
@@ -234,7 +234,7 @@ static struct bytes text_of(const json_t *node, const char *name)
 
 static struct error *read_size(struct discovery_service *service, struct arena *memory, const char **size)
 {
-    struct service_v2 *v2 = of(service);
+    struct service_v2 *v2 = v2_of(service);
     struct exchange exchange = {.memory = memory,
                                 .key = "_config/size",
                                 .query = "",
@@ -259,7 +259,7 @@ static struct error *add_member(struct discovery_registry *registry, struct aren
 static struct error *read_members(struct discovery_service *service, struct arena *memory,
                                   struct discovery_registry *registry)
 {
-    struct service_v2 *v2 = of(service);
+    struct service_v2 *v2 = v2_of(service);
     struct exchange exchange = {.memory = memory, .key = "", .query = "", .timeout = v2->request_timeout};
     json_t *folder = NULL;
     TRY(ask_for_node(v2, &exchange, KEY_NOT_FOUND, &folder));
@@ -283,7 +283,7 @@ static struct bytes form_of(const char *value, struct arena *memory)
 
 static struct error *enroll(struct discovery_service *service, const char *urls)
 {
-    struct service_v2 *v2 = of(service);
+    struct service_v2 *v2 = v2_of(service);
     struct arena *memory = arena_new();
     struct exchange exchange = {.memory = memory,
                                 .key = service->own_key,
@@ -301,7 +301,7 @@ static struct error *enroll(struct discovery_service *service, const char *urls)
 
 static void wait_for_change(struct discovery_service *service)
 {
-    struct service_v2 *v2 = of(service);
+    struct service_v2 *v2 = v2_of(service);
     struct arena *memory = arena_new();
     struct exchange exchange = {
         .memory = memory,
@@ -315,7 +315,7 @@ static void wait_for_change(struct discovery_service *service)
 
 static void close_service(struct discovery_service *service)
 {
-    struct service_v2 *v2 = of(service);
+    struct service_v2 *v2 = v2_of(service);
     loop_free(v2->loop);
     tls_free(v2->tls);
     tunnel_proxy_deinit(&v2->proxy);

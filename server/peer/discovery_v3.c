@@ -23,7 +23,7 @@ struct service_v3 {
     int64_t revision;                  /* the service's revision when the members were last read */
 };
 
-static struct service_v3 *of(struct discovery_service *service)
+static struct service_v3 *v3_of(struct discovery_service *service)
 {
     return CONTAINER(service, struct service_v3, service);
 }
@@ -47,7 +47,7 @@ static struct client_error *range(struct service_v3 *v3, struct bytes key, struc
 
 static struct error *read_size(struct discovery_service *service, struct arena *memory, const char **size)
 {
-    struct service_v3 *v3 = of(service);
+    struct service_v3 *v3 = v3_of(service);
     Etcdserverpb__RangeResponse *response = NULL;
     TRY(failure_of("reading the size", range(v3, v3->size_key, BYTES_EMPTY, memory, &response)));
     *size = response->n_kvs == 0 ? NULL : arena_string(memory, message_bytes(response->kvs[0]->value));
@@ -57,7 +57,7 @@ static struct error *read_size(struct discovery_service *service, struct arena *
 static struct error *read_members(struct discovery_service *service, struct arena *memory,
                                   struct discovery_registry *registry)
 {
-    struct service_v3 *v3 = of(service);
+    struct service_v3 *v3 = v3_of(service);
     Etcdserverpb__RangeResponse *response = NULL;
     TRY(failure_of("reading the members", range(v3, v3->members, v3->members_end, memory, &response)));
     v3->revision = response->header == NULL ? 0 : response->header->revision;
@@ -71,7 +71,7 @@ static struct error *read_members(struct discovery_service *service, struct aren
 
 static struct error *enroll(struct discovery_service *service, const char *urls)
 {
-    struct service_v3 *v3 = of(service);
+    struct service_v3 *v3 = v3_of(service);
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
     struct client_call_options options = {.deadline = client_deadline_after(v3->request_timeout)};
     Etcdserverpb__PutResponse *response = NULL;
@@ -86,7 +86,7 @@ static struct error *enroll(struct discovery_service *service, const char *urls)
 
 static void wait_for_change(struct discovery_service *service)
 {
-    struct service_v3 *v3 = of(service);
+    struct service_v3 *v3 = v3_of(service);
     struct client_watch_options watch = {.key = v3->members,
                                          .range_end = v3->members_end,
                                          .start_revision = v3->revision + 1};
@@ -105,7 +105,7 @@ static void wait_for_change(struct discovery_service *service)
 
 static void close_service(struct discovery_service *service)
 {
-    blocking_free(of(service)->client);
+    blocking_free(v3_of(service)->client);
 }
 
 static struct error *connect_client(struct service_v3 *v3, const struct options *options,

@@ -162,7 +162,7 @@ bool peers_member_is_healing(const struct peers *peers)
 bool peers_must_stay_silent(const struct peers *peers)
 {
     return peers_member_is_healing(peers) &&
-           (peers->reached_at == 0 || loop_now(peers->config.loop) - peers->reached_at > PEER_REACHED);
+           (peers->reached_at == 0 || loop_now(peers->config.loop) - peers->reached_at > PEER_REACHED_WITHIN);
 }
 
 void peer_receive(struct peer *peer, struct raft_message *message)

@@ -19,13 +19,13 @@
 #define INTERVAL SECOND
 /* How long to wait after a link has changed before measuring it, so that all its streams open or close
  * first. */
-#define CHANGE_DELAY    (20 * MILLISECOND)
-#define TELL_TIMEOUT    (3 * SECOND)
-#define LAST_WORDS_TIME (300 * MILLISECOND)
-#define CUT             (4 * SECOND)         /* a link that is silent for this long counts as cut */
-#define DECAY_TIME      (10.0 * SECOND)      /* time constant with which packet counts decay */
-#define HANDSHAKE_PAUSE (1500 * MILLISECOND) /* the least time between two tests of a link */
-#define HANDSHAKE_TIME  (5 * SECOND)
+#define CHANGE_DELAY         (20 * MILLISECOND)
+#define REPORT_TIMEOUT       (3 * SECOND)
+#define FINAL_REPORT_TIMEOUT (300 * MILLISECOND)
+#define OUTAGE_SILENCE       (4 * SECOND)         /* a link that is silent for this long counts as cut */
+#define DECAY_TIME           (10.0 * SECOND)      /* time constant with which packet counts decay */
+#define HANDSHAKE_PAUSE      (1500 * MILLISECOND) /* the least time between two tests of a link */
+#define HANDSHAKE_TIMEOUT    (5 * SECOND)
 
 /* ---- testing a link with a new connection ---- */
 
@@ -61,7 +61,8 @@ static void test_link(struct peer *peer, bool is_requested, int64_t now)
     if (handshake->client != NULL && !http1_client_is_idle(handshake->client)) return;
     close_handshake(handshake);
 
-    bool wants_test_back = peer->takes_renewals && peer_trust_needs_removed_ca(peer, PEER_AS_CLIENT);
+    bool wants_test_back =
+        peer->accepts_batched_renewals && peer_trust_needs_removed_ca(peer, PEER_AS_CLIENT);
     bool is_wanted = is_requested || handshake->is_owed || wants_test_back ||
                      peer_trust_needs_removed_ca(peer, PEER_AS_SERVER);
     if (!is_wanted || !peer->readers[PEER_STREAM_MESSAGE].attached ||
@@ -79,8 +80,9 @@ static void test_link(struct peer *peer, bool is_requested, int64_t now)
     const struct http1_client_options request = {.method = "GET",
                                                  .target = "/raft/probing",
                                                  .headers = headers,
-                                                 .header_count = peer->takes_renewals ? header_count : 0,
-                                                 .deadline = now + HANDSHAKE_TIME,
+                                                 .header_count =
+                                                     peer->accepts_batched_renewals ? header_count : 0,
+                                                 .deadline = now + HANDSHAKE_TIMEOUT,
                                                  .handler = &handler,
                                                  .context = peer};
     if (handshake->client != NULL) http1_client_request(handshake->client, &request);
@@ -158,7 +160,7 @@ static Cetcdpb__Link *measure(struct peer *peer, int64_t now, struct arena *aren
     entry->silence =
         conditions_milliseconds(now - (link->heard_at > link->begun ? link->heard_at : link->begun));
     /* Forget the losses during an outage: they say nothing about the link once it is back. */
-    if (entry->silence * MILLISECOND >= CUT) link->packets = link->packets_lost = 0;
+    if (entry->silence * MILLISECOND >= OUTAGE_SILENCE) link->packets = link->packets_lost = 0;
     entry->packets = (uint32_t)(link->packets + 0.5);
     entry->packets_lost = (uint32_t)(link->packets_lost + 0.5);
 
@@ -194,7 +196,7 @@ static void on_report_sent(struct http1_client_request *request, const struct er
     link->has_failed = error != NULL;
     link->has_moved &= link->has_failed;
     snprintf(link->move_error, sizeof(link->move_error), "%s", link->has_moved ? error->text : "");
-    link->round_trip = error == NULL ? clock_monotonic() - link->told_at : 0;
+    link->round_trip = error == NULL ? clock_monotonic() - link->report_sent_at : 0;
 }
 
 static void send_report(struct peer *peer, struct bytes report, int64_t now)
@@ -205,13 +207,14 @@ static void send_report(struct peer *peer, struct bytes report, int64_t now)
     if (link->has_failed) peer_conditions_stop(peer); /* reconnect: the peer's address may have changed */
     if (link->client == NULL) link->client = peer_client(peer, peer->url);
     if (link->client == NULL) return;
-    link->told_at = now;
-    post_report(link->client, peer->peers->cluster_id_text, report, now + TELL_TIMEOUT, &handler, link);
+    link->report_sent_at = now;
+    post_report(link->client, peer->peers->cluster_id_text, report, now + REPORT_TIMEOUT, &handler, link);
 }
 
 static bool accepts_reports(const struct peer *peer)
 {
-    return peer->takes_renewals && peer->readers[PEER_STREAM_MESSAGE].attached && peer->urls.count > 0;
+    return peer->accepts_batched_renewals && peer->readers[PEER_STREAM_MESSAGE].attached &&
+           peer->urls.count > 0;
 }
 
 static void on_due(struct loop *loop, struct loop_timer *timer)
@@ -263,7 +266,7 @@ void peer_conditions_stop(struct peer *peer)
     peer->link_state.has_failed = false;
 }
 
-static void on_last_words_told(struct http1_client_request *request, const struct error *error)
+static void on_final_report_sent(struct http1_client_request *request, const struct error *error)
 {
     (void)error;
     --*(size_t *)http1_client_request_context(request);
@@ -285,7 +288,7 @@ static bool has_descriptors(void)
  * exit. */
 void peers_send_final_report(const char *urls, const struct transport_security *security, uint64_t cluster_id)
 {
-    static const struct http1_client_handler handler = {.on_done = on_last_words_told};
+    static const struct http1_client_handler handler = {.on_done = on_final_report_sent};
     if (*urls == '\0' || !has_descriptors()) return;
 
     struct http1_client *clients[CLUSTER_MEMBERS_MAX];
@@ -295,12 +298,12 @@ void peers_send_final_report(const char *urls, const struct transport_security *
     struct buf packed = {0};
     char cluster[PEER_ID_SIZE], *rest = arena_printf(arena, "%s", urls);
     size_t count = 0, waiting = 0;
-    int64_t deadline = clock_monotonic() + LAST_WORDS_TIME;
+    int64_t deadline = clock_monotonic() + FINAL_REPORT_TIMEOUT;
     snprintf(cluster, sizeof(cluster), "%" PRIx64, cluster_id);
     message_pack(&packed, &report->base);
 
     while (rest != NULL && count < CLUSTER_MEMBERS_MAX) {
-        clients[count] = peer_client_for(loop, strsep(&rest, ","), security, LAST_WORDS_TIME);
+        clients[count] = peer_client_for(loop, strsep(&rest, ","), security, FINAL_REPORT_TIMEOUT);
         if (clients[count] == NULL) continue;
         waiting++;
         post_report(clients[count++], cluster, buf_bytes(&packed), deadline, &handler, &waiting);

@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-#define PATIENCE (3 * SECOND)
+#define GIVE_UP_AFTER (3 * SECOND)
 
 enum { FAILURES_MAX = 3 };
 
@@ -51,7 +51,7 @@ static void fail(struct peer *peer, const char *why)
     query->url++;
     if (query->failures++ == 0) query->first_failure_at = now;
     bool gives_up = !peer->closing && query->failures >= FAILURES_MAX * peer->urls.count &&
-                    now - query->first_failure_at >= PATIENCE;
+                    now - query->first_failure_at >= GIVE_UP_AFTER;
     if (!peer->closing && (query->failures == 1 || gives_up))
         log_warn(peer->peers->logger,
                  gives_up ? "cannot reach a member that reaches this one; accepting its messages without "

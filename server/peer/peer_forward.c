@@ -35,7 +35,7 @@ struct kind {
     void (*write)(const struct node_request *request, struct buf *target, struct buf *body);
     /* Converts a successful answer and appends it to the response, after the header. Returns false if it is
      * malformed. */
-    bool (*take)(struct bytes body, struct buf *response);
+    bool (*convert_response)(struct bytes body, struct buf *response);
     /* Handles any other status. May append a response, or return a final error. API_OK without a response
      * means: try again. */
     enum api_error (*refused)(const struct node_request *request, int status, struct bytes body,
@@ -114,12 +114,12 @@ static bool copy_fields(const ProtobufCMessageDescriptor *descriptor, struct byt
     return valid && !reader.failed;
 }
 
-static bool take_renewal(struct bytes body, struct buf *response)
+static bool convert_renewal(struct bytes body, struct buf *response)
 {
     return copy_fields(&etcdserverpb__lease_keep_alive_response__descriptor, body, response);
 }
 
-static bool take_time_to_live(struct bytes body, struct buf *response)
+static bool convert_time_to_live(struct bytes body, struct buf *response)
 {
     struct bytes inner;
     return peer_forward_unwrap(body, &inner) &&
@@ -157,7 +157,7 @@ static void write_promotion(const struct node_request *request, struct buf *targ
     buf_printf(target, "%" PRIu64, asked->id);
 }
 
-static bool take_members(struct bytes body, struct buf *response)
+static bool convert_members(struct bytes body, struct buf *response)
 {
     struct cluster_member *members = NULL;
     size_t count = 0;
@@ -182,11 +182,11 @@ static enum api_error promotion_refused(const struct node_request *request, int 
 }
 
 static const struct kind kinds[] = {
-    {NODE_LEASE_KEEP_ALIVE, "/leases", "application/protobuf", write_renewal, take_renewal, renewal_refused,
-     true, false},
+    {NODE_LEASE_KEEP_ALIVE, "/leases", "application/protobuf", write_renewal, convert_renewal,
+     renewal_refused, true, false},
     {NODE_LEASE_TIME_TO_LIVE, "/leases/internal", "application/protobuf", write_time_to_live,
-     take_time_to_live, time_to_live_refused, true, false},
-    {NODE_MEMBER_PROMOTE, PEER_PROMOTE_PATH, NULL, write_promotion, take_members, promotion_refused, false,
+     convert_time_to_live, time_to_live_refused, true, false},
+    {NODE_MEMBER_PROMOTE, PEER_PROMOTE_PATH, NULL, write_promotion, convert_members, promotion_refused, false,
      true},
 };
 
@@ -217,7 +217,7 @@ static void forward_free(struct forward *forward)
 }
 
 /* Whether permissions have changed since the user asked for the keys of a lease. */
-static bool is_stale(const struct forward *forward)
+static bool has_stale_permissions(const struct forward *forward)
 {
     const struct node_request *request = &forward->rpc->request;
     struct node_metrics *metrics = engine_node_metrics(forward->peers->engine);
@@ -230,7 +230,7 @@ static bool is_stale(const struct forward *forward)
 static void finish(struct forward *forward, enum api_error error, struct blob *response)
 {
     struct rpc *rpc = forward->rpc;
-    if (error == API_OK && is_stale(forward)) {
+    if (error == API_OK && has_stale_permissions(forward)) {
         blob_unref(response);
         response = NULL;
         error = API_ERROR_AUTH_OLD_REVISION;
@@ -296,7 +296,7 @@ static void write_header(const struct forward *forward, struct buf *out)
 
 /* Completes or retries the request according to the leader's response. Status 0 means that there was no
  * response. */
-static void take_answer(struct forward *forward, int status, struct bytes body)
+static void handle_answer(struct forward *forward, int status, struct bytes body)
 {
     struct buf response = {0};
     enum api_error refusal = API_OK;
@@ -304,7 +304,7 @@ static void take_answer(struct forward *forward, int status, struct bytes body)
     write_header(forward, &response);
     size_t header_size = response.size;
     if (status == 200) {
-        answered = forward->kind->take(body, &response);
+        answered = forward->kind->convert_response(body, &response);
     } else if (status != 0) {
         refusal = forward->kind->refused(&forward->rpc->request, status, body, &response);
         answered = response.size > header_size;
@@ -319,7 +319,7 @@ static void take_answer(struct forward *forward, int status, struct bytes body)
 }
 
 /* Completes or retries one renewal, using its TTL in the leader's response to a batch of renewals. */
-static void take_ttl(struct forward *forward, int status, struct bytes body)
+static void handle_batched_renewal(struct forward *forward, int status, struct bytes body)
 {
     const Etcdserverpb__LeaseKeepAliveRequest *asked = forward->rpc->request.message;
     int64_t ttl = PEER_RENEW_AGAIN;
@@ -355,7 +355,8 @@ static void on_done(struct http1_client_request *request, const struct error *er
     if (error != NULL && !TAILQ_EMPTY(&post->forwards)) close_client(post->client);
     for (forward = TAILQ_FIRST(&post->forwards); forward != NULL; forward = next) {
         next = TAILQ_NEXT(forward, link);
-        (post->renewals > 0 ? take_ttl : take_answer)(forward, status, http1_client_request_body(request));
+        (post->renewals > 0 ? handle_batched_renewal : handle_answer)(forward, status,
+                                                                      http1_client_request_body(request));
     }
     free(post);
     if (!peers->closed && !TAILQ_EMPTY(&peers->forwards_waiting)) peers_wake(peers);
@@ -378,7 +379,7 @@ static struct http1_client **choose_client(struct peer *peer)
     return unused;
 }
 
-static void join(struct forward *forward, struct forward_post *post)
+static void add_to_post(struct forward *forward, struct forward_post *post)
 {
     move_to(forward, &post->forwards);
     forward->post = post;
@@ -396,7 +397,7 @@ static void write_renewals(struct forward_post *post, struct buf *body)
         uint8_t id[sizeof(asked->id)];
         be64_put(id, (uint64_t)asked->id);
         buf_append(body, id, sizeof(id));
-        join(forward, post);
+        add_to_post(forward, post);
         forward->position = post->renewals++;
     }
 }
@@ -414,13 +415,13 @@ static void send_post(struct forward *forward, struct peer *leader, struct http1
     post->client = client;
     post->url = leader->url;
     TAILQ_INIT(&post->forwards);
-    if (kind->operation == NODE_LEASE_KEEP_ALIVE && leader->takes_renewals) {
+    if (kind->operation == NODE_LEASE_KEEP_ALIVE && leader->accepts_batched_renewals) {
         buf_append_string(&target, PEER_RENEWALS_PATH);
         write_renewals(post, &body);
     } else {
         buf_append_string(&target, kind->target);
         kind->write(&forward->rpc->request, &target, &body);
-        join(forward, post);
+        add_to_post(forward, post);
     }
     if (kind->content_type != NULL && post->renewals == 0)
         headers[header_count++] = (struct http_header){.name = BYTES_LITERAL("Content-Type"),

@@ -82,7 +82,7 @@ enum {
 #define PEER_SILENT (250 * MILLISECOND)
 /* This member counts as reached by the others for this long after a request to its peer port. They probe
  * every member at least twice in this time. */
-#define PEER_REACHED         (15 * SECOND)
+#define PEER_REACHED_WITHIN  (15 * SECOND)
 #define PEER_ALIVE_INTERVAL  (5 * SECOND / 3)
 #define PEER_REPORT_INTERVAL (50 * MILLISECOND)
 
@@ -143,7 +143,7 @@ struct peer_prober {
     size_t url;
     int64_t asked_at;
     int64_t smoothed; /* smoothed round-trip time in nanoseconds */
-    bool told_drift;
+    bool has_logged_drift;
     bool has_moved;                  /* `client` still connects to a former URL of the peer */
     char failure[256];               /* why the last round of probing failed; empty: it succeeded */
     char version[PEER_VERSION_SIZE]; /* the peer's server version; "": unknown */
@@ -167,7 +167,8 @@ struct peer_link {
     double packets, packets_lost;       /* counts that decay over time */
     struct http1_client *client;        /* sends our reports */
     bool has_failed;                    /* the last report did not arrive */
-    int64_t told_at, round_trip; /* when the last report was sent, and its round-trip time; 0: unknown */
+    int64_t report_sent_at,
+        round_trip; /* when the last report was sent, and its round-trip time; 0: unknown */
     struct peer_handshake {
         struct http1_client *client; /* the connection of the link test under way, or NULL */
         int64_t begun, tested_at;    /* when the latest test began, and when the latest finished test began */
@@ -214,18 +215,18 @@ struct peer {
     struct peer_certificates {
         struct trust_peer last[PEER_ROLES]; /* the peer's certificate on the newest stream or link test */
         /* the peer has shown one certificate in both roles, so its server certificate stands for both */
-        bool are_one;
+        bool is_same_in_both_roles;
         int64_t connected_at; /* when a stream was last seen open */
     } certificates;
     struct {
-        bool are_taken, has_failed;
+        bool are_supported, has_failed;
         bool are_doubted; /* the peer's last rule update was not trusted, and that has been logged */
         struct http1_client *client;
     } rules;
     /* connections for forwarded requests; the lowest free slot is used first */
     struct http1_client *forward_clients[PEER_FORWARD_CLIENTS];
-    bool takes_renewals; /* the peer serves PEER_RENEWALS_PATH */
-    bool is_remote;      /* a remote (see peer.h), until it appears in the member list */
+    bool accepts_batched_renewals; /* the peer serves PEER_RENEWALS_PATH */
+    bool is_remote;                /* a remote (see peer.h), until it appears in the member list */
     bool has_streams;
     bool rejects;         /* a stream from the peer has ended, and the peer has rejected the next one */
     int64_t active_since; /* when the peer became active; 0: it is inactive */

@@ -119,11 +119,11 @@ static void probing_done(struct http1_client_request *request, const struct erro
     metric_set(&peer->metrics->clock, trip < DRIFT_MAX / 2 ? there - prober->asked_at - trip / 2 : 0);
     int64_t drift = clock_wall() - there - prober->smoothed / 2;
     bool drifts = drift > DRIFT_MAX;
-    if (drifts && !prober->told_drift)
+    if (drifts && !prober->has_logged_drift)
         log_warn(peer->peers->logger, "prober found high clock drift",
                  LOG_STRING("remote-peer-id", peer->id_text), LOG_DURATION("clock-drift", drift),
                  LOG_DURATION("rtt", prober->smoothed), LOG_CODE(CLOCK_DRIFT));
-    prober->told_drift = drifts;
+    prober->has_logged_drift = drifts;
     prober->failure[0] = '\0';
     next_round(prober);
 }

@@ -30,7 +30,7 @@ struct roll_call {
     int rounds; /* how many of the two requests are still under way */
 };
 
-static bool counts(const struct roll_call *call, uint64_t id)
+static bool counts_toward_quorum(const struct roll_call *call, uint64_t id)
 {
     return raft_ids_contain(&call->answered, id) && raft_ids_contain(&call->current, id);
 }
@@ -39,7 +39,7 @@ static bool counts(const struct roll_call *call, uint64_t id)
  * otherwise -1. The real duration is not needed, because the node has already checked it. */
 static int64_t connected_for(void *context, uint64_t id)
 {
-    return counts(context, id) ? INT64_MAX : -1;
+    return counts_toward_quorum(context, id) ? INT64_MAX : -1;
 }
 
 /* Logs each member that the change needs but that did not pass the check. */
@@ -49,7 +49,8 @@ static void log_refusal(const struct roll_call *call, const struct node_roll_cal
     for (size_t i = 0; i < cluster_member_count(peers->cluster); i++) {
         const struct cluster_member *member = cluster_member_at(peers->cluster, i);
         bool is_needed = member->id == asked->member ? asked->kind == CLUSTER_PROMOTE : !member->is_learner;
-        if (!is_needed || member->id == peers->config.member_id || counts(call, member->id)) continue;
+        if (!is_needed || member->id == peers->config.member_id || counts_toward_quorum(call, member->id))
+            continue;
         log_warn(peers->logger, "refused a change of members, because a member does not count toward quorum",
                  LOG_HEX("remote-peer-id", member->id),
                  LOG_STRING("reason", raft_ids_contain(&call->answered, member->id)

@@ -8,19 +8,19 @@
 #include "server/rules/auth_query.h"
 #include "server/rules/rules.h"
 
-#define TELL_TIMEOUT (3 * SECOND)
+#define SEND_TIMEOUT (3 * SECOND)
 
 /* ---- sending ---- */
 
-static void on_told(struct http1_client_request *request, const struct error *error)
+static void on_rules_sent(struct http1_client_request *request, const struct error *error)
 {
     struct peer *peer = http1_client_request_context(request);
     peer->rules.has_failed = error != NULL;
 }
 
-static void tell(struct peer *peer, struct bytes news)
+static void send_rules(struct peer *peer, struct bytes news)
 {
-    static const struct http1_client_handler handler = {.on_done = on_told};
+    static const struct http1_client_handler handler = {.on_done = on_rules_sent};
     if (peer->rules.client != NULL && !http1_client_is_idle(peer->rules.client)) return;
     /* reconnect: the peer may be at another of its URLs by now */
     if (peer->rules.has_failed) peer_rules_stop(peer);
@@ -30,7 +30,7 @@ static void tell(struct peer *peer, struct bytes news)
                          &(const struct http1_client_options){.method = "POST",
                                                               .target = PEER_RULES_PATH,
                                                               .body = news,
-                                                              .deadline = clock_monotonic() + TELL_TIMEOUT,
+                                                              .deadline = clock_monotonic() + SEND_TIMEOUT,
                                                               .handler = &handler,
                                                               .context = peer});
 }
@@ -44,13 +44,13 @@ void peer_rules_send(struct peers *peers, struct arena *arena)
     rules_watch_authentication(peers->config.rules);
     if (!rules_were_ever_set(peers->config.rules)) return;
 
-    rules_tell(peers->config.rules, &news, arena);
+    rules_write_update(peers->config.rules, &news, arena);
     news.member_id = peers->config.member_id;
     news.origin = peers->config.origin;
     message_pack(&encoded, &news.base);
     LIST_FOREACH (peer, &peers->list, link)
-        if (peer->rules.are_taken && peer->readers[PEER_STREAM_MESSAGE].attached)
-            tell(peer, buf_bytes(&encoded));
+        if (peer->rules.are_supported && peer->readers[PEER_STREAM_MESSAGE].attached)
+            send_rules(peer, buf_bytes(&encoded));
     buf_deinit(&encoded);
 }
 
@@ -65,17 +65,17 @@ void peer_rules_stop(struct peer *peer)
 
 /* Whether the rule update comes from a member of this cluster. Ids are not enough: a restored cluster may
  * have the ids of the old one, but has another origin (founding revision). */
-static bool is_of_member(const struct peers *peers, const Cetcdpb__RuleNews *news)
+static bool is_from_member(const struct peers *peers, const Cetcdpb__RuleNews *news)
 {
     bool are_origins_known = news->origin != 0 && peers->config.origin != 0;
     if (are_origins_known && news->origin != peers->config.origin) return false;
     return peers_find(peers, news->member_id) != NULL;
 }
 
-static void hear(struct http_exchange *exchange, const Cetcdpb__RuleNews *news, bool is_open)
+static void merge_and_respond(struct http_exchange *exchange, const Cetcdpb__RuleNews *news, bool is_open)
 {
     const struct peers *peers = http_request(exchange)->context;
-    if (call_succeeds(rules_hear(peers->config.rules, news, is_open)))
+    if (call_succeeds(rules_merge_update(peers->config.rules, news, is_open)))
         http_respond(exchange, 204, NULL, BYTES_EMPTY);
     else
         http_error(exchange, 412, "the rules are malformed, too many, or of another cluster");
@@ -108,19 +108,19 @@ static void on_queried(struct auth_query *query)
         const struct peers *peers = http_request(exchange)->context;
         if (query->is_current && query->state.is_enabled && !peers->closed)
             log_doubt(peers, peers_find(peers, doubted->news->member_id));
-        hear(exchange, doubted->news, query->is_current && !query->state.is_enabled);
+        merge_and_respond(exchange, doubted->news, query->is_current && !query->state.is_enabled);
     }
     http_exchange_unref(exchange);
 }
 
-static void consider(struct http_exchange *exchange, const Cetcdpb__RuleNews *news)
+static void handle_rule_update(struct http_exchange *exchange, const Cetcdpb__RuleNews *news)
 {
     const struct peers *peers = http_request(exchange)->context;
-    bool is_doubted = rules_doubt(peers->config.rules, news);
+    bool is_doubted = rules_update_is_doubted(peers->config.rules, news);
     if (!is_doubted) peers_find(peers, news->member_id)->rules.are_doubted = false;
     bool can_ask = !peers->closed && peers->engine != NULL && auth_query_has_leader(peers->engine);
     if (!is_doubted || !can_ask) {
-        hear(exchange, news, false);
+        merge_and_respond(exchange, news, false);
         return;
     }
 
@@ -137,10 +137,10 @@ static void serve_news(struct http_exchange *exchange)
                                http_exchange_arena(exchange), NULL);
     if (news == NULL || !http_method_is(exchange, "POST"))
         http_error(exchange, 400, "error unmarshalling request");
-    else if (peers->config.rules == NULL || !is_of_member(peers, news))
+    else if (peers->config.rules == NULL || !is_from_member(peers, news))
         http_error(exchange, 404, "error sender not found");
     else
-        consider(exchange, news);
+        handle_rule_update(exchange, news);
 }
 
 const struct http_handler peer_rules_handler = {.on_end = serve_news, .body_limit = REGISTERS_BYTES_MAX};

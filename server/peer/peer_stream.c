@@ -239,8 +239,8 @@ static void on_response(struct http1_client_request *request, int status, const 
     bool foreign = http_find_header(headers, count, "x-etcd-cluster-id", &cluster) &&
                    !bytes_equal(cluster, bytes_from_string(peer->peers->cluster_id_text));
     if (status == 200 && !foreign) {
-        peer->takes_renewals = http_find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
-        peer->rules.are_taken = http_find_header(headers, count, PEER_RULES_HEADER, &rules);
+        peer->accepts_batched_renewals = http_find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
+        peer->rules.are_supported = http_find_header(headers, count, PEER_RULES_HEADER, &rules);
         peer_trust_note_stream(peer, PEER_AS_SERVER, http1_client_transport(request));
         reader_attached(reader);
         peer_report_greeting(peer, election_timeout_in(headers, count),

@@ -4,15 +4,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { OWN_PAGES_FROM = 128 * 1024, KEPT_AT_THE_END = 1024 * 1024 };
+enum { MMAP_THRESHOLD_BYTES = 128 * 1024, TRIM_THRESHOLD_BYTES = 1024 * 1024 };
 
 /* By default glibc serves blocks of up to 32 MB from heaps that can only shrink at the end, and passing
  * memory between threads leaves holes in them. With these settings, large blocks get their own pages, which
  * are returned when they are freed. */
 void allocator_start(void)
 {
-    (void)mallopt(M_MMAP_THRESHOLD, OWN_PAGES_FROM); /* the default, but stops glibc from raising it */
-    (void)mallopt(M_TRIM_THRESHOLD, KEPT_AT_THE_END);
+    (void)mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES); /* the default, but stops glibc from raising it */
+    (void)mallopt(M_TRIM_THRESHOLD, TRIM_THRESHOLD_BYTES);
 }
 
 /* Nothing to do: glibc unmaps large blocks, which also works for locked memory. */

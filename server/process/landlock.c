@@ -36,9 +36,9 @@ enum {
     REFER = 1 << 13,
     TRUNCATE = 1 << 14,
 
-    OF_FILES = READ_FILE | WRITE_FILE | TRUNCATE,
-    WRITING = OF_FILES | REMOVE_FOLDER | REMOVE_FILE | MAKE_FOLDER | MAKE_FILE | MAKE_LINK | REFER,
-    NEVER = EXECUTE | MAKE_CHARACTER_DEVICE | MAKE_BLOCK_DEVICE | MAKE_SOCKET | MAKE_PIPE,
+    FILE_RIGHTS = READ_FILE | WRITE_FILE | TRUNCATE,
+    WRITING = FILE_RIGHTS | REMOVE_FOLDER | REMOVE_FILE | MAKE_FOLDER | MAKE_FILE | MAKE_LINK | REFER,
+    NEVER_GRANTED = EXECUTE | MAKE_CHARACTER_DEVICE | MAKE_BLOCK_DEVICE | MAKE_SOCKET | MAKE_PIPE,
 };
 struct __attribute__((packed)) path_beneath {
     uint64_t allowed;
@@ -69,7 +69,8 @@ struct error *landlock_new(struct landlock **rules)
     if (version < 0) return error_system(errno, "Landlock");
     if (version < VERSION_WITH_REFER)
         return error_new(ERROR_INVALID, "Landlock is too old: Linux 5.19 or later is required");
-    uint64_t handled = (WRITING | NEVER) & ~(version < VERSION_WITH_TRUNCATE ? (uint64_t)TRUNCATE : 0);
+    uint64_t handled =
+        (WRITING | NEVER_GRANTED) & ~(version < VERSION_WITH_TRUNCATE ? (uint64_t)TRUNCATE : 0);
     int set = (int)syscall(SYSCALL_LANDLOCK_CREATE_RULESET, &handled, sizeof(handled), 0L);
     if (set < 0) return error_system(errno, "Landlock");
     *rules = mem_zalloc(1, sizeof(**rules));
@@ -198,7 +199,8 @@ static bool allow(struct landlock *rules, const char *path, uint64_t rights)
     if (place < 0) return false;
 
     bool is_folder = fstat(place, &status) == 0 && S_ISDIR(status.st_mode);
-    const struct path_beneath rule = {rights & rules->handled & (is_folder ? UINT64_MAX : OF_FILES), place};
+    const struct path_beneath rule = {rights & rules->handled & (is_folder ? UINT64_MAX : FILE_RIGHTS),
+                                      place};
     (void)syscall(SYSCALL_LANDLOCK_ADD_RULE, (long)rules->set, (long)RULE_PATH_BENEATH, &rule, 0L);
     close(place);
     return true;

@@ -96,7 +96,7 @@ static const char *const alarming[] = {
 #endif
 };
 enum {
-    ALARMING = sizeof(alarming) / sizeof(alarming[0]),
+    ALARMING_COUNT = sizeof(alarming) / sizeof(alarming[0]),
     SIGNAL_OF_SECCOMP = 1,
     LEVEL_WITH_SSB = 4,
     BINARY_TREE = 2
@@ -122,14 +122,14 @@ enum {
 #define CLONE_FLAGS 0
 #endif
 
-static int alarming_numbers[ALARMING];
-static void (*tell)(const char *name);
+static int alarming_numbers[ALARMING_COUNT];
+static void (*report_blocked_call)(const char *name);
 
 static void on_trap(int number, siginfo_t *info, void *context)
 {
-    for (size_t i = 0; i < ALARMING && info->si_code == SIGNAL_OF_SECCOMP; i++) {
+    for (size_t i = 0; i < ALARMING_COUNT && info->si_code == SIGNAL_OF_SECCOMP; i++) {
         if (alarming_numbers[i] != info->si_syscall) continue;
-        tell(alarming[i]);
+        report_blocked_call(alarming[i]);
         SET_RESULT((ucontext_t *)context, -EPERM);
         return;
     }
@@ -149,7 +149,7 @@ static int add_names(scmp_filter_ctx filter)
     }
     free(names);
 
-    for (size_t i = 0; i < ALARMING && failure == 0; i++) {
+    for (size_t i = 0; i < ALARMING_COUNT && failure == 0; i++) {
         alarming_numbers[i] = seccomp_syscall_resolve_name(alarming[i]);
         if (alarming_numbers[i] != __NR_SCMP_ERROR)
             failure = seccomp_rule_add(filter, ALARM, alarming_numbers[i], 0);
@@ -199,7 +199,7 @@ struct error *syscall_filter_enforce(void (*on_alarming)(const char *name))
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(ENOSYS));
     if (filter == NULL) return error_system(ENOSYS, "seccomp");
 
-    tell = on_alarming;
+    report_blocked_call = on_alarming;
     (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1);
     (void)seccomp_attr_set(filter, SCMP_FLTATR_API_SYSRAWRC, 1);
     (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, BINARY_TREE);

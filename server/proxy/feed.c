@@ -7,7 +7,7 @@
 
 #include <assert.h>
 
-enum { EVENTS_FIELD = 11 }; /* the field number of WatchResponse.events */
+enum { WATCH_EVENTS_TAG = 11 }; /* the field number of WatchResponse.events */
 
 /* A watched key range, and the feeds that serve it. */
 struct span {
@@ -207,7 +207,7 @@ static int64_t revision_of(const Etcdserverpb__WatchResponse *response)
     return response->header == NULL ? 0 : response->header->revision;
 }
 
-static void move_on(struct feed *feed, int64_t seen)
+static void advance_feed(struct feed *feed, int64_t seen)
 {
     if (seen >= feed->next) feed->next = seen + 1;
     if (feed->next > feed->created_at) feed->is_live = true;
@@ -232,18 +232,18 @@ static void on_events(struct feed *feed, Etcdserverpb__WatchResponse *response)
     struct feed_message message = {.response = response};
     struct feed_reader *reader;
     uint64_t readers = 0;
-    keyspace_leave(feed->feeds->prefix, &response->base);
+    keyspace_remove_prefix(feed->feeds->prefix, &response->base);
     for (; (reader = next_reader(feed)) != NULL; readers++) reader->handler->on_events(reader, &message);
     for (size_t i = 0; i < sizeof(message.forms) / sizeof(message.forms[0]); i++)
         blob_unref(message.forms[i]);
     if (readers > 1) metric_add(&feed->feeds->metrics.shared_events, readers - 1);
-    move_on(feed, response->events[response->n_events - 1]->kv->mod_revision);
+    advance_feed(feed, response->events[response->n_events - 1]->kv->mod_revision);
 }
 
 static void on_progress(struct feed *feed, const Etcdserverpb__WatchResponse *response)
 {
     struct feed_reader *reader;
-    move_on(feed, revision_of(response));
+    advance_feed(feed, revision_of(response));
     while ((reader = next_reader(feed)) != NULL) {
         if (reader->next_revision < feed->next) reader->next_revision = feed->next;
         /* Skip a reader that starts after this revision: its client would resume from too early a point. */
@@ -266,7 +266,7 @@ static bool may_go_on(const struct feed_reader *reader, const struct feed *feed,
 {
     if (canceled != NULL && canceled->compact_revision != 0)
         return reader->next_revision >= canceled->compact_revision;
-    return error != NULL && proxy_is_about_user(error) && !has_token_of(reader, feed);
+    return error != NULL && proxy_is_auth_error(error) && !has_token_of(reader, feed);
 }
 
 /* Detaches all readers of a feed that has ended, and moves or ends each. `canceled` is the member's last response,
@@ -409,7 +409,7 @@ static struct blob *encode(const struct feed_reader *reader, const Etcdserverpb_
         Mvccpb__Event event = *response->events[i];
         if (!wants(reader, &event)) continue;
         if (!reader->prev_kv) event.prev_kv = NULL;
-        size_t mark = wire_message_begin(&out, EVENTS_FIELD);
+        size_t mark = wire_message_begin(&out, WATCH_EVENTS_TAG);
         message_pack(&out, &event.base);
         wire_message_end(&out, mark);
     }

@@ -62,7 +62,7 @@ static struct blob *response_for_client(const struct forward *forward, struct by
     if (!has_prefix(forward)) return blob_from(message);
     struct arena *arena = arena_new();
     ProtobufCMessage *response = message_unpack(forward->method->response, message, arena, NULL);
-    if (response != NULL) keyspace_leave(proxy->prefix, response);
+    if (response != NULL) keyspace_remove_prefix(proxy->prefix, response);
     struct blob *blob = response == NULL ? blob_from(message) : message_blob(response);
     arena_free(arena);
     return blob;
@@ -188,7 +188,8 @@ static void start(struct forward *forward, struct bytes message)
 static void start_when_there_is_room(struct forward *forward, struct bytes message)
 {
     size_t reserve = forward->id == API_METHOD_RANGE_STREAM ? STREAM_RESERVE : 0;
-    if (forward->kind == RESPONSE_OF_WRITE) reserve = response_reserve(forward->id, forward->request);
+    if (forward->kind == RESPONSE_OF_WRITE)
+        reserve = response_bytes_to_reserve(forward->id, forward->request);
     forward->waits_for_room = !grpc_call_reserve_room(forward->call, reserve);
     if (forward->waits_for_room || response_is_repeatable(forward->kind))
         forward->sent = arena_copy(grpc_call_arena(forward->call), message);
@@ -203,7 +204,7 @@ static void start_under_prefix(struct forward *forward, struct bytes prefix, str
     struct buf packed = {0};
     ProtobufCMessage *request = proxy_decode(forward->call, forward->id, message, arena);
     if (request == NULL) return;
-    keyspace_enter(prefix, request, arena);
+    keyspace_add_prefix(prefix, request, arena);
     message_pack(&packed, request);
     start_when_there_is_room(forward, buf_bytes(&packed));
     buf_deinit(&packed);

@@ -30,7 +30,7 @@
 enum { GUARDS_MAX = 16 };
 enum { OWNERS_MAX = 128 }; /* the most owners that are asked at once for one guard */
 
-static const int64_t first_pause = 100 * MILLISECOND, last_pause = 1 * SECOND;
+static const int64_t first_pause = 100 * MILLISECOND, longest_pause = 1 * SECOND;
 
 struct guard {
     struct bytes from, range_end;
@@ -115,7 +115,7 @@ static bool is_flat(const struct guarded_write *write)
 
 /* Adds a guard to the transaction: the comparison that no other proxy owns its keys, and the reads for both
  * outcomes. */
-static void add_to(struct txn_builder *txn, struct bytes prefix, const struct guard *guard)
+static void add_guard_to_txn(struct txn_builder *txn, struct bytes prefix, const struct guard *guard)
 {
     struct bytes from = keyspace_key(prefix, guard->from, txn->arena);
     ProtobufCBinaryData range_end = message_binary(keyspace_range_end(prefix, guard->range_end, txn->arena));
@@ -142,7 +142,7 @@ static void send_guarded(struct guarded_write *write)
         struct guard *guard = &write->guards[i];
         guard->tenure =
             guard->range_end.size > 0 ? 0 : ownership_write(leasing_ownership(leasing), guard->from);
-        add_to(&txn, leasing_prefix(leasing), guard);
+        add_guard_to_txn(&txn, leasing_prefix(leasing), guard);
     }
     if (is_flat(write)) {
         txn.request.success = request->success;
@@ -185,7 +185,7 @@ static void ask_owners(struct guarded_write *write, const Etcdserverpb__TxnRespo
     write->waiter.range_end = all.range_end;
     write->waiter.timer.run = on_timer;
     leasing_wait(leasing, &write->waiter, clock_monotonic() + write->pause);
-    write->pause = write->pause * 2 < last_pause ? write->pause * 2 : last_pause;
+    write->pause = write->pause * 2 < longest_pause ? write->pause * 2 : longest_pause;
 }
 
 /* ---- the answer ---- */
@@ -203,7 +203,7 @@ static void on_refused(struct guarded_write *write, const Etcdserverpb__TxnRespo
 }
 
 /* Records the new values of the keys that this proxy owns, and releases any key that now has a lease. */
-static void learn(const struct guarded_write *write, const Etcdserverpb__TxnResponse *response)
+static void record_owned_values(const struct guarded_write *write, const Etcdserverpb__TxnResponse *response)
 {
     struct leasing *leasing = leasing_of(write);
     size_t next = 1; /* index of the next response; index 0 answers the write itself */
@@ -279,7 +279,7 @@ static void on_reply(void *context, struct client_reply *reply)
         give_back_all(write);
         proxy_finish(write->call, reply->error);
     } else {
-        if (write->guard_count > 0) learn(write, response);
+        if (write->guard_count > 0) record_owned_values(write, response);
         answer(write, response);
     }
     grpc_call_unref(write->call);
@@ -308,7 +308,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     write->request = proxy_decode(call, write->id, message, arena);
     if (write->request == NULL) return;
     grpc_call_set_context(call, write);
-    if (grpc_call_reserve_room(call, response_reserve(write->id, write->request))) begin(call);
+    if (grpc_call_reserve_room(call, response_bytes_to_reserve(write->id, write->request))) begin(call);
 }
 
 static void call_on_cancel(struct grpc_call *call)

@@ -83,8 +83,8 @@ struct bytes keyspace_range_end(struct bytes prefix, struct bytes range_end, str
                                       : keyspace_key(prefix, range_end, arena);
 }
 
-static void enter_field(const struct prefixing *prefixing, const struct key_field *field,
-                        ProtobufCMessage *message)
+static void add_prefix_to_field(const struct prefixing *prefixing, const struct key_field *field,
+                                ProtobufCMessage *message)
 {
     ProtobufCBinaryData *key = binary_at(message, field->key);
     if (key->len == 0 && field->empty_is_first) *key = message_binary(KEY_OPEN_END);
@@ -95,16 +95,16 @@ static void enter_field(const struct prefixing *prefixing, const struct key_fiel
     *end = message_binary(keyspace_range_end(prefixing->prefix, message_bytes(*end), prefixing->arena));
 }
 
-static void enter(void *context, ProtobufCMessage *message)
+static void add_prefix(void *context, ProtobufCMessage *message)
 {
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
-        if (requests[i].message == message->descriptor) enter_field(context, &requests[i], message);
+        if (requests[i].message == message->descriptor) add_prefix_to_field(context, &requests[i], message);
 }
 
-void keyspace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena)
+void keyspace_add_prefix(struct bytes prefix, ProtobufCMessage *request, struct arena *arena)
 {
     struct prefixing prefixing = {prefix, arena};
-    if (prefix.size > 0) message_visit(request, enter, &prefixing);
+    if (prefix.size > 0) message_visit(request, add_prefix, &prefixing);
 }
 
 /* ---- responses ---- */
@@ -116,7 +116,7 @@ static bool strip(struct bytes prefix, ProtobufCBinaryData *key)
     return true;
 }
 
-static void leave(void *context, ProtobufCMessage *message)
+static void remove_prefix(void *context, ProtobufCMessage *message)
 {
     const struct bytes *prefix = context;
     for (size_t i = 0; i < sizeof(responses) / sizeof(responses[0]); i++)
@@ -130,7 +130,7 @@ static void leave(void *context, ProtobufCMessage *message)
     lease->n_keys = kept;
 }
 
-void keyspace_leave(struct bytes prefix, ProtobufCMessage *response)
+void keyspace_remove_prefix(struct bytes prefix, ProtobufCMessage *response)
 {
-    if (prefix.size > 0) message_visit(response, leave, &prefix);
+    if (prefix.size > 0) message_visit(response, remove_prefix, &prefix);
 }

@@ -21,8 +21,8 @@ struct bytes keyspace_range_end(struct bytes prefix, struct bytes range_end, str
 
 /* Adds the prefix; the new keys are allocated in `arena`. An empty key that a method does not allow stays
  * empty, so that the member refuses it. */
-void keyspace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena);
+void keyspace_add_prefix(struct bytes prefix, ProtobufCMessage *request, struct arena *arena);
 /* Removes the prefix from the response's keys. Keys of a lease that lack the prefix are left out. */
-void keyspace_leave(struct bytes prefix, ProtobufCMessage *response);
+void keyspace_remove_prefix(struct bytes prefix, ProtobufCMessage *response);
 
 #endif

@@ -21,8 +21,8 @@ static const int64_t drop_timeout = 1 * SECOND, retry_pause = 1 * SECOND,
                      renewal_retry_pause = 500 * MILLISECOND;
 /* The delay before a released key may be acquired again, which lets other proxies write to it. etcd's proxy
  * also has this delay. */
-static const int64_t rest_pause = 2 * SECOND;
-static const int64_t users_pause = 60 * SECOND; /* how long leasing pauses once authentication is seen */
+static const int64_t reacquire_delay = 2 * SECOND;
+static const int64_t auth_pause = 60 * SECOND; /* how long leasing pauses once authentication is seen */
 
 enum { ACQUISITIONS_MAX = 256 }; /* the most acquisitions in flight */
 
@@ -80,7 +80,7 @@ struct client_call *leasing_txn(struct leasing *leasing, const Etcdserverpb__Txn
         return client_call(leasing->proxy->client, CLIENT_TXN, &txn->base, options, done, context);
     struct arena *arena = arena_new();
     ProtobufCMessage *copy = message_copy(&txn->base, arena);
-    keyspace_enter(space, copy, arena);
+    keyspace_add_prefix(space, copy, arena);
     struct client_call *call = client_call(leasing->proxy->client, CLIENT_TXN, copy, options, done, context);
     arena_free(arena);
     return call;
@@ -92,7 +92,7 @@ Etcdserverpb__TxnResponse *leasing_response(struct leasing *leasing, const struc
     static Etcdserverpb__ResponseHeader no_header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     if (response == NULL) return NULL;
     if (response->header == NULL) response->header = &no_header;
-    keyspace_leave(leasing->proxy->prefix, &response->base);
+    keyspace_remove_prefix(leasing->proxy->prefix, &response->base);
     proxy_saw_revision(leasing->proxy, response->header->revision);
     return response;
 }
@@ -156,7 +156,7 @@ static void delete_row(struct loop *loop, struct loop_timer *timer)
 
 void leasing_release(struct leasing *leasing, struct bytes key, int64_t revision)
 {
-    ownership_end(leasing->ownership, key, revision, time_since_boot() + rest_pause);
+    ownership_end(leasing->ownership, key, revision, time_since_boot() + reacquire_delay);
     struct owner_request *request = owner_request_new(leasing, key, revision);
     request->retry.run = delete_row;
     delete_row(leasing->proxy->loop, &request->retry);
@@ -183,7 +183,7 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
     struct bytes name = message_bytes(row->key), prefix = leasing->prefix;
     struct bytes key = bytes_skip(name, prefix.size);
     if (row->lease == 0) { /* no owner: delete the key, with the writer's token since the proxy has none */
-        ownership_end(leasing->ownership, key, revision, time_since_boot() + rest_pause);
+        ownership_end(leasing->ownership, key, revision, time_since_boot() + reacquire_delay);
         send_deletion(owner_request_new(leasing, key, revision), options, on_asked);
         return;
     }
@@ -206,7 +206,7 @@ void leasing_revoke(struct leasing *leasing, const Mvccpb__KeyValue *row, int64_
 static void end_acquisition(struct leasing *leasing, struct bytes key,
                             const Etcdserverpb__TxnResponse *response)
 {
-    int64_t rests_until = time_since_boot() + rest_pause;
+    int64_t rests_until = time_since_boot() + reacquire_delay;
     if (response == NULL) {
         ownership_refused(leasing->ownership, key, rests_until);
         return;
@@ -333,7 +333,7 @@ static void on_given_back(struct leasing *leasing, struct bytes key)
 
 /* ---- the lease and the watch ---- */
 
-static void go_on_after(struct leasing *leasing, int64_t pause)
+static void set_lease_timer(struct leasing *leasing, int64_t pause)
 {
     loop_timer_set(leasing->proxy->loop, &leasing->timer, clock_monotonic() + pause);
 }
@@ -342,7 +342,7 @@ static void retry_later(struct leasing *leasing, const char *what, const struct 
 {
     log_warn(leasing->proxy->logger, what, LOG_BYTES("prefix", leasing->prefix),
              LOG_STRING("error", error == NULL ? "" : error->message));
-    go_on_after(leasing, error != NULL && proxy_is_about_user(error) ? users_pause : retry_pause);
+    set_lease_timer(leasing, error != NULL && proxy_is_auth_error(error) ? auth_pause : retry_pause);
 }
 
 static void ignore_reply(void *context, struct client_reply *reply)
@@ -365,7 +365,7 @@ void leasing_end_all(struct leasing *leasing)
 {
     if (leasing->lease == 0) return;
     drop_lease(leasing, ignore_reply);
-    go_on_after(leasing, users_pause);
+    set_lease_timer(leasing, auth_pause);
 }
 
 static void on_row_event(struct leasing *leasing, const Mvccpb__Event *event)
@@ -374,7 +374,7 @@ static void on_row_event(struct leasing *leasing, const Mvccpb__Event *event)
     struct bytes name = message_bytes(row->key), rows = buf_bytes(&leasing->rows);
     struct bytes key = bytes_skip(name, rows.size);
     if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
-        ownership_end(leasing->ownership, key, row->mod_revision, time_since_boot() + rest_pause);
+        ownership_end(leasing->ownership, key, row->mod_revision, time_since_boot() + reacquire_delay);
         on_given_back(leasing, key);
     } else if (row->lease != 0 && row->lease == leasing->lease &&
                bytes_equal(message_bytes(row->value), REVOKE)) {
@@ -413,7 +413,7 @@ static void watch_rows(struct leasing *leasing)
 static void on_renewed(struct leasing *leasing, int64_t ttl)
 {
     leasing->answers_until = leasing->asked_at + ttl * SECOND / 3 * 2;
-    go_on_after(leasing, ttl * SECOND / 3);
+    set_lease_timer(leasing, ttl * SECOND / 3);
 }
 
 static void on_lease(void *context, struct client_reply *reply)
@@ -435,17 +435,17 @@ static void on_renewal(void *context, struct client_reply *reply)
     const Etcdserverpb__LeaseKeepAliveResponse *response = (const void *)reply->response;
     leasing->is_asking = false;
     if (leasing->lease == 0) { /* the lease was dropped meanwhile */
-        if (!loop_timer_is_set(&leasing->timer)) go_on_after(leasing, retry_pause);
+        if (!loop_timer_is_set(&leasing->timer)) set_lease_timer(leasing, retry_pause);
     } else if (reply->error == NULL) {
         on_renewed(leasing, response->ttl);
     } else if (client_error_is(reply->error, API_ERROR_LEASE_NOT_FOUND)) {
         ownership_end_all(leasing->ownership);
         leasing->lease = 0;
         retry_later(leasing, "lost the lease for key ownership", reply->error);
-    } else if (proxy_is_about_user(reply->error)) {
+    } else if (proxy_is_auth_error(reply->error)) {
         leasing_end_all(leasing);
     } else {
-        go_on_after(leasing, renewal_retry_pause);
+        set_lease_timer(leasing, renewal_retry_pause);
     }
 }
 
@@ -453,10 +453,10 @@ static void on_renewal(void *context, struct client_reply *reply)
  * that authentication was enabled directly at the members. */
 static void on_read(void *context, struct client_reply *reply)
 {
-    if (reply->error != NULL && proxy_is_about_user(reply->error)) leasing_end_all(context);
+    if (reply->error != NULL && proxy_is_auth_error(reply->error)) leasing_end_all(context);
 }
 
-static void look_for_users(struct leasing *leasing, const struct client_call_options *options)
+static void probe_authentication(struct leasing *leasing, const struct client_call_options *options)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     request.key = message_binary(buf_bytes(&leasing->rows));
@@ -476,7 +476,7 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
     leasing->is_asking = true;
     leasing->asked_at = time_since_boot();
     if (leasing->lease != 0) {
-        look_for_users(leasing, &options);
+        probe_authentication(leasing, &options);
         client_keep_alive_once(client, leasing->lease, &options, on_renewal, leasing);
         return;
     }

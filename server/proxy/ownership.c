@@ -211,7 +211,7 @@ int64_t ownership_write(struct ownership *ownership, struct bytes name)
 }
 
 /* Counts a write as finished. Returns the key, or NULL if its ownership has changed since the write began. */
-static struct owned_key *answered(struct ownership *ownership, struct bytes name, int64_t tenure)
+static struct owned_key *finish_write(struct ownership *ownership, struct bytes name, int64_t tenure)
 {
     struct owned_key *key = find(ownership, name);
     if (key == NULL || key->state != OWNED || key->tenure != tenure) return NULL;
@@ -222,12 +222,12 @@ static struct owned_key *answered(struct ownership *ownership, struct bytes name
 
 void ownership_unwritten(struct ownership *ownership, struct bytes name, int64_t tenure)
 {
-    (void)answered(ownership, name, tenure);
+    (void)finish_write(ownership, name, tenure);
 }
 
 void ownership_written(struct ownership *ownership, struct bytes name, int64_t tenure, int64_t revision,
                        const Mvccpb__KeyValue *kv)
 {
-    struct owned_key *key = answered(ownership, name, tenure);
+    struct owned_key *key = finish_write(ownership, name, tenure);
     if (key != NULL) set_value(ownership, key, revision, kv);
 }

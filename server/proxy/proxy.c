@@ -63,14 +63,14 @@ static void forget_keys(struct proxy *proxy)
 
 void proxy_finish(struct grpc_call *call, const struct client_error *error)
 {
-    if (error != NULL && proxy_is_about_user(error)) forget_keys(proxy_of(call));
+    if (error != NULL && proxy_is_auth_error(error)) forget_keys(proxy_of(call));
     if (error == NULL)
         grpc_call_finish(call, GRPC_OK, BYTES_EMPTY);
     else
         grpc_call_finish(call, error->code, bytes_from_string(error->message));
 }
 
-bool proxy_is_about_user(const struct client_error *error)
+bool proxy_is_auth_error(const struct client_error *error)
 {
     return error->known == API_ERROR_INVALID_AUTH_TOKEN || error->known == API_ERROR_AUTH_OLD_REVISION ||
            error->known == API_ERROR_USER_EMPTY || error->known == API_ERROR_PERMISSION_DENIED;
@@ -113,8 +113,8 @@ static void log_call(struct grpc_call *call, enum grpc_code code, struct bytes t
 
 /* ---- the methods ---- */
 
-static const struct grpc_method *server_of(const struct api_method *method, enum api_method_id id,
-                                           const struct proxy_config *config)
+static const struct grpc_method *handlers_for(const struct api_method *method, enum api_method_id id,
+                                              const struct proxy_config *config)
 {
     if (method->proxy == API_PROXY_GLOBAL && *config->prefix != '\0') return NULL;
     if (method->proxy == API_PROXY_GUARDED && *config->leasing_prefix != '\0') return &proxy_guarded_write;
@@ -131,7 +131,7 @@ static const struct grpc_method *const *make_methods(const struct proxy_config *
     *count = 0;
     for (unsigned id = 0; id < API_METHOD_COUNT; id++) {
         const struct api_method *method = api_method(id);
-        const struct grpc_method *server = server_of(method, id, config);
+        const struct grpc_method *server = handlers_for(method, id, config);
         if (server == NULL) continue;
         ids[id] = id;
         rows[id] = *server;
@@ -239,7 +239,7 @@ struct file_watch {
     const struct tls *tls;
 };
 
-static void look_at_files(struct loop *loop, struct loop_timer *timer)
+static void refresh_tls_files(struct loop *loop, struct loop_timer *timer)
 {
     tls_refresh(CONTAINER(timer, struct file_watch, timer)->tls);
     loop_timer_set(loop, timer, clock_monotonic() + SECOND);
@@ -264,9 +264,9 @@ static struct error *serve(struct proxy *proxy, const struct proxy_config *confi
         http1_server_new(proxy->loop, &(const struct http1_server_config){.logger = proxy->logger});
     const struct http_router *router = status_router_new(proxy, grpc, config->enable_pprof);
 
-    static struct file_watch files = {.timer.run = look_at_files};
+    static struct file_watch files = {.timer.run = refresh_tls_files};
     files.tls = config->tls;
-    if (files.tls != NULL) look_at_files(proxy->loop, &files.timer);
+    if (files.tls != NULL) refresh_tls_files(proxy->loop, &files.timer);
 
     static struct port clients, metrics;
     clients = (struct port){.grpc = grpc, .http = http, .router = router, .tls = config->tls};

@@ -44,7 +44,7 @@ struct client_call_options proxy_own_call_options(void);
  * that authentication is on (see proxy_has_users). */
 void proxy_finish(struct grpc_call *call, const struct client_error *error);
 /* Whether the error means that a member rejected the user or the token. */
-bool proxy_is_about_user(const struct client_error *error);
+bool proxy_is_auth_error(const struct client_error *error);
 /* Decodes a request into `arena`. When it is malformed this ends the call and returns NULL. */
 ProtobufCMessage *proxy_decode(struct grpc_call *call, enum api_method_id id, struct bytes message,
                                struct arena *arena);

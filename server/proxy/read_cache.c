@@ -157,7 +157,7 @@ void read_cache_keep(struct read_cache *cache, const Etcdserverpb__RangeRequest 
 /* ---- writes ---- */
 
 /* Whether the range from `from` to `range_end` overlaps the range of the entry. */
-static bool concerns(const struct entry *entry, struct bytes from, struct bytes range_end)
+static bool overlaps_entry(const struct entry *entry, struct bytes from, struct bytes range_end)
 {
     struct bytes key = buf_bytes(&entry->key), end = buf_bytes(&entry->range_end);
     return key_in_range(key, from, range_end) || key_in_range(from, key, end);
@@ -168,7 +168,7 @@ static void drop_range(struct read_cache *cache, ProtobufCBinaryData from, Proto
     struct entry *entry, *next;
     for (entry = LIST_FIRST(&cache->latest); entry != NULL; entry = next) {
         next = LIST_NEXT(entry, latest);
-        if (concerns(entry, message_bytes(from), message_bytes(range_end))) drop(cache, entry);
+        if (overlaps_entry(entry, message_bytes(from), message_bytes(range_end))) drop(cache, entry);
     }
 }
 

@@ -85,7 +85,7 @@ static void on_lease(void *context, struct client_reply *reply)
         message_binary(bytes_from_string(arena_printf(arena, "%s/%s", registry->prefix, registry->address)));
     put.value = message_binary(bytes_from_string(record));
     put.lease = registry->lease;
-    keyspace_enter(registry->proxy->prefix, &put.base, arena);
+    keyspace_add_prefix(registry->proxy->prefix, &put.base, arena);
     client_call(registry->proxy->client, CLIENT_PUT, &put.base, &options, on_put, registry);
     free(record);
     arena_free(arena);
@@ -177,7 +177,7 @@ bool registry_answers(struct registry *registry, struct grpc_call *call)
     request.range_end = message_binary(key_prefix_end(folder, arena));
     request.serializable = 1;
     options.token = proxy_token(call);
-    keyspace_enter(registry->proxy->prefix, &request.base, arena);
+    keyspace_add_prefix(registry->proxy->prefix, &request.base, arena);
     client_call(registry->proxy->client, CLIENT_RANGE, &request.base, &options, on_registered,
                 grpc_call_ref(call));
     return true;

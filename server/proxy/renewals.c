@@ -51,7 +51,7 @@ struct renewer {
     LIST_ENTRY(renewer) of_stream;
     STAILQ_HEAD(, waiter) waiters; /* oldest first */
     size_t waiting;
-    bool asks_no_more, requires_leader;
+    bool is_half_closed, requires_leader;
 };
 
 /* ---- answering waiting clients ---- */
@@ -80,7 +80,8 @@ static void advance(struct renewer *session)
         drop_oldest(session);
     }
     if (accepts_more(session)) grpc_call_resume(session->call);
-    if (session->asks_no_more && session->waiting == 0) grpc_call_finish(session->call, GRPC_OK, BYTES_EMPTY);
+    if (session->is_half_closed && session->waiting == 0)
+        grpc_call_finish(session->call, GRPC_OK, BYTES_EMPTY);
 }
 
 /* ---- the stream to the members ---- */
@@ -245,7 +246,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
 static void call_on_half_close(struct grpc_call *call)
 {
     struct renewer *session = grpc_call_context(call);
-    session->asks_no_more = true;
+    session->is_half_closed = true;
     advance(session);
 }
 

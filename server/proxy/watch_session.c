@@ -27,7 +27,7 @@ enum {
     WATCHERS_MAX = 1000000,          /* the most watchers per stream, as in our server */
 };
 
-static const int64_t progress_pause_first = 100 * MILLISECOND, progress_pause_last = 30 * SECOND;
+static const int64_t progress_pause_first = 100 * MILLISECOND, progress_pause_max = 30 * SECOND;
 
 struct session;
 
@@ -96,7 +96,7 @@ static struct watcher *find_watcher(struct session *session, int64_t id)
     return watcher;
 }
 
-static void tell_progress(struct session *session);
+static void send_progress(struct session *session);
 
 static void set_awaited(struct watcher *watcher, bool is_awaited)
 {
@@ -174,7 +174,7 @@ static void on_progress(struct feed_reader *reader, const Etcdserverpb__WatchRes
     if (watcher->awaits_progress) {
         set_awaited(watcher, false);
         if (revision < session->progress_revision) session->progress_revision = revision;
-        if (session->awaiting == 0) tell_progress(session);
+        if (session->awaiting == 0) send_progress(session);
     }
     if (watcher->progress_notify && from->watch_id != NO_ID) {
         Etcdserverpb__WatchResponse response = response_of(from->header, watcher->id);
@@ -189,7 +189,7 @@ static void on_progress(struct feed_reader *reader, const Etcdserverpb__WatchRes
  */
 static bool needs_new_token(const struct feed_reader *reader, const struct client_error *error)
 {
-    return reader->is_created && error != NULL && proxy_is_about_user(error) &&
+    return reader->is_created && error != NULL && proxy_is_auth_error(error) &&
            error->known != API_ERROR_PERMISSION_DENIED;
 }
 
@@ -349,7 +349,7 @@ static void cancel(struct session *session, int64_t id)
 /* ---- progress of a whole stream ---- */
 
 /* Answers the client's progress request with the lowest revision that its watches have reported. */
-static void tell_progress(struct session *session)
+static void send_progress(struct session *session)
 {
     loop_timer_clear(session->proxy->loop, &session->progress_retry);
     Etcdserverpb__ResponseHeader header = session->header;
@@ -382,7 +382,7 @@ static void retry_progress(struct loop *loop, struct loop_timer *timer)
     (void)loop;
     for (struct watcher *watcher = session->by_id; watcher != NULL; watcher = watcher->by_id.next)
         set_awaited(watcher, false);
-    if (2 * session->progress_pause <= progress_pause_last)
+    if (2 * session->progress_pause <= progress_pause_max)
         request_progress(session, 2 * session->progress_pause);
 }
 
@@ -432,7 +432,7 @@ static void call_on_message(struct grpc_call *call, struct bytes message)
     Etcdserverpb__WatchRequest *request =
         (Etcdserverpb__WatchRequest *)proxy_decode(call, API_METHOD_WATCH, message, arena);
     if (request != NULL) {
-        keyspace_enter(session->proxy->prefix, &request->base, arena);
+        keyspace_add_prefix(session->proxy->prefix, &request->base, arena);
         if (request->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST)
             create(session, request->create_request);
         if (request->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST)

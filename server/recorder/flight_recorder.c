@@ -44,7 +44,7 @@ static struct {
 
 /* ---- the queue ---- */
 
-static size_t *account_of(const struct item *item)
+static size_t *queued_bytes_of(const struct item *item)
 {
     return item->entry.sample != NULL ? &state.sample_bytes : &state.event_bytes;
 }
@@ -64,7 +64,7 @@ void flight_recorder_add(const struct flight_entry *entry, struct arena *arena)
     pthread_mutex_lock(&state.mutex);
     bool is_taken = state.is_open && has_room(entry);
     if (is_taken) {
-        *account_of(item) += item->size;
+        *queued_bytes_of(item) += item->size;
         STAILQ_INSERT_TAIL(&state.items, item, link);
     }
     pthread_mutex_unlock(&state.mutex);
@@ -79,7 +79,7 @@ static struct item *take_item(void)
 {
     struct item *item = STAILQ_FIRST(&state.items);
     STAILQ_REMOVE_HEAD(&state.items, link);
-    *account_of(item) -= item->size;
+    *queued_bytes_of(item) -= item->size;
     return item;
 }
 
@@ -160,7 +160,7 @@ static void serve_read(struct flight_writer *writer)
 }
 
 /* Logs a write failure at level info, because it does not affect the member's service. */
-static void tell_problem(const struct error *problem)
+static void log_write_problem(const struct error *problem)
 {
     begin_work();
     log_info(state.log, "the flight recorder cannot write, and will keep trying",
@@ -170,16 +170,16 @@ static void tell_problem(const struct error *problem)
 
 static void *run(void *writer)
 {
-    bool has_told = false;
+    bool has_logged_problem = false;
     pthread_mutex_lock(&state.mutex);
     while (state.is_open || !STAILQ_EMPTY(&state.items)) {
         if (!STAILQ_EMPTY(&state.items)) {
             write_item(writer);
         } else if (!TAILQ_EMPTY(&state.reads)) {
             serve_read(writer);
-        } else if (!has_told && flight_writer_problem(writer) != NULL) {
-            tell_problem(flight_writer_problem(writer));
-            has_told = true;
+        } else if (!has_logged_problem && flight_writer_problem(writer) != NULL) {
+            log_write_problem(flight_writer_problem(writer));
+            has_logged_problem = true;
         } else {
             pthread_cond_wait(&state.has_work, &state.mutex);
         }

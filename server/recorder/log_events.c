@@ -30,7 +30,7 @@ static const char *const milestones[] = {
     /* troubles that have ended */
     " again", "has resumed", NULL};
 
-static const char *const harmless_texts[] = {
+static const char *const safe_text_fields[] = {
     /* descriptions of what happened; "response" holds only counts */
     LOG_CODE_KEY, "error", "reason", "cause", "signal", "alarm", "prefix", "response", "response type",
     "too-many", "system-call",
@@ -78,7 +78,7 @@ static bool is_kept(const struct log_field *field)
     if (field->kind != LOG_FIELD_STRING && field->kind != LOG_FIELD_BYTES && field->kind != LOG_FIELD_STRINGS)
         return true;
 
-    for (const char *const *key = harmless_texts; *key != NULL; key++)
+    for (const char *const *key = safe_text_fields; *key != NULL; key++)
         if (strcmp(field->key, *key) == 0) return true;
     return false;
 }

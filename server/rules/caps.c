@@ -24,7 +24,7 @@
 
 #include "usage.pb-c.h"
 
-#define ASK_AGAIN (5 * MILLISECOND)
+#define RECHECK_DELAY (5 * MILLISECOND)
 /* the minimum time between measurements for requests, because each visits all clients */
 #define MEASURE_INTERVAL (20 * MILLISECOND)
 /* A member's reported usage is ignored after this time, because a silent member cannot report deletions. */
@@ -325,7 +325,7 @@ struct sizing {
 /* Returns the current size of a key and its value, or 0 if it does not exist. If the cap does not limit
  * bytes, any existing key counts as 1, so that no row has to be read. Sets lacks_page if the row is not in
  * memory. */
-static int64_t size_of(void *context, struct bytes key)
+static int64_t stored_key_size(void *context, struct bytes key)
 {
     struct sizing *sizing = context;
     struct mvcc_entry entry;
@@ -417,7 +417,8 @@ struct node_verdict caps_check(struct rules *rules, const struct attempt *attemp
             verdict_is_small(active->rule, attempt))
             continue;
         struct sizing sizing = {attempt->node, .needs_bytes = rule_limits(active->rule, RULE_BYTES)};
-        const struct footprint growth = footprint_growth(active->rule, attempt->message, size_of, &sizing);
+        const struct footprint growth =
+            footprint_growth(active->rule, attempt->message, stored_key_size, &sizing);
         enum fit fit = sizing.lacks_page ? FITS_NOT_YET : fit_of(rules, active, attempt, &growth);
         if (fit == FITS_NOT) verdict_refuses(active);
         if (fit == FITS || active->rule->observe) {
@@ -430,7 +431,7 @@ struct node_verdict caps_check(struct rules *rules, const struct attempt *attemp
             release(rules, request->node.guarded, false);
             request->node.guarded = NULL;
         }
-        return fit == FITS_NOT ? active->refusal : (struct node_verdict){.wait = ASK_AGAIN};
+        return fit == FITS_NOT ? active->refusal : (struct node_verdict){.wait = RECHECK_DELAY};
     }
     return (struct node_verdict){0};
 }

@@ -200,7 +200,7 @@ static Cetcdpb__Share *share_of(const struct active_rule *active, struct arena *
     return share;
 }
 
-void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena)
+void rules_write_update(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena)
 {
     pthread_mutex_lock(&rules->lock);
     news->registers = rulebook_tell(&rules->book, clock_monotonic(), arena);
@@ -218,7 +218,7 @@ bool rules_were_ever_set(struct rules *rules)
     return has_news;
 }
 
-bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news)
+bool rules_update_is_doubted(struct rules *rules, const Cetcdpb__RuleNews *news)
 {
     pthread_mutex_lock(&rules->lock);
     bool doubts = rulebook_doubts(&rules->book, news->registers);
@@ -228,7 +228,7 @@ bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news)
 
 /* Returns the slot that holds this member's share of a cap's usage. A new member takes over the slot of the
  * member that has been silent longest. */
-static struct cap_share *place_of(struct active_rule *active, uint64_t member_id)
+static struct cap_share *share_slot_of(struct active_rule *active, uint64_t member_id)
 {
     struct cap_share *oldest = active->shares;
     for (struct cap_share *share = active->shares; share < active->shares + CLUSTER_MEMBERS_MAX; share++) {
@@ -238,27 +238,27 @@ static struct cap_share *place_of(struct active_rule *active, uint64_t member_id
     return oldest;
 }
 
-static void hear_share(struct rules *rules, uint64_t member_id, const Cetcdpb__Share *share)
+static void store_peer_share(struct rules *rules, uint64_t member_id, const Cetcdpb__Share *share)
 {
     if (share->rule == NULL) return;
     struct active_rule *active =
         rules_find_edit(rules, (struct register_edit){share->rule->writer, share->rule->number});
     if (active == NULL) return;
 
-    struct cap_share *place = place_of(active, member_id);
+    struct cap_share *place = share_slot_of(active, member_id);
     *place = (struct cap_share){.member_id = member_id, .heard_at = clock_monotonic()};
     for (enum rule_measure measure = RULE_BYTES; measure <= RULE_LEASES; measure++)
         place->held.of[measure] = rule_find_amount(share->held, share->n_held, measure, 0);
 }
 
-struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
+struct error *rules_merge_update(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
 {
     pthread_mutex_lock(&rules->lock);
     uint64_t version = rulebook_version(&rules->book);
     struct error *error = rulebook_hear(&rules->book, news->registers, is_open, clock_monotonic());
     bool has_changed = rulebook_version(&rules->book) != version;
     for (size_t i = 0; error == NULL && i < news->n_shares; i++)
-        hear_share(rules, news->member_id, news->shares[i]);
+        store_peer_share(rules, news->member_id, news->shares[i]);
     pthread_mutex_unlock(&rules->lock);
 
     if (has_changed) rules_wake(rules);

@@ -98,8 +98,8 @@ static bool is_exempt(const struct active_rule *throttle, uint64_t answer)
 /* Charges `work` to the built-in throttle, and `bytes` to the other throttles attached to the call. Either
  * all are charged and 0 is returned, or none is and the time to wait is returned. `answer` is the size of the
  * answer so far, without the parts already charged. */
-static int64_t settle(struct rate_limit *rate_limit, uint64_t work, uint64_t bytes, uint64_t answer,
-                      enum charge_terms terms)
+static int64_t charge_throttles(struct rate_limit *rate_limit, uint64_t work, uint64_t bytes, uint64_t answer,
+                                enum charge_terms terms)
 {
     struct rules *rules = rate_limit->rules;
     struct account {
@@ -144,8 +144,9 @@ static uint64_t work_of(uint64_t bytes)
 
 static int64_t charge(struct rate_limit *rate_limit, uint64_t work, uint64_t bytes, enum charge_terms terms)
 {
-    int64_t delay = settle(rate_limit, work_of(work + rate_limit->request_size) - rate_limit->prepaid, bytes,
-                           bytes, terms);
+    int64_t delay =
+        charge_throttles(rate_limit, work_of(work + rate_limit->request_size) - rate_limit->prepaid, bytes,
+                         bytes, terms);
     if (delay > 0) return delay;
 
     rate_limit->prepaid = rate_limit->request_size = 0;
@@ -173,7 +174,8 @@ bool rate_limit_admits(struct rate_limit *rate_limit)
     if (rate_limit->is_admitted) return true;
     uint64_t work = work_of(rate_limit->request_size);
     rate_limit->is_admitted =
-        settle(rate_limit, work, 0, 0, rate_limit->is_refusable ? CHARGE_UNLESS_IN_DEBT : CHARGE_ALWAYS) == 0;
+        charge_throttles(rate_limit, work, 0, 0,
+                         rate_limit->is_refusable ? CHARGE_UNLESS_IN_DEBT : CHARGE_ALWAYS) == 0;
     if (rate_limit->is_admitted) rate_limit->prepaid = work;
     return rate_limit->is_admitted;
 }
@@ -181,7 +183,7 @@ bool rate_limit_admits(struct rate_limit *rate_limit)
 bool rate_limit_allows_next_part(struct rate_limit *rate_limit, uint64_t bytes_so_far)
 {
     return !rate_limit->is_refusable ||
-           settle(rate_limit, 0, 0, bytes_so_far, CHARGE_UNLESS_DEEP_IN_DEBT) == 0;
+           charge_throttles(rate_limit, 0, 0, bytes_so_far, CHARGE_UNLESS_DEEP_IN_DEBT) == 0;
 }
 
 void rate_limit_refuse(struct rate_limit *rate_limit, struct node_request *request)
@@ -197,7 +199,7 @@ void rate_limit_refuse(struct rate_limit *rate_limit, struct node_request *reque
 
 /* ---- the operator's throttles at admission; the lock is held ---- */
 
-static bool is_tied(const struct rate_limit *rate_limit, const struct active_rule *throttle)
+static bool is_attached(const struct rate_limit *rate_limit, const struct active_rule *throttle)
 {
     for (size_t i = 0; i < RATE_LIMIT_THROTTLES_MAX; i++)
         if (rate_limit->throttles[i] == throttle->serial) return true;
@@ -209,7 +211,7 @@ static bool is_tied(const struct rate_limit *rate_limit, const struct active_rul
 void rate_limit_attach_throttle(struct rate_limit *rate_limit, const struct active_rule *throttle)
 {
     uint64_t *ties = rate_limit->throttles;
-    if (is_tied(rate_limit, throttle)) return;
+    if (is_attached(rate_limit, throttle)) return;
     memmove(ties + 1, ties, (RATE_LIMIT_THROTTLES_MAX - 1) * sizeof(*ties));
     ties[0] = throttle->serial;
 }
@@ -222,10 +224,10 @@ static const struct rate_limit *single_call_of(const struct attempt *attempt)
     return rate_limit != NULL && rate_limit->call == NULL ? rate_limit : NULL;
 }
 
-static bool is_due(const struct active_rule *active, const struct attempt *attempt)
+static bool must_charge(const struct active_rule *active, const struct attempt *attempt)
 {
     if (active->rule->action != RULE_THROTTLE || !verdict_applies(active->rule, attempt)) return false;
-    return single_call_of(attempt) == NULL || !is_tied(single_call_of(attempt), active);
+    return single_call_of(attempt) == NULL || !is_attached(single_call_of(attempt), active);
 }
 
 static int64_t debt_of(const struct active_rule *throttle, const struct attempt *attempt, int64_t now)
@@ -235,13 +237,13 @@ static int64_t debt_of(const struct active_rule *throttle, const struct attempt 
     return max_int64(bucket_debt(&throttle->requests, now), of_bytes);
 }
 
-/* Charges a request to a throttle, if that applies to it. Like pay_spared, returns how long the request has
+/* Charges a request to a throttle, if that applies to it. Like charge_spared_request, returns how long the request has
  * to wait. */
-static int64_t pay(struct active_rule *active, const struct attempt *attempt, int64_t now)
+static int64_t charge_at_admission(struct active_rule *active, const struct attempt *attempt, int64_t now)
 {
     int64_t debt = debt_of(active, attempt, now);
     /* deep debt gets here only for an observing rule, which has counted a refusal */
-    if (debt > DEEP_DEBT || !is_due(active, attempt)) return 0;
+    if (debt > DEEP_DEBT || !must_charge(active, attempt)) return 0;
     bucket_charge(&active->requests, price_of(active, RULE_REQUESTS, 1), now);
     if (single_call_of(attempt) != NULL && !verdict_is_small(active->rule, attempt))
         bucket_charge(&active->bytes, price_of(active, RULE_BYTES, single_call_of(attempt)->request_size),
@@ -252,7 +254,7 @@ static int64_t pay(struct active_rule *active, const struct attempt *attempt, in
 
 /* Charges a lease renewal or maintenance request, which rules may delay but never refuse. These have a
  * separate allowance, so they are slowed only if they are a flood themselves. */
-static int64_t pay_spared(struct active_rule *active, const struct attempt *attempt, int64_t now)
+static int64_t charge_spared_request(struct active_rule *active, const struct attempt *attempt, int64_t now)
 {
     const Cetcdpb__Rule *rule = active->rule;
     int64_t rate = rule->action == RULE_BLOCK ? BLOCKED_RATE : rule_limit(rule, RULE_REQUESTS);
@@ -267,14 +269,15 @@ static struct node_verdict throttle(struct rules *rules, const struct attempt *a
     bool is_spared = attempt->is_spared || api_method(attempt->origin->method)->class_id == API_CLASS_RENEWAL;
     for (size_t i = rules->built_in_count; i < rules->count && !is_spared; i++) {
         struct active_rule *active = rules->active[i];
-        if (debt_of(active, attempt, now) <= DEEP_DEBT || !is_due(active, attempt)) continue;
+        if (debt_of(active, attempt, now) <= DEEP_DEBT || !must_charge(active, attempt)) continue;
         if (verdict_refuses(active)) return active->refusal;
     }
 
     struct node_verdict verdict = {0};
     for (size_t i = rules->built_in_count; i < rules->count; i++) {
         struct active_rule *active = rules->active[i];
-        int64_t wait = is_spared ? pay_spared(active, attempt, now) : pay(active, attempt, now);
+        int64_t wait = is_spared ? charge_spared_request(active, attempt, now)
+                                 : charge_at_admission(active, attempt, now);
         if (wait > 0) metric_add(&active->delayed, 1);
         if (!active->rule->observe) verdict.wait = max_int64(verdict.wait, wait);
     }

@@ -100,7 +100,7 @@ struct active_rule *rules_find_edit(const struct rules *rules, struct register_e
 
 /* Rebuilds the list of active rules from the rulebook. Unchanged rules keep their state. The caller frees the
  * old list and the rules that have ended. */
-static void follow_registers(struct rules *rules)
+static void rebuild_active_rules(struct rules *rules)
 {
     struct active_rule **list = NULL;
     size_t count = 0;
@@ -183,7 +183,7 @@ void rules_refresh(struct rules *rules, struct node *node)
         overrides_read(rules->overrides, &rules->book.shared);
         if (rules->book.has_provisional)
             overrides_read_provisional(rules->overrides, &rules->book.provisional);
-        follow_registers(rules);
+        rebuild_active_rules(rules);
     }
     pthread_mutex_unlock(&rules->lock);
 

@@ -1,7 +1,7 @@
 /* rules: stores the operator's traffic rules, and enforces them at this member. doc/rules.md describes them for users.
  *
  *     etcdctl ─▶ rules_answer ─┐               ┌─▶ the file (main thread), the other members (peer loop)
- *     members ─▶ rules_hear ───┴─▶ rulebook ───┴─▶ the active rules ─▶ node/guard.h, for every request
+ *     members ─▶ rules_merge_update ───┴─▶ rulebook ───┴─▶ the active rules ─▶ node/guard.h, for every request
  *
  * A rule acts as soon as it is in memory, so neither a disk nor another member can hold it up. The flags --max-range-*
  * and --max-client-bytes-per-second are built-in rules, which are not sent to other members.
@@ -80,12 +80,12 @@ bool rules_were_ever_set(struct rules *rules);
 void rules_watch_authentication(struct rules *rules);
 /* Fills in the update for other members: the rules and overrides, and this member's share of each cap's
  * usage. */
-void rules_tell(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
-/* rules_doubt returns whether a peer's update has changes that can be accepted only if authentication is off.
- * rules_hear merges the update; `is_open` says that a quorum has confirmed that authentication is off. See
+void rules_write_update(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
+/* rules_update_is_doubted returns whether a peer's update has changes that can be accepted only if authentication is off.
+ * rules_merge_update merges the update; `is_open` says that a quorum has confirmed that authentication is off. See
  * rulebook_doubts and rulebook_hear in rules/rulebook.h. */
-bool rules_doubt(struct rules *rules, const Cetcdpb__RuleNews *news);
-struct error *rules_hear(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
+bool rules_update_is_doubted(struct rules *rules, const Cetcdpb__RuleNews *news);
+struct error *rules_merge_update(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
     __attribute__((warn_unused_result));
 
 #endif

@@ -42,7 +42,7 @@ static void name_call(struct node *node, const struct node_identity *identity)
 {
     struct rate_limit *rate_limit = identity->origin.ticket;
     if (rate_limit == NULL || rate_limit->is_named) return;
-    struct bytes user = caller_cut(node_user(node, identity));
+    struct bytes user = caller_truncate_name(node_user(node, identity));
     rate_limit->is_named = true;
     rate_limit->is_dashboard =
         caller_is_dashboard(identity->origin.agent) && node_is_administrator(node, user);
@@ -65,7 +65,7 @@ static bool identify(struct attempt *attempt, const struct node_identity *identi
     const struct caller_names *names = connection_names(origin->connection);
     bool logs_in = attempt->request != NULL && attempt->request->operation == NODE_AUTH_PASSWORD;
     struct bytes user = logs_in ? node_login_name(attempt->request->raw) : node_user(attempt->node, identity);
-    attempt->client = (struct rule_client){caller_cut(user), names->certificate, names->host};
+    attempt->client = (struct rule_client){caller_truncate_name(user), names->certificate, names->host};
     if (deletes_lock_key(attempt)) return false;
 
     if (!node_is_administrator(attempt->node, user)) {

@@ -171,7 +171,7 @@ static void log_stats(struct call_observer *observer, struct grpc_call *call, in
            LOG_INT("response size", stats.response_size),
            LOG_STRING("request content", buf_string(&stats.content)), unless_empty("user", buf_bytes(&user)),
            unless_empty("certificate", certificate == NULL ? BYTES_EMPTY : bytes_from_string(certificate)),
-           unless_empty("user agent", caller_cut(grpc_call_agent(call))), LOG_CODE(SLOW_CALL));
+           unless_empty("user agent", caller_truncate_name(grpc_call_agent(call))), LOG_CODE(SLOW_CALL));
     buf_deinit(&user);
     buf_deinit(&type);
     buf_deinit(&stats.content);

@@ -277,7 +277,7 @@ void contender_delete_own(struct contender *contender, contender_next *next)
     buf_deinit(&bytes);
 }
 
-static void has_left(struct contender *contender, const void *response)
+static void on_key_withdrawn(struct contender *contender, const void *response)
 {
     (void)response;
     service_refuse(contender->call, API_ERROR_STOPPED);
@@ -287,7 +287,7 @@ static void leave(struct contender *contender)
 {
     contender_stop(contender);
     contender->lost = NULL;
-    contender_delete_own(contender, has_left);
+    contender_delete_own(contender, on_key_withdrawn);
 }
 
 void contenders_leave(struct loop *loop)
@@ -335,7 +335,7 @@ static void set_key(struct contender *contender)
     contender->key = arena_take_bytes(contender->arena, &key);
 }
 
-static void granted(struct contender *contender, const void *response)
+static void on_lease_granted(struct contender *contender, const void *response)
 {
     contender->lease = ((const Etcdserverpb__LeaseGrantResponse *)response)->id;
     set_key(contender);
@@ -353,10 +353,10 @@ void contender_begin(struct contender *contender, contender_next *next)
     }
     request.ttl = DEFAULT_TTL;
     call_with(contender, "/etcdserverpb.Lease/LeaseGrant", &request.base,
-              &etcdserverpb__lease_grant_response__descriptor, granted);
+              &etcdserverpb__lease_grant_response__descriptor, on_lease_granted);
 }
 
-static void watched(struct contender *contender, const void *response)
+static void on_older_key_event(struct contender *contender, const void *response)
 {
     const Etcdserverpb__WatchResponse *watch = response;
     for (size_t i = 0; i < watch->n_events; i++) {
@@ -378,7 +378,7 @@ static void on_older_found(struct contender *contender, const void *response)
         leave(contender);
     } else {
         contender_watch(contender, message_bytes(range->kvs[0]->key), BYTES_EMPTY, range->header->revision,
-                        watched);
+                        on_older_key_event);
     }
 }
 

@@ -7,8 +7,8 @@
 
 /* How long a call waits for a quorum to confirm this member's users. A call that would otherwise be refused
  * waits for nearly all of etcdctl's timeout. */
-#define PATIENCE_BEFORE_PROVISIONAL SECOND
-#define PATIENCE_BEFORE_REFUSAL     (4 * SECOND)
+#define WAIT_BEFORE_PROVISIONAL SECOND
+#define WAIT_BEFORE_REFUSAL     (4 * SECOND)
 
 /* The state of a call that waits for the check of users. It is allocated in the call's arena, and holds a
  * reference to the call until the query has ended. */
@@ -40,7 +40,7 @@ void control_call_refuse(struct grpc_call *call)
                    "ask another member, or use a client certificate");
 }
 
-static void go_on(struct control_call *control, bool is_current)
+static void continue_call(struct control_call *control, bool is_current)
 {
     if (!grpc_call_is_live(control->call)) return;
     if (consent_of(control->call, is_current) == CONSENT_REFUSED)
@@ -49,10 +49,10 @@ static void go_on(struct control_call *control, bool is_current)
         control->handler(control->call, control->request, control->raw, is_current);
 }
 
-static void on_patience_ended(struct loop *loop, struct loop_timer *timer)
+static void on_query_timeout(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    go_on(CONTAINER(timer, struct control_call, patience), false);
+    continue_call(CONTAINER(timer, struct control_call, patience), false);
 }
 
 static void on_queried(struct auth_query *query)
@@ -60,7 +60,7 @@ static void on_queried(struct auth_query *query)
     struct control_call *control = CONTAINER(query, struct control_call, query);
     if (loop_timer_is_set(&control->patience)) {
         loop_timer_clear(grpc_call_loop(control->call), &control->patience);
-        go_on(control, query->is_current);
+        continue_call(control, query->is_current);
     }
     grpc_call_unref(control->call);
 }
@@ -77,10 +77,10 @@ void control_call_begin(struct grpc_call *call, struct bytes message, control_ca
                                      .request = request,
                                      .raw = message,
                                      .handler = handler,
-                                     .patience.run = on_patience_ended};
+                                     .patience.run = on_query_timeout};
 
     int64_t patience =
-        consent_of(call, false) == CONSENT_REFUSED ? PATIENCE_BEFORE_REFUSAL : PATIENCE_BEFORE_PROVISIONAL;
+        consent_of(call, false) == CONSENT_REFUSED ? WAIT_BEFORE_REFUSAL : WAIT_BEFORE_PROVISIONAL;
     grpc_call_ref(call);
     loop_timer_set(grpc_call_loop(call), &control->patience, clock_monotonic() + patience);
     auth_query_start(&control->query, context->engine, grpc_call_loop(call), on_queried);

@@ -36,7 +36,7 @@
 #include "raft_internal.pb-c.h"
 #include "rpc.pb-c.h"
 
-enum { REQUEST_NAME = 1, REQUEST_PASSWORD = 2, RESPONSE_TOKEN = 2 };
+enum { REQUEST_NAME_TAG = 1, REQUEST_PASSWORD_TAG = 2, RESPONSE_TOKEN_TAG = 2 };
 
 /* The state of a UserAdd, UserChangePassword or Authenticate call. It is allocated in the call's arena. */
 struct auth_call {
@@ -77,8 +77,8 @@ static struct auth_call *begin(struct grpc_call *call, struct bytes message, cha
     struct auth_call *auth = arena_zalloc(grpc_call_arena(call), sizeof(*auth));
     auth->service = grpc_call_server_context(call);
     auth->call = grpc_call_ref(call);
-    auth->name = canonical_field(message, REQUEST_NAME);
-    auth->password = canonical_field(message, REQUEST_PASSWORD);
+    auth->name = canonical_field(message, REQUEST_NAME_TAG);
+    auth->password = canonical_field(message, REQUEST_PASSWORD_TAG);
     wipe(bytes_from_string(*password));
     *name = *password = (char *)(uintptr_t)protobuf_c_empty_string;
     grpc_call_set_context(call, auth);
@@ -135,7 +135,7 @@ static void ask(struct auth_call *auth, enum node_operation operation, const Pro
 {
     struct arena *arena = grpc_call_arena(auth->call);
     struct buf raw = {0};
-    wire_bytes_field_nonempty(&raw, REQUEST_NAME, auth->name);
+    wire_bytes_field_nonempty(&raw, REQUEST_NAME_TAG, auth->name);
     message_pack(&raw, message);
     auth->rpc = (struct rpc){.loop = grpc_call_loop(auth->call), .done = on_answer};
     auth->rpc.request.operation = operation;
@@ -169,8 +169,8 @@ static void on_job_done(struct helper_job *job)
 /* Runs `run` on a helper thread and continues with `helped`. Jobs are queued fairly: first by host, then by
  * program, then by the user name that they ask for, and then by connection. Whether that user exists makes no
  * difference. */
-static void help(struct auth_call *auth, void (*run)(struct auth_call *auth),
-                 void (*helped)(struct auth_call *auth))
+static void run_on_helper(struct auth_call *auth, void (*run)(struct auth_call *auth),
+                          void (*helped)(struct auth_call *auth))
 {
     if (!grpc_call_is_live(auth->call)) {
         end(auth);
@@ -217,7 +217,7 @@ static void hash_password(struct auth_call *auth)
 }
 
 /* Puts the password's hash into the request. */
-static bool take_hash(struct auth_call *auth, char **hashed)
+static bool put_hash_in_request(struct auth_call *auth, char **hashed)
 {
     struct buf text = {0};
     if (!auth->is_good) {
@@ -235,7 +235,7 @@ static bool take_hash(struct auth_call *auth, char **hashed)
 static void user_add_hashed(struct auth_call *auth)
 {
     Etcdserverpb__AuthUserAddRequest *request = auth->user_add;
-    if (take_hash(auth, &request->hashedpassword)) ask(auth, NODE_USER_ADD, &request->base, reply);
+    if (put_hash_in_request(auth, &request->hashedpassword)) ask(auth, NODE_USER_ADD, &request->base, reply);
 }
 
 static void user_add_message(struct grpc_call *call, struct bytes message)
@@ -248,13 +248,13 @@ static void user_add_message(struct grpc_call *call, struct bytes message)
     if (request->options != NULL && request->options->no_password)
         ask(auth, NODE_USER_ADD, &request->base, reply);
     else
-        help(auth, hash_password, user_add_hashed);
+        run_on_helper(auth, hash_password, user_add_hashed);
 }
 
 static void password_hashed(struct auth_call *auth)
 {
     Etcdserverpb__AuthUserChangePasswordRequest *request = auth->change;
-    if (take_hash(auth, &request->hashedpassword))
+    if (put_hash_in_request(auth, &request->hashedpassword))
         ask(auth, NODE_USER_CHANGE_PASSWORD, &request->base, reply);
 }
 
@@ -269,7 +269,7 @@ static void change_password_message(struct grpc_call *call, struct bytes message
     if (auth->password.size == 0)
         ask(auth, NODE_USER_CHANGE_PASSWORD, &request->base, reply); /* disables the password */
     else
-        help(auth, hash_password, password_hashed);
+        run_on_helper(auth, hash_password, password_hashed);
 }
 
 /* ---- Authenticate ---- */
@@ -286,7 +286,7 @@ static void reply_with_token(struct auth_call *auth)
         return;
     }
     buf_append_bytes(&response, blob_bytes(auth->response));
-    wire_bytes_field(&response, RESPONSE_TOKEN, buf_bytes(&auth->token));
+    wire_bytes_field(&response, RESPONSE_TOKEN_TAG, buf_bytes(&auth->token));
     grpc_call_reply(auth->call, blob_from(buf_bytes(&response)));
     buf_deinit(&response);
     end(auth);
@@ -317,7 +317,7 @@ static void logged_in(struct auth_call *auth)
         grpc_call_reply(auth->call, blob_ref(auth->response));
         end(auth);
     } else {
-        help(auth, sign_token, reply_with_token);
+        run_on_helper(auth, sign_token, reply_with_token);
     }
 }
 
@@ -375,7 +375,7 @@ static void looked_up(struct auth_call *auth)
     blob_unref(request->response);
     auth->revision = request->auth_revision;
     auth->is_good = false;
-    help(auth, compare_password, password_compared);
+    run_on_helper(auth, compare_password, password_compared);
 }
 
 static void look_up(struct auth_call *auth)

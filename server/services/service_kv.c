@@ -20,16 +20,16 @@
 #include "rpc.pb-c.h"
 
 enum {
-    FIRST_PART = 10, /* the most keys in the first part */
+    FIRST_PART_KEYS = 10, /* the most keys in the first part */
     /* The target size of a part, in bytes. After a part of less than half this size, the number of keys is
      * doubled. The node ends a part early when its keys turn out to be large. */
     PART_SIZE = 1536 * 1024,
-    FIELD_RANGE_RESPONSE = 1,
-    FIELD_HEADER = 1,
-    FIELD_KVS = 2,
-    FIELD_MORE = 3,
-    FIELD_COUNT = 4,
-    HEADER_REVISION = 3,
+    RANGE_RESPONSE_TAG = 1,
+    RANGE_HEADER_TAG = 1,
+    RANGE_KVS_TAG = 2,
+    RANGE_MORE_TAG = 3,
+    RANGE_COUNT_TAG = 4,
+    HEADER_REVISION_TAG = 3,
 };
 
 struct stream {
@@ -77,14 +77,14 @@ static void add_blob(struct part *part, struct blob *blob)
     struct wire_field field;
     struct bytes kvs = BYTES_EMPTY;
     for (const uint8_t *at = blob->data; wire_next(&reader, &field); at = reader.rest.data) {
-        if (field.number == FIELD_KVS) {
+        if (field.number == RANGE_KVS_TAG) {
             if (kvs.size == 0) kvs.data = at;
             kvs.size = (size_t)(reader.rest.data - kvs.data);
             part->last = field.bytes;
         }
-        if (field.number == FIELD_HEADER) part->header = field.bytes;
-        if (field.number == FIELD_MORE) part->has_more = field.value != 0;
-        if (field.number == FIELD_COUNT) part->count = field.value;
+        if (field.number == RANGE_HEADER_TAG) part->header = field.bytes;
+        if (field.number == RANGE_MORE_TAG) part->has_more = field.value != 0;
+        if (field.number == RANGE_COUNT_TAG) part->count = field.value;
     }
     part->size += kvs.size;
     part->kvs[part->blob_count++] = (struct grpc_part){.bytes = kvs, .blob = blob};
@@ -112,12 +112,12 @@ static struct grpc_part part_of_buf(struct buf *text)
 static size_t send_part(struct stream *stream, struct part *part, bool is_last)
 {
     struct buf front = {0}, end = {0};
-    size_t header = is_last ? wire_bytes_field_size(FIELD_HEADER, stream->header.size) : 0;
-    if (is_last && part->has_more) wire_uint_field(&end, FIELD_MORE, 1);
-    if (is_last) wire_uint_field_nonzero(&end, FIELD_COUNT, stream->count);
-    wire_tag(&front, FIELD_RANGE_RESPONSE, WIRE_LENGTH);
+    size_t header = is_last ? wire_bytes_field_size(RANGE_HEADER_TAG, stream->header.size) : 0;
+    if (is_last && part->has_more) wire_uint_field(&end, RANGE_MORE_TAG, 1);
+    if (is_last) wire_uint_field_nonzero(&end, RANGE_COUNT_TAG, stream->count);
+    wire_tag(&front, RANGE_RESPONSE_TAG, WIRE_LENGTH);
     wire_varint(&front, header + part->size + end.size);
-    if (is_last) wire_bytes_field(&front, FIELD_HEADER, buf_bytes(&stream->header));
+    if (is_last) wire_bytes_field(&front, RANGE_HEADER_TAG, buf_bytes(&stream->header));
     part->kvs[0] = part_of_buf(&front);
     part->kvs[part->blob_count++] = part_of_buf(&end);
     size_t waiting = grpc_call_send(stream->call, part->kvs, part->blob_count);
@@ -153,12 +153,12 @@ static void remember_first(struct stream *stream, const struct part *part)
     buf_append_bytes(&stream->header, part->header);
     stream->count = part->count;
     while (stream->request.revision <= 0 && wire_next(&reader, &field))
-        if (field.number == HEADER_REVISION) stream->request.revision = (int64_t)field.value;
+        if (field.number == HEADER_REVISION_TAG) stream->request.revision = (int64_t)field.value;
     stream->request.serializable = true;
 }
 
 /* Prepares the request for the next part. */
-static void move_on(struct stream *stream, const struct part *part)
+static void prepare_next_part(struct stream *stream, const struct part *part)
 {
     struct mvcc_key_value last;
     int64_t *limit = &stream->request.limit;
@@ -172,7 +172,7 @@ static void move_on(struct stream *stream, const struct part *part)
 }
 
 /* Sends a part. Returns whether the next part can be requested at once. */
-static bool send_on(struct stream *stream)
+static bool send_current_part(struct stream *stream)
 {
     struct part part;
     uint64_t keys = stream->rpc.request.response_count;
@@ -180,7 +180,7 @@ static bool send_on(struct stream *stream)
     if (stream->header.size == 0) remember_first(stream, &part);
     stream->left -= keys;
     bool is_last = !part.has_more || stream->left == 0;
-    if (!is_last) move_on(stream, &part);
+    if (!is_last) prepare_next_part(stream, &part);
     stream->is_waiting = send_part(stream, &part, is_last) >= GRPC_SEND_HIGH && !is_last;
     if (is_last) grpc_call_finish(stream->call, GRPC_OK, BYTES_EMPTY);
     return !is_last && !stream->is_waiting;
@@ -213,7 +213,7 @@ static void on_answer(struct rpc *rpc)
         /* this part is read again once there is room */
         if (stream->is_waiting) grpc_call_wait_for_room(stream->call);
     } else {
-        goes_on = send_on(stream);
+        goes_on = send_current_part(stream);
     }
     stream->answering = false;
     if (goes_on && !stream->closed)
@@ -261,7 +261,7 @@ static void stream_on_message(struct grpc_call *call, struct bytes message)
     stream->request.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE;
     stream->left = request->limit > 0 ? (uint64_t)request->limit : INT64_MAX;
     if (is_split(request))
-        stream->request.limit = stream->left < FIRST_PART ? (int64_t)stream->left : FIRST_PART;
+        stream->request.limit = stream->left < FIRST_PART_KEYS ? (int64_t)stream->left : FIRST_PART_KEYS;
     service_identify(call, arena, &stream->rpc.request.identity);
     rate_limit_init(&stream->rate_limit, service->rules, call, message.size);
     stream->rpc.request.identity.origin.ticket = &stream->rate_limit;

@@ -20,8 +20,8 @@
 #include "server/rules/rules.h"
 
 enum {
-    FREE_ANSWER = 4096,     /* answers of up to this many bytes are sent even over the rate limit */
-    KEY_BYTES_MAX = 2 << 20 /* the largest key and value that the default --max-request-bytes allows */
+    SMALL_ANSWER_BYTES_MAX = 4096, /* answers of up to this many bytes are sent even over the rate limit */
+    KEY_BYTES_MAX = 2 << 20        /* the largest key and value that the default --max-request-bytes allows */
 };
 
 /* The state of a unary call, in the call's arena. It holds a reference to the call while `asking` or `delay` is set. */
@@ -100,14 +100,14 @@ static bool is_too_long_a_list(const struct unary *unary)
 
 /* Charges the request to the client's rate limit, or turns its result into a refusal. Returns how long to delay the
  * answer. */
-static int64_t pay(struct unary *unary)
+static int64_t charge_or_refuse(struct unary *unary)
 {
     struct node_request *request = &unary->rpc.request;
     if (request->error == API_ERROR_RATE_LIMITED) return 0;
     if (!has_failed(request) && is_too_long_a_list(unary)) request->error = API_ERROR_LIST_TOO_LARGE;
     if (has_failed(request)) request->read_work += unary->trial_work;
-    bool is_large =
-        !has_failed(request) && node_response_size(request) > FREE_ANSWER && grpc_call_is_live(unary->call);
+    bool is_large = !has_failed(request) && node_response_size(request) > SMALL_ANSWER_BYTES_MAX &&
+                    grpc_call_is_live(unary->call);
     int64_t delay = rate_limit_charge_request(unary->rate_limit, request,
                                               is_large ? CHARGE_UNLESS_DEEP_IN_DEBT : CHARGE_ALWAYS);
     if (delay == 0 || !response_is_repeatable(unary->kind)) return delay;
@@ -122,7 +122,7 @@ static void on_answer(struct rpc *rpc)
     struct node_request *request = &rpc->request;
     unary->asking = NULL;
 
-    int64_t delay = unary->rate_limit == NULL ? 0 : pay(unary);
+    int64_t delay = unary->rate_limit == NULL ? 0 : charge_or_refuse(unary);
     budget_set(&request->memory, delay > 0 ? node_response_size(request) : 0);
     if (delay > 0) {
         metric_add(&engine_node_metrics(rpc->engine)->waited[WAIT_ADMISSION], (uint64_t)delay);
@@ -154,7 +154,7 @@ static void on_delay_over(struct loop *loop, struct loop_timer *timer)
 static bool needs_trial(const struct unary *unary)
 {
     if (unary->kind != RESPONSE_OF_WRITE || unary->rate_limit == NULL) return false;
-    uint64_t keys = response_most_keys(unary->method, unary->rpc.request.message);
+    uint64_t keys = response_max_keys(unary->method, unary->rpc.request.message);
     uint64_t bytes = keys < UINT32_MAX ? keys * KEY_BYTES_MAX : RULE_UNLIMITED;
     const struct rules *rules = context_of(unary)->rules;
     return keys > 1 &&
@@ -167,7 +167,7 @@ static bool needs_trial(const struct unary *unary)
 static bool reads_back_too_much(const struct unary *unary)
 {
     const struct node_request *request = &unary->rpc.request;
-    uint64_t bytes = response_read_back(unary->method, request->message);
+    uint64_t bytes = response_read_back_bytes(unary->method, request->message);
     return bytes > request->raw.size && rules_refuse_answer(context_of(unary)->rules, 0, bytes);
 }
 
@@ -201,7 +201,7 @@ static void begin_trial(struct unary *unary)
     struct arena *arena = grpc_call_arena(unary->call);
     struct rpc *trial = arena_zalloc(arena, sizeof(*trial));
     trial->request.operation = NODE_TXN;
-    trial->request.message = response_trial(unary->method, unary->rpc.request.message, arena);
+    trial->request.message = response_trial_txn(unary->method, unary->rpc.request.message, arena);
     trial->request.identity = unary->rpc.request.identity;
     trial->request.is_trial = true;
     ask(unary, trial, on_trial);
@@ -247,7 +247,7 @@ void service_unary_start(struct grpc_call *call, const void *message, struct byt
 
     grpc_call_set_context(call, unary);
     if (unary->kind != RESPONSE_OF_WRITE ||
-        grpc_call_reserve_room(call, response_reserve(method->id, message)))
+        grpc_call_reserve_room(call, response_bytes_to_reserve(method->id, message)))
         service_unary_begin(call);
 }
 

@@ -42,8 +42,9 @@ enum {
     EVENTS_PER_MESSAGE = 16, /* every this many events count as one more message in the message budget */
 };
 
-#define RESPONSE_TIME MILLISECOND /* how much each merged response delays the report of sent bytes */
-#define REPORT_DELAY  (20 * MILLISECOND)
+#define DELAY_PER_MERGED_RESPONSE                                                                            \
+    MILLISECOND /* how much each merged response delays the report of sent bytes */
+#define REPORT_DELAY (20 * MILLISECOND)
 
 struct sent {
     size_t bytes;
@@ -163,7 +164,7 @@ static int64_t report_time(const struct session *session)
     if (session->unreported.events < WATCH_BACKLOG / 4 && session->unreported.bytes < GRPC_SEND_LOW)
         return latest;
     if (session->unreported.bytes >= GRPC_SEND_HIGH) return 0;
-    int64_t paced = session->reported_at + session->unreported.merged * RESPONSE_TIME;
+    int64_t paced = session->reported_at + session->unreported.merged * DELAY_PER_MERGED_RESPONSE;
     return paced < latest ? paced : latest;
 }
 
@@ -283,7 +284,7 @@ static void send_first(struct session *session)
 
 /* Charges the first queued message to the client's allowance, if its events were read from the store. Returns
  * false if the message has to wait. Messages of a closed stream are charged too. */
-static bool pay_first(struct session *session)
+static bool charge_first_message(struct session *session)
 {
     const struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
     if (!message->is_history) return true;
@@ -297,7 +298,7 @@ static bool pay_first(struct session *session)
 /* Applies a throttle's delay on creating watchers, normally by pausing the stream's requests. Returns false
  * if the first queued message has to wait instead. That happens to the answer to a stream's only request,
  * because a client may open a new stream for each watch. */
-static bool pace_first(struct session *session)
+static bool throttle_first_message(struct session *session)
 {
     const struct watch_message *message = CONTAINER(session->taken, struct watch_message, mail);
     if (session->call == NULL || message->kind != WATCH_ANSWER) return true;
@@ -323,7 +324,7 @@ static void send_messages(struct session *session)
             message_budget_wait(session->loop, &session->waiter);
             break;
         }
-        if (pace_first(session) && pay_first(session)) send_first(session);
+        if (throttle_first_message(session) && charge_first_message(session)) send_first(session);
     }
     report_when_sent(session);
 }
@@ -346,7 +347,7 @@ static void take_messages(struct loop *loop, struct loop_task *task)
     if (!session->waiter.waits) send_messages(session);
 }
 
-static void go_on(struct message_budget_waiter *waiter)
+static void on_budget_turn(struct message_budget_waiter *waiter)
 {
     struct session *session = CONTAINER(waiter, struct session, waiter);
     send_messages(session);
@@ -369,7 +370,7 @@ static void closed(struct loop *loop, struct loop_task *task)
     loop_timer_clear(loop, &session->delay);
     loop_timer_clear(loop, &session->pace);
     loop_timer_clear(loop, &session->report_timer);
-    while (session->taken != NULL && pay_first(session)) send_first(session);
+    while (session->taken != NULL && charge_first_message(session)) send_first(session);
     accounting_stream_deinit(&session->account);
     free(session);
 }
@@ -386,7 +387,7 @@ static void on_open(struct grpc_call *call)
     session->delivered.run = report_delivered;
     session->close.run = close_stream;
     session->wake.run = take_messages;
-    session->waiter.run = go_on;
+    session->waiter.run = on_budget_turn;
     session->reported.run = reported;
     session->closed.run = closed;
     session->delay.run = on_delay_over;

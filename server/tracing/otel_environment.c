@@ -24,26 +24,26 @@ static char *variable(const struct reading *reading, const char *name)
 
 /* Returns the name OTEL_EXPORTER_OTLP_TRACES_<setting> if that variable is set, otherwise
  * OTEL_EXPORTER_OTLP_<setting>. */
-static const char *of_exporter(const struct reading *reading, const char *setting)
+static const char *exporter_variable_name(const struct reading *reading, const char *setting)
 {
     const char *name = arena_printf(reading->arena, "OTEL_EXPORTER_OTLP_TRACES_%s", setting);
     if (variable(reading, name) != NULL) return name;
     return arena_printf(reading->arena, "OTEL_EXPORTER_OTLP_%s", setting);
 }
 
-static void skip(const struct reading *reading, const char *name, const char *wanted)
+static void warn_of_malformed(const struct reading *reading, const char *name, const char *wanted)
 {
     log_warn(reading->logger, "ignored a malformed setting for tracing",
              LOG_STRING("environment-variable", name), LOG_STRING("expected", wanted));
 }
 
-static int64_t number(const struct reading *reading, const char *name, int64_t usual)
+static int64_t number_variable(const struct reading *reading, const char *name, int64_t usual)
 {
     const char *text = variable(reading, name);
     int64_t value = 0;
     if (text == NULL) return usual;
     if (text_parse_int64(text, 10, &value, NULL) && value > 0 && value <= INT32_MAX) return value;
-    skip(reading, name, "a positive number");
+    warn_of_malformed(reading, name, "a positive number");
     return usual;
 }
 
@@ -107,7 +107,7 @@ static struct otel_pairs read_pairs(const struct reading *reading, const char *n
         if (value != NULL && pair.key.size > 0 && make(reading, &pair))
             set_pair(&pairs, pair.key, pair.value);
         else
-            skip(reading, name, "key=value,... with percent-encoded values");
+            warn_of_malformed(reading, name, "key=value,... with percent-encoded values");
     }
     return pairs;
 }
@@ -123,18 +123,18 @@ struct otel_environment otel_environment_read(struct arena *arena, const char *s
                                               const struct logger *logger)
 {
     const struct reading *reading = &(const struct reading){arena, logger};
-    int64_t call_timeout = number(reading, of_exporter(reading, "TIMEOUT"), 10000);
-    int64_t batch_timeout = number(reading, "OTEL_BSP_EXPORT_TIMEOUT", 30000);
+    int64_t call_timeout = number_variable(reading, exporter_variable_name(reading, "TIMEOUT"), 10000);
+    int64_t batch_timeout = number_variable(reading, "OTEL_BSP_EXPORT_TIMEOUT", 30000);
     struct otel_environment found = {
-        .headers = read_pairs(reading, of_exporter(reading, "HEADERS"), make_header),
+        .headers = read_pairs(reading, exporter_variable_name(reading, "HEADERS"), make_header),
         .resource = read_pairs(reading, "OTEL_RESOURCE_ATTRIBUTES", make_attribute),
-        .authorities_file = variable(reading, of_exporter(reading, "CERTIFICATE")),
-        .certificate_file = variable(reading, of_exporter(reading, "CLIENT_CERTIFICATE")),
-        .key_file = variable(reading, of_exporter(reading, "CLIENT_KEY")),
-        .batch_time = number(reading, "OTEL_BSP_SCHEDULE_DELAY", 5000) * MILLISECOND,
+        .authorities_file = variable(reading, exporter_variable_name(reading, "CERTIFICATE")),
+        .certificate_file = variable(reading, exporter_variable_name(reading, "CLIENT_CERTIFICATE")),
+        .key_file = variable(reading, exporter_variable_name(reading, "CLIENT_KEY")),
+        .batch_time = number_variable(reading, "OTEL_BSP_SCHEDULE_DELAY", 5000) * MILLISECOND,
         .export_timeout = (call_timeout < batch_timeout ? call_timeout : batch_timeout) * MILLISECOND,
-        .queue_max = (size_t)number(reading, "OTEL_BSP_MAX_QUEUE_SIZE", QUEUE_DEFAULT),
-        .batch_max = (size_t)number(reading, "OTEL_BSP_MAX_EXPORT_BATCH_SIZE", BATCH_DEFAULT),
+        .queue_max = (size_t)number_variable(reading, "OTEL_BSP_MAX_QUEUE_SIZE", QUEUE_DEFAULT),
+        .batch_max = (size_t)number_variable(reading, "OTEL_BSP_MAX_EXPORT_BATCH_SIZE", BATCH_DEFAULT),
     };
 
     if (found.batch_max > found.queue_max) found.batch_max = found.queue_max;

@@ -21,7 +21,7 @@
 #include <sys/queue.h>
 #include <sys/random.h>
 
-static const int64_t last_export_time = 1 * SECOND;
+static const int64_t final_export_timeout = 1 * SECOND;
 
 /* An encoded span in the queue. */
 struct span {
@@ -51,7 +51,7 @@ struct tracer {
 
 /* ---- trace contexts ---- */
 
-static bool hex(struct bytes text, size_t at, uint8_t *out, size_t size)
+static bool parse_hex_field(struct bytes text, size_t at, uint8_t *out, size_t size)
 {
     bool is_zero = true;
     for (size_t i = 0; i < 2 * size; i++) {
@@ -71,11 +71,13 @@ bool trace_context_parse(struct bytes text, struct trace_context *context)
     if (text.size < SIZE || text.data[2] != '-' || text.data[PARENT_AT - 1] != '-' ||
         text.data[FLAGS_AT - 1] != '-')
         return false;
-    if (!hex(text, 0, &version, 1) || version == 0xff || !hex(text, FLAGS_AT, &flags, 1)) return false;
+    if (!parse_hex_field(text, 0, &version, 1) || version == 0xff ||
+        !parse_hex_field(text, FLAGS_AT, &flags, 1))
+        return false;
     if (text.size > SIZE && (version == 0 || text.data[SIZE] != '-')) return false;
     context->is_sampled = (flags & 1) != 0;
-    return hex(text, TRACE_AT, context->trace, sizeof(context->trace)) &&
-           hex(text, PARENT_AT, context->parent, sizeof(context->parent));
+    return parse_hex_field(text, TRACE_AT, context->trace, sizeof(context->trace)) &&
+           parse_hex_field(text, PARENT_AT, context->parent, sizeof(context->parent));
 }
 
 /* ---- one span ---- */
@@ -152,10 +154,11 @@ static void add_peer(struct buf *out, const char *peer)
 /* Only an error of the server marks the span as failed. An invalid request does not. */
 static void add_status(struct buf *out, enum grpc_code code, struct bytes text)
 {
-    bool is_ours = code == GRPC_UNKNOWN || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_UNIMPLEMENTED ||
-                   code == GRPC_INTERNAL || code == GRPC_UNAVAILABLE || code == GRPC_DATA_LOSS;
+    bool is_server_error = code == GRPC_UNKNOWN || code == GRPC_DEADLINE_EXCEEDED ||
+                           code == GRPC_UNIMPLEMENTED || code == GRPC_INTERNAL || code == GRPC_UNAVAILABLE ||
+                           code == GRPC_DATA_LOSS;
     size_t status = wire_message_begin(out, STATUS);
-    if (is_ours) {
+    if (is_server_error) {
         wire_bytes_field_nonempty(out, 2, text);
         wire_uint_field(out, 3, STATUS_ERROR);
     }
@@ -201,8 +204,8 @@ static void encode(struct buf *out, struct grpc_call *call, const struct trace_c
 }
 
 /* Decides whether the call is traced, and sets its trace ID. */
-static bool decide(const struct tracer *tracer, const struct grpc_call *call, struct trace_context *context,
-                   bool *has_parent)
+static bool should_trace(const struct tracer *tracer, const struct grpc_call *call,
+                         struct trace_context *context, bool *has_parent)
 {
     struct bytes text;
     *has_parent = grpc_call_metadata(call, "traceparent", &text) && trace_context_parse(text, context);
@@ -218,7 +221,7 @@ void tracer_record(struct tracer *tracer, struct grpc_call *call, enum grpc_code
 {
     struct trace_context context;
     bool has_parent;
-    if (!decide(tracer, call, &context, &has_parent)) return;
+    if (!should_trace(tracer, call, &context, &has_parent)) return;
     if (atomic_fetch_add(&tracer->count, 1) >= tracer->settings.queue_max) {
         atomic_fetch_sub(&tracer->count, 1);
         return;
@@ -382,7 +385,7 @@ struct tracer *tracer_new(const struct tracer_config *config)
 void tracer_free(struct tracer *tracer)
 {
     if (tracer == NULL) return;
-    int64_t limit = clock_monotonic() + last_export_time;
+    int64_t limit = clock_monotonic() + final_export_timeout;
     gather(tracer->loop, &tracer->wake);
     while (atomic_load(&tracer->count) > 0 && clock_monotonic() < limit) {
         if (tracer->sending == 0 && tracer->gathered > 0) send_batch(tracer);

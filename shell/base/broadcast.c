@@ -132,8 +132,8 @@ struct broadcast broadcast_call(struct blocking_client *client, const struct bro
     struct broadcast broadcast = {.client = client, .arena = arena};
     ask_given(options, &broadcast);
     enum grpc_code code = broadcast.count == 0 ? broadcast.failures[0].code : GRPC_OK;
-    bool is_futile =
-        code == GRPC_PERMISSION_DENIED || (code == GRPC_UNIMPLEMENTED && !options->asks_past_unimplemented);
+    bool is_futile = code == GRPC_PERMISSION_DENIED ||
+                     (code == GRPC_UNIMPLEMENTED && !options->continues_if_unimplemented);
     if (broadcast.members != NULL && !options->only_given && !is_futile) ask_others(options, &broadcast);
     return broadcast;
 }

@@ -13,9 +13,9 @@
 struct broadcast_options {
     enum client_rpc rpc; /* a method whose response begins with a header */
     const ProtobufCMessage *request;
-    int64_t timeout;              /* the time limit for each of the two rounds */
-    bool only_given;              /* skip the second round */
-    bool asks_past_unimplemented; /* make the second round even if the endpoints lack the method */
+    int64_t timeout;                 /* the time limit for each of the two rounds */
+    bool only_given;                 /* skip the second round */
+    bool continues_if_unimplemented; /* make the second round even if the endpoints lack the method */
 };
 
 struct broadcast_failure {

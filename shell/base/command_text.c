@@ -18,7 +18,7 @@ static bool has_secret(const char *option, struct arena *arena)
 /* Whether `name` is --user or --password, perhaps with a prefix such as "dest-", and the password flag must
  * stay in the text. That is so if the user's name has a colon: without a password flag, the colon would be
  * read as the start of a password. */
-static bool needs_password(const struct flag_set *flags, const char *name, struct arena *arena)
+static bool must_keep_password_flag(const struct flag_set *flags, const char *name, struct arena *arena)
 {
     const char *dash = strrchr(name, '-');
     int size = dash != NULL ? (int)(dash + 1 - name) : 0;
@@ -34,7 +34,7 @@ static const char *without_secret(const struct flag_set *flags, const struct fla
                                   const char *option, struct arena *arena)
 {
     const char *masked = secret_mask_word(arena, option, value->string);
-    if (needs_password(flags, value->flag->name, arena)) return masked;
+    if (must_keep_password_flag(flags, value->flag->name, arena)) return masked;
     if (strcmp(masked, SECRET_MASK) == 0) return NULL;
 
     const struct bytes text = bytes_from_string(masked);

@@ -3,7 +3,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 
-enum { PAGE = 64 };
+enum { KEYS_PER_PAGE = 64 };
 
 void completions_init(struct completions *completions, struct arena *arena, struct bytes typed)
 {
@@ -26,7 +26,7 @@ void completions_add(struct completions *completions, struct bytes word)
 /* ---- the next word of a command ---- */
 
 /* The flag whose value is being typed, because the previous word is `--flag` or `-f`. */
-static const struct flag *open_flag(const struct flag_set *flags, const struct words *words)
+static const struct flag *flag_awaiting_value(const struct flag_set *flags, const struct words *words)
 {
     if (words->count == 0) return NULL;
     const char *last = word_string(words, words->count - 1);
@@ -59,7 +59,7 @@ struct next_word completions_next_word(const struct words *before, struct bytes 
 
     struct flag_set *flags = arena_alloc(arena, sizeof(*flags));
     command_flags(&path, arena, true, flags);
-    next.value_of = open_flag(flags, before);
+    next.value_of = flag_awaiting_value(flags, before);
     if (next.value_of != NULL) return next;
 
     if (bytes_starts_with(typed, BYTES_LITERAL("-")))
@@ -116,7 +116,7 @@ bool completions_want_keys(struct completions *completions, const struct access 
     request->range_end = message_binary(completions->part_end);
     request->keys_only = true;
     request->serializable = true;
-    request->limit = completions->is_cut ? 1 : PAGE;
+    request->limit = completions->is_cut ? 1 : KEYS_PER_PAGE;
     return true;
 }
 

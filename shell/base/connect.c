@@ -470,31 +470,33 @@ static int dial_again(struct shell *shell, struct blocking_client **client)
                : status;
 }
 
-/* Connects the session with the options in `words`. `anew` means reconnecting: the session's options are then
+/* Connects the session with the options in `words`. `is_reconnect` means reconnecting: the session's options are then
  * the defaults, and the environment was already evaluated. */
-static int open_session(struct shell *shell, const struct words *words, bool anew)
+static int open_session(struct shell *shell, const struct words *words, bool is_reconnect)
 {
     assert(shell->client == NULL && "not allowed while a command is running");
     struct arena *arena = arena_new(), *outer = shell->arena;
     struct invocation line = {.command = &command_root, .path = ""};
     struct buf reason = {0};
     line.flags = command_root_flags(&command_root, arena);
-    if (anew) flag_set_take_defaults(&line.flags, &shell->session_flags);
-    if (anew) set_given_endpoints(&line.flags, &shell->session_options);
+    if (is_reconnect) flag_set_take_defaults(&line.flags, &shell->session_flags);
+    if (is_reconnect) set_given_endpoints(&line.flags, &shell->session_options);
     int status = SHELL_OK;
     if (flag_set_parse(&line.flags, words, &line.words, &reason) != FLAG_PARSED)
         status = shell_fail(shell, SHELL_FAILED, "%s", buf_string(&reason));
     buf_deinit(&reason);
-    if (anew && flag_changed(&line.flags, "user")) flag_find(&line.flags, "auth-jwt-token")->string = "";
+    if (is_reconnect && flag_changed(&line.flags, "user"))
+        flag_find(&line.flags, "auth-jwt-token")->string = "";
 
     struct blocking_client *client = NULL;
     shell->arena = arena;
-    if (status == SHELL_OK && !anew) status = read_environment(shell, &line);
-    if (status == SHELL_OK && !anew && flag_bool(&line.flags, "debug")) print_debug(shell, &line.flags);
+    if (status == SHELL_OK && !is_reconnect) status = read_environment(shell, &line);
+    if (status == SHELL_OK && !is_reconnect && flag_bool(&line.flags, "debug"))
+        print_debug(shell, &line.flags);
     if (status == SHELL_OK) status = prepare(shell, &line);
     if (status == SHELL_OK)
-        status = anew ? dial_again(shell, &client) : shell_dial(shell, &shell->options, &client);
-    if (anew) remember_login(shell, &line.flags, status);
+        status = is_reconnect ? dial_again(shell, &client) : shell_dial(shell, &shell->options, &client);
+    if (is_reconnect) remember_login(shell, &line.flags, status);
     if (status == SHELL_OK) keep_login(&line.flags, &shell->options);
     shell->arena = outer;
     struct source *source = shell->source;

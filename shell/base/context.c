@@ -62,9 +62,9 @@ static struct error *read_document(const char *path, struct arena *arena, const 
 }
 
 /* Returns a YAML scalar as text, and a list joined with commas. Returns NULL for a mapping. */
-static const char *text_of(const struct document_value *value, struct arena *arena)
+static const char *yaml_value_text(const struct document_value *value, struct arena *arena)
 {
-    if (value->kind == DOCUMENT_BLOCK) return NULL;
+    if (value->kind == DOCUMENT_MAPPING) return NULL;
     if (value->kind != DOCUMENT_LIST) return value->kind == DOCUMENT_NULL ? "" : value->text;
     struct buf joined = {0};
     for (size_t i = 0; i < value->count; i++)
@@ -77,11 +77,11 @@ static struct error *read_context(const struct document_entry *entry, struct are
                                   struct context *context)
 {
     *context = (struct context){.name = entry->key};
-    for (size_t i = 0; entry->value->kind == DOCUMENT_BLOCK && i < entry->value->count; i++) {
+    for (size_t i = 0; entry->value->kind == DOCUMENT_MAPPING && i < entry->value->count; i++) {
         const struct document_entry *option = &entry->value->entries[i];
         size_t at = 0;
         while (at < CONTEXT_OPTIONS && strcmp(context_options[at], option->key) != 0) at++;
-        const char *text = text_of(option->value, arena);
+        const char *text = yaml_value_text(option->value, arena);
         if (at == CONTEXT_OPTIONS || text == NULL)
             return error_new(ERROR_INVALID,
                              "line %zu: %s is not a context option such as endpoints or cacert", option->line,
@@ -98,7 +98,7 @@ static struct error *read_entry(const struct document_entry *entry, struct arena
                                 struct contexts *contexts)
 {
     const struct document_value *value = entry->value;
-    const char *text = text_of(value, arena);
+    const char *text = yaml_value_text(value, arena);
     if (strcmp(entry->key, "version") == 0 && text != NULL)
         return strcmp(text, "1") == 0 ? NULL
                                       : error_new(ERROR_INVALID, "version %s needs a newer etcdctl", text);
@@ -107,7 +107,7 @@ static struct error *read_entry(const struct document_entry *entry, struct arena
         return NULL;
     }
     if (strcmp(entry->key, "contexts") != 0 ||
-        (value->kind != DOCUMENT_BLOCK && value->kind != DOCUMENT_NULL))
+        (value->kind != DOCUMENT_MAPPING && value->kind != DOCUMENT_NULL))
         return error_new(ERROR_INVALID,
                          "line %zu: expected version, current, or contexts with their names below it",
                          entry->line);
@@ -128,7 +128,7 @@ struct error *contexts_read(struct contexts *contexts, struct arena *arena, char
     if (contexts->path == NULL || access(contexts->path, F_OK) != 0) return NULL;
     const struct document_value *root = NULL;
     struct error *error = read_document(contexts->path, arena, &root);
-    if (error == NULL && root->kind != DOCUMENT_BLOCK && root->kind != DOCUMENT_NULL)
+    if (error == NULL && root->kind != DOCUMENT_MAPPING && root->kind != DOCUMENT_NULL)
         error = error_new(ERROR_INVALID, "it is not a contexts file");
     for (size_t i = 0; error == NULL && i < root->count; i++)
         error = read_entry(&root->entries[i], arena, contexts);
@@ -240,14 +240,14 @@ static struct error *apply_context(struct shell *shell, struct flag_set *flags, 
     return error == NULL ? NULL : error_wrap(error, "%s: %s", contexts.path, context->name);
 }
 
-static struct error *apply_local_member(struct shell *shell, struct flag_set *flags, bool is_asked)
+static struct error *apply_local_member(struct shell *shell, struct flag_set *flags, bool has_local_flag)
 {
     struct host host;
     struct host_access access;
     const char *usual = flag_find(flags, "endpoints")->flag->initial;
     host_init(&host, environment_get(shell->environment, HOST_ROOT_VARIABLE));
     host_scan(&host);
-    bool is_found = host_choose(&host, usual, is_asked, shell->arena, &access);
+    bool is_found = host_choose(&host, usual, has_local_flag, shell->arena, &access);
     host_pin_certificates(&access, shell->arena);
     bool is_untrusted = access.member != NULL && access.member->is_untrusted;
     shell->guess =
@@ -256,13 +256,13 @@ static struct error *apply_local_member(struct shell *shell, struct flag_set *fl
              access.endpoint[0] != 0 ? access.endpoint : usual);
     host_deinit(&host);
     if (!is_found)
-        return is_asked ? error_new(ERROR_NOT_FOUND, "no member is running or configured on this host")
-                        : NULL;
+        return has_local_flag ? error_new(ERROR_NOT_FOUND, "no member is running or configured on this host")
+                              : NULL;
 
     shell->found.note = arena_escape_line(shell->arena, access.note);
     shell->found.option = access.is_complete ? "--local" : NULL;
     shell->found.obstacle = access.is_complete ? NULL : shell->found.note;
-    if (is_asked && !access.is_complete) return error_new(ERROR_INVALID, "%s", shell->found.note);
+    if (has_local_flag && !access.is_complete) return error_new(ERROR_INVALID, "%s", shell->found.note);
     shell_print_error(shell, "%s %s\n", access.is_complete ? "Using" : "Warning:", shell->found.note);
 
     const char *const taken[][2] = {{"endpoints", access.endpoint},
@@ -284,14 +284,14 @@ static bool is_any_changed(const struct flag_set *flags, const char *const *name
 static struct error *apply(struct shell *shell, const struct invocation *line)
 {
     /* Any of these options means that the user has chosen a cluster, even if it is at the default endpoint. */
-    static const char *const deciding[] = {"endpoints",
-                                           "discovery-srv",
-                                           "cacert",
-                                           "cert",
-                                           "key",
-                                           "insecure-transport",
-                                           "insecure-skip-tls-verify",
-                                           NULL};
+    static const char *const cluster_options[] = {"endpoints",
+                                                  "discovery-srv",
+                                                  "cacert",
+                                                  "cert",
+                                                  "key",
+                                                  "insecure-transport",
+                                                  "insecure-skip-tls-verify",
+                                                  NULL};
     struct flag_set *flags = (struct flag_set *)(uintptr_t)&line->flags;
     const struct flag_value *context = flag_find(flags, "context"), *local = flag_find(flags, "local");
     bool names_context = context->inherited && context->changed && context->string[0] != 0;
@@ -309,7 +309,7 @@ static struct error *apply(struct shell *shell, const struct invocation *line)
 
     bool finds = (invocation_traits(line).properties & COMMAND_FINDS_CLUSTER) != 0 &&
                  shell->session == NULL && shell->streams.manner != SHELL_SCRIPTED;
-    if (!finds || is_any_changed(flags, deciding)) return NULL;
+    if (!finds || is_any_changed(flags, cluster_options)) return NULL;
     TRY(apply_context(shell, flags, NULL));
     return shell->found.note != NULL || local->changed ? NULL : apply_local_member(shell, flags, false);
 }
@@ -322,7 +322,7 @@ int context_apply(struct shell *shell, const struct invocation *line)
 
 /* ---- Keeping credentials away from untrusted local processes ---- */
 
-static struct error *limit_recipients(struct shell *shell, struct client_options *options)
+static struct error *limit_credential_recipients(struct shell *shell, struct client_options *options)
 {
     struct host host;
     host_init(&host, environment_get(shell->environment, HOST_ROOT_VARIABLE));
@@ -357,13 +357,14 @@ static struct error *limit_recipients(struct shell *shell, struct client_options
 
 /* Updates shell->guess, the endpoint that was assumed rather than named by the user. Returns whether this
  * command opens a new connection to that endpoint. */
-static bool follows_guess(struct shell *shell, const struct flag_set *flags, bool is_ours)
+static bool update_guessed_endpoint(struct shell *shell, const struct flag_set *flags,
+                                    bool is_cetcd_extension)
 {
     const struct flag_value *endpoints = flag_find(flags, "endpoints");
     bool is_named = endpoints->changed && shell->found.note == NULL;
     /* TLS options turn off the search for a member on this host. The default endpoint is then used, and still
      * counts as a guess, because the user did not name it. */
-    if (is_ours && shell->session == NULL && !endpoints->changed)
+    if (is_cetcd_extension && shell->session == NULL && !endpoints->changed)
         snprintf(shell->guess.endpoint, sizeof(shell->guess.endpoint), "%s", endpoints->flag->initial);
     if (is_named && endpoints->list_size == 1 && strcmp(endpoints->list[0], shell->guess.endpoint) == 0)
         shell->guess = (struct shell_guess){0};
@@ -373,8 +374,8 @@ static bool follows_guess(struct shell *shell, const struct flag_set *flags, boo
 int context_guard(struct shell *shell, const struct invocation *line, struct client_options *options)
 {
     bool has_credentials = options->token != NULL || flag_string(&line->flags, "user")[0] != 0;
-    bool is_ours = !shell->is_of_etcd || shell->streams.manner != SHELL_ONE_SHOT;
-    bool is_guarded = follows_guess(shell, &line->flags, is_ours) || is_ours;
+    bool is_cetcd_extension = !shell->is_of_etcd || shell->streams.manner != SHELL_ONE_SHOT;
+    bool is_guarded = update_guessed_endpoint(shell, &line->flags, is_cetcd_extension) || is_cetcd_extension;
     if (!has_credentials || !is_guarded) return SHELL_OK;
-    return shell_status_of(shell, SHELL_BAD_CONNECTION, limit_recipients(shell, options));
+    return shell_status_of(shell, SHELL_BAD_CONNECTION, limit_credential_recipients(shell, options));
 }

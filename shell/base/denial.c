@@ -14,8 +14,8 @@ struct search {
 
 /* Records a denial if the user lacks `right` on the range, unless one is already recorded. `note` is appended
  * to the denial's reason. */
-static void need(struct search *search, enum grant_rights right, ProtobufCBinaryData first,
-                 ProtobufCBinaryData range_end, const char *note)
+static void require_right(struct search *search, enum grant_rights right, ProtobufCBinaryData first,
+                          ProtobufCBinaryData range_end, const char *note)
 {
     const struct access *access = search->access;
     const struct access *allowed = right == GRANT_WRITE ? access->writes : access;
@@ -35,11 +35,11 @@ static void need(struct search *search, enum grant_rights right, ProtobufCBinary
     search->found.remedy = grant_text_remedy(access->user, answer.missing, search->arena);
 }
 
-static void need_write(struct search *search, ProtobufCBinaryData key, ProtobufCBinaryData end,
-                       bool has_prev_kv)
+static void require_write(struct search *search, ProtobufCBinaryData key, ProtobufCBinaryData end,
+                          bool has_prev_kv)
 {
-    need(search, GRANT_WRITE, key, end, "");
-    if (has_prev_kv) need(search, GRANT_READ, key, end, ", as --prev-kv does");
+    require_right(search, GRANT_WRITE, key, end, "");
+    if (has_prev_kv) require_right(search, GRANT_READ, key, end, ", as --prev-kv does");
 }
 
 static void check(struct search *search, const void *request)
@@ -47,16 +47,16 @@ static void check(struct search *search, const void *request)
     const ProtobufCMessageDescriptor *kind = ((const ProtobufCMessage *)request)->descriptor;
     if (kind == &etcdserverpb__range_request__descriptor) {
         const Etcdserverpb__RangeRequest *range = request;
-        need(search, GRANT_READ, range->key, range->range_end, "");
+        require_right(search, GRANT_READ, range->key, range->range_end, "");
     } else if (kind == &etcdserverpb__compare__descriptor) {
         const Etcdserverpb__Compare *compare = request;
-        need(search, GRANT_READ, compare->key, compare->range_end, "");
+        require_right(search, GRANT_READ, compare->key, compare->range_end, "");
     } else if (kind == &etcdserverpb__put_request__descriptor) {
         const Etcdserverpb__PutRequest *put = request;
-        need_write(search, put->key, (ProtobufCBinaryData){0}, put->prev_kv);
+        require_write(search, put->key, (ProtobufCBinaryData){0}, put->prev_kv);
     } else if (kind == &etcdserverpb__delete_range_request__descriptor) {
         const Etcdserverpb__DeleteRangeRequest *deletion = request;
-        need_write(search, deletion->key, deletion->range_end, deletion->prev_kv);
+        require_write(search, deletion->key, deletion->range_end, deletion->prev_kv);
     } else if (kind == &etcdserverpb__request_op__descriptor) {
         /* The kinds of operation are pointers in one union, so request_range stands for any of them. */
         const Etcdserverpb__RequestOp *operation = request;

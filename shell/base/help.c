@@ -10,7 +10,7 @@
 
 enum { INDENT = 2, TAB = 8, NAME_WIDTH = 19 };
 
-#define NEEDS_OURS "Needs " PACKAGE_NAME " members; the original etcd does not offer it."
+#define NEEDS_CETCD_NOTE "Needs " PACKAGE_NAME " members; the original etcd does not offer it."
 
 static const struct topic {
     const char *title;
@@ -47,7 +47,7 @@ struct page {
     struct help_text help;
     struct arena *arena;
     const char *program; /* what is typed before a command: "etcdctl ", or nothing in the shell */
-    bool has_marks;
+    bool needs_footnote;
 };
 
 static const char *synopsis(const struct command_path *path, struct arena *arena)
@@ -57,7 +57,7 @@ static const char *synopsis(const struct command_path *path, struct arena *arena
 }
 
 /* Whether the command, or the group that contains it, needs cetcd members and does not work with etcd. */
-static bool needs_ours(const struct command_path *path)
+static bool needs_cetcd_members(const struct command_path *path)
 {
     unsigned properties = 0;
     for (size_t i = 0; i < path->depth; i++) properties |= path->steps[i]->properties;
@@ -76,14 +76,14 @@ static void write_row(struct page *page, const struct command_path *path, const 
                       const char *summary)
 {
     const char *name = arena_printf(page->arena, "%s%s%s", command_path_text(path, page->arena), more,
-                                    needs_ours(path) ? " *" : "");
+                                    needs_cetcd_members(path) ? " *" : "");
     help_text_row(page->help, name, NAME_WIDTH, summary);
-    page->has_marks |= needs_ours(path);
+    page->needs_footnote |= needs_cetcd_members(path);
 }
 
 /* Writes the rows that a top-level command and its subcommands have under `topic`. Subcommands without a
  * topic of their own share one row. */
-static void write_rows_on(struct page *page, const struct command_path *path, enum command_topic topic)
+static void write_topic_rows(struct page *page, const struct command_path *path, enum command_topic topic)
 {
     const struct command *command = command_of(path);
     const char *names = NULL, *before = command->summary;
@@ -109,7 +109,7 @@ static void write_topic(struct page *page, const struct command *root, enum comm
     buf_printf(out, "\n%s:\n", topic->title);
     size_t without_rows = out->size;
     for (const struct command *const *child = root->children; *child != NULL; child++)
-        write_rows_on(page, &(struct command_path){{root, *child}, 2}, number);
+        write_topic_rows(page, &(struct command_path){{root, *child}, 2}, number);
 
     if (out->size == without_rows) { /* drop the heading: this program has no commands on the topic */
         out->size = start;
@@ -186,7 +186,7 @@ static void write_details(struct page *page, const struct command_path *path)
 static void write_footer(const struct page *page, const struct command_path *path)
 {
     struct buf text = {0};
-    if (page->has_marks) buf_append_string(&text, "\n* " NEEDS_OURS);
+    if (page->needs_footnote) buf_append_string(&text, "\n* " NEEDS_CETCD_NOTE);
     if (command_of(path)->children != NULL)
         buf_printf(&text, "\n`%shelp COMMAND` shows a command's examples and options.", page->program);
     if (path->steps[0] == &command_root)
@@ -205,7 +205,8 @@ void help_page(struct help_text help, const struct command_path *path, bool is_i
     const char *name = command == root ? root->name : command_path_text(path, arena);
     if (command != root || !is_in_shell) {
         write_head(help, "NAME", arena_printf(arena, "%s - %s", name, command->summary));
-        if (needs_ours(path) && command->children == NULL) help_text_lines(help, TAB, NEEDS_OURS);
+        if (needs_cetcd_members(path) && command->children == NULL)
+            help_text_lines(help, TAB, NEEDS_CETCD_NOTE);
         write_head(help, "\nUSAGE", arena_printf(arena, "%s%s", page.program, synopsis(path, arena)));
     }
     if (command == &command_root && !is_in_shell) {
@@ -256,7 +257,7 @@ static void man_command(void *context, const struct command_path *path)
     const struct command *command = command_of(path);
     struct buf *out = page->help.out, examples = {0};
     roff_printf(out, ".SS %s\n%s.\n%s", synopsis(path, page->arena), command->summary,
-                needs_ours(path) ? NEEDS_OURS "\n" : "");
+                needs_cetcd_members(path) ? NEEDS_CETCD_NOTE "\n" : "");
     if (command->description != NULL) roff_printf(out, ".PP\n%s\n", command->description);
 
     write_examples(&(struct page){{&examples, page->help.columns}, page->arena, page->program, false}, path);

@@ -58,7 +58,7 @@ static enum line_outcome mistake_at(struct reader *reader, size_t at, const char
     return mistake(reader, reason);
 }
 
-static enum line_outcome stays_open(struct reader *reader, char open, size_t at)
+static enum line_outcome report_unclosed(struct reader *reader, char open, size_t at)
 {
     reader->at = at;
     reader->line->open = open;
@@ -115,7 +115,7 @@ static enum line_outcome read_quoted(struct reader *reader, struct buf *word)
     size_t start = reader->at;
     for (; peek(reader, 0) >= 0 && peek(reader, 0) != quote; reader->at++)
         if (quote == '"' && peek(reader, 0) == '\\' && peek(reader, 1) >= 0) reader->at++;
-    if (peek(reader, 0) < 0) return stays_open(reader, (char)quote, start - 1);
+    if (peek(reader, 0) < 0) return report_unclosed(reader, (char)quote, start - 1);
     struct bytes inside = bytes_of(reader->text.data + start, reader->at++ - start);
     /* If the closing quote is on a later line and text follows it directly, it probably opens another string,
      * and the real closing quote is missing. */
@@ -145,7 +145,7 @@ static enum line_outcome read_json(struct reader *reader, struct buf *word)
     struct bytes rest = bytes_skip(reader->text, reader->at);
     size_t used = 0;
     enum json_scan end = json_scan(scanner, rest, &used);
-    if (end == JSON_SCAN_MORE) return stays_open(reader, '{', reader->at);
+    if (end == JSON_SCAN_MORE) return report_unclosed(reader, '{', reader->at);
     if (end == JSON_SCAN_ERROR) return LINE_MISTAKE;
     int next = peek(reader, used);
     if (!ends_word(next) && (next != ';' || reader->form != LINE_STATEMENTS)) return LINE_MISTAKE;
@@ -165,7 +165,7 @@ static enum line_outcome read_backslash(struct reader *reader, struct buf *word)
 {
     int next = peek(reader, 1);
     bool is_last = next < 0 || (next == '\n' && peek(reader, 2) < 0);
-    if (is_last && word->size + reader->at > 0) return stays_open(reader, '\\', reader->at);
+    if (is_last && word->size + reader->at > 0) return report_unclosed(reader, '\\', reader->at);
     bool special = next >= 0 && is_escapable(next);
     if (next == '\n') {
         reader->at += 2;
@@ -391,7 +391,7 @@ static enum line_outcome read_comparison(struct reader *reader, struct line_part
 
 /* Whether a trailing comment starts here, in etcd's form of a transaction. Both # and // are accepted,
  * because tutorials use both. */
-static bool at_remark(const struct reader *reader)
+static bool at_trailing_comment(const struct reader *reader)
 {
     return peek(reader, 0) == '#' ||
            bytes_starts_with(bytes_skip(reader->text, reader->at), BYTES_LITERAL("// "));
@@ -401,7 +401,7 @@ static bool ends_operation(const struct reader *reader, const struct line_statem
 {
     if (ends_word(peek(reader, 0)) || at_comment(reader, item)) return true;
     if (reader->form == LINE_STATEMENTS) return peek(reader, 0) == ';' || at_any_keyword(reader);
-    if (!at_remark(reader) || item->words.count < 2) return false;
+    if (!at_trailing_comment(reader) || item->words.count < 2) return false;
     if (word_string(&item->words, 0)[0] == 'p') return item->words.count >= 3;
     /* otherwise the # or // is the range_end argument of a get or del */
     return reader->form != LINE_BLOCKS_OF_FILE && peek(reader, 0) != '#';
@@ -443,7 +443,7 @@ enum line_outcome line_parse_item(struct bytes text, size_t *at, enum line_part_
     if (outcome == LINE_OPEN) buf_append_string(reason, "this is not closed");
     if (outcome == LINE_COMPLETE) {
         skip_blanks(&reader);
-        if (at_remark(&reader)) skip_comment(&reader);
+        if (at_trailing_comment(&reader)) skip_comment(&reader);
         if (part->count == count)
             outcome = mistake(&reader, "expected put, get or del");
         else if (!ends_word(peek(&reader, 0)))
@@ -481,7 +481,7 @@ static enum line_outcome read_transaction(struct reader *reader, struct buf *wor
         accept_keyword(reader, "if") ? read_comparisons(reader, &parts[LINE_IF], word) : LINE_COMPLETE;
     for (enum line_part_name part = LINE_IF; outcome == LINE_COMPLETE;) {
         skip_space(reader);
-        if (peek(reader, 0) < 0) return stays_open(reader, 't', reader->statement->at);
+        if (peek(reader, 0) < 0) return report_unclosed(reader, 't', reader->statement->at);
         if (accept_keyword(reader, "end")) break;
         if (part != LINE_ELSE && accept_keyword(reader, part == LINE_IF ? "then" : "else"))
             part++;
@@ -494,7 +494,7 @@ static enum line_outcome read_transaction(struct reader *reader, struct buf *wor
 }
 
 /* Whether the statement so far is `txn` with options, and `if` or `then` follows. If so, advances to that keyword. */
-static bool finds_transaction(struct reader *reader)
+static bool advance_to_transaction(struct reader *reader)
 {
     const struct line_statement *statement = reader->statement;
     if (statement == NULL || statement->parts != NULL || statement->input_file != NULL ||
@@ -589,7 +589,7 @@ static enum line_outcome read_program(struct reader *reader)
             quote = (char)byte;
         reader->at++;
     }
-    if (quote != 0) return stays_open(reader, quote, start);
+    if (quote != 0) return report_unclosed(reader, quote, start);
 
     struct bytes program = bytes_trim(text_since(reader, start), WHITE_SPACE);
     if (program.size == 0) return mistake(reader, "a program is missing after |");
@@ -692,7 +692,7 @@ static enum line_outcome read_statements(struct reader *reader, bool ends_with_l
     enum line_outcome outcome = LINE_COMPLETE;
     while (outcome == LINE_COMPLETE) {
         skip_blanks(reader);
-        if (finds_transaction(reader))
+        if (advance_to_transaction(reader))
             outcome = read_transaction(reader, &word);
         else if (peek(reader, 0) < 0 || (ends_with_line && peek(reader, 0) == '\n'))
             break;
@@ -754,7 +754,7 @@ bool line_words_before(struct bytes text, struct arena *arena, struct words *wor
 
 /* ---- Quoting ---- */
 
-static bool is_plain(struct bytes word)
+static bool needs_no_quotes(struct bytes word)
 {
     static const char special[] = "\"'|<>;&#{[";
     if (word.size == 0 || !text_is_utf8(word)) return false;
@@ -769,7 +769,7 @@ static bool is_plain(struct bytes word)
 
 void line_quote_word(struct buf *out, struct bytes word, char quote)
 {
-    if (quote == '\'' || (quote == 0 && is_plain(word))) {
+    if (quote == '\'' || (quote == 0 && needs_no_quotes(word))) {
         buf_append_bytes(out, word);
         return;
     }

@@ -116,7 +116,7 @@ const char *members_leader_endpoint(struct shell *shell, const char *endpoint)
     return found != NULL ? found : endpoint;
 }
 
-bool members_follow_etcd(const struct shell *shell, const struct invocation *line)
+bool members_use_etcd_errors(const struct shell *shell, const struct invocation *line)
 {
     return shell->streams.manner == SHELL_ONE_SHOT && !flag_bool(&line->flags, "by-name");
 }
@@ -126,7 +126,7 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
 {
     struct buf reason = {0};
     const char *word = word_string(&line->words, 0);
-    bool follows_etcd = members_follow_etcd(shell, line);
+    bool follows_etcd = members_use_etcd_errors(shell, line);
     bool is_id = !flag_bool(&line->flags, "by-name") && text_parse_uint64(word, 16, id, &reason);
     const char *why_no_id = arena_take_text(shell->arena, &reason);
     if (is_id && follows_etcd && strlen(word) > HEX_NAME_MAX) return SHELL_OK;

@@ -44,7 +44,7 @@ const char *members_leader_endpoint(struct shell *shell, const char *endpoint);
 
 /* Whether errors must be worded like those of the original etcdctl: true for a one-shot command without
  * --by-name. */
-bool members_follow_etcd(const struct shell *shell, const struct invocation *line);
+bool members_use_etcd_errors(const struct shell *shell, const struct invocation *line);
 /* Finds the member whose id, name or peer URL is the command's first argument. An unknown id is passed on,
  * for the server to refuse. Where an unknown name must give etcd's error, that error is `before`, the failure
  * to parse an id, and `after`. Returns SHELL_OK, or an exit code after printing the error. */

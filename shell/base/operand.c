@@ -9,7 +9,7 @@
 
 /* Whether `words` already parse as a complete command, with all its arguments. Then `--prefix=1` sets the
  * boolean flag, and does not name the key "1". */
-static bool is_whole(const struct invocation *line, const struct words *words)
+static bool is_complete_command(const struct invocation *line, const struct words *words)
 {
     struct flag_set flags;
     struct words operands;
@@ -33,9 +33,10 @@ static bool is_operand(struct bytes word)
     return word.size > 0 && word.data[0] != '-';
 }
 
-/* as_switch and as_target convert the words at `index`, append the result to `out`, and return how many words
- * they consumed. as_switch turns --prefix=KEY into --prefix KEY; as_target turns both into prefix:KEY. */
-static size_t as_switch(const struct words *words, size_t index, struct words *out, struct arena *arena)
+/* convert_to_prefix_switch and convert_to_prefix_target convert the words at `index`, append the result to `out`, and return how many words
+ * they consumed. convert_to_prefix_switch turns --prefix=KEY into --prefix KEY; convert_to_prefix_target turns both into prefix:KEY. */
+static size_t convert_to_prefix_switch(const struct words *words, size_t index, struct words *out,
+                                       struct arena *arena)
 {
     struct bytes key = joined_prefix(words->items[index]);
     bool is_key = is_operand(key) && !bytes_equal(key, BYTES_LITERAL("true")) &&
@@ -45,7 +46,8 @@ static size_t as_switch(const struct words *words, size_t index, struct words *o
     return 1;
 }
 
-static size_t as_target(const struct words *words, size_t index, struct words *out, struct arena *arena)
+static size_t convert_to_prefix_target(const struct words *words, size_t index, struct words *out,
+                                       struct arena *arena)
 {
     struct bytes word = words->items[index];
     bool is_apart = bytes_equal(word, BYTES_LITERAL("--prefix")) && index + 1 < words->count &&
@@ -63,13 +65,14 @@ static size_t as_target(const struct words *words, size_t index, struct words *o
 struct words operand_prepare(const struct invocation *line, const struct words *words)
 {
     bool is_target = line->command->operand == OPERAND_PREFIX_TARGET;
-    if (!is_target && (line->command->operand != OPERAND_PREFIX_WORD || is_whole(line, words))) return *words;
+    if (!is_target && (line->command->operand != OPERAND_PREFIX_WORD || is_complete_command(line, words)))
+        return *words;
 
     struct arena *arena = line->flags.arena;
     struct words prepared = {0};
     size_t i = 0;
     while (i < words->count && !bytes_equal(words->items[i], BYTES_LITERAL("--")))
-        i += (is_target ? as_target : as_switch)(words, i, &prepared, arena);
+        i += (is_target ? convert_to_prefix_target : convert_to_prefix_switch)(words, i, &prepared, arena);
     while (i < words->count) words_add(&prepared, arena, words->items[i++]);
     return prepared;
 }
@@ -86,7 +89,7 @@ static struct path_list paths_in(const struct flag_value *value, struct arena *a
 
 /* Resets a flag whose value has been moved elsewhere, so that the command line names its source only once
  * when it is turned back into text (command_text.h). */
-static void forget(struct flag_value *value)
+static void reset_flag(struct flag_value *value)
 {
     value->string = value->flag->initial;
     value->list_size = 0;
@@ -107,7 +110,7 @@ static void move_to_words(struct invocation *line, const char *flag)
         if (line->words.count > 0) return;
         words_add(&line->words, arena, bytes_from_string(value->string));
     }
-    forget(value);
+    reset_flag(value);
 }
 
 /* If `flag` was not given, makes the last positional argument that names a directory its value. */
@@ -126,13 +129,13 @@ static void move_to_flag(struct invocation *line, const char *flag)
 /* Moves a directory given with --from or as an argument to --data-dir. Returns an error message if it is
  * ambiguous which directory the command should change. Extra arguments next to an explicit --data-dir are
  * ignored, as in etcd. */
-static const char *settle_data_directory(struct invocation *line)
+static const char *move_to_data_dir_flag(struct invocation *line)
 {
     const char *const mistake = "name only one data directory";
     const struct path_list from = paths_in(flag_find(&line->flags, "from"), line->flags.arena);
     struct flag_value *directory = flag_find(&line->flags, "data-dir");
     if (from.count + directory->changed > 1) return mistake;
-    forget(flag_find(&line->flags, "from"));
+    reset_flag(flag_find(&line->flags, "from"));
     if (directory->changed) return NULL;
 
     if (from.count == 1) (void)flag_set_assign(&line->flags, directory, from.paths[0], NULL);
@@ -157,7 +160,7 @@ const char *operand_normalize(struct invocation *line)
         move_to_flag(line, "from");
         break;
     case OPERAND_SOURCE_DATA_DIR:
-        return settle_data_directory(line);
+        return move_to_data_dir_flag(line);
     }
     return NULL;
 }

@@ -102,7 +102,7 @@ static int explain_end(int status, struct buf *reason)
 }
 
 int program_run(const struct words *words, char **environment, const char *const *variables,
-                struct program_place *place, struct buf *reason)
+                struct program_background *place, struct buf *reason)
 {
     assert(words->count > 0);
     const char *name = word_string(words, 0);

@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 /* The output and the process id of a program that runs in the background, where Ctrl-C does not reach it. */
-struct program_place {
+struct program_background {
     int output;           /* file descriptor for standard output and error */
     _Atomic(int) process; /* the id of the process and of its group while it runs; else 0 */
 };
@@ -18,7 +18,7 @@ struct program_place {
  * Unless the status is 0, *reason is a text in Go's words: "exit status 3", "signal: killed", "fork/exec /x:
  * no such file or directory", `exec: "x": executable file not found in $PATH`. */
 int program_run(const struct words *words, char **environment, const char *const *variables,
-                struct program_place *place, struct buf *reason);
+                struct program_background *place, struct buf *reason);
 /* Starts the program `file` without waiting for it. Returns 0 or an errno. `input` and `output` are file
  * descriptors. With input -1 the child reads nothing, and with output -1 it inherits this process's output.
  * Given `output`, the child gets its own process group; given both, it also loses the controlling

@@ -24,7 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RATE_PAUSE (100 * MILLISECOND)
+#define RATE_LIMIT_RETRY_PAUSE (100 * MILLISECOND)
 
 enum {
     INPUT_MAX = 64 * 1024 * 1024, /* more than any server accepts in a request */
@@ -168,9 +168,9 @@ static int run_words(struct shell *shell, const struct words *words)
 void shell_explain_timeout(struct shell *shell, struct blocking_client *client)
 {
     if (!shell->has_timed_out || client == NULL) return;
-    bool is_hurried = shell->command_timeout > 0 && shell->command_timeout < SECOND;
+    bool has_short_timeout = shell->command_timeout > 0 && shell->command_timeout < SECOND;
     const Etcdserverpb__StatusResponse *status =
-        blocking_status(client, NULL, is_hurried ? shell->command_timeout : SECOND, shell->arena);
+        blocking_status(client, NULL, has_short_timeout ? shell->command_timeout : SECOND, shell->arena);
     if (status != NULL && status->leader == 0)
         shell_hint(shell,
                    "the member has no leader: the cluster has lost its quorum, or this member is cut off "
@@ -217,7 +217,7 @@ static void write_sink(const struct shell_sink *sink, struct bytes bytes)
 
 /* Writes to the output, and returns 0 or an errno. On a terminal, a one-shot command escapes control
  * characters, unless it is one of etcd's commands and must print stored bytes unchanged. */
-static int write_shown(struct shell *shell, struct bytes bytes)
+static int write_escaped_if_needed(struct shell *shell, struct bytes bytes)
 {
     struct buf visible = {0};
     bool prints_as_etcd = shell->is_of_etcd && !shell->style.decodes && !shell->style.readable;
@@ -239,7 +239,7 @@ static void write_output(struct shell *shell, struct bytes bytes)
         write_sink(&streams->out, bytes);
         return;
     }
-    int failure = write_shown(shell, bytes);
+    int failure = write_escaped_if_needed(shell, bytes);
     bool is_unwanted = failure == EPIPE || failure == EBADF;
     if (failure == 0 || is_unwanted || shell->has_lost_output) return;
     shell->has_lost_output = true;
@@ -276,7 +276,7 @@ struct error *shell_print_checked(struct shell *shell, struct bytes bytes)
         shell_print_bytes(shell, bytes);
         return NULL;
     }
-    int failure = write_shown(shell, bytes);
+    int failure = write_escaped_if_needed(shell, bytes);
     return failure == 0 ? NULL : error_system(failure, "write the output");
 }
 
@@ -290,7 +290,7 @@ void shell_print_error(struct shell *shell, const char *format, ...)
 
 /* Copies an error text, and rewords Go's `strconv.ParseInt: parsing "x": invalid syntax` as `"x" is not a
  * valid number`. One-shot commands keep Go's wording. */
-static void write_in_words(struct buf *out, struct bytes text)
+static void reword_go_number_error(struct buf *out, struct bytes text)
 {
     static const char begins[] = "strconv.Parse", parsing[] = ": parsing ", wrong[] = ": invalid syntax",
                       large[] = ": value out of range";
@@ -355,7 +355,7 @@ int shell_fail(struct shell *shell, int code, const char *format, ...)
     if (shell->streams.manner == SHELL_ONE_SHOT || text.size == 0)
         buf_append_bytes(&line, buf_bytes(&text));
     else
-        write_in_words(&line, buf_bytes(&text));
+        reword_go_number_error(&line, buf_bytes(&text));
     buf_append_byte(&line, '\n');
     write_sink(shell->streams.failure.write != NULL ? &shell->streams.failure : &shell->streams.err,
                buf_bytes(&line));
@@ -451,7 +451,7 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
 /* ---- Calls ---- */
 
 struct client_error *shell_send(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
-                                enum shell_patience patience, const char *endpoint,
+                                enum shell_call_timeout patience, const char *endpoint,
                                 ProtobufCMessage **response)
 {
     assert(shell->client != NULL && "shell_open comes first");
@@ -463,14 +463,14 @@ struct client_error *shell_send(struct shell *shell, enum client_rpc rpc, const 
         struct client_error *error =
             blocking_call(shell->client, rpc, request, &options, shell->arena, response);
         if (shell->streams.manner == SHELL_ONE_SHOT || !client_error_is(error, API_ERROR_RATE_LIMITED) ||
-            client_now() + RATE_PAUSE >= end || !shell_sleep(shell, RATE_PAUSE))
+            client_now() + RATE_LIMIT_RETRY_PAUSE >= end || !shell_sleep(shell, RATE_LIMIT_RETRY_PAUSE))
             return error;
         client_error_free(error);
     }
 }
 
 struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
-                                enum shell_patience patience, const char *endpoint, void *response)
+                                enum shell_call_timeout patience, const char *endpoint, void *response)
 {
     shell_call_fn *call = shell->call != NULL ? shell->call : shell_send;
     ProtobufCMessage *message = NULL;
@@ -482,7 +482,7 @@ struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const 
 }
 
 int shell_call_and_show(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
-                        const ProtobufCMessage *request, enum shell_patience patience,
+                        const ProtobufCMessage *request, enum shell_call_timeout patience,
                         const struct presentation *presentation, const void *detail)
 {
     int status = shell_open(shell, line);
@@ -576,7 +576,7 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
     }
 
     /* In the interactive shell, prompt on the error stream, because the output may go to a pipe or a file. */
-    bool converses = shell->streams.manner == SHELL_INTERACTIVE;
+    bool is_interactive = shell->streams.manner == SHELL_INTERACTIVE;
     struct termios before;
     int descriptor = shell->streams.in.descriptor;
     bool hidden = descriptor >= 0 && tcgetattr(descriptor, &before) == 0;
@@ -584,15 +584,15 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
         struct termios silent = before;
         silent.c_lflag &= ~(tcflag_t)ECHO;
         /* In the interactive shell, discard what was typed or pasted before the prompt. */
-        tcsetattr(descriptor, converses ? TCSAFLUSH : TCSANOW, &silent);
+        tcsetattr(descriptor, is_interactive ? TCSAFLUSH : TCSANOW, &silent);
     }
     /* Print the prompt only after echo is off, so that not even the quickest answer is echoed. */
-    write_sink(converses ? &shell->streams.err : &shell->streams.out, bytes_from_string(prompt));
+    write_sink(is_interactive ? &shell->streams.err : &shell->streams.out, bytes_from_string(prompt));
     struct buf line = {0};
     shell_read_line(shell, &line);
     shell->has_read_secret = true;
     if (hidden) tcsetattr(descriptor, TCSANOW, &before);
-    write_sink(converses ? &shell->streams.err : &shell->streams.out, BYTES_LITERAL("\n"));
+    write_sink(is_interactive ? &shell->streams.err : &shell->streams.out, BYTES_LITERAL("\n"));
     buf_clear(secret);
     buf_append_bytes(secret, buf_bytes(&line));
     trim_secret(secret);

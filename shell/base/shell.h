@@ -115,14 +115,14 @@ struct shell_login {
     struct shell_login *next;
 };
 
-enum shell_patience {
+enum shell_call_timeout {
     SHELL_BOUNDED, /* limited by --command-timeout */
     SHELL_PATIENT, /* no time limit */
 };
 
 /* See shell_call. */
 typedef struct client_error *shell_call_fn(struct shell *shell, enum client_rpc rpc,
-                                           const ProtobufCMessage *request, enum shell_patience patience,
+                                           const ProtobufCMessage *request, enum shell_call_timeout patience,
                                            const char *endpoint, ProtobufCMessage **response);
 
 /* How the cluster was found, if no option named it (context.h). */
@@ -253,14 +253,14 @@ struct error *shell_open_stored(struct shell *shell, const char *path, struct so
 /* Makes one call. `endpoint` selects a member; NULL: any. `request` and `response` are as in
  * blocking_call. The response is in the shell's arena. */
 struct client_error *shell_call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
-                                enum shell_patience patience, const char *endpoint, void *response)
+                                enum shell_call_timeout patience, const char *endpoint, void *response)
     __attribute__((warn_unused_result));
 /* Like shell_call, but bypasses the undo journal and a dry run. */
 shell_call_fn shell_send;
 /* The whole work of a simple command: connects, makes the call, and prints the response, or the error (exit
  * code 1). */
 int shell_call_and_show(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
-                        const ProtobufCMessage *request, enum shell_patience patience,
+                        const ProtobufCMessage *request, enum shell_call_timeout patience,
                         const struct presentation *presentation, const void *detail);
 
 /* Prints `Error: TEXT` and returns the code. */

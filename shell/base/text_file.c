@@ -7,7 +7,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-enum { CHUNK = 64 * 1024, MARK_MAX = 3 };
+enum { CHUNK = 64 * 1024, BOM_SIZE_MAX = 3 };
 enum { SURROGATE_MASK = 0xfc00, SURROGATE_HIGH = 0xd800, SURROGATE_LOW = 0xdc00 };
 
 const char *text_file_name(const char *path)
@@ -32,7 +32,7 @@ void text_file_close(struct text_file *file)
     buf_deinit(&file->text);
 }
 
-static bool drop_mark(struct text_file *file, struct bytes mark)
+static bool drop_bom(struct text_file *file, struct bytes mark)
 {
     bool found = bytes_starts_with(buf_bytes(&file->raw), mark);
     if (found) buf_consume(&file->raw, mark.size);
@@ -43,11 +43,11 @@ static void detect_encoding(struct text_file *file)
 {
     const uint8_t *start = file->raw.data;
     file->encoding = TEXT_FILE_BYTES;
-    if (file->raw.size < 2 || drop_mark(file, BYTES_LITERAL("\xef\xbb\xbf"))) return;
+    if (file->raw.size < 2 || drop_bom(file, BYTES_LITERAL("\xef\xbb\xbf"))) return;
     /* Without a byte order mark, UTF-16 is recognised by the zero byte in its first character. */
-    if (drop_mark(file, BYTES_LITERAL("\xff\xfe")) || (start[0] != 0 && start[1] == 0))
+    if (drop_bom(file, BYTES_LITERAL("\xff\xfe")) || (start[0] != 0 && start[1] == 0))
         file->encoding = TEXT_FILE_UTF16_LE;
-    else if (drop_mark(file, BYTES_LITERAL("\xfe\xff")) || (start[0] == 0 && start[1] != 0))
+    else if (drop_bom(file, BYTES_LITERAL("\xfe\xff")) || (start[0] == 0 && start[1] != 0))
         file->encoding = TEXT_FILE_UTF16_BE;
 }
 
@@ -81,7 +81,7 @@ static struct error *decode(struct text_file *file)
 {
     if (file->raw.size == 0) return NULL;
     if (file->encoding == TEXT_FILE_UNKNOWN) {
-        if (file->raw.size < MARK_MAX && !file->ended) return NULL;
+        if (file->raw.size < BOM_SIZE_MAX && !file->ended) return NULL;
         detect_encoding(file);
     }
     if (file->encoding != TEXT_FILE_BYTES)

@@ -18,7 +18,7 @@ enum { PAGE_KEYS = 10000 };
 
 /* The longest time spent on counting the differing keys for the error message. A shorter call timeout takes
  * precedence. */
-#define COUNTING_MAX (30 * SECOND)
+#define COUNTING_TIMEOUT (30 * SECOND)
 
 /* ---- counting the keys that differ ---- */
 
@@ -74,10 +74,11 @@ struct differences {
     bool is_complete; /* false after a compaction, without the permission, or when the time is up */
 };
 
-static struct differences count_in(const struct times_source *source, const struct time_choice *choice)
+static struct differences count_differing_keys(const struct times_source *source,
+                                               const struct time_choice *choice)
 {
-    int64_t deadline =
-        client_deadline_after(source->timeout > 0 ? min_int64(source->timeout, COUNTING_MAX) : COUNTING_MAX);
+    int64_t deadline = client_deadline_after(
+        source->timeout > 0 ? min_int64(source->timeout, COUNTING_TIMEOUT) : COUNTING_TIMEOUT);
     struct key_cursor lower =
                           open_cursor(source->client, choice->keys, choice->answer.lower.revision, deadline),
                       upper =
@@ -104,7 +105,7 @@ static void write_differences(const struct time_choice *choice, struct buf *out)
 {
     struct differences found = {0};
     for (size_t i = 0; i < choice->source_count && !found.is_complete && found.count == 0; i++)
-        found = count_in(&choice->sources[i], choice);
+        found = count_differing_keys(&choice->sources[i], choice);
     if (found.is_complete || found.count > 0)
         buf_printf(out, "%s%" PRIu64 " %s between them:", found.is_complete ? "" : "At least ", found.count,
                    found.count == 1 ? "key differs" : "keys differ");
@@ -137,7 +138,7 @@ void time_choice_write_command(struct shell *shell, const struct invocation *lin
 /* ---- the text of the error ---- */
 
 /* Whether all sources of the answer are files, and none is a live cluster. */
-static bool is_stored(const struct time_choice *choice)
+static bool all_sources_are_files(const struct time_choice *choice)
 {
     for (size_t i = 0; i < choice->source_count; i++)
         if (!bytes_starts_with(bytes_from_string(blocking_endpoint(choice->sources[i].client, 0)),
@@ -154,7 +155,7 @@ bool time_choice_is_future(const struct time_answer *answer, int64_t now)
 static void write_reason(const struct time_choice *choice, struct buf *out)
 {
     const struct time_answer *answer = &choice->answer;
-    bool of_files = is_stored(choice);
+    bool of_files = all_sources_are_files(choice);
     if (time_choice_is_future(answer, choice->now)) {
         buf_printf(out, "%s is in the future: %s clock shows %s", moment_text(answer->time).text,
                    of_files ? "this host's" : "the member's", moment_text(choice->now).text);
@@ -209,10 +210,10 @@ struct error *time_choice_refuse(struct shell *shell, const struct invocation *l
                    moment_text(bounds[i].time).text);
         time_choice_write_command(shell, line, choice->time_flag, choice->options[i], &text);
     }
-    if (has_both && choice->source_count > 0 && is_stored(choice) &&
+    if (has_both && choice->source_count > 0 && all_sources_are_files(choice) &&
         has_other_members(&choice->sources[0], shell->arena))
         buf_append_string(&text, "\nThe directory of another member may know the time.");
-    if (choice->answer.doubt == TIME_BEFORE_START && !is_stored(choice))
+    if (choice->answer.doubt == TIME_BEFORE_START && !all_sources_are_files(choice))
         buf_append_string(
             &text, "\nBackups may reach further back: get, export, diff and revert read them with --from.");
     return error_new(ERROR_NOT_FOUND, "%s", arena_take_text(shell->arena, &text));

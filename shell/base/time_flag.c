@@ -101,8 +101,8 @@ int time_flag_ask(struct shell *shell, const struct invocation *line, struct blo
     return SHELL_OK;
 }
 
-static int read_either(struct shell *shell, const struct invocation *line, struct blocking_client *client,
-                       struct time_flags flags, int64_t *revision)
+static int read_time_or_revision(struct shell *shell, const struct invocation *line,
+                                 struct blocking_client *client, struct time_flags flags, int64_t *revision)
 {
     int64_t time;
     int status = time_flag_read(shell, line, flags.time, flags.revision, &time, revision);
@@ -112,11 +112,12 @@ static int read_either(struct shell *shell, const struct invocation *line, struc
 int time_flag_revision(struct shell *shell, const struct invocation *line, struct time_keys keys,
                        int64_t *revision)
 {
-    return read_either(shell, line, shell->client, (struct time_flags){"at", "rev", .keys = keys}, revision);
+    return read_time_or_revision(shell, line, shell->client, (struct time_flags){"at", "rev", .keys = keys},
+                                 revision);
 }
 
 int time_flag_start_revision(struct shell *shell, const struct invocation *line,
                              struct blocking_client *client, struct time_keys keys, int64_t *revision)
 {
-    return read_either(shell, line, client, (struct time_flags){"at", "rev", 1, keys}, revision);
+    return read_time_or_revision(shell, line, client, (struct time_flags){"at", "rev", 1, keys}, revision);
 }

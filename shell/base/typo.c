@@ -7,64 +7,64 @@
 #include <ctype.h>
 
 /* The kind of ASCII character that another character may be mistaken for. */
-enum sign { SIGN_OTHER, SIGN_DASH, SIGN_QUOTE, SIGN_BLANK, SIGN_PUNCTUATION };
+enum lookalike { LOOKALIKE_NONE, LOOKALIKE_DASH, LOOKALIKE_QUOTE, LOOKALIKE_BLANK, LOOKALIKE_PUNCTUATION };
 
 /* Unicode characters that resemble ASCII punctuation. The first matching row wins. */
 static const struct {
     uint32_t first, last;
-    enum sign sign;
+    enum lookalike lookalike;
 } lookalikes[] = {
-    {0x2010, 0x2015, SIGN_DASH},        {0x2212, 0x2212, SIGN_DASH},
-    {0x2e3a, 0x2e3b, SIGN_DASH},        {0xfe58, 0xfe58, SIGN_DASH},
-    {0xfe63, 0xfe63, SIGN_DASH},        {0xff0d, 0xff0d, SIGN_DASH},
-    {0x2018, 0x201f, SIGN_QUOTE},       {0x00ab, 0x00ab, SIGN_QUOTE},
-    {0x00bb, 0x00bb, SIGN_QUOTE},       {0x00b4, 0x00b4, SIGN_QUOTE},
-    {0x2032, 0x2033, SIGN_QUOTE},       {0x2039, 0x203a, SIGN_QUOTE},
-    {0xff02, 0xff02, SIGN_QUOTE},       {0xff07, 0xff07, SIGN_QUOTE},
-    {0x00a0, 0x00a0, SIGN_BLANK},       {0x00ad, 0x00ad, SIGN_BLANK},
-    {0x2000, 0x200b, SIGN_BLANK},       {0x200e, 0x200f, SIGN_BLANK},
-    {0x2028, 0x202f, SIGN_BLANK},       {0x205f, 0x2060, SIGN_BLANK},
-    {0x3000, 0x3000, SIGN_BLANK},       {0xfeff, 0xfeff, SIGN_BLANK},
-    {0x00a1, 0x00bf, SIGN_PUNCTUATION}, {0x2000, 0x2bff, SIGN_PUNCTUATION},
-    {0x3001, 0x303f, SIGN_PUNCTUATION}, {0xff01, 0xff20, SIGN_PUNCTUATION},
-    {0xfffd, 0xfffd, SIGN_PUNCTUATION},
+    {0x2010, 0x2015, LOOKALIKE_DASH},        {0x2212, 0x2212, LOOKALIKE_DASH},
+    {0x2e3a, 0x2e3b, LOOKALIKE_DASH},        {0xfe58, 0xfe58, LOOKALIKE_DASH},
+    {0xfe63, 0xfe63, LOOKALIKE_DASH},        {0xff0d, 0xff0d, LOOKALIKE_DASH},
+    {0x2018, 0x201f, LOOKALIKE_QUOTE},       {0x00ab, 0x00ab, LOOKALIKE_QUOTE},
+    {0x00bb, 0x00bb, LOOKALIKE_QUOTE},       {0x00b4, 0x00b4, LOOKALIKE_QUOTE},
+    {0x2032, 0x2033, LOOKALIKE_QUOTE},       {0x2039, 0x203a, LOOKALIKE_QUOTE},
+    {0xff02, 0xff02, LOOKALIKE_QUOTE},       {0xff07, 0xff07, LOOKALIKE_QUOTE},
+    {0x00a0, 0x00a0, LOOKALIKE_BLANK},       {0x00ad, 0x00ad, LOOKALIKE_BLANK},
+    {0x2000, 0x200b, LOOKALIKE_BLANK},       {0x200e, 0x200f, LOOKALIKE_BLANK},
+    {0x2028, 0x202f, LOOKALIKE_BLANK},       {0x205f, 0x2060, LOOKALIKE_BLANK},
+    {0x3000, 0x3000, LOOKALIKE_BLANK},       {0xfeff, 0xfeff, LOOKALIKE_BLANK},
+    {0x00a1, 0x00bf, LOOKALIKE_PUNCTUATION}, {0x2000, 0x2bff, LOOKALIKE_PUNCTUATION},
+    {0x3001, 0x303f, LOOKALIKE_PUNCTUATION}, {0xff01, 0xff20, LOOKALIKE_PUNCTUATION},
+    {0xfffd, 0xfffd, LOOKALIKE_PUNCTUATION},
 };
 
 struct character {
-    enum sign sign;
+    enum lookalike lookalike;
     uint32_t code_point;
     size_t size; /* in bytes; 0 at the end of the word */
 };
 
 static struct character character_at(struct bytes word, size_t at)
 {
-    struct character character = {SIGN_OTHER, 0, 0};
+    struct character character = {LOOKALIKE_NONE, 0, 0};
     if (at >= word.size) return character;
     character.size = text_utf8_decode(bytes_skip(word, at), &character.code_point);
     if (character.size == 0) {
         /* The byte is not valid UTF-8. Check for the dashes, quotes and no-break space of Windows-1252. */
         uint8_t byte = word.data[at];
-        enum sign sign = byte == 0x96 || byte == 0x97   ? SIGN_DASH
-                         : byte >= 0x91 && byte <= 0x94 ? SIGN_QUOTE
-                         : byte == 0xa0                 ? SIGN_BLANK
-                                                        : SIGN_OTHER;
-        return (struct character){sign, byte, 1};
+        enum lookalike lookalike = byte == 0x96 || byte == 0x97   ? LOOKALIKE_DASH
+                                   : byte >= 0x91 && byte <= 0x94 ? LOOKALIKE_QUOTE
+                                   : byte == 0xa0                 ? LOOKALIKE_BLANK
+                                                                  : LOOKALIKE_NONE;
+        return (struct character){lookalike, byte, 1};
     }
     for (size_t i = 0; character.code_point >= 0x80 && i < ARRAY_COUNT(lookalikes); i++)
         if (character.code_point >= lookalikes[i].first && character.code_point <= lookalikes[i].last)
-            return (struct character){lookalikes[i].sign, character.code_point, character.size};
+            return (struct character){lookalikes[i].lookalike, character.code_point, character.size};
     return character;
 }
 
 bool typo_begins_with_quote(struct bytes word)
 {
-    return character_at(word, 0).sign == SIGN_QUOTE;
+    return character_at(word, 0).lookalike == LOOKALIKE_QUOTE;
 }
 
 static struct bytes without_dashes(struct bytes word)
 {
-    for (struct character first = character_at(word, 0); first.sign == SIGN_DASH || first.code_point == '-';
-         first = character_at(word, 0))
+    for (struct character first = character_at(word, 0);
+         first.lookalike == LOOKALIKE_DASH || first.code_point == '-'; first = character_at(word, 0))
         word = bytes_skip(word, first.size);
     return word;
 }
@@ -87,7 +87,8 @@ static const char *option_like(struct bytes word, const struct flag_set *flags, 
 
 const char *typo_in_value(struct bytes word, const struct flag_set *flags, struct arena *arena)
 {
-    const char *option = character_at(word, 0).sign == SIGN_DASH ? option_like(word, flags, 0, arena) : NULL;
+    const char *option =
+        character_at(word, 0).lookalike == LOOKALIKE_DASH ? option_like(word, flags, 0, arena) : NULL;
     if (option == NULL) return NULL;
     return arena_printf(arena, "this is a typographic dash; did you mean %s?", option);
 }
@@ -96,7 +97,7 @@ const char *typo_in_whitespace(struct bytes word, struct arena *arena)
 {
     struct character character = character_at(word, 0);
     for (size_t at = 0; character.size > 0; at += character.size, character = character_at(word, at))
-        if (character.sign == SIGN_BLANK)
+        if (character.lookalike == LOOKALIKE_BLANK)
             return arena_printf(arena,
                                 "this word contains an invisible character (U+%04X): retype it, or quote it "
                                 "if that is intended",
@@ -109,9 +110,9 @@ const char *typo_in_word(struct bytes word, const struct flag_set *flags, struct
     const char *typo = typo_in_value(word, flags, arena);
     if (typo != NULL) return typo;
     struct character character = character_at(word, 0);
-    if (character.sign == SIGN_DASH)
+    if (character.lookalike == LOOKALIKE_DASH)
         return "this is a typographic dash: use - or --, or quote the word if it is intended";
-    if (character.sign == SIGN_QUOTE)
+    if (character.lookalike == LOOKALIKE_QUOTE)
         return "this is a typographic quote: use \" or ', or put those around the word if it is intended";
     return typo_in_whitespace(word, arena);
 }
@@ -133,13 +134,14 @@ const char *typo_in_range_end(struct bytes key, struct bytes word, const struct 
     bool is_sign =
         first.size > 0 && (first.code_point <= ' ' || strchr("-*`\\=,.:!?&", word.data[0]) != NULL);
     bool begins_alike = first.code_point == character_at(key, 0).code_point;
-    if (likely == NULL && !begins_alike && (first.sign == SIGN_PUNCTUATION || (is_sign && word.size <= 2)))
+    if (likely == NULL && !begins_alike &&
+        (first.lookalike == LOOKALIKE_PUNCTUATION || (is_sign && word.size <= 2)))
         likely = "it does not look like a key.";
     return likely;
 }
 
 /* Whether the word is a customary upper bound for all keys, such as z, zzz or ~. */
-static bool is_end_of_all(struct bytes word)
+static bool is_customary_upper_bound(struct bytes word)
 {
     struct character first = character_at(word, 0);
     if (first.code_point == 'z' || first.code_point == 'Z')
@@ -149,7 +151,7 @@ static bool is_end_of_all(struct bytes word)
 
 const char *typo_in_deletion_end(struct bytes key, struct bytes word)
 {
-    if (key.size == 0 || is_end_of_all(word) || bytes_equal(word, key)) return NULL;
+    if (key.size == 0 || is_customary_upper_bound(word) || bytes_equal(word, key)) return NULL;
     if (bytes_compare(word, key) < 0)
         return "it sorts before the key, so nothing would be deleted. To delete two keys, use two del "
                "commands.";

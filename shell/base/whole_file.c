@@ -11,7 +11,7 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
-#define WHOLE_MAX ((uint64_t)16 << 30)
+#define TEXT_SIZE_MAX ((uint64_t)16 << 30)
 
 /* The size of the pieces in which a text is read. It is large enough for the allocator to return each freed
  * piece to the system. */
@@ -29,7 +29,7 @@ uint64_t whole_file_size_max(void)
     }
     if (getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur < memory) memory = space.rlim_cur;
     if (getrlimit(RLIMIT_DATA, &space) == 0 && space.rlim_cur < memory) memory = space.rlim_cur;
-    return memory / 2 < WHOLE_MAX ? memory / 2 : WHOLE_MAX;
+    return memory / 2 < TEXT_SIZE_MAX ? memory / 2 : TEXT_SIZE_MAX;
 }
 
 /* A text that is being read. It is kept in pieces, so that neither growing it nor the final copy into the
@@ -62,7 +62,7 @@ static void drain(struct whole *whole, uint8_t *to)
 
 /* Returns a lower bound on the bytes of text that remain to be read from the file. Returns 0 for a pipe,
  * whose size is unknown. */
-static uint64_t least_to_come(const struct text_file *file)
+static uint64_t remaining_size_min(const struct text_file *file)
 {
     struct stat status;
     off_t at = lseek(file->descriptor, 0, SEEK_CUR);
@@ -73,7 +73,7 @@ static uint64_t least_to_come(const struct text_file *file)
 
 struct error *whole_file_refuse(const char *what, uint64_t limit)
 {
-    if (limit == WHOLE_MAX) return error_new(ERROR_LIMIT, "%s is larger than 16 GiB: split it", what);
+    if (limit == TEXT_SIZE_MAX) return error_new(ERROR_LIMIT, "%s is larger than 16 GiB: split it", what);
     return error_new(ERROR_LIMIT,
                      "%s is larger than %" PRIu64
                      " MiB, half of the memory that this process may use: split it, "
@@ -83,7 +83,7 @@ struct error *whole_file_refuse(const char *what, uint64_t limit)
 
 /* Fails if the file uses bare carriage returns as line breaks, so that `line`, which was just read, is the
  * whole file. */
-static struct error *check_breaks(const struct text_file *file, struct bytes line)
+static struct error *check_line_breaks(const struct text_file *file, struct bytes line)
 {
     bool is_whole = file->line == 1 && line.size > 0 && line.data[line.size - 1] != '\n';
     if (!is_whole || memchr(line.data, '\r', line.size - 1) == NULL) return NULL;
@@ -94,7 +94,7 @@ static struct error *check_breaks(const struct text_file *file, struct bytes lin
 static struct error *read_lines(struct text_file *file, struct bytes *lines)
 {
     TRY(text_file_read_line(file, lines));
-    TRY(check_breaks(file, *lines));
+    TRY(check_line_breaks(file, *lines));
     struct bytes rest = bytes_skip(buf_bytes(&file->text), file->used);
     while (rest.size > 0 && rest.data[rest.size - 1] != '\n') rest.size--;
     for (size_t i = 0; i < rest.size; i++) file->line += rest.data[i] == '\n';
@@ -110,7 +110,7 @@ static struct error *read_whole(struct text_file *file, whole_file_check_fn *che
         struct bytes lines;
         TRY(read_lines(file, &lines));
         if (lines.size == 0) return NULL;
-        if (whole->size + lines.size + least_to_come(file) > limit)
+        if (whole->size + lines.size + remaining_size_min(file) > limit)
             return whole_file_refuse(file->name, limit);
         append(whole, lines);
         if (check != NULL && whole->size >= CHECKED_SIZE) {

@@ -114,7 +114,7 @@ bool ca_rotation_is_old(const struct ca_rotation *rotation, const Cetcdpb__Autho
 
 /* Returns the newest top-level CA for `side`, or NULL. Of two CAs with the same start date, the one that
  * comes later in a CA file counts as newer. */
-static const Cetcdpb__Authority *newest_of(const struct ca_rotation *rotation, enum ca_side side)
+static const Cetcdpb__Authority *newest_top_level_ca(const struct ca_rotation *rotation, enum ca_side side)
 {
     const Cetcdpb__Authority *newest = NULL;
     size_t position = 0;
@@ -137,7 +137,8 @@ static const Cetcdpb__Authority *newest_of(const struct ca_rotation *rotation, e
 
 /* Whether the port with the CAs in `trust` would refuse a certificate that is in use at the port `other`. The
  * two may be the same port. */
-static bool refuses(const Cetcdpb__Trust *trust, const Cetcdpb__Trust *other, enum ca_side side)
+static bool would_refuse_certificate(const Cetcdpb__Trust *trust, const Cetcdpb__Trust *other,
+                                     enum ca_side side)
 {
     for (size_t i = 0; side == CA_PEER && i < other->n_signers; i++) {
         bool is_known = other->signers[i] != 0 || other == trust;
@@ -170,8 +171,8 @@ static bool is_in_any_file(const struct ca_rotation *rotation, uint64_t id)
 }
 
 /* Returns the step that a port still needs for `authority`, one of the CAs that it trusts. */
-static enum ca_step need_for(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
-                             const Cetcdpb__Authority *authority)
+static enum ca_step step_needed_for_ca(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
+                                       const Cetcdpb__Authority *authority)
 {
     uint64_t successor = successor_of(rotation, authority);
     /* An issuing CA that is sent along in the certificate chain need not be in any CA file. */
@@ -194,20 +195,20 @@ static bool hides_old_issuing(const struct ca_rotation *rotation, const Cetcdpb_
     return false;
 }
 
-static enum ca_step need_of(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
-                            enum ca_side side)
+static enum ca_step step_needed_by_port(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
+                                        enum ca_side side)
 {
     if (trust->has_too_many) return CA_UNKNOWN;
     if (trust->n_authorities == 0) return CA_NONE;
     if (hides_old_issuing(rotation, trust)) return CA_UNKNOWN;
     for (size_t i = 0; i < rotation->count; i++)
-        if (refuses(trust, rotation->members[i].sides[side], side)) return CA_REPAIR;
+        if (would_refuse_certificate(trust, rotation->members[i].sides[side], side)) return CA_REPAIR;
     if (rotation->newest[side] != NULL && !has_in_file(trust, rotation->newest[side]->id)) return CA_TRUST;
 
     enum ca_step need = CA_NONE;
     const Cetcdpb__Authority *authority;
     for (size_t i = 0; (authority = ca_rotation_at(trust, i)) != NULL; i++) {
-        enum ca_step step = need_for(rotation, trust, authority);
+        enum ca_step step = step_needed_for_ca(rotation, trust, authority);
         need = MIN(need, step);
     }
     return need;
@@ -217,11 +218,11 @@ void ca_rotation_judge(struct ca_rotation *rotation)
 {
     rotation->next = rotation->lacks_members ? CA_UNKNOWN : CA_NONE;
     for (enum ca_side side = CA_CLIENT; side < CA_SIDES; side++)
-        rotation->newest[side] = newest_of(rotation, side);
+        rotation->newest[side] = newest_top_level_ca(rotation, side);
     for (enum ca_side side = CA_CLIENT; side < CA_SIDES; side++) {
         for (size_t i = 0; i < rotation->count; i++) {
             struct ca_member *member = &rotation->members[i];
-            member->needs[side] = need_of(rotation, member->sides[side], side);
+            member->needs[side] = step_needed_by_port(rotation, member->sides[side], side);
             rotation->next = MIN(rotation->next, member->needs[side]);
         }
     }

@@ -21,7 +21,7 @@ static void end_cell(struct text_table *table)
     text_table_end_cell(table);
 }
 
-static void add(struct text_table *table, const char *text)
+static void add_cell(struct text_table *table, const char *text)
 {
     buf_append_string(&table->text, text);
     end_cell(table);
@@ -29,7 +29,7 @@ static void add(struct text_table *table, const char *text)
 
 static void add_measures(struct text_table *table, const Cetcdpb__Load *load)
 {
-    for (enum measure_id id = 0; id < MEASURES_IN_TABLES; id++) add(table, load_text(load, id).text);
+    for (enum measure_id id = 0; id < MEASURES_IN_TABLES; id++) add_cell(table, load_text(load, id).text);
 }
 
 /* Like text_table_of, but the title "*" stands for the columns that add_measures fills. */
@@ -60,14 +60,14 @@ static void print_clients(struct print_target *target, const void *response)
     struct text_table table = TABLE_OF("ID", "USER", "ADDRESS", ">CONNS", "*", "MOSTLY", "AGENT");
     for (size_t i = 0; i < list->n_clients; i++) {
         const Cetcdpb__Client *client = list->clients[i];
-        add(&table, client->id);
-        add(&table, summary_user(client->caller));
-        add(&table, client->caller->address);
-        add(&table, units_count((double)client->connection_count).text);
+        add_cell(&table, client->id);
+        add_cell(&table, summary_user(client->caller));
+        add_cell(&table, client->caller->address);
+        add_cell(&table, units_count((double)client->connection_count).text);
         add_measures(&table, client->load);
         if (client->n_requests > 0) summary_write_kind(&table.text, client->requests[0], "*");
         end_cell(&table);
-        add(&table, client->caller->agent);
+        add_cell(&table, client->caller->agent);
     }
     print(target, &table);
 }
@@ -76,13 +76,13 @@ static void print_client_storage(struct print_target *target, const void *respon
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ID", ">LIVE", ">HISTORY", ">KEYS", ">STORED/s", "CLIENT");
-    /* Earlier releases do not measure stored bytes. Recognize them by the gauge MEASURE_OPEN, which they lack
+    /* Earlier releases do not measure stored bytes. Recognize them by the gauge MEASURE_OPEN_CONNECTIONS, which they lack
      * too, and which otherwise counts at least this command's own connection. */
-    bool is_measured = measure_of(list->load, MEASURE_OPEN) > 0;
+    bool is_measured = measure_of(list->load, MEASURE_OPEN_CONNECTIONS) > 0;
     for (size_t i = 0; i < list->n_clients; i++) {
-        add(&table, list->clients[i]->id);
+        add_cell(&table, list->clients[i]->id);
         for (enum measure_id id = MEASURE_LIVE; id <= MEASURE_STORED; id++)
-            add(&table, is_measured ? load_text(list->clients[i]->load, id).text : "?");
+            add_cell(&table, is_measured ? load_text(list->clients[i]->load, id).text : "?");
         summary_write_caller(&table.text, list->clients[i]->caller);
         end_cell(&table);
     }
@@ -94,9 +94,9 @@ static void print_clients_briefly(struct print_target *target, const void *respo
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ID", ">CALLS/s", ">IN/s", ">OUT/s", "CLIENT");
     for (size_t i = 0; i < list->n_clients; i++) {
-        add(&table, list->clients[i]->id);
+        add_cell(&table, list->clients[i]->id);
         for (enum measure_id id = MEASURE_CALLS; id <= MEASURE_OUT; id++)
-            add(&table, load_text(list->clients[i]->load, id).text);
+            add_cell(&table, load_text(list->clients[i]->load, id).text);
         summary_write_caller(&table.text, list->clients[i]->caller);
         end_cell(&table);
     }
@@ -111,13 +111,13 @@ static void print_connections(struct print_target *target, const void *response)
         const Cetcdpb__Client *client = list->clients[i];
         for (size_t k = 0; k < client->n_connections; k++) {
             const Cetcdpb__Connection *connection = client->connections[k];
-            add(&table, connection->address);
-            add(&table, broadcast_member_name(target->detail, connection->member_id, table.arena));
-            add(&table, load_text_age(connection->age_seconds).text);
+            add_cell(&table, connection->address);
+            add_cell(&table, broadcast_member_name(target->detail, connection->member_id, table.arena));
+            add_cell(&table, load_text_age(connection->age_seconds).text);
             add_measures(&table, connection->load);
-            add(&table, client->id);
-            add(&table, summary_user(client->caller));
-            add(&table, client->caller->agent);
+            add_cell(&table, client->id);
+            add_cell(&table, summary_user(client->caller));
+            add_cell(&table, client->caller->agent);
         }
     }
     print(target, &table);
@@ -128,7 +128,7 @@ static void print_kinds(struct print_target *target, Cetcdpb__RequestKind *const
     struct text_table table = TABLE_OF("*", ">CALLS", "REQUEST");
     for (size_t i = 0; i < count; i++) {
         add_measures(&table, kinds[i]->load);
-        add(&table, units_count((double)kinds[i]->load->total->calls).text);
+        add_cell(&table, units_count((double)kinds[i]->load->total->calls).text);
         summary_write_kind(&table.text, kinds[i], "*");
         end_cell(&table);
     }
@@ -148,8 +148,8 @@ static void print_stored(struct print_target *target, const Cetcdpb__Client *cli
         const Cetcdpb__RequestKind *row = client->prefixes[i];
         if (row->load->total->stored_bytes == 0) continue;
         for (enum measure_id id = MEASURE_LIVE; id <= MEASURE_STORED; id++)
-            add(&table, load_text(row->load, id).text);
-        add(&table, row->prefix);
+            add_cell(&table, load_text(row->load, id).text);
+        add_cell(&table, row->prefix);
     }
     print(target, &table);
 }
@@ -158,7 +158,7 @@ static void print_watchers(struct print_target *target, const Cetcdpb__Client *c
 {
     struct text_table table = TABLE_OF(">BEHIND", "WATCHED KEYS");
     for (size_t i = 0; i < client->n_watchers; i++) {
-        add(&table, units_count((double)client->watchers[i]->backlog_revisions).text);
+        add_cell(&table, units_count((double)client->watchers[i]->backlog_revisions).text);
         summary_write_keys(&table.text, client->watchers[i]->key, client->watchers[i]->range_end, "*");
         end_cell(&table);
     }
@@ -169,11 +169,11 @@ static void print_leases(struct print_target *target, const Cetcdpb__Client *cli
 {
     struct text_table table = TABLE_OF("LEASE");
     for (size_t i = 0; i < client->n_leases; i++)
-        add(&table, arena_printf(table.arena, "%016" PRIx64, (uint64_t)client->leases[i]));
+        add_cell(&table, arena_printf(table.arena, "%016" PRIx64, (uint64_t)client->leases[i]));
     print(target, &table);
 }
 
-static void print_rest(struct buf *out, uint64_t all, size_t shown)
+static void print_omitted_count(struct buf *out, uint64_t all, size_t shown)
 {
     if (all > shown) buf_printf(out, "and %" PRIu64 " more\n", all - shown);
 }
@@ -195,17 +195,17 @@ static void print_client(struct print_target *target, const void *response)
     if (client->n_connections > 0) {
         buf_append_byte(target->out, '\n');
         print_connections(target, response);
-        print_rest(target->out, client->connection_count, client->n_connections);
+        print_omitted_count(target->out, client->connection_count, client->n_connections);
     }
     if (client->n_watchers > 0) {
         buf_append_byte(target->out, '\n');
         print_watchers(target, client);
-        print_rest(target->out, client->load->watchers, client->n_watchers);
+        print_omitted_count(target->out, client->load->watchers, client->n_watchers);
     }
     if (client->n_leases > 0) {
         buf_append_byte(target->out, '\n');
         print_leases(target, client);
-        print_rest(target->out, client->load->leases, client->n_leases);
+        print_omitted_count(target->out, client->load->leases, client->n_leases);
     }
     if (client->load->live_bytes + client->load->history_bytes > 0) {
         buf_append_byte(target->out, '\n');
@@ -222,13 +222,13 @@ static void print_slow_log(struct print_target *target, const void *response)
         TABLE_OF("ENDED", ">TOOK", "MEMBER", "REQUEST", ">IN", ">OUT", "STEPS", "CLIENT");
     for (size_t i = 0; i < log->n_requests; i++) {
         const Cetcdpb__SlowRequest *request = log->requests[i];
-        add(&table, units_clock(request->ended_unix_nanoseconds).text);
-        add(&table, units_seconds((double)request->nanoseconds / (double)SECOND).text);
-        add(&table, broadcast_member_name(target->detail, request->member_id, table.arena));
+        add_cell(&table, units_clock(request->ended_unix_nanoseconds).text);
+        add_cell(&table, units_seconds((double)request->nanoseconds / (double)SECOND).text);
+        add_cell(&table, broadcast_member_name(target->detail, request->member_id, table.arena));
         load_text_request(&table.text, request, "*");
         end_cell(&table);
-        add(&table, units_bytes((double)request->bytes_in).text);
-        add(&table, units_bytes((double)request->bytes_out).text);
+        add_cell(&table, units_bytes((double)request->bytes_in).text);
+        add_cell(&table, units_bytes((double)request->bytes_out).text);
         load_text_steps(&table.text, request);
         end_cell(&table);
         summary_write_caller(&table.text, request->caller);
@@ -243,12 +243,12 @@ static void print_locks(struct print_target *target, const void *response)
     struct text_table table = TABLE_OF("LOCK", ">WAITERS", ">LONGEST", ">HELD", "LEASE", "ID", "HOLDER");
     for (size_t i = 0; i < list->n_locks; i++) {
         const Cetcdpb__Lock *lock = list->locks[i];
-        add(&table, lock->name);
-        add(&table, units_count((double)lock->waiters).text);
-        add(&table, load_text_age(lock->longest_wait_milliseconds / 1000).text);
-        add(&table, load_text_age(lock->held_milliseconds / 1000).text);
-        add(&table, arena_printf(table.arena, "%016" PRIx64, (uint64_t)lock->lease));
-        add(&table, lock->holder_id);
+        add_cell(&table, lock->name);
+        add_cell(&table, units_count((double)lock->waiters).text);
+        add_cell(&table, load_text_age(lock->longest_wait_milliseconds / 1000).text);
+        add_cell(&table, load_text_age(lock->held_milliseconds / 1000).text);
+        add_cell(&table, arena_printf(table.arena, "%016" PRIx64, (uint64_t)lock->lease));
+        add_cell(&table, lock->holder_id);
         if (lock->holder != NULL) summary_write_caller(&table.text, lock->holder);
         end_cell(&table);
     }

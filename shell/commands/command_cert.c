@@ -185,7 +185,8 @@ static const struct presentation presentation = {
 
 /* ---- the command ---- */
 
-static const char too_old[] = "it is upstream etcd or an earlier release, and does not report its CAs";
+static const char too_old_message[] =
+    "it is upstream etcd or an earlier release, and does not report its CAs";
 
 static struct broadcast ask_for_trust(struct shell *shell)
 {
@@ -194,7 +195,7 @@ static struct broadcast ask_for_trust(struct shell *shell)
     const struct broadcast_options options = {.rpc = CLIENT_CLIENT_LIST,
                                               .request = &request.base,
                                               .timeout = shell->command_timeout,
-                                              .asks_past_unimplemented = true};
+                                              .continues_if_unimplemented = true};
     return broadcast_call(shell->client, &options, shell->arena);
 }
 
@@ -219,7 +220,7 @@ static void record_answers(struct shell *shell, const struct broadcast *broadcas
 {
     for (size_t i = 0; i < broadcast->failure_count; i++)
         shell_print_error(shell, "Failed to query %s (%s)\n", broadcast->failures[i].endpoint,
-                          broadcast_explain(&broadcast->failures[i], too_old));
+                          broadcast_explain(&broadcast->failures[i], too_old_message));
 
     for (size_t i = 0; broadcast->members != NULL && i < broadcast->members->n_members; i++) {
         uint64_t id = broadcast->members->members[i]->id;
@@ -235,7 +236,7 @@ static void record_answers(struct shell *shell, const struct broadcast *broadcas
         } else {
             rotation->lacks_members = true;
             shell_print_error(shell, "%s: %s\n", arena_escape_line(shell->arena, name),
-                              answer == NULL ? "no report" : too_old);
+                              answer == NULL ? "no report" : too_old_message);
         }
     }
 }
@@ -260,7 +261,7 @@ static int run_status(struct shell *shell, const struct invocation *line)
     const struct broadcast broadcast = ask_for_trust(shell);
     if (broadcast.count == 0)
         return shell_fail(shell, SHELL_FAILED, "%s: %s", broadcast.failures[0].endpoint,
-                          broadcast_explain(&broadcast.failures[0], too_old));
+                          broadcast_explain(&broadcast.failures[0], too_old_message));
 
     struct ca_rotation rotation = {.kept = flag_string(&line->flags, "keep"),
                                    .targets = flag_string(&line->flags, "to")};

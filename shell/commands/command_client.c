@@ -17,7 +17,7 @@
 
 /* Request at least this many clients from each member, even with a lower --limit. A member ranks its clients
  * across all measures, so a short list could miss the top clients for the --sort measure. */
-enum { ASKED_LEAST = 1000 };
+enum { CLIENTS_REQUESTED_MIN = 1000 };
 
 #define CLUSTER_FLAG                                                                                         \
     {                                                                                                        \
@@ -35,12 +35,12 @@ enum { ASKED_LEAST = 1000 };
 
 /* ---- querying the members ---- */
 
-static const char too_old[] =
+static const char too_old_message[] =
     "this server does not track its clients: it is upstream etcd, or an earlier release";
 
 /* Sends the request to all members. Fails if none answers, and otherwise warns about those that did not. */
-static int ask(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
-               const ProtobufCMessage *request, struct broadcast *broadcast)
+static int ask_members(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
+                       const ProtobufCMessage *request, struct broadcast *broadcast)
 {
     if (*flag_string(&line->flags, "from") != '\0')
         return shell_fail(shell, SHELL_FAILED, "only running members track their clients; a file does not");
@@ -51,13 +51,14 @@ static int ask(struct shell *shell, const struct invocation *line, enum client_r
                                                             .request = request,
                                                             .timeout = shell->command_timeout,
                                                             .only_given = !flag_bool(&line->flags, "cluster"),
-                                                            .asks_past_unimplemented = true},
+                                                            .continues_if_unimplemented = true},
                                 shell->arena);
     if (broadcast->count == 0)
-        return shell_fail(shell, SHELL_FAILED, "%s", broadcast_explain(&broadcast->failures[0], too_old));
+        return shell_fail(shell, SHELL_FAILED, "%s",
+                          broadcast_explain(&broadcast->failures[0], too_old_message));
     for (size_t i = 0; i < broadcast->failure_count; i++)
         shell_print_error(shell, "Failed to query %s (%s)\n", broadcast->failures[i].endpoint,
-                          broadcast_explain(&broadcast->failures[i], too_old));
+                          broadcast_explain(&broadcast->failures[i], too_old_message));
     return SHELL_OK;
 }
 
@@ -74,7 +75,7 @@ static const char *where_searched(const struct broadcast *broadcast)
     return broadcast->failure_count > 0 ? " on the members that answered" : "";
 }
 
-static int needs_words(struct shell *shell, const struct invocation *line, size_t count)
+static int check_argument_count(struct shell *shell, const struct invocation *line, size_t count)
 {
     if (line->words.count == count) return SHELL_OK;
     return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s takes %s", line->path,
@@ -98,7 +99,7 @@ static int read_order(struct shell *shell, const struct invocation *line, struct
     if (order->by == MEASURES && strcasecmp(name, "load") != 0)
         return shell_fail(shell, SHELL_BAD_FEATURE, "cannot sort by \"%s\"; --sort takes one of: %s", name,
                           flag_find(&line->flags, "sort")->flag->choices);
-    return needs_words(shell, line, 0);
+    return check_argument_count(shell, line, 0);
 }
 
 static double rank_of(const struct order *order, const Cetcdpb__Load *message)
@@ -119,7 +120,7 @@ static size_t select_top(const struct order *order, struct weighed *items, size_
 static int ask_list(struct shell *shell, const struct invocation *line, Cetcdpb__ClientListRequest *request,
                     struct broadcast *broadcast, Cetcdpb__ClientListResponse **sum)
 {
-    int status = ask(shell, line, CLIENT_CLIENT_LIST, &request->base, broadcast);
+    int status = ask_members(shell, line, CLIENT_CLIENT_LIST, &request->base, broadcast);
     if (status == SHELL_OK)
         *sum = summary_of_clients((void *)broadcast->responses, broadcast->count, shell->arena);
     return status;
@@ -130,7 +131,9 @@ static int ask_ordered(struct shell *shell, const struct invocation *line, bool 
 {
     Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
     int status = read_order(shell, line, order);
-    request.limit = order->limit == 0 ? UINT64_MAX : order->limit > ASKED_LEAST ? order->limit : ASKED_LEAST;
+    request.limit = order->limit == 0                      ? UINT64_MAX
+                    : order->limit > CLIENTS_REQUESTED_MIN ? order->limit
+                                                           : CLIENTS_REQUESTED_MIN;
     request.connections = connections;
     if (status == SHELL_OK) status = ask_list(shell, line, &request, broadcast, sum);
     if (status == SHELL_OK) order->all = load_of_message((*sum)->load);
@@ -213,11 +216,11 @@ static int run_requests(struct shell *shell, const struct invocation *line)
 }
 
 /* Asks for the client whose id is the command's argument. */
-static int ask_one(struct shell *shell, const struct invocation *line, uint64_t limit,
-                   struct broadcast *broadcast, Cetcdpb__ClientListResponse **sum)
+static int ask_for_client(struct shell *shell, const struct invocation *line, uint64_t limit,
+                          struct broadcast *broadcast, Cetcdpb__ClientListResponse **sum)
 {
     Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
-    int status = needs_words(shell, line, 1);
+    int status = check_argument_count(shell, line, 1);
     if (status != SHELL_OK) return status;
 
     request.id = arena_string(shell->arena, line->words.items[0]);
@@ -233,7 +236,7 @@ static int run_get(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__ClientListResponse *sum = NULL;
     struct broadcast broadcast;
-    int status = ask_one(shell, line, flag_uint(&line->flags, "limit"), &broadcast, &sum);
+    int status = ask_for_client(shell, line, flag_uint(&line->flags, "limit"), &broadcast, &sum);
     if (status != SHELL_OK) return status;
     sum->n_requests = 0;
     return show(shell, &present_client, sum, &broadcast);
@@ -244,7 +247,7 @@ static int run_locks(struct shell *shell, const struct invocation *line)
     Cetcdpb__ClientListRequest request = CETCDPB__CLIENT_LIST_REQUEST__INIT;
     Cetcdpb__ClientListResponse *sum = NULL;
     struct broadcast broadcast;
-    int status = needs_words(shell, line, 0);
+    int status = check_argument_count(shell, line, 0);
     request.limit = 1;
     if (status == SHELL_OK) status = ask_list(shell, line, &request, &broadcast, &sum);
     if (status != SHELL_OK) return status;
@@ -281,12 +284,12 @@ static int run_kill(struct shell *shell, const struct invocation *line)
     Cetcdpb__ClientKillResponse sum = CETCDPB__CLIENT_KILL_RESPONSE__INIT;
     struct broadcast broadcast;
     uint64_t found = 0;
-    int status = needs_words(shell, line, 1);
+    int status = check_argument_count(shell, line, 1);
     if (status != SHELL_OK) return status;
 
     request.target = arena_string(shell->arena, line->words.items[0]);
     request.dry_run = true;
-    status = ask(shell, line, CLIENT_CLIENT_KILL, &request.base, &broadcast);
+    status = ask_members(shell, line, CLIENT_CLIENT_KILL, &request.base, &broadcast);
     if (status != SHELL_OK) return status;
     for (size_t i = 0; i < broadcast.count; i++) found += connections_at(&broadcast, i);
     if (found == 0)
@@ -316,8 +319,8 @@ static int run_kill(struct shell *shell, const struct invocation *line)
 
 struct leak {
     struct shell *shell;
-    const char *leader; /* the leader's endpoint */
-    int64_t least_idle; /* --idle, in seconds: a lease that has been idle for less is kept */
+    const char *leader;       /* the leader's endpoint */
+    int64_t idle_seconds_min; /* --idle, in seconds: a lease that has been idle for less is kept */
     /* The client is still connected and --idle was not given, so a lease that it has never renewed may yet
      * be. */
     bool may_begin_renewing;
@@ -366,7 +369,7 @@ static void judge_lease(struct leak *leak, const Cetcdpb__LeaseState *lease)
         leak->renewed++;
     } else if (!is_overdue && leak->may_begin_renewing) {
         leak->undecided++;
-    } else if (lease->idle_seconds < leak->least_idle) {
+    } else if (lease->idle_seconds < leak->idle_seconds_min) {
         leak->young++;
     } else {
         leak->leases[leak->count++] = lease->id;
@@ -477,12 +480,12 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
 {
     Cetcdpb__ClientListResponse *sum = NULL;
     struct broadcast broadcast;
-    int status = ask_one(shell, line, 0, &broadcast, &sum);
+    int status = ask_for_client(shell, line, 0, &broadcast, &sum);
     if (status != SHELL_OK) return status;
 
     const Cetcdpb__Client *client = sum->clients[0];
     struct leak leak = {.shell = shell,
-                        .least_idle = flag_int(&line->flags, "idle") / SECOND,
+                        .idle_seconds_min = flag_int(&line->flags, "idle") / SECOND,
                         .may_begin_renewing =
                             client->connection_count > 0 && !flag_changed(&line->flags, "idle"),
                         .leases = client->leases,
@@ -499,7 +502,7 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
     shell_print(shell, "%8zu leaked; keys that end with them: %" PRIu64 "\n", leak.count, leak.keys);
     shell_print(shell, "%8" PRIu64 " kept: renewed, by the client or by a change of leader\n", leak.renewed);
     shell_print(shell, "%8" PRIu64 " kept: idle for less than --idle=%" PRId64 "s\n", leak.young,
-                leak.least_idle);
+                leak.idle_seconds_min);
     if (leak.undecided > 0)
         shell_print(
             shell,
@@ -526,8 +529,8 @@ static int run_slow_log(struct shell *shell, const struct invocation *line)
     if (since <= 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--since must lie in the past, such as 5m");
     request.limit = flag_uint(&line->flags, "limit");
     request.seconds = (uint64_t)((since - 1) / SECOND + 1);
-    status = needs_words(shell, line, 0);
-    if (status == SHELL_OK) status = ask(shell, line, CLIENT_SLOW_LOG, &request.base, &broadcast);
+    status = check_argument_count(shell, line, 0);
+    if (status == SHELL_OK) status = ask_members(shell, line, CLIENT_SLOW_LOG, &request.base, &broadcast);
     if (status != SHELL_OK) return status;
     Cetcdpb__SlowLogResponse *sum =
         summary_of_slow_logs((void *)broadcast.responses, broadcast.count, shell->arena);

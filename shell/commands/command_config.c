@@ -17,7 +17,7 @@
 
 #define QUOTA "quota-backend-bytes"
 
-enum { WIDE_CELL = 48 };
+enum { CELL_WIDTH_MAX = 48 };
 
 /* Returns a setting's canonical name. `typed` may be spelled as a flag (--log-level) or as an environment
  * variable (ETCD_LOG_LEVEL). */
@@ -52,7 +52,7 @@ static void add_column(struct columns *columns, const char *name, void *response
 
 /* For a member that cannot list its settings, builds a response with just its quota, read from its
  * metrics. */
-static Cetcdpb__RulesResponse *observe(struct shell *shell, const char *endpoint)
+static Cetcdpb__RulesResponse *settings_from_metrics(struct shell *shell, const char *endpoint)
 {
     Cetcdpb__RulesResponse *response =
         (void *)message_new(&cetcdpb__rules_response__descriptor, shell->arena);
@@ -92,8 +92,8 @@ static struct columns columns_of(struct shell *shell, const struct broadcast *me
         }
         rule_warn(shell, name, "follows no overrides, and shows only its quota",
                   "it is upstream etcd, or an earlier release");
-        add_column(&columns, arena_escape_line(shell->arena, name), observe(shell, failure->endpoint),
-                   shell->arena);
+        add_column(&columns, arena_escape_line(shell->arena, name),
+                   settings_from_metrics(shell, failure->endpoint), shell->arena);
     }
     return columns;
 }
@@ -110,7 +110,7 @@ static void print_settings(struct print_target *target, const void *response)
         text_table_add(&table, name);
         for (size_t k = 0; k < columns->count; k++) {
             const char *cell = setting_cell_text(settings->rows[i].cells[k], table.arena);
-            bool is_wide = strlen(cell) > WIDE_CELL;
+            bool is_wide = strlen(cell) > CELL_WIDTH_MAX;
             text_table_add(&table, is_wide ? "see below" : cell);
             if (is_wide) buf_printf(&below, "%s at %s: %s\n", name, columns->names[k], cell);
         }
@@ -149,7 +149,7 @@ static void print_settings_json(struct print_target *target, const void *respons
 }
 
 /* Whether one of `words` is a part of the setting's `name`. An "=VALUE" at the end of a word is ignored. */
-static bool is_named(const char *name, const struct words *words, struct arena *arena)
+static bool matches_any_word(const char *name, const struct words *words, struct arena *arena)
 {
     for (size_t i = 0; i < words->count; i++) {
         struct bytes word = words->items[i];
@@ -168,8 +168,8 @@ static int show(struct shell *shell, const struct broadcast *members, const stru
     struct setting_table all = setting_table_of(columns.responses, columns.count, shell->arena), shown = {0};
     for (size_t i = 0; i < all.count; i++) {
         const struct setting_row *row = &all.rows[i];
-        bool is_wanted =
-            words->count > 0 ? is_named(row->name, words, shell->arena) : shows_all || row->is_notable;
+        bool is_wanted = words->count > 0 ? matches_any_word(row->name, words, shell->arena)
+                                          : shows_all || row->is_notable;
         if (!is_wanted) continue;
         ARRAY_ADD_IN(shell->arena, shown.rows, shown.count, *row);
         for (size_t k = 0; k < columns.count; k++)
@@ -302,7 +302,7 @@ static const Cetcdpb__RulesResponse *response_at(const struct broadcast *members
     return members->responses[member];
 }
 
-static void bring(struct shell *shell, struct broadcast *members, size_t from, size_t to)
+static void merge_overrides(struct shell *shell, struct broadcast *members, size_t from, size_t to)
 {
     Cetcdpb__RuleMergeRequest merge = CETCDPB__RULE_MERGE_REQUEST__INIT;
     merge.registers = response_at(members, from)->registers;
@@ -328,11 +328,11 @@ static bool has_settings(const Cetcdpb__RulesResponse *response, const Cetcdpb__
 /* Passes the change from member `origin` to member `to`, by merging the origin's overrides. Repeats the
  * request at `to` only if the change is provisional and so cannot be merged, or if `to` has an override that
  * the origin did not receive. */
-static void spread(struct shell *shell, struct broadcast *members, size_t origin, size_t to,
-                   const Cetcdpb__SettingSetRequest *request, const Cetcdpb__RulesResponse *predicted)
+static void spread_change(struct shell *shell, struct broadcast *members, size_t origin, size_t to,
+                          const Cetcdpb__SettingSetRequest *request, const Cetcdpb__RulesResponse *predicted)
 {
     if (!response_at(members, origin)->is_provisional) {
-        bring(shell, members, origin, to);
+        merge_overrides(shell, members, origin, to);
         client_error_free(rule_ask_one(shell, members, to, CLIENT_SETTING_LIST, EMPTY_REQUEST));
         const Cetcdpb__RulesResponse *result = response_at(members, to);
         if (result->is_provisional || has_settings(result, predicted, request)) return;
@@ -361,12 +361,12 @@ static int run_change(struct shell *shell, const struct invocation *line)
     size_t origin = rule_choose_origin(&members);
     const Cetcdpb__RulesResponse **predicted = arena_alloc(shell->arena, members.count * sizeof(void *));
     for (size_t i = 0; i < members.count; i++) predicted[i] = response_at(&members, i);
-    for (size_t i = 0; i < members.count; i++) bring(shell, &members, i, origin);
+    for (size_t i = 0; i < members.count; i++) merge_overrides(shell, &members, i, origin);
     struct client_error *error = rule_ask_one(shell, &members, origin, CLIENT_SETTING_SET, &request.base);
     if (error != NULL)
         return fail_at(shell, rule_member_name(&members, origin), "did not confirm the change", error);
     for (size_t i = 0; i < members.count; i++)
-        if (i != origin) spread(shell, &members, origin, i, &request, predicted[i]);
+        if (i != origin) spread_change(shell, &members, origin, i, &request, predicted[i]);
 
     rule_wait_until_saved(shell, &members);
     for (size_t i = 0; i < members.count; i++) {

@@ -42,8 +42,8 @@ static void show_steps(const struct defrag *defrag, const char *detail)
 
 /* Waits while `awaited` is the first blocked member, at most until `end`. Returns the member that is blocked
  * afterwards, or NULL. */
-static const struct defrag_probe_member *wait_for(struct defrag *defrag,
-                                                  const struct defrag_probe_member *awaited, int64_t end)
+static const struct defrag_probe_member *
+wait_while_blocked(struct defrag *defrag, const struct defrag_probe_member *awaited, int64_t end)
 {
     const struct defrag_probe_member *blocked = awaited;
     while (blocked == awaited && client_now() < end && shell_sleep(defrag->shell, PROBE_PAUSE))
@@ -53,7 +53,7 @@ static const struct defrag_probe_member *wait_for(struct defrag *defrag,
 
 /* Waits until no member is blocked, at most for long_call_limit. Returns NULL on success, or else a message
  * that says why the wait was given up. */
-static const char *wait_for_all(struct defrag *defrag)
+static const char *wait_until_none_blocked(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
     int64_t quiet_end = client_now() + QUIET_WAIT;
@@ -63,7 +63,7 @@ static const char *wait_for_all(struct defrag *defrag)
     /* Start the time limit only after the first probe, which a member that is down could have used up
      * entirely. */
     int64_t end = client_now() + long_call_limit(shell, defrag->line);
-    if (blocked != NULL) blocked = wait_for(defrag, blocked, min_int64(end, quiet_end));
+    if (blocked != NULL) blocked = wait_while_blocked(defrag, blocked, min_int64(end, quiet_end));
     while (blocked != NULL && client_now() < end && !shell->interrupted) {
         const char *detail = arena_printf(shell->arena, "waiting until %s has finished", blocked->endpoint);
         struct progress progress;
@@ -71,7 +71,7 @@ static const char *wait_for_all(struct defrag *defrag)
                           blocked->endpoint);
         show_steps(defrag, detail);
         progress_begin(&progress, shell, defrag->line, detail, PROGRESS_BYTES);
-        blocked = wait_for(defrag, blocked, end);
+        blocked = wait_while_blocked(defrag, blocked, end);
         progress_end(&progress);
     }
 
@@ -177,7 +177,7 @@ static void set_targets(struct defrag *defrag, struct endpoint_list endpoints)
 
 /* Waits until none of the endpoints that the user gave is blocked. This precedes reading the member list,
  * because that linearizable read times out at a member that an earlier defrag has left blocked. */
-static int wait_for_given(struct defrag *defrag)
+static int wait_for_given_endpoints(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
     int status = shell_open(shell, defrag->line);
@@ -185,7 +185,7 @@ static int wait_for_given(struct defrag *defrag)
 
     set_targets(defrag,
                 (struct endpoint_list){shell->options.endpoints, shell->options.endpoint_count, NULL});
-    const char *obstacle = wait_for_all(defrag);
+    const char *obstacle = wait_until_none_blocked(defrag);
     return obstacle == NULL ? SHELL_OK : shell_fail(shell, SHELL_FAILED, "%s", obstacle);
 }
 
@@ -193,7 +193,7 @@ static int defragment_all(struct defrag *defrag)
 {
     struct shell *shell = defrag->shell;
     struct endpoint_list endpoints;
-    int status = flag_bool(&defrag->line->flags, "cluster") ? wait_for_given(defrag) : SHELL_OK;
+    int status = flag_bool(&defrag->line->flags, "cluster") ? wait_for_given_endpoints(defrag) : SHELL_OK;
     if (status == SHELL_OK) status = endpoints_read(shell, defrag->line, &endpoints);
     if (status != SHELL_OK) return status;
     const char *all = arena_join(shell->arena, endpoints.items, endpoints.count, ", ");
@@ -205,7 +205,7 @@ static int defragment_all(struct defrag *defrag)
 
     set_targets(defrag, endpoints);
     for (const char *obstacle = NULL; defrag->current < defrag->count; defrag->current++) {
-        if (obstacle == NULL) obstacle = wait_for_all(defrag);
+        if (obstacle == NULL) obstacle = wait_until_none_blocked(defrag);
         if (obstacle == NULL) choose_next(defrag);
 
         const char *failure = obstacle != NULL ? obstacle : defragment(defrag);

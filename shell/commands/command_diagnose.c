@@ -72,7 +72,7 @@ static bool report_bundles(struct diagnosis *diagnosis, json_t *list)
 }
 
 /* Warns that connection options are ignored for files. They are not an error, because a shell alias may add them. */
-static void warn_of_cluster(struct shell *shell, const struct invocation *line)
+static void warn_of_ignored_options(struct shell *shell, const struct invocation *line)
 {
     static const char *const sources[] = {"endpoints", "from", "context", "local"};
     for (size_t i = 0; i < ARRAY_COUNT(sources) && shell->streams.manner == SHELL_ONE_SHOT; i++) {
@@ -93,7 +93,7 @@ static int diagnose_files(struct diagnosis *diagnosis, const struct words *words
         is_typed |= strcmp(paths[i], "-") == 0 && isatty(STDIN_FILENO);
     }
 
-    if (diagnosis->line->words.count > 0) warn_of_cluster(shell, diagnosis->line);
+    if (diagnosis->line->words.count > 0) warn_of_ignored_options(shell, diagnosis->line);
     if (is_typed)
         shell_print_error(shell, "Paste the lines, then press Enter and Control-D.\n");
     else

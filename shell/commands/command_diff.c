@@ -34,14 +34,14 @@ static const struct flag diff_flags[] = {
 };
 
 /* The exit codes of diff(1). */
-enum { DIFFERENCES = 1, TROUBLE = 2 };
+enum { EXIT_DIFFERENT = 1, EXIT_TROUBLE = 2 };
 
 #define JSON_START "{\"differences\":["
 
 struct comparison {
     struct shell *shell;
     struct bytes prefixes[2];
-    const char *logs[2]; /* each side's separate WAL directory (--wal-dir, --to-wal-dir), or "" */
+    const char *wal_directories[2]; /* each side's separate WAL directory (--wal-dir, --to-wal-dir), or "" */
     bool keys_only, is_json;
     uint64_t removed, added, changed;
 };
@@ -125,7 +125,8 @@ static const char *file_of(struct shell *shell, const struct invocation *line, c
 }
 
 /* Opens the client for --to-endpoints. *client stays NULL without that flag. */
-static int open_other(struct shell *shell, const struct invocation *line, struct blocking_client **client)
+static int open_second_cluster(struct shell *shell, const struct invocation *line,
+                               struct blocking_client **client)
 {
     const char *endpoints = flag_string(&line->flags, "to-endpoints");
     if (endpoints[0] == 0) return SHELL_OK;
@@ -189,7 +190,7 @@ static struct error *compare_origins(struct comparison *comparison, const struct
     struct key_reader *sides[2] = {NULL, NULL};
     struct error *error = NULL;
     for (size_t i = 0; i < 2 && error == NULL; i++) {
-        comparison->shell->wal_directory = comparison->logs[i];
+        comparison->shell->wal_directory = comparison->wal_directories[i];
         error = open_stored(comparison->shell, &origins[i], &stored[i]);
         if (error == NULL) error = find_revision(comparison->shell, line, side_flags[i], &origins[i]);
         if (error == NULL) error = key_reader_open(&origins[i], &sides[i]);
@@ -206,10 +207,10 @@ static struct error *compare_origins(struct comparison *comparison, const struct
 static int finish(struct comparison *comparison, struct error *error)
 {
     struct shell *shell = comparison->shell;
-    if (error != NULL && error->system != EPIPE) return shell_fail_error(shell, TROUBLE, error);
+    if (error != NULL && error->system != EPIPE) return shell_fail_error(shell, EXIT_TROUBLE, error);
     if (error != NULL) {
         error_free(error);
-        return TROUBLE;
+        return EXIT_TROUBLE;
     }
     uint64_t all = comparison->removed + comparison->added + comparison->changed;
     if (comparison->is_json)
@@ -221,7 +222,7 @@ static int finish(struct comparison *comparison, struct error *error)
                (unsigned long long)comparison->removed, (unsigned long long)comparison->added,
                (unsigned long long)comparison->changed);
     shell->has_reported = true;
-    return all == 0 ? SHELL_OK : DIFFERENCES;
+    return all == 0 ? SHELL_OK : EXIT_DIFFERENT;
 }
 
 /* --from normally replaces the cluster on both sides of the diff. If no other flag or argument makes the
@@ -263,7 +264,7 @@ static int run_diff(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK && (origins[0].file == NULL || origins[1].file == NULL))
         status = shell_open(shell, line);
     if (status == SHELL_OK) status = value_options_prepare(shell, &line->flags);
-    if (status == SHELL_OK) status = open_other(shell, line, &other);
+    if (status == SHELL_OK) status = open_second_cluster(shell, line, &other);
     if (status != SHELL_OK) return status;
 
     if (shell->source != NULL && origins[0].file == NULL && origins[1].file == NULL && other == NULL)
@@ -272,8 +273,8 @@ static int run_diff(struct shell *shell, const struct invocation *line)
             "both sides are read from the file; to compare it with a cluster, name it with --from-file");
 
     bool is_first_stored = origins[0].file != NULL || shell->source != NULL;
-    comparison.logs[0] = flag_string(&line->flags, "wal-dir");
-    comparison.logs[1] =
+    comparison.wal_directories[0] = flag_string(&line->flags, "wal-dir");
+    comparison.wal_directories[1] =
         flag_string(&line->flags,
                     is_first_stored || flag_changed(&line->flags, "to-wal-dir") ? "to-wal-dir" : "wal-dir");
     origins[0].bulk = origins[1].bulk = (struct bulk_client){shell->client, shell->command_timeout, shell};

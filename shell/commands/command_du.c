@@ -137,13 +137,13 @@ static struct client_error *ask_member(struct shell *shell, const struct invocat
     if (error != NULL && !api_error_is_of_rule(error->known)) return error;
     /* go on despite a traffic rule: an administrator may measure keys that the rule blocks */
     client_error_free(error);
-    enum shell_patience patience =
+    enum shell_call_timeout patience =
         flag_changed(&line->flags, "command-timeout") ? SHELL_BOUNDED : SHELL_PATIENT;
     return shell_call(shell, CLIENT_USAGE, &request->base, patience, NULL, response);
 }
 
 /* Explains an empty result to a user who passed a file or a pattern, as for Unix du. */
-static void explain_nothing(struct shell *shell, struct bytes prefix)
+static void explain_empty_result(struct shell *shell, struct bytes prefix)
 {
     struct stat file;
     if (prefix.size > 0 && prefix.data[prefix.size - 1] == '*')
@@ -154,7 +154,7 @@ static void explain_nothing(struct shell *shell, struct bytes prefix)
 
 static int run_du(struct shell *shell, const struct invocation *line)
 {
-    enum { LEAST_PART = 100 };
+    enum { SMALLEST_SHARE_DIVISOR = 100 };
     Cetcdpb__UsageRequest request = CETCDPB__USAGE_REQUEST__INIT;
     Cetcdpb__UsageResponse *response = NULL;
     int status = read_request(shell, line, &request);
@@ -175,8 +175,8 @@ static int run_du(struct shell *shell, const struct invocation *line)
     struct progress progress;
     progress_begin(&progress, shell, line, "summing up", PROGRESS_KEYS);
     struct client_error *error = is_partial ? NULL : ask_member(shell, line, &request, &response);
-    bool is_original = error != NULL && error->code == GRPC_UNIMPLEMENTED;
-    if (is_original || is_partial) {
+    bool is_upstream_etcd = error != NULL && error->code == GRPC_UNIMPLEMENTED;
+    if (is_upstream_etcd || is_partial) {
         client_error_free(error);
         error = sum_on_client(shell, &request, access, &progress, &response);
     }
@@ -185,17 +185,19 @@ static int run_du(struct shell *shell, const struct invocation *line)
     struct usage total = usage_of(response->total);
     int64_t limit = flag_int(&line->flags, "limit");
     const struct usage_detail detail = {.prefix = message_bytes(request.prefix),
-                                        .least = request.depth == 0 ? usage_size(&total) / LEAST_PART : 0,
+                                        .least = request.depth == 0
+                                                     ? usage_size(&total) / SMALLEST_SHARE_DIVISOR
+                                                     : 0,
                                         .rows = limit == 0 ? SIZE_MAX : (size_t)limit,
-                                        .knows_history = !is_original && !is_partial,
+                                        .knows_history = !is_upstream_etcd && !is_partial,
                                         .knows_growth = response->since != 0};
     status = shell_show(shell, &present_usage, response, &detail);
     if (status == SHELL_OK && is_partial)
         shell_print_error(shell, "Only readable keys are counted, without their history: %s.\n",
                           access_text(access, shell->arena));
     else if (status == SHELL_OK && usage_size(&total) == 0)
-        explain_nothing(shell, detail.prefix);
-    if (status == SHELL_OK && is_original && shell->style.format != OUTPUT_JSON)
+        explain_empty_result(shell, detail.prefix);
+    if (status == SHELL_OK && is_upstream_etcd && shell->style.format != OUTPUT_JSON)
         shell_print_error(shell,
                           "Upstream etcd does not report the size of history; du --from SNAPSHOT does.%s\n",
                           detail.knows_growth ? "" : " --since REVISION gives the growth.");

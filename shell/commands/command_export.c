@@ -32,7 +32,7 @@ struct target {
     uint64_t count;
 };
 
-enum { TEXT_FLUSHED = 256 * 1024 };
+enum { FLUSH_THRESHOLD = 256 * 1024 };
 
 static struct error *flush(struct target *target)
 {
@@ -84,7 +84,7 @@ static struct error *export_keys(struct target *target, const struct invocation 
         if (target->count++ == 0 && form == RECORD_YAML)
             buf_append_string(&target->text, RECORD_YAML_FIRST "\n");
         write_record(target, record, form, revisions);
-        if (target->text.size >= TEXT_FLUSHED) error = flush(target);
+        if (target->text.size >= FLUSH_THRESHOLD) error = flush(target);
         if (error == NULL && target->shell->interrupted)
             error = error_new(ERROR_CANCELED, "context canceled");
         progress_set(progress, target->count, key_reader_count(reader));

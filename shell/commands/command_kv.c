@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 /* How long `del A B` waits before it deletes the range. */
-#define SECOND_THOUGHTS (2 * SECOND)
+#define RANGE_DELETE_DELAY (2 * SECOND)
 
 static int refuse(struct shell *shell, int status, struct buf *reason)
 {
@@ -155,7 +155,7 @@ static int64_t count_keys(struct shell *shell, ProtobufCBinaryData key, Protobuf
 }
 
 /* Tells the user that a get found nothing, and suggests --prefix if that was probably meant. */
-static void note_nothing(struct shell *shell, const Etcdserverpb__RangeRequest *request)
+static void note_nothing_found(struct shell *shell, const Etcdserverpb__RangeRequest *request)
 {
     const char *key = shown_key(shell, request->key);
     struct bytes name = message_bytes(request->key);
@@ -227,9 +227,9 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     Etcdserverpb__RangeRequest request;
     struct buf reason = {0};
     struct invocation completed = *typed, *line = &completed;
-    bool etcds = shell->streams.manner == SHELL_ONE_SHOT;
+    bool is_one_shot = shell->streams.manner == SHELL_ONE_SHOT;
     if (check_words(shell, line) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
-    if (!etcds && line->words.count == 0) words_add(&line->words, shell->arena, BYTES_EMPTY);
+    if (!is_one_shot && line->words.count == 0) words_add(&line->words, shell->arena, BYTES_EMPTY);
     int status = kv_get_request(line, shell->arena, &request, &reason);
     if (status != SHELL_OK) return refuse(shell, status, &reason);
     status = shell_open(shell, line);
@@ -237,8 +237,8 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     const struct time_keys keys = {message_bytes(request.key), message_bytes(request.range_end)};
     if (flag_changed(&line->flags, "at")) status = time_flag_revision(shell, line, keys, &request.revision);
     if (status != SHELL_OK) return status;
-    bool is_cut = shell->style.on_terminal && !flag_changed(&line->flags, "limit");
-    if (is_cut) request.limit = KEYS_ON_TERMINAL;
+    bool has_default_limit = shell->style.on_terminal && !flag_changed(&line->flags, "limit");
+    if (has_default_limit) request.limit = KEYS_ON_TERMINAL;
     ProtobufCMessage *response;
     struct client_error *error =
         flag_bool(&line->flags, "stream")
@@ -249,7 +249,7 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     if (flag_bool(&line->flags, "raw") || shell->streams.is_captured)
         return show_raw(shell, &request, (const Etcdserverpb__RangeResponse *)response);
     enum output_format format = shell->style.format;
-    if (!etcds && request.count_only && format == OUTPUT_SIMPLE) return show_count(shell, response);
+    if (!is_one_shot && request.count_only && format == OUTPUT_SIMPLE) return show_count(shell, response);
     /* Like the original etcdctl, check this only after the request has been made. */
     if (flag_bool(&line->flags, "count-only") && format != OUTPUT_FIELDS)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--count-only is only for `--write-out=fields`");
@@ -260,8 +260,8 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     status = shell_show(shell, &present_get, response, NULL);
     const Etcdserverpb__RangeResponse *range = (const Etcdserverpb__RangeResponse *)response;
     if (shell->streams.manner != SHELL_INTERACTIVE || status != SHELL_OK) return status;
-    if (range->n_kvs == 0 && !request.count_only) note_nothing(shell, &request);
-    if (is_cut && range->more)
+    if (range->n_kvs == 0 && !request.count_only) note_nothing_found(shell, &request);
+    if (has_default_limit && range->more)
         shell_note(shell, "the first %d of %lld keys; --limit=0 shows all", KEYS_ON_TERMINAL,
                    (long long)range->count);
     return status;
@@ -364,7 +364,8 @@ static int run_del(struct shell *shell, const struct invocation *line)
             "Warning: Keys between %s and %s will be deleted. Interrupt the command within 2 seconds to "
             "keep them; --range skips this pause.\n",
             shown_key(shell, request.key), shown_key(shell, request.range_end));
-        if (!shell_sleep(shell, SECOND_THOUGHTS)) return shell_fail(shell, SHELL_FAILED, "context canceled");
+        if (!shell_sleep(shell, RANGE_DELETE_DELAY))
+            return shell_fail(shell, SHELL_FAILED, "context canceled");
     }
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;

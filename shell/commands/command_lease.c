@@ -113,14 +113,14 @@ static int run_time_to_live(struct shell *shell, const struct invocation *line)
 }
 
 /* Prints the leases with their TTLs and keys. That takes one call per lease, so it looks up at most
- * LOOKED_AT_MAX leases, and stops after the command timeout. */
+ * LOOKUPS_MAX leases, and stops after the command timeout. */
 static int show_leases(struct shell *shell, const Etcdserverpb__LeaseLeasesResponse *list)
 {
-    enum { LOOKED_AT_MAX = 1000 };
+    enum { LOOKUPS_MAX = 1000 };
     ProtobufCMessage **leases = arena_zalloc(shell->arena, list->n_leases * sizeof(*leases));
     int64_t deadline = client_now() + shell->command_timeout;
     size_t known = 0;
-    for (size_t i = 0; i < list->n_leases && i < LOOKED_AT_MAX && client_now() < deadline; i++) {
+    for (size_t i = 0; i < list->n_leases && i < LOOKUPS_MAX && client_now() < deadline; i++) {
         Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
         request.id = list->leases[i]->id;
         request.keys = true;

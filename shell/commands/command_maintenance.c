@@ -96,7 +96,7 @@ static struct endpoint_list leader_candidates(struct shell *shell, const struct 
     uint64_t id;
     bool is_id = text_parse_uint64(word_string(&line->words, 0), 16, &id, NULL) && id == target;
     const char **leader = (const char **)arena_alloc(shell->arena, sizeof(*leader));
-    *leader = is_id && members_follow_etcd(shell, line) ? NULL : members_leader_endpoint(shell, NULL);
+    *leader = is_id && members_use_etcd_errors(shell, line) ? NULL : members_leader_endpoint(shell, NULL);
     if (*leader != NULL) return (struct endpoint_list){leader, 1, NULL};
     const struct flag_value *typed = flag_find(&line->flags, "endpoints");
     return (struct endpoint_list){typed->list, typed->list_size, NULL};

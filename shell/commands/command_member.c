@@ -165,14 +165,14 @@ static int read_id(struct shell *shell, const struct invocation *line, uint64_t 
     return members_find(shell, line, "bad member ID arg (", "), expecting ID in Hex", id);
 }
 
-static const struct flag named_flags[] = {
+static const struct flag by_name_flags[] = {
     MEMBERS_BY_NAME_FLAG,
     {0},
 };
 
 /* Whether the member answers a Status call within a second. If so, sets *leader to the id of the leader that
  * it knows. */
-static bool answers(struct shell *shell, const Etcdserverpb__Member *member, uint64_t *leader)
+static bool member_answers(struct shell *shell, const Etcdserverpb__Member *member, uint64_t *leader)
 {
     if (member->n_clienturls == 0) return false;
     const Etcdserverpb__StatusResponse *status =
@@ -181,8 +181,9 @@ static bool answers(struct shell *shell, const Etcdserverpb__Member *member, uin
     return status != NULL;
 }
 
-static const char *cost_of_removal(struct shell *shell, const Etcdserverpb__MemberListResponse *members,
-                                   const Etcdserverpb__Member *removed)
+static const char *describe_removal_effect(struct shell *shell,
+                                           const Etcdserverpb__MemberListResponse *members,
+                                           const Etcdserverpb__Member *removed)
 {
     if (removed->islearner) return "It is a learner, so the quorum stays as it is.";
     size_t voters = 0, up = 0;
@@ -190,7 +191,7 @@ static const char *cost_of_removal(struct shell *shell, const Etcdserverpb__Memb
     for (size_t i = 0; i < members->n_members; i++) {
         if (members->members[i] == removed || members->members[i]->islearner) continue;
         voters++;
-        up += answers(shell, members->members[i], &leader);
+        up += member_answers(shell, members->members[i], &leader);
     }
     if (voters == 0) return "It is the only voter.";
     size_t quorum = voters / 2 + 1;
@@ -212,7 +213,7 @@ static int confirm_removal(struct shell *shell, const struct invocation *line, u
     const char *name = member->name[0] != 0 ? arena_escape_line(shell->arena, member->name) : "unstarted";
     bool agrees =
         shell_confirm(shell, "%s It cannot rejoin with its data. Remove member %s (%llx) from the cluster?",
-                      cost_of_removal(shell, members, member), name, (unsigned long long)id);
+                      describe_removal_effect(shell, members, member), name, (unsigned long long)id);
     return agrees ? SHELL_OK : SHELL_FAILED;
 }
 
@@ -256,8 +257,8 @@ static int run_update(struct shell *shell, const struct invocation *line)
     struct member_peer_urls urls = {0};
     if (status == SHELL_OK) status = open_with_peer_urls(shell, line, &urls);
     if (status != SHELL_OK) return status;
-    bool is_watched = shell->streams.confirm != NULL || shell->streams.progress.write != NULL;
-    if (is_watched && !confirm_update(shell, request.id, &urls)) return SHELL_FAILED;
+    bool has_user_present = shell->streams.confirm != NULL || shell->streams.progress.write != NULL;
+    if (has_user_present && !confirm_update(shell, request.id, &urls)) return SHELL_FAILED;
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
     const struct member_detail detail = {.id = request.id, .change = "updated in"};
@@ -300,7 +301,7 @@ static const struct command member_remove = {.name = "remove",
                                              .surplus = SURPLUS_LEFT_TO_RUN,
                                              .summary = "Removes a member for good; its data cannot rejoin",
                                              .examples = "member remove m3",
-                                             .flags = named_flags,
+                                             .flags = by_name_flags,
                                              .run = run_remove,
                                              .takes = {WORD_MEMBER}};
 static const struct command member_update = {.name = "update",
@@ -326,7 +327,7 @@ static const struct command member_promote = {.name = "promote",
                                               .summary =
                                                   "Promotes a learner that has caught up to a voting member",
                                               .examples = "member promote m4",
-                                              .flags = named_flags,
+                                              .flags = by_name_flags,
                                               .run = run_promote,
                                               .takes = {WORD_MEMBER}};
 

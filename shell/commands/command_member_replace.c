@@ -33,7 +33,7 @@
  * counts as lost. */
 #define REPORT_OVERDUE (3 * SECOND)
 /* How long to wait for a leader that can tell whether a member works. */
-#define LEADER_PATIENCE (8 * SECOND)
+#define LEADER_WAIT_MAX (8 * SECOND)
 
 enum step { STEP_REMOVE, STEP_ADD, STEP_START, STEP_PROMOTE, STEPS };
 
@@ -47,7 +47,7 @@ static const struct job growing = {{STEP_ADD, STEP_START, STEP_PROMOTE}, 3, "has
 static const struct job replacing = {{STEP_REMOVE, STEP_ADD, STEP_START, STEP_PROMOTE}, 4, "is replaced"};
 static const struct job moving = {{STEP_ADD, STEP_START, STEP_PROMOTE, STEP_REMOVE}, 4, "has moved"};
 
-static const char *const forms[JOINING_FORMS] = {"flags", "env", "yaml", "manifest"};
+static const char *const settings_form_names[JOINING_FORMS] = {"flags", "env", "yaml", "manifest"};
 
 struct replacement {
     const struct job *job;
@@ -59,7 +59,7 @@ struct replacement {
     const char *client_urls; /* the old member's client URLs; "" if unknown */
     const Etcdserverpb__MemberListResponse *list;
     const char *endpoint; /* a working voter, which gets the requests */
-    /* Set by check_quorum and check_storing: the cluster has no quorum without the member that they leave
+    /* Set by check_quorum and check_others_can_store: the cluster has no quorum without the member that they leave
      * out. */
     bool needs_subject;
     struct write_probe_member *others; /* the voters that check_quorum has looked at */
@@ -69,8 +69,9 @@ struct replacement {
     uint64_t id;                     /* the new member's id; 0 until it has been added */
     const char *certificates;        /* the folder of `etcdutl cert`, or "" */
     enum joining_form form;
-    const char *place; /* where the member on this host keeps its settings, shown as a hint; or "" */
-    enum step step;    /* the current step */
+    const char
+        *settings_location; /* where the member on this host keeps its settings, shown as a hint; or "" */
+    enum step step;         /* the current step */
 };
 
 static const char *quoted(struct shell *shell, const char *text)
@@ -137,7 +138,7 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
 
 /* Checks that a majority of the other voters can store a test entry, which a voter with a hung disk cannot.
  * Call it after check_quorum, before removing a working voter. */
-static int check_storing(struct replacement *replacement)
+static int check_others_can_store(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
     size_t others = replacement->other_count, storing = 0;
@@ -217,7 +218,7 @@ static enum condition condition_of(struct replacement *replacement, const Etcdse
     for (int64_t asked = client_now();;) {
         int64_t waited = client_now() - asked;
         enum condition condition = ask_leader(replacement, member->id, waited);
-        if (condition != CONDITION_UNKNOWN || waited >= LEADER_PATIENCE) return condition;
+        if (condition != CONDITION_UNKNOWN || waited >= LEADER_WAIT_MAX) return condition;
         if (!shell_sleep(replacement->shell, POLL_INTERVAL)) return condition;
     }
 }
@@ -271,7 +272,7 @@ static size_t position_of(const struct job *job, enum step step)
 }
 
 /* Returns the step's position for display, such as "2/4". */
-static const char *number_of(const struct replacement *replacement, enum step step)
+static const char *step_number_text(const struct replacement *replacement, enum step step)
 {
     return arena_printf(replacement->shell->arena, "%zu/%zu", position_of(replacement->job, step) + 1,
                         replacement->job->step_count);
@@ -318,7 +319,7 @@ static bool is_transient(const struct client_error *error)
            client_error_is(error, API_ERROR_NO_LEADER) || client_error_is(error, API_ERROR_LEADER_CHANGED);
 }
 
-static int stop(struct replacement *replacement, struct client_error *error)
+static int fail_with_resume_hint(struct replacement *replacement, struct client_error *error)
 {
     struct shell *shell = replacement->shell;
     const char *remedy =
@@ -333,8 +334,8 @@ static int stop(struct replacement *replacement, struct client_error *error)
 }
 
 /* Makes a membership change, and retries after transient refusals. It waits without limit for a learner to catch up. */
-static int change(struct replacement *replacement, enum client_rpc rpc, const ProtobufCMessage *request,
-                  void *response)
+static int change_membership(struct replacement *replacement, enum client_rpc rpc,
+                             const ProtobufCMessage *request, void *response)
 {
     struct shell *shell = replacement->shell;
     int64_t deadline = client_deadline_after(RETRY_DURATION);
@@ -346,7 +347,8 @@ static int change(struct replacement *replacement, enum client_rpc rpc, const Pr
         struct client_error *error = shell_call(shell, rpc, request, SHELL_BOUNDED, endpoint, response);
         if (error == NULL) return SHELL_OK;
         bool is_behind = client_error_is(error, API_ERROR_LEARNER_NOT_READY);
-        if (!is_behind && (!is_transient(error) || client_now() > deadline)) return stop(replacement, error);
+        if (!is_behind && (!is_transient(error) || client_now() > deadline))
+            return fail_with_resume_hint(replacement, error);
         if (!has_printed) {
             const char *reason = arena_printf(shell->arena, "waiting: %s",
                                               is_behind ? "it has not caught up yet" : error->message);
@@ -354,7 +356,8 @@ static int change(struct replacement *replacement, enum client_rpc rpc, const Pr
             show_step(replacement, replacement->step, reason, NULL);
         }
         client_error_free(error);
-        if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
+        if (!shell_sleep(shell, POLL_INTERVAL))
+            return fail_with_resume_hint(replacement, client_error_canceled());
     }
 }
 
@@ -399,7 +402,7 @@ static int remove_old(struct replacement *replacement, const char *number)
                 old->id, quoted(shell, members_peer_urls(shell, old)));
     request.id = old->id;
     replacement->old = NULL;
-    return change(replacement, CLIENT_MEMBER_REMOVE, &request.base, NULL);
+    return change_membership(replacement, CLIENT_MEMBER_REMOVE, &request.base, NULL);
 }
 
 /* Checks that the old member may be removed, and asks the user. Sets *goes_first if it is to be removed
@@ -424,7 +427,7 @@ static int confirm_removal(struct replacement *replacement, bool *goes_first)
 
     int status = check_quorum(replacement, old);
     if (status == SHELL_OK && is_live) status = check_may_remove_live(replacement, old, condition);
-    if (status == SHELL_OK && is_live) status = check_storing(replacement);
+    if (status == SHELL_OK && is_live) status = check_others_can_store(replacement);
     if (status != SHELL_OK) return status;
     *goes_first = shell_confirm(shell, "Remove member %s from the cluster, and add it again?",
                                 members_title(shell, old));
@@ -453,7 +456,8 @@ static int wait_for_stop(struct replacement *replacement, bool *may_remove)
             shell_print(shell, "    Then continue with: %s\n", command_to_resume(replacement, true));
             return SHELL_OK;
         }
-        if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
+        if (!shell_sleep(shell, POLL_INTERVAL))
+            return fail_with_resume_hint(replacement, client_error_canceled());
     }
 }
 
@@ -464,7 +468,7 @@ static int retire(struct replacement *replacement)
     show_step(replacement, STEP_REMOVE, NULL, NULL);
     int status = read_members(replacement);
     if (status == SHELL_OK) status = check_quorum(replacement, replacement->old);
-    if (status == SHELL_OK) status = check_storing(replacement);
+    if (status == SHELL_OK) status = check_others_can_store(replacement);
     if (status != SHELL_OK) return status;
     const Etcdserverpb__Member *successor = members_with_id(replacement->list, replacement->id);
     if (successor == NULL || members_endpoint(shell, successor) == NULL)
@@ -485,7 +489,7 @@ static int retire(struct replacement *replacement)
     request.targetid = replacement->id;
     if (state != NULL && state->leader == replacement->old->id)
         client_error_free(shell_call(shell, CLIENT_MOVE_LEADER, &request.base, SHELL_BOUNDED, old, NULL));
-    return remove_old(replacement, number_of(replacement, STEP_REMOVE));
+    return remove_old(replacement, step_number_text(replacement, STEP_REMOVE));
 }
 
 static int add_learner(struct replacement *replacement)
@@ -497,12 +501,12 @@ static int add_learner(struct replacement *replacement)
     int status = member_read_peer_urls(shell, replacement->peer_urls, &urls);
     if (status != SHELL_OK) return status;
     show_step(replacement, STEP_ADD, NULL, NULL);
-    shell_print(shell, "%s Adding a learner at %s.\n", number_of(replacement, STEP_ADD),
+    shell_print(shell, "%s Adding a learner at %s.\n", step_number_text(replacement, STEP_ADD),
                 quoted(shell, replacement->peer_urls));
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
     request.islearner = true;
-    status = change(replacement, CLIENT_MEMBER_ADD, &request.base, &added);
+    status = change_membership(replacement, CLIENT_MEMBER_ADD, &request.base, &added);
     if (status == SHELL_OK && added->member != NULL) replacement->id = added->member->id;
     return status;
 }
@@ -547,7 +551,7 @@ static int write_script(struct replacement *replacement)
     const char *command = arena_printf(shell->arena, "ssh root@HOST 'sh && systemctl restart etcd' <%s\n",
                                        quoted(shell, script_path(replacement)));
     show_step(replacement, STEP_START, request, command);
-    shell_print(shell, "%s %s\n\n    %s\n", number_of(replacement, STEP_START), request, command);
+    shell_print(shell, "%s %s\n\n    %s\n", step_number_text(replacement, STEP_START), request, command);
     return SHELL_OK;
 }
 
@@ -569,7 +573,7 @@ static void print_settings(struct replacement *replacement)
                 "%s On its host, %s. Then\n"
                 "    start it with these options, and its usual ones for directories, client URLs, listening "
                 "and TLS:\n\n",
-                number_of(replacement, STEP_START), preparation);
+                step_number_text(replacement, STEP_START), preparation);
     /* For `member replace`, print the settings as flags whatever form was chosen, because scripts parse
      * them. */
     if (is_replaced && replacement->form != JOINING_FLAGS)
@@ -579,8 +583,8 @@ static void print_settings(struct replacement *replacement)
     if (replacement->form == JOINING_FLAGS)
         shell_print(shell, "    Or, if it is configured by variables, as under systemd:\n\n%s\n",
                     joining_write(&settings, JOINING_ENVIRONMENT, shell->arena));
-    if (replacement->place[0] != 0)
-        shell_print(shell, "    On this host, such settings are in %s.\n", replacement->place);
+    if (replacement->settings_location[0] != 0)
+        shell_print(shell, "    On this host, such settings are in %s.\n", replacement->settings_location);
 }
 
 /* Prints how to start the learner, and waits for it. With --no-wait, *has_started may stay false. */
@@ -608,7 +612,8 @@ static int wait_for_start(struct replacement *replacement, bool *has_started)
         }
         if (!has_printed)
             shell_print(shell, "    waiting for it to start; you may interrupt this and run it again\n");
-        if (!shell_sleep(shell, POLL_INTERVAL)) return stop(replacement, client_error_canceled());
+        if (!shell_sleep(shell, POLL_INTERVAL))
+            return fail_with_resume_hint(replacement, client_error_canceled());
     }
 }
 
@@ -618,9 +623,9 @@ static int promote(struct replacement *replacement)
     show_step(replacement, STEP_PROMOTE, NULL, NULL);
     int status = check_quorum(replacement, NULL);
     if (status != SHELL_OK) return status;
-    shell_print(replacement->shell, "%s Promoting it.\n", number_of(replacement, STEP_PROMOTE));
+    shell_print(replacement->shell, "%s Promoting it.\n", step_number_text(replacement, STEP_PROMOTE));
     request.id = replacement->id;
-    return change(replacement, CLIENT_MEMBER_PROMOTE, &request.base, NULL);
+    return change_membership(replacement, CLIENT_MEMBER_PROMOTE, &request.base, NULL);
 }
 
 /* Takes all steps that remain. */
@@ -639,8 +644,8 @@ static int proceed(struct replacement *replacement)
                                      : STEP_START,
               NULL, NULL);
     if (old_goes_first)
-        status =
-            remove_old(replacement, is_removal_step ? number_of(replacement, STEP_REMOVE) : "It is down.");
+        status = remove_old(replacement,
+                            is_removal_step ? step_number_text(replacement, STEP_REMOVE) : "It is down.");
     if (status == SHELL_OK) status = read_members(replacement);
     if (status == SHELL_OK) status = check_quorum(replacement, NULL);
     if (status == SHELL_OK && replacement->id == 0) status = add_learner(replacement);
@@ -758,11 +763,11 @@ static int choose_form(struct replacement *replacement)
     struct shell *shell = replacement->shell;
     const char *wanted = flag_string(&replacement->line->flags, "settings-as");
     for (replacement->form = JOINING_FLAGS; replacement->form < JOINING_FORMS; replacement->form++)
-        if (strcmp(forms[replacement->form], wanted) == 0) return SHELL_OK;
+        if (strcmp(settings_form_names[replacement->form], wanted) == 0) return SHELL_OK;
     if (wanted[0] != 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--settings-as takes flags, env, yaml or manifest");
     replacement->form = joining_find_form(environment_get(shell->environment, HOST_ROOT_VARIABLE),
-                                          replacement->list, shell->arena, &replacement->place);
+                                          replacement->list, shell->arena, &replacement->settings_location);
     return SHELL_OK;
 }
 
@@ -798,7 +803,7 @@ static int run(struct shell *shell, const struct invocation *line)
                                       .peer_urls = urls,
                                       .client_urls = "",
                                       .certificates = flag_string(&line->flags, "certificates"),
-                                      .place = ""};
+                                      .settings_location = ""};
     int status = urls[0] == 0 ? SHELL_OK : member_read_peer_urls(shell, urls, &replacement.urls);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) status = read_members(&replacement);

@@ -12,7 +12,7 @@
 #include <strings.h>
 
 /* How long to wait for the state of the links between members. */
-#define LINKS_LONGEST (12 * SECOND)
+#define LINKS_WAIT_MAX (12 * SECOND)
 
 static const char *const answers[] = {[MODEL_NOT_KNOWN] = "unknown", [MODEL_YES] = "yes", [MODEL_NO] = "no"};
 
@@ -57,7 +57,7 @@ static uint64_t find_in_model(const struct model *model, const char *word)
 }
 
 /* Finds the members that the words name, or without words all on this host. Returns a shell status. */
-static int choose(struct inspection *inspection, const struct words *words, uint64_t *chosen)
+static int choose_members_to_stop(struct inspection *inspection, const struct words *words, uint64_t *chosen)
 {
     struct shell *shell = inspection->shell;
     const struct model *model = examine_model(inspection->examination);
@@ -90,8 +90,8 @@ static void add_sentence(struct words *list, struct arena *arena, const char *se
 
 /* Checks the reservation (stop_turn.h), and with --reserve makes one. Changes a yes to no while another
  * member holds the reservation, and to "unknown" if it cannot be read or written. */
-static void check_turn(const struct flag_set *flags, struct stop_turn turn, struct tolerance_answer *answer,
-                       struct arena *arena)
+static void check_reservation(const struct flag_set *flags, struct stop_turn turn,
+                              struct tolerance_answer *answer, struct arena *arena)
 {
     if (flag_bool(flags, "reserve")) turn.reserve_for = flag_int(flags, "reserve-for");
     struct error *error = stop_turn_acquire(&turn, arena);
@@ -135,8 +135,8 @@ static uint64_t find_storing(struct bulk_client bulk, const struct model *model,
 
 /* Verifies a yes with the checks that passive observation cannot make: that the remaining voters can write to
  * their disks, and then that no other member holds the reservation. Returns a shell status. */
-static int confirm(struct shell *shell, const struct flag_set *flags, const struct model *model,
-                   uint64_t stopped, struct tolerance_answer *answer)
+static int verify_may_stop(struct shell *shell, const struct flag_set *flags, const struct model *model,
+                           uint64_t stopped, struct tolerance_answer *answer)
 {
     struct arena *arena = shell->arena;
     struct bulk_client bulk = {.timeout = shell->command_timeout};
@@ -150,7 +150,7 @@ static int confirm(struct shell *shell, const struct flag_set *flags, const stru
                                    .model = model,
                                    .stopped = stopped,
                                    .sound = answer->remaining};
-    if (answer->may_stop == MODEL_YES) check_turn(flags, turn, answer, arena);
+    if (answer->may_stop == MODEL_YES) check_reservation(flags, turn, answer, arena);
     blocking_free(bulk.client);
     return SHELL_OK;
 }
@@ -167,13 +167,13 @@ static int examine(struct shell *shell, const struct invocation *line, struct ou
     uint64_t stopped;
     do {
         inspection_observe(&inspection);
-        status = choose(&inspection, &line->words, &stopped);
+        status = choose_members_to_stop(&inspection, &line->words, &stopped);
         *answer = tolerance_may_stop(model->facts, &model->verdict, stopped,
                                      (double)(model->now - begun) / 1e9, shell->arena);
     } while (status == SHELL_OK && answer->awaits_links && shell->interrupted == 0 &&
-             model->now - begun < LINKS_LONGEST);
+             model->now - begun < LINKS_WAIT_MAX);
     if (status == SHELL_OK && answer->may_stop == MODEL_YES)
-        status = confirm(shell, &line->flags, model, stopped, answer);
+        status = verify_may_stop(shell, &line->flags, model, stopped, answer);
 
     if (answer->may_stop != MODEL_YES && model->finding_count > 0 &&
         model->findings[0].severity != MODEL_NOTE)

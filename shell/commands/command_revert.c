@@ -106,7 +106,7 @@ static struct error *check_history(const struct revert *revert, struct bulk_clie
 
 /* ---- Reading the keys' earlier state ---- */
 
-static struct time_flags flags_of(const struct revert *revert)
+static struct time_flags time_flags_of(const struct revert *revert)
 {
     return (struct time_flags){"at", "rev", .keys = {revert->key, revert->range_end}};
 }
@@ -120,7 +120,7 @@ static struct error *find_revision(struct revert *revert, struct bulk_client bul
                                            {shell->client, shell->command_timeout}};
     struct times_found found;
     TRY(time_flag_resolve(shell, revert->line, sources, bulk.client == shell->client ? 1 : 2,
-                          flags_of(revert), &found));
+                          time_flags_of(revert), &found));
     revert->revision = found.answer.lower.revision;
     *asks_cluster = found.asked > 1;
     return NULL;
@@ -128,12 +128,13 @@ static struct error *find_revision(struct revert *revert, struct bulk_client bul
 
 /* Improves `error` when the cluster resolved --at to a revision that the files of --from lack. If the files
  * have a gap at that time, returns an error that offers their nearest states instead. */
-static struct error *offer_stored(const struct revert *revert, struct bulk_client bulk, struct error *error)
+static struct error *offer_nearest_stored_states(const struct revert *revert, struct bulk_client bulk,
+                                                 struct error *error)
 {
     const struct times_source files = {bulk.client, bulk.timeout};
     struct times_found found;
     struct error *choice =
-        time_flag_resolve(revert->plan.shell, revert->line, &files, 1, flags_of(revert), &found);
+        time_flag_resolve(revert->plan.shell, revert->line, &files, 1, time_flags_of(revert), &found);
     if (found.answer.doubt == TIME_NOT_RECORDED) {
         error_free(error);
         error = error_new(ERROR_NOT_FOUND, "%s\nThe cluster had revision %lld then, which the files lack.",
@@ -162,7 +163,7 @@ static struct error *read_old_keys(struct revert *revert, struct bulk_client bul
         revert->missed_revision =
             kube_revert_find_missed(&revert->kube, bulk, revert->revision, &revert->missed);
     if (error == NULL) return asks_cluster ? check_history(revert, bulk) : NULL;
-    if (asks_cluster) error = offer_stored(revert, bulk, error);
+    if (asks_cluster) error = offer_nearest_stored_states(revert, bulk, error);
 
     if (bulk.client != shell->client &&
         strstr(error->text, api_error_text(API_ERROR_FUTURE_REVISION)) != NULL) {

@@ -9,12 +9,12 @@
 #include "rules/rulebook.h"
 #include "shell/commands/commands.h"
 
-#define SAVE_TIME  (2 * SECOND)
-#define SAVE_PAUSE (20 * MILLISECOND)
+#define SAVE_WAIT_MAX      (2 * SECOND)
+#define SAVE_POLL_INTERVAL (20 * MILLISECOND)
 
 /* ---- asking the members ---- */
 
-static const char too_old[] = "it is upstream etcd, or an earlier release, and has no rules";
+static const char too_old_message[] = "it is upstream etcd, or an earlier release, and has no rules";
 
 int rule_ask_members(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                      struct broadcast *members)
@@ -29,12 +29,12 @@ int rule_ask_members(struct shell *shell, const struct invocation *line, enum cl
                                               .request = EMPTY_REQUEST,
                                               .timeout = shell->command_timeout,
                                               .only_given = !flag_bool(&line->flags, "cluster"),
-                                              .asks_past_unimplemented = true};
+                                              .continues_if_unimplemented = true};
     *members = broadcast_call(shell->client, &options, shell->arena);
     if (members->count > 0) return SHELL_OK;
     if (rpc == CLIENT_SETTING_LIST && members->failures[0].code == GRPC_UNIMPLEMENTED) return SHELL_OK;
     return shell_fail(shell, SHELL_FAILED, "%s: %s", members->failures[0].endpoint,
-                      broadcast_explain(&members->failures[0], too_old));
+                      broadcast_explain(&members->failures[0], too_old_message));
 }
 
 /* Sends the request to one member. On success, the response replaces that member's entry in
@@ -76,7 +76,7 @@ static void warn_of_members(struct shell *shell, const struct broadcast *members
                   failure->code == GRPC_UNIMPLEMENTED
                       ? "does not enforce rules"
                       : "did not answer, and may have other rules until the rest reach it",
-                  broadcast_explain(failure, too_old));
+                  broadcast_explain(failure, too_old_message));
     }
     for (size_t i = 0; i < members->count; i++) {
         const Cetcdpb__RulesResponse *response = members->responses[i];
@@ -92,9 +92,9 @@ static bool is_saving(const Cetcdpb__RulesResponse *response)
 
 void rule_wait_until_saved(struct shell *shell, struct broadcast *members)
 {
-    int64_t end = client_now() + SAVE_TIME;
+    int64_t end = client_now() + SAVE_WAIT_MAX;
     for (size_t i = 0; i < members->count; i++) {
-        while (is_saving(members->responses[i]) && shell_sleep(shell, SAVE_PAUSE)) {
+        while (is_saving(members->responses[i]) && shell_sleep(shell, SAVE_POLL_INTERVAL)) {
             client_error_free(rule_ask_one(shell, members, i, CLIENT_RULE_LIST, EMPTY_REQUEST));
             if (client_now() >= end) break;
         }

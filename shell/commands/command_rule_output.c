@@ -15,7 +15,7 @@
 
 #include "usage.pb-c.h"
 
-enum { CLIENTS_ASKED = 1000, CLIENTS_SHOWN = 10, SHORT_LIST = 4, DETAILS_MAX = 50 };
+enum { CLIENTS_ASKED = 1000, CLIENTS_SHOWN = 10, REQUEST_KINDS_LISTED = 4, CLIENT_QUERIES_MAX = 50 };
 
 const char *rule_member_name(const struct broadcast *members, size_t member)
 {
@@ -179,8 +179,8 @@ static enum hit uses_prefix(const Cetcdpb__Client *client, struct bytes prefix, 
 struct preview {
     struct shell *shell;
     const struct broadcast *members;
-    size_t details;  /* how many clients have been queried individually, by id */
-    bool is_partial; /* the rule may affect more clients than were found */
+    size_t client_queries; /* how many clients have been queried individually, by id */
+    bool is_partial;       /* the rule may affect more clients than were found */
 };
 
 static Cetcdpb__ClientListResponse *list_clients(struct preview *preview, const char *id)
@@ -197,13 +197,14 @@ static Cetcdpb__ClientListResponse *list_clients(struct preview *preview, const 
         if (error == NULL) ARRAY_ADD_IN(shell->arena, lists, count, list);
         preview->is_partial |= error != NULL || (*id == '\0' && list->clients_left_out > 0);
         /* stop querying single clients, so that many timeouts do not delay the rule */
-        if (error != NULL) preview->details = DETAILS_MAX;
+        if (error != NULL) preview->client_queries = CLIENT_QUERIES_MAX;
         client_error_free(error);
     }
     return summary_of_clients(lists, count, shell->arena);
 }
 
-static enum hit hit_of(struct preview *preview, const Cetcdpb__Rule *rule, const Cetcdpb__Client *client)
+static enum hit rule_affects_client(struct preview *preview, const Cetcdpb__Rule *rule,
+                                    const Cetcdpb__Client *client)
 {
     struct arena *arena = preview->shell->arena;
     const Cetcdpb__Caller *caller = client->caller;
@@ -212,11 +213,11 @@ static enum hit hit_of(struct preview *preview, const Cetcdpb__Rule *rule, const
     struct bytes prefix = message_bytes(rule->prefix);
     if (!rule_matches_client(rule, &names)) return HIT_NO;
     enum hit hit = prefix.size == 0 ? HIT_YES : uses_prefix(client, prefix, arena);
-    if (hit == HIT_YES || client->n_requests < SHORT_LIST) return hit;
+    if (hit == HIT_YES || client->n_requests < REQUEST_KINDS_LISTED) return hit;
 
     /* The overall list has only the client's heaviest kinds of request, so query this client for all of
      * them. */
-    if (preview->details++ >= DETAILS_MAX) {
+    if (preview->client_queries++ >= CLIENT_QUERIES_MAX) {
         preview->is_partial = true;
         return hit;
     }
@@ -224,7 +225,7 @@ static enum hit hit_of(struct preview *preview, const Cetcdpb__Rule *rule, const
     return detail->n_clients > 0 ? uses_prefix(detail->clients[0], prefix, arena) : hit;
 }
 
-static void write_stored(struct buf *out, const struct preview *preview, const Cetcdpb__Rule *rule)
+static void write_prefix_usage(struct buf *out, const struct preview *preview, const Cetcdpb__Rule *rule)
 {
     Cetcdpb__UsageRequest request = CETCDPB__USAGE_REQUEST__INIT;
     const Cetcdpb__UsageResponse *usage;
@@ -267,7 +268,7 @@ int rule_preview(struct shell *shell, const struct broadcast *members, const Cet
     hit.load = all->load;
     Cetcdpb__ClientListResponse unsure = hit;
     for (size_t i = 0; i < all->n_clients; i++) {
-        enum hit found = hit_of(&preview, rule, all->clients[i]);
+        enum hit found = rule_affects_client(&preview, rule, all->clients[i]);
         Cetcdpb__ClientListResponse *list = found == HIT_YES ? &hit : &unsure;
         if (found != HIT_NO) ARRAY_ADD_IN(shell->arena, list->clients, list->n_clients, all->clients[i]);
     }
@@ -281,7 +282,7 @@ int rule_preview(struct shell *shell, const struct broadcast *members, const Cet
     rule_write(&text, rule);
     buf_printf(&text, " matches %zu of %zu recent clients%s", hit.n_clients, all->n_clients,
                preview.is_partial || unsure.n_clients > 0 ? ", and perhaps others" : "");
-    if (rule->prefix.len > 0) write_stored(&text, &preview, rule);
+    if (rule->prefix.len > 0) write_prefix_usage(&text, &preview, rule);
     *summary = arena_take_text(shell->arena, &text);
     if (!rule_prints_text(shell))
         return is_dry ? shell_show(shell, &present_clients, &hit, members) : SHELL_OK;

@@ -192,8 +192,8 @@ static void explain_result(struct shell *shell, const Etcdserverpb__TxnRequest *
 
 /* For each prefix that the transaction deleted, prints the revert command that restores it. This is for
  * one-shot commands, which neither ask for confirmation nor keep an undo journal. */
-static void tell_way_back(struct shell *shell, const Etcdserverpb__TxnRequest *request,
-                          const Etcdserverpb__TxnResponse *response)
+static void suggest_revert(struct shell *shell, const Etcdserverpb__TxnRequest *request,
+                           const Etcdserverpb__TxnResponse *response)
 {
     Etcdserverpb__RequestOp *const *operations = response->succeeded ? request->success : request->failure;
     size_t count = response->succeeded ? request->n_success : request->n_failure;
@@ -251,7 +251,7 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     if (shell->dry_run == NULL && (edits || shell->streams.manner == SHELL_INTERACTIVE))
         explain_result(shell, &request, (const Etcdserverpb__TxnResponse *)response);
     if (edits && is_one_shot && shell->dry_run == NULL)
-        tell_way_back(shell, &request, (const Etcdserverpb__TxnResponse *)response);
+        suggest_revert(shell, &request, (const Etcdserverpb__TxnResponse *)response);
     return status;
 }
 

@@ -72,7 +72,7 @@ static const char *quoted_variable(struct arena *arena, const char *name, struct
 }
 
 int watch_run_command(const struct watch_request *request, char **environment, int64_t revision,
-                      const Mvccpb__Event *event, struct program_place *place, struct buf *reason)
+                      const Mvccpb__Event *event, struct program_background *place, struct buf *reason)
 {
     static const Mvccpb__KeyValue no_kv = MVCCPB__KEY_VALUE__INIT;
     const Mvccpb__KeyValue *kv = event->kv != NULL ? event->kv : &no_kv;

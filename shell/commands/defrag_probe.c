@@ -12,10 +12,10 @@
 #include <string.h>
 
 /* the timeout for the first probe of a given endpoint, whose latency is still unknown */
-#define FIRST_PATIENCE (5 * SECOND)
+#define FIRST_PROBE_TIMEOUT (5 * SECOND)
 /* the timeout for other probes is this plus ROUND_TRIPS round-trip times */
-#define BASE_PATIENCE (2 * SECOND)
-#define LOST_PATIENCE (20 * SECOND)
+#define BASE_PROBE_TIMEOUT   (2 * SECOND)
+#define PRESUMED_BLOCKED_MIN (20 * SECOND)
 enum { ROUND_TRIPS = 4, SLOW_BYTES_PER_SECOND = 20 * 1000 * 1000, SLOW_SECONDS_MAX = 400 };
 
 /* The probing state of one endpoint. During a round of probes, each is owned by its own thread. */
@@ -25,7 +25,7 @@ struct watched {
     struct arena *arena;                          /* holds the endpoint's responses */
     const Etcdserverpb__MemberListResponse *list; /* the first member list that the endpoint returned */
     /* header of the member list that named this endpoint; NULL if from defrag_probe_add */
-    const Etcdserverpb__ResponseHeader *lister;
+    const Etcdserverpb__ResponseHeader *listed_in;
     int64_t round_trip; /* how long the endpoint's first answer took; 0 if it has not answered yet */
     bool is_probed;
 
@@ -63,9 +63,9 @@ void defrag_probe_free(struct defrag_probe *defrag_probe)
     free(defrag_probe);
 }
 
-/* Finds or creates the endpoint's entry. `lister` is stored only in a new entry. */
-static struct watched *watch(struct defrag_probe *defrag_probe, const char *endpoint,
-                             const Etcdserverpb__ResponseHeader *lister)
+/* Finds or creates the endpoint's entry. `listed_in` is stored only in a new entry. */
+static struct watched *find_or_add_endpoint(struct defrag_probe *defrag_probe, const char *endpoint,
+                                            const Etcdserverpb__ResponseHeader *listed_in)
 {
     for (size_t i = 0; i < defrag_probe->count; i++)
         if (strcmp(defrag_probe->all[i]->member.endpoint, endpoint) == 0) return defrag_probe->all[i];
@@ -74,15 +74,15 @@ static struct watched *watch(struct defrag_probe *defrag_probe, const char *endp
     *watched = (struct watched){.member = {.endpoint = endpoint},
                                 .defrag_probe = defrag_probe,
                                 .arena = arena_new(),
-                                .lister = lister};
+                                .listed_in = listed_in};
     ARRAY_ADD(defrag_probe->all, defrag_probe->count, watched);
     return watched;
 }
 
 const struct defrag_probe_member *defrag_probe_add(struct defrag_probe *defrag_probe, const char *endpoint)
 {
-    struct watched *watched = watch(defrag_probe, endpoint, NULL);
-    watched->lister = NULL;
+    struct watched *watched = find_or_add_endpoint(defrag_probe, endpoint, NULL);
+    watched->listed_in = NULL;
     return &watched->member;
 }
 
@@ -94,11 +94,12 @@ bool defrag_probe_is_same_member(const Etcdserverpb__StatusResponse *a, const Et
 
 /* ---- Probing one endpoint ---- */
 
-static int64_t patience_with(const struct watched *watched)
+static int64_t probe_timeout(const struct watched *watched)
 {
     int64_t patience =
-        BASE_PATIENCE + ROUND_TRIPS * max_int64(watched->round_trip, watched->defrag_probe->round_trip);
-    if (watched->lister == NULL && !watched->is_probed && watched->round_trip == 0) patience = FIRST_PATIENCE;
+        BASE_PROBE_TIMEOUT + ROUND_TRIPS * max_int64(watched->round_trip, watched->defrag_probe->round_trip);
+    if (watched->listed_in == NULL && !watched->is_probed && watched->round_trip == 0)
+        patience = FIRST_PROBE_TIMEOUT;
     return min_int64(patience, watched->defrag_probe->shell->command_timeout);
 }
 
@@ -117,7 +118,7 @@ static bool answers(struct watched *watched, const char *token, enum client_rpc 
 {
     const struct client_call_options options = {.endpoint = watched->member.endpoint,
                                                 .token = token,
-                                                .deadline = client_deadline_after(patience_with(watched)),
+                                                .deadline = client_deadline_after(probe_timeout(watched)),
                                                 .fails_fast = true};
     int64_t start = client_now();
     struct client_error *error = blocking_call(watched->defrag_probe->shell->client, rpc, EMPTY_REQUEST,
@@ -139,7 +140,7 @@ static bool is_defragmenting(const struct watched *watched, bool otherwise)
     double running = 0;
     options.endpoints = &endpoint;
     struct error *error =
-        load_read_metric(&options, "etcd_disk_defrag_inflight", patience_with(watched), &running);
+        load_read_metric(&options, "etcd_disk_defrag_inflight", probe_timeout(watched), &running);
     bool is_running = error == NULL ? running > 0 : otherwise;
     error_free(error);
     return is_running;
@@ -147,10 +148,10 @@ static bool is_defragmenting(const struct watched *watched, bool otherwise)
 
 /* Whether the endpoint belongs to another cluster than the member list that named it. This happens with
  * advertised URLs such as localhost, which mean something else on this host. */
-static bool is_stranger(const struct watched *watched)
+static bool is_other_cluster(const struct watched *watched)
 {
-    return watched->lister != NULL && watched->list != NULL && watched->list->header != NULL &&
-           watched->list->header->cluster_id != watched->lister->cluster_id;
+    return watched->listed_in != NULL && watched->list != NULL && watched->list->header != NULL &&
+           watched->list->header->cluster_id != watched->listed_in->cluster_id;
 }
 
 /* Returns the state that the endpoint shows at this moment, and sets its status. */
@@ -164,7 +165,7 @@ static enum defrag_probe_state observe(struct watched *watched)
                     answers(watched, "", CLIENT_MEMBER_LIST, NULL);
         return lags && is_defragmenting(watched, true) ? DEFRAG_PROBE_BLOCKED : DEFRAG_PROBE_DOWN;
     }
-    if (is_stranger(watched)) return DEFRAG_PROBE_DOWN;
+    if (is_other_cluster(watched)) return DEFRAG_PROBE_DOWN;
 
     /* A cetcd member keeps serving while it defragments, though slowly on a slow disk. Only its metrics show
      * the defragmentation, so check those too. */
@@ -186,7 +187,7 @@ static void presume_blocked(struct watched *watched)
     int64_t seconds = watched->before == NULL ? 0 : watched->before->dbsizeinuse / SLOW_BYTES_PER_SECOND;
     watched->member.state = DEFRAG_PROBE_BLOCKED;
     watched->blocked_until =
-        client_now() + LOST_PATIENCE + clamp_int64(seconds, 0, SLOW_SECONDS_MAX) * SECOND;
+        client_now() + PRESUMED_BLOCKED_MIN + clamp_int64(seconds, 0, SLOW_SECONDS_MAX) * SECOND;
     watched->backlog_end = 0;
 }
 
@@ -214,7 +215,7 @@ static void *probe(void *context)
 
 void defrag_probe_note_call(struct defrag_probe *defrag_probe, const char *endpoint, bool has_succeeded)
 {
-    struct watched *watched = watch(defrag_probe, endpoint, NULL);
+    struct watched *watched = find_or_add_endpoint(defrag_probe, endpoint, NULL);
     watched->before = watched->member.status;
     if (watched->before != NULL) presume_blocked(watched);
     /* the defragmentation is over, so wait only for the member to catch up */
@@ -229,7 +230,7 @@ static void probe_from(struct defrag_probe *defrag_probe, size_t first)
 {
     for (size_t i = first; i < defrag_probe->count; i++) {
         struct watched *watched = defrag_probe->all[i];
-        if (watched->lister != NULL && watched->member.state == DEFRAG_PROBE_DOWN) continue;
+        if (watched->listed_in != NULL && watched->member.state == DEFRAG_PROBE_DOWN) continue;
         watched->has_thread = thread_start(&watched->thread, "probe", probe, watched) == 0;
         if (!watched->has_thread) probe(watched);
     }
@@ -241,11 +242,12 @@ static void probe_from(struct defrag_probe *defrag_probe, size_t first)
         defrag_probe->round_trip = max_int64(defrag_probe->round_trip, defrag_probe->all[i]->round_trip);
 }
 
-static void watch_listed(struct defrag_probe *defrag_probe, const Etcdserverpb__MemberListResponse *list)
+static void add_listed_endpoints(struct defrag_probe *defrag_probe,
+                                 const Etcdserverpb__MemberListResponse *list)
 {
     for (size_t i = 0; list != NULL && list->header != NULL && i < list->n_members; i++)
         for (size_t j = 0; j < list->members[i]->n_clienturls; j++)
-            watch(defrag_probe, list->members[i]->clienturls[j], list->header);
+            find_or_add_endpoint(defrag_probe, list->members[i]->clienturls[j], list->header);
 }
 
 const struct defrag_probe_member *defrag_probe_find_blocked(struct defrag_probe *defrag_probe)
@@ -253,7 +255,8 @@ const struct defrag_probe_member *defrag_probe_find_blocked(struct defrag_probe 
     size_t known = defrag_probe->count;
     probe_from(defrag_probe, 0);
     for (size_t i = 0; i < known && defrag_probe->shell->source == NULL; i++)
-        if (defrag_probe->all[i]->lister == NULL) watch_listed(defrag_probe, defrag_probe->all[i]->list);
+        if (defrag_probe->all[i]->listed_in == NULL)
+            add_listed_endpoints(defrag_probe, defrag_probe->all[i]->list);
     probe_from(defrag_probe, known);
 
     for (size_t i = 0; i < defrag_probe->count; i++)

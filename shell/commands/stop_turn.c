@@ -10,11 +10,11 @@
 
 #define START_JITTER 1.5 /* seconds by which two readings of one start time may differ */
 
-#define TO_CALL_OFF "If that is called off, run `etcdctl del " STOP_TURN_KEY "`"
+#define CANCEL_ADVICE "If that is called off, run `etcdctl del " STOP_TURN_KEY "`"
 
 /* Returns when the member's current process was started, or NAN if unknown. cetcd members relay each other's
  * reports, so one reachable endpoint is enough to learn this for all of them. */
-static double start_of(const struct model_member *member)
+static double process_start_time(const struct model_member *member)
 {
     if (member->has_metrics && member->start_count > 0) return member->starts[0];
     return member->report != NULL && member->report->started > 0 ? (double)member->report->started : NAN;
@@ -24,7 +24,7 @@ static double start_of(const struct model_member *member)
 static double restart_after(const struct model *model, size_t index)
 {
     const struct model_member *member = model->members[index];
-    if (!isnan(start_of(member))) return ceil(start_of(member));
+    if (!isnan(process_start_time(member))) return ceil(process_start_time(member));
 
     /* Count the member as down only if it also refuses connections. A member that is merely silent may be cut
      * off, and come back without a restart. */
@@ -34,12 +34,12 @@ static double restart_after(const struct model *model, size_t index)
     return member->last_report != NULL ? (double)member->last_report->started : 0;
 }
 
-static bool is_back(const struct stop_turn *turn, size_t index, double after)
+static bool has_restarted(const struct stop_turn *turn, size_t index, double after)
 {
     const struct model_member *member = turn->model->members[index];
     bool says_it_serves = member->is_up || (member->report != NULL && member->report->is_serving);
     bool serves = member->is_learner ? says_it_serves : (turn->sound & facts_bit(index)) != 0;
-    return serves && (after == 0 || start_of(member) > after + START_JITTER);
+    return serves && (after == 0 || process_start_time(member) > after + START_JITTER);
 }
 
 struct error *stop_turn_check(const struct stop_turn *turn, struct bytes value, struct arena *arena)
@@ -49,14 +49,14 @@ struct error *stop_turn_check(const struct stop_turn *turn, struct bytes value, 
         uint64_t id = strtoull(arena_string(arena, bytes_split(&value, '\n')), &time, 16);
         double after = strtod(time, &end);
         if (id == 0 || end == time)
-            return error_new(ERROR_LOCKED, "the turn is reserved in an unknown form. " TO_CALL_OFF);
+            return error_new(ERROR_LOCKED, "the turn is reserved in an unknown form. " CANCEL_ADVICE);
 
         for (size_t i = 0; i < turn->model->member_count; i++) {
             const struct model_member *member = turn->model->members[i];
             if (!member->listed || member->id != id) continue;
-            if ((turn->stopped & facts_bit(i)) != 0 || is_back(turn, i, after)) continue;
+            if ((turn->stopped & facts_bit(i)) != 0 || has_restarted(turn, i, after)) continue;
             return error_new(ERROR_LOCKED,
-                             "%s has reserved the turn, and is not back from its restart. " TO_CALL_OFF,
+                             "%s has reserved the turn, and is not back from its restart. " CANCEL_ADVICE,
                              model_member_label(member).text);
         }
     }

@@ -32,7 +32,7 @@ const char *txn_caution_denial(const struct access *access, const Etcdserverpb__
 }
 
 /* Returns the value as a reader takes it: in lower case, and without white space and quotes around it. */
-static const char *as_read(struct bytes value, struct arena *arena)
+static const char *normalize_as_people_read(struct bytes value, struct arena *arena)
 {
     char *text = arena_string(arena, bytes_trim(value, WHITE_SPACE "\"'"));
     for (char *at = text; *at != 0; at++) *at = (char)tolower((unsigned char)*at);
@@ -65,8 +65,8 @@ const char *txn_caution_unexpected_result(const Etcdserverpb__Compare *compare, 
     if (!is_readable(record->value) || !is_readable(message_bytes(compare->value))) return NULL;
 
     struct arena *arena = arena_new();
-    const char *stored = as_read(record->value, arena),
-               *typed = as_read(message_bytes(compare->value), arena);
+    const char *stored = normalize_as_people_read(record->value, arena),
+               *typed = normalize_as_people_read(message_bytes(compare->value), arena);
     long double left, right;
     bool look_alike = strcmp(stored, typed) == 0,
          are_numbers = read_number(stored, &left) && read_number(typed, &right);

@@ -41,6 +41,6 @@ void watch_explain_denial(struct shell *shell, struct blocking_client *client,
 /* Runs the command of the request for one event. Returns SHELL_OK, or SHELL_FAILED with the reason: `command
  * ["x"] error (exit status 3)`. `place` may be NULL. */
 int watch_run_command(const struct watch_request *request, char **environment, int64_t revision,
-                      const Mvccpb__Event *event, struct program_place *place, struct buf *reason);
+                      const Mvccpb__Event *event, struct program_background *place, struct buf *reason);
 
 #endif

@@ -40,12 +40,13 @@ static void count_answer(struct trial *trial, const Etcdserverpb__AlarmResponse 
 }
 
 /* Whether to propose another entry after a call has ended. `error` may be NULL. */
-static bool goes_on(struct bulk_client bulk, const struct trial *trial, const struct client_error *error)
+static bool should_propose_again(struct bulk_client bulk, const struct trial *trial,
+                                 const struct client_error *error)
 {
     if (trial->member->stores || client_now() >= trial->options.deadline) return false;
     if (error == NULL && trial->applied > 0) return true;
-    bool may_pass = error == NULL || error->code == GRPC_RESOURCE_EXHAUSTED || bulk_is_uncertain(error);
-    return may_pass && bulk_pause(bulk, PAUSE);
+    bool is_transient = error == NULL || error->code == GRPC_RESOURCE_EXHAUSTED || bulk_is_uncertain(error);
+    return is_transient && bulk_pause(bulk, PAUSE);
 }
 
 static void test_directly(struct bulk_client bulk, struct write_probe_member *members, size_t count,
@@ -67,7 +68,7 @@ static void test_directly(struct bulk_client bulk, struct write_probe_member *me
     while (open > 0 && blocking_next(inbox, 0, &event) == BLOCKING_EVENT) {
         if (event.kind == CLIENT_EVENT_MESSAGE)
             count_answer(event.tag, (const Etcdserverpb__AlarmResponse *)event.response, bulk.timeout);
-        else if (goes_on(bulk, event.tag, event.error))
+        else if (should_propose_again(bulk, event.tag, event.error))
             propose(inbox, event.tag);
         else
             open--;

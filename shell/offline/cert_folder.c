@@ -199,7 +199,7 @@ const struct cert_issued *cert_folder_find(const struct cert_folder *folder, con
 }
 
 /* Refreshes the holder's derived files: its copy of ca.crt and, for a member, install.sh. */
-static struct error *hand_out(struct cert_folder *folder, const struct cert_holder *holder)
+static struct error *refresh_holder_files(struct cert_folder *folder, const struct cert_holder *holder)
 {
     TRY(write_trusted(folder, PATH(folder, "%s/ca.crt", holder->name)));
     return holder->host_count == 0 ? NULL : cert_setup_installer(folder->path, holder->name, folder->arena);
@@ -237,21 +237,22 @@ struct error *cert_folder_issue(struct cert_folder *folder, const struct cert_ho
         error = write_certificate(PATH(folder, "%s/tls.crt", holder->name), certificate, order.issuer);
     if (error == NULL &&
         ASN1_TIME_compare(X509_get0_notAfter(certificate), X509_get0_notAfter(order.issuer)) == 0)
-        folder->shortened_to = certificate_validity(certificate).ends;
+        folder->validity_cut_at = certificate_validity(certificate).ends;
     X509_free(certificate);
     EVP_PKEY_free(order.key);
-    return error != NULL ? error : hand_out(folder, holder);
+    return error != NULL ? error : refresh_holder_files(folder, holder);
 }
 
 /* ---- rotation ---- */
 
-static struct error *hand_out_all(struct cert_folder *folder)
+static struct error *refresh_all_holder_files(struct cert_folder *folder)
 {
-    for (size_t i = 0; i < folder->issued_count; i++) TRY(hand_out(folder, &folder->issued[i].holder));
+    for (size_t i = 0; i < folder->issued_count; i++)
+        TRY(refresh_holder_files(folder, &folder->issued[i].holder));
     return NULL;
 }
 
-static struct error *out_of_turn(const char *step)
+static struct error *step_order_error(const char *step)
 {
     return error_new(ERROR_INVALID, "the step `%s` must come first; the order is trust, reissue, drop", step);
 }
@@ -262,12 +263,12 @@ struct error *cert_folder_trust(struct cert_folder *folder)
         return error_new(ERROR_INVALID, "a rotation is under way; the step `drop` ends it");
     if (folder->next.certificate == NULL)
         TRY(make_authority(folder, PATH(folder, "next-ca.key"), &folder->next));
-    return hand_out_all(folder);
+    return refresh_all_holder_files(folder);
 }
 
 struct error *cert_folder_reissue(struct cert_folder *folder)
 {
-    if (folder->next.certificate == NULL && folder->old.key == NULL) return out_of_turn("trust");
+    if (folder->next.certificate == NULL && folder->old.key == NULL) return step_order_error("trust");
     if (folder->next.certificate != NULL) {
         if (folder->old.certificate != folder->current.certificate)
             TRY(write_key(PATH(folder, "old-ca.key"), OUTPUT_FILE_FIRST, folder->current.key));
@@ -286,11 +287,11 @@ struct error *cert_folder_reissue(struct cert_folder *folder)
 struct error *cert_folder_drop(struct cert_folder *folder)
 {
     if (folder->next.key != NULL || folder->old.certificate == folder->current.certificate)
-        return out_of_turn("reissue");
-    if (folder->old.key == NULL) return out_of_turn("trust");
+        return step_order_error("reissue");
+    if (folder->old.key == NULL) return step_order_error("trust");
     for (size_t i = 0; i < folder->issued_count; i++)
         if (!folder->issued[i].is_current)
-            return error_wrap(out_of_turn("reissue"), "%s has a certificate of another CA",
+            return error_wrap(step_order_error("reissue"), "%s has a certificate of another CA",
                               folder->issued[i].holder.name);
 
     X509 *old = folder->old.certificate;
@@ -302,6 +303,6 @@ struct error *cert_folder_drop(struct cert_folder *folder)
         folder->old.certificate = NULL;
         TRY(write_trusted(folder, PATH(folder, "ca.crt")));
     }
-    TRY(hand_out_all(folder));
+    TRY(refresh_all_holder_files(folder));
     return fs_remove(fs_real(), PATH(folder, "old-ca.key"));
 }

@@ -30,7 +30,7 @@ struct cert_folder {
     bool omits_common_name; /* leave the common name out of the certificates of new clients */
 
     /* the CA's expiry time, if it cut a new certificate's validity short; otherwise 0 */
-    int64_t shortened_to;
+    int64_t validity_cut_at;
     int lock;
     STACK_OF(X509) * trusted;
     struct cert_authority {

@@ -18,8 +18,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define TLS_FOLDER "/etc/etcd/tls"
-#define PLAIN      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+#define TLS_FOLDER      "/etc/etcd/tls"
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 
 enum { COMMON_NAME_MAX = 64, DNS_NAME_MAX = 253, HOSTS_MAX = 100, CLIENT_PORT = 2379, PEER_PORT = 2380 };
 
@@ -38,7 +38,8 @@ static const char *check_name(const char *name, bool is_member, struct arena *ar
         string_ends_with(name, ".crt"))
         return "the name becomes a directory, so it cannot have a slash, begin with a dot, or end in .key or "
                ".crt";
-    if (is_member) return has_only(name, PLAIN) ? NULL : "a member's name has only letters, digits and - _ .";
+    if (is_member)
+        return has_only(name, NAME_CHARACTERS) ? NULL : "a member's name has only letters, digits and - _ .";
 
     if (strcmp(name, CERT_MEMBER_NAME) == 0)
         return "members know each other by this name, so no client may have it";
@@ -59,7 +60,8 @@ static const char *check_host(const char *host, size_t index)
     bool is_wildcard = string_starts_with(host, "*.");
     if (is_wildcard && index == 0) return "the first host is used in URLs, so it cannot be a wildcard";
     const char *name = is_wildcard ? host + 2 : host;
-    bool is_name = has_only(name, PLAIN) && !has_only(name, "0123456789.") && strlen(host) <= DNS_NAME_MAX;
+    bool is_name =
+        has_only(name, NAME_CHARACTERS) && !has_only(name, "0123456789.") && strlen(host) <= DNS_NAME_MAX;
     bool has_empty_label = *name == '.' || strstr(name, "..") != NULL || string_ends_with(name, ".");
     return is_name && !has_empty_label ? NULL
                                        : "each host must be an IP address, or a DNS name without a final dot";

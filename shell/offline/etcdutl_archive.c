@@ -27,10 +27,11 @@ enum { EXIT_TOO_OLD = 2 };
 
 /* The warnings about an archive (archive_doubt) that do not make a snapshot command fail. In these cases the
  * keys are still exactly the intended ones, so scripts expect success. */
-enum { ACCEPTED_FOR_SCRIPTS = ARCHIVE_DOUBT_REST | ARCHIVE_DOUBT_GIVEN_UP | ARCHIVE_DOUBT_STRAY };
+enum { ACCEPTED_FOR_SCRIPTS = ARCHIVE_DOUBT_NON_KEY_DATA | ARCHIVE_DOUBT_GIVEN_UP | ARCHIVE_DOUBT_STRAY };
 
 /* The flag parser has split --from at every comma. The parts are joined again, since a directory's name may have commas. */
-struct archive_place etcdutl_place(struct shell *shell, const struct invocation *line, size_t first_word)
+struct archive_place etcdutl_source_directories(struct shell *shell, const struct invocation *line,
+                                                size_t first_word)
 {
     const struct flag_value *from = flag_find(&line->flags, "from");
     const char *list = arena_join(shell->arena, (const char *const *)from->list, from->list_size, ",");
@@ -46,7 +47,7 @@ struct archive_place etcdutl_place(struct shell *shell, const struct invocation 
 
 int etcdutl_open(struct stored_input *input, const struct invocation *line, const char *wal)
 {
-    const struct archive_place names = etcdutl_place(input->shell, line, 0);
+    const struct archive_place names = etcdutl_source_directories(input->shell, line, 0);
     if (names.count == 0) return shell_fail(input->shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
     struct error *error = stored_input_open(input, names.directories, names.count, wal);
     return error == NULL ? SHELL_OK : etcdutl_fail(input->shell, SHELL_FAILED, error);
@@ -166,7 +167,8 @@ static struct error *make_database(struct restoring *restoring, const char *path
     if (error == NULL || restoring->restore.target.time == 0) return error;
 
     const struct steps *steps = &restoring->steps;
-    const struct archive_place names = etcdutl_place(steps->shell, steps->line, restoring->first_word);
+    const struct archive_place names =
+        etcdutl_source_directories(steps->shell, steps->line, restoring->first_word);
     return stored_input_refuse_time(steps->shell, steps->line, &names, &restoring->restore.place,
                                     &restoring->restored.bounds, error);
 }
@@ -181,7 +183,8 @@ static struct error *copy_snapshot(struct restoring *restoring, const struct sto
     struct error *error = stored_input_to_database(input, path, flag_bool(&line->flags, "skip-hash-check"));
 
     show_step(&restoring->steps, ARCHIVE_COMPACTING, 0, 0);
-    if (error == NULL) error = archive_adopt(fs_real(), path, shell->arena, &restoring->restored);
+    if (error == NULL)
+        error = archive_finish_copied_database(fs_real(), path, shell->arena, &restoring->restored);
     end_steps(&restoring->steps);
     if (error_is(error, ERROR_CORRUPT))
         return error_wrap(error, "%s is no intact snapshot (`etcdutl doctor` shows what can be recovered)",
@@ -225,7 +228,7 @@ static void remove_scratch(const struct restoring *restoring)
     if (restoring->scratch != NULL) error_free(fs_remove_tree(fs_real(), restoring->scratch));
 }
 
-static void tell_restored(struct shell *shell, const char *verb, const struct archive_restored *restored)
+static void print_restored(struct shell *shell, const char *verb, const struct archive_restored *restored)
 {
     shell_print(shell, "%s revision %" PRId64 ", the state at %s, from %s and %" PRIu64 " change%s\n", verb,
                 restored->revision, moment_text(restored->time).text,
@@ -245,7 +248,7 @@ static int try_restore(struct shell *shell, struct restoring *restoring)
     struct error *error = restore_into_scratch(restoring, ARCHIVE_FOR_TRIAL);
     remove_scratch(restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
-    tell_restored(shell, "Would restore", restored);
+    print_restored(shell, "Would restore", restored);
     shell_print(shell,
                 "Keys: %" PRIu64 ", leases: %" PRIu64 ", users: %" PRIu64
                 "\nRestore exactly this with --point %s\n",
@@ -298,10 +301,10 @@ static struct error *make_members_database(void *context, const char *path)
  * selects a state. */
 static bool is_plain_restore(const struct invocation *line)
 {
-    static const char *const ours[] = {"from", "at", "rev", "point", "dry-run"};
+    static const char *const cetcd_flags[] = {"from", "at", "rev", "point", "dry-run"};
     struct stat status;
-    for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
-        if (flag_changed(&line->flags, ours[i])) return false;
+    for (size_t i = 0; i < sizeof(cetcd_flags) / sizeof(cetcd_flags[0]); i++)
+        if (flag_changed(&line->flags, cetcd_flags[i])) return false;
     return stat(word_string(&line->words, 0), &status) != 0 || !S_ISDIR(status.st_mode);
 }
 
@@ -336,7 +339,7 @@ int etcdutl_restore_input(struct stored_input *input, const struct invocation *l
     if (error != NULL) return stored_input_fail(input, error);
     if (input->opened.kind != OPENED_BACKUPS) return SHELL_OK;
 
-    tell_restored(shell, "Restored", &restoring.restored);
+    print_restored(shell, "Restored", &restoring.restored);
     /* Print the exact point, because "10m" or "the last state" would select another state a moment later. */
     shell_print(shell, "%s --point %s\n",
                 strchr(options->initial_cluster, ',') != NULL
@@ -364,7 +367,7 @@ static int run_keep(struct shell *shell, const struct invocation *line)
     struct restoring restoring;
     if (line->words.count != 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "snapshot keep takes one name, and --from DIRECTORY");
-    restoring_init(&restoring, shell, line, etcdutl_place(shell, line, 1), ACCEPTED_FOR_SCRIPTS);
+    restoring_init(&restoring, shell, line, etcdutl_source_directories(shell, line, 1), ACCEPTED_FOR_SCRIPTS);
     if (restoring.restore.place.count == 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--from needs a directory");
     int status = etcdutl_read_target(shell, line, NULL, &restoring.restore.target);
@@ -388,7 +391,7 @@ static int run_keep(struct shell *shell, const struct invocation *line)
     remove_scratch(&restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
 
-    tell_restored(shell, "Kept", &restoring.restored);
+    print_restored(shell, "Kept", &restoring.restored);
     shell_print(shell, "It is kept in %s until you release it. Restore it with --point %s\n", point.path,
                 point.name);
     return SHELL_OK;
@@ -432,7 +435,7 @@ static struct error *release_in(struct shell *shell, const char *directory, cons
 
 static int run_release(struct shell *shell, const struct invocation *line)
 {
-    const struct archive_place place = etcdutl_place(shell, line, line->words.count);
+    const struct archive_place place = etcdutl_source_directories(shell, line, line->words.count);
     struct error *error = NULL;
     bool is_found = false;
     if (line->words.count != 1 || place.count == 0)
@@ -646,7 +649,7 @@ static const struct presentation present_report = {
 
 /* Whether the archive has competing histories. Then intact files do not prove that a restore would succeed,
  * so verify runs a trial restore, whose error lists the choices. */
-static bool has_rivals(const struct restoring *restoring)
+static bool has_competing_histories(const struct restoring *restoring)
 {
     struct archive_restored newest;
     error_free(archive_locate(&restoring->restore.place, (struct archive_target){0},
@@ -655,7 +658,7 @@ static bool has_rivals(const struct restoring *restoring)
 }
 
 /* Runs the trial restore. It may take long, so the newest point's age is measured at its start. */
-static struct verdict judge(struct restoring *restoring, int64_t age_max)
+static struct verdict run_trial_restore(struct restoring *restoring, int64_t age_max)
 {
     struct arena *arena = restoring->steps.shell->arena;
     int64_t start = clock_wall();
@@ -709,8 +712,10 @@ static int verify_place(struct shell *shell, const struct invocation *line, cons
     struct verdict verdict = {0};
 
     bool has_age = flag_changed(&line->flags, "max-age");
-    bool has_trial = has_age || flag_changed(&line->flags, "fetch-command") || has_rivals(&restoring);
-    if (has_trial) verdict = judge(&restoring, has_age ? flag_int(&line->flags, "max-age") : INT64_MAX);
+    bool has_trial =
+        has_age || flag_changed(&line->flags, "fetch-command") || has_competing_histories(&restoring);
+    if (has_trial)
+        verdict = run_trial_restore(&restoring, has_age ? flag_int(&line->flags, "max-age") : INT64_MAX);
     struct error *error =
         archive_verify(&restoring.restore.place, &restoring.restore.progress, shell->arena, &report);
     end_steps(&restoring.steps);

@@ -22,7 +22,8 @@
 extern const struct command etcdutl_snapshot_keep, etcdutl_snapshot_release;
 
 /* Returns the directories given with --from, and as arguments from `first_word` on. */
-struct archive_place etcdutl_place(struct shell *shell, const struct invocation *line, size_t first_word);
+struct archive_place etcdutl_source_directories(struct shell *shell, const struct invocation *line,
+                                                size_t first_word);
 /* Opens the files or directories given with --from and as arguments. `wal` is a separate WAL directory, or
  * "". Returns SHELL_OK, or the exit code after printing the error. */
 int etcdutl_open(struct stored_input *input, const struct invocation *line, const char *wal);

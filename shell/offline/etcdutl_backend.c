@@ -25,12 +25,12 @@ static uint64_t now_nanoseconds(void *context)
     return (uint64_t)client_now();
 }
 
-static struct error *open_patiently(struct fs *fs, struct etcdutl_lock_wait *patience,
-                                    const struct backend_options *options, struct backend **backend)
+static struct error *open_when_unlocked(struct fs *fs, struct etcdutl_lock_wait *lock_wait,
+                                        const struct backend_options *options, struct backend **backend)
 {
     struct error *error;
-    do error = backend_open(fs, patience->path, options, backend);
-    while (etcdutl_wait_for_lock(patience, &error));
+    do error = backend_open(fs, lock_wait->path, options, backend);
+    while (etcdutl_wait_for_lock(lock_wait, &error));
     return error;
 }
 
@@ -45,12 +45,12 @@ static const struct flag defrag_flags[] = {
 static struct error *defragment(struct shell *shell, const struct invocation *line, const char *path)
 {
     const struct backend_options options = {.logger = etcdutl_logger(shell), .now = now_nanoseconds};
-    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(shell, line, path);
+    struct etcdutl_lock_wait lock_wait = etcdutl_lock_wait_of(shell, line, path);
     struct backend *backend;
     bool is_fatal;
-    patience.advice = " To defrag a running etcd instance, use `etcdctl defrag` instead.";
+    lock_wait.advice = " To defrag a running etcd instance, use `etcdctl defrag` instead.";
     TRY(etcdutl_stat(path));
-    TRY(open_patiently(fs_real(), &patience, &options, &backend));
+    TRY(open_when_unlocked(fs_real(), &lock_wait, &options, &backend));
     struct error *error = backend_defragment(backend, &is_fatal);
     return error_first(error, backend_close(backend));
 }
@@ -196,11 +196,11 @@ static struct error *hash_input(struct stored_input *input, const struct invocat
     TRY(stored_input_open_word(input, line));
     TRY(find_state(input, line, time, &revision, &path));
 
-    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(shell, line, path);
+    struct etcdutl_lock_wait lock_wait = etcdutl_lock_wait_of(shell, line, path);
     const struct backend_options options = {.read_only = true, .logger = etcdutl_logger(shell)};
     struct backend *backend;
     struct mvcc_store *store = NULL;
-    TRY(open_patiently(input->opened.fs, &patience, &options, &backend));
+    TRY(open_when_unlocked(input->opened.fs, &lock_wait, &options, &backend));
     struct error *error = mvcc_open(backend, &(const struct mvcc_options){.logger = NULL}, &store);
     if (error == NULL) error = hash_store(store, revision, hash);
     mvcc_close(store);
@@ -285,12 +285,12 @@ static int run_migrate(struct shell *shell, const struct invocation *line)
         status = parse_target(shell, flag_string(&line->flags, "target-version"), &target);
     if (status != SHELL_OK) return status;
     const char *data = flag_string(&line->flags, "data-dir");
-    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(shell, line, data);
+    struct etcdutl_lock_wait lock_wait = etcdutl_lock_wait_of(shell, line, data);
     struct error *error;
     do
         error =
             member_migrate(fs_real(), data, target, flag_bool(&line->flags, "force"), etcdutl_logger(shell));
-    while (etcdutl_wait_for_lock(&patience, &error));
+    while (etcdutl_wait_for_lock(&lock_wait, &error));
     return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 

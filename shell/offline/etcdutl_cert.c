@@ -189,11 +189,11 @@ static int run(struct shell *shell, const struct invocation *line)
         error = line->command == &cert_rotate  ? rotate(&job)
                 : line->command == &cert_renew ? renew(&job)
                                                : add(&job);
-    if (job.folder.shortened_to != 0)
+    if (job.folder.validity_cut_at != 0)
         shell_print_error(
             shell,
             "The new certificates expire with the CA, on %.10s. Replace it before then: `cert rotate`.\n",
-            iso_time_of_seconds(job.folder.shortened_to, 0, ISO_UTC).text);
+            iso_time_of_seconds(job.folder.validity_cut_at, 0, ISO_UTC).text);
     cert_folder_close(&job.folder);
     return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
 }

@@ -13,8 +13,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LOCK_RETRY      (50 * MILLISECOND)
-#define LOCK_TOLD_AFTER SECOND
+#define LOCK_RETRY        (50 * MILLISECOND)
+#define LOCK_NOTICE_DELAY SECOND
 
 static void emit(void *context, const struct log_record *record)
 {
@@ -90,7 +90,7 @@ bool etcdutl_wait_for_lock(struct etcdutl_lock_wait *patience, struct error **er
         *error = error_new(ERROR_LOCKED, "timeout while waiting for the lock on %s", patience->path);
         return false;
     }
-    if (!patience->told && waited >= LOCK_TOLD_AFTER) {
+    if (!patience->told && waited >= LOCK_NOTICE_DELAY) {
         struct buf quoted = {0};
         text_go_quote(&quoted, bytes_from_string(patience->path));
         shell_print_error(patience->shell, "waiting for etcd to close and release its lock on %s.%s\n",

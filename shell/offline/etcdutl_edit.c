@@ -18,7 +18,7 @@ static const struct flag directory_flags[] = {
 
 typedef struct error *edit_function(struct edit *edit, void *context);
 
-static struct error *give_back(const struct member_options *options)
+static struct error *restore_file_owner(const struct member_options *options)
 {
     struct datadir directory;
     datadir_init(&directory, options->data_directory, options->wal_directory);
@@ -37,14 +37,14 @@ static int run_edit(struct shell *shell, const struct invocation *line, edit_fun
         .logger = &log_discard,
     };
     const struct node_config node = etcdutl_node_config();
-    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(shell, line, options.data_directory);
+    struct etcdutl_lock_wait lock_wait = etcdutl_lock_wait_of(shell, line, options.data_directory);
     struct edit edit;
     struct error *error;
     do error = edit_open(&edit, &options, &node);
-    while (etcdutl_wait_for_lock(&patience, &error));
+    while (etcdutl_wait_for_lock(&lock_wait, &error));
     if (member_is_damage(error)) error = rescue_advise(&options, error);
     if (error == NULL) error = edit_close(&edit, change(&edit, context));
-    if (error == NULL) error = give_back(&options);
+    if (error == NULL) error = restore_file_owner(&options);
     return error == NULL ? SHELL_OK : etcdutl_fail(shell, SHELL_FAILED, error);
 }
 
@@ -72,13 +72,14 @@ static struct error *set_password(struct edit *edit, void *context)
 
 static int read_password(struct shell *shell, struct buf *hash)
 {
-    static const struct bytes mark = {(const uint8_t *)"\xef\xbb\xbf", 3};
+    static const struct bytes byte_order_mark = {(const uint8_t *)"\xef\xbb\xbf", 3};
     bool is_typed = isatty(shell->streams.in.descriptor);
     struct buf first = {0}, second = {0};
     int status = SHELL_OK;
     shell_read_secret(shell, is_typed ? "New password for root: " : "", &first);
     if (is_typed) shell_read_secret(shell, "Type it again: ", &second);
-    if (!is_typed && bytes_starts_with(buf_bytes(&first), mark)) buf_consume(&first, mark.size);
+    if (!is_typed && bytes_starts_with(buf_bytes(&first), byte_order_mark))
+        buf_consume(&first, byte_order_mark.size);
     if (first.size == 0)
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: type one, or pipe it in");
     else if (is_typed && !bytes_equal(buf_bytes(&first), buf_bytes(&second)))

@@ -41,7 +41,7 @@ static bool is_secret(const ProtobufCFieldDescriptor *field)
            (strcasestr(field->name, "password") != NULL || strcasestr(field->name, "token") != NULL);
 }
 
-static void hide(ProtobufCMessage *message, bool shows_values, struct arena *arena)
+static void hide_secrets_and_values(ProtobufCMessage *message, bool shows_values, struct arena *arena)
 {
     for (unsigned i = 0; message != NULL && i < message->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
@@ -51,9 +51,9 @@ static void hide(ProtobufCMessage *message, bool shows_values, struct arena *are
             continue;
         if (field->label == PROTOBUF_C_LABEL_REPEATED) {
             for (size_t k = 0; field->type == PROTOBUF_C_TYPE_MESSAGE && k < *(const size_t *)quantifier; k++)
-                hide((*(ProtobufCMessage ***)at)[k], shows_values, arena);
+                hide_secrets_and_values((*(ProtobufCMessage ***)at)[k], shows_values, arena);
         } else if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
-            hide(*(ProtobufCMessage **)at, shows_values, arena);
+            hide_secrets_and_values(*(ProtobufCMessage **)at, shows_values, arena);
         } else if (is_secret(field) && **(char **)at != 0) {
             *(const char **)at = "(hidden)";
         } else if (!shows_values && field->type == PROTOBUF_C_TYPE_BYTES &&
@@ -118,7 +118,7 @@ static void decode_request(struct bytes data, bool shows_values, struct arena *a
         ProtobufCMessage *message = *(ProtobufCMessage **)(void *)((uint8_t *)request + field->offset);
         if (message == NULL) continue;
         decoded->kind = field->name;
-        hide(message, shows_values, arena);
+        hide_secrets_and_values(message, shows_values, arena);
         json_write(&decoded->json, message, JSON_READABLE);
         return;
     }

@@ -20,8 +20,8 @@
 
 enum {
     EXIT_DAMAGED = 2,
-    SHOWN = 10,       /* how many keys of each kind the terminal shows */
-    JSON_VERSION = 1, /* the format version of both commands' JSON */
+    KEYS_SHOWN_MAX = 10, /* how many keys of each kind the terminal shows */
+    JSON_VERSION = 1,    /* the format version of both commands' JSON */
 };
 
 #define REPORT_NAME "member/rescue-report.txt"
@@ -66,20 +66,20 @@ static struct error *open_source(struct sources *sources, size_t position)
     if (position == 0) sources->has_separate_log = opened->wal[0] != 0;
 
     const struct rescue_backups backups = {opened->place, sources->scratch};
-    struct etcdutl_lock_wait patience = etcdutl_lock_wait_of(sources->shell, sources->line, word);
+    struct etcdutl_lock_wait lock_wait = etcdutl_lock_wait_of(sources->shell, sources->line, word);
     struct error *error;
-    patience.advice = " For a running member, use `etcdctl diagnose` instead.";
+    lock_wait.advice = " For a running member, use `etcdctl diagnose` instead.";
     do
         error = rescue_source_open(opened->fs, opened->path, opened->wal,
                                    opened->kind == OPENED_BACKUPS && opened->member == NULL ? &backups : NULL,
                                    source);
-    while (etcdutl_wait_for_lock(&patience, &error));
+    while (etcdutl_wait_for_lock(&lock_wait, &error));
     if (error != NULL) return error;
 
     if (opened->kind == OPENED_BACKUPS && opened->member != NULL)
-        archive_describe_passed(&(*source)->passed,
-                                arena_printf(sources->shell->arena, "the backups in %s", word),
-                                "they lie in a data directory; name them to have them read");
+        archive_describe_passed_over(&(*source)->passed,
+                                     arena_printf(sources->shell->arena, "the backups in %s", word),
+                                     "they lie in a data directory; name them to have them read");
     (*source)->path = word; /* keep the path as typed, so that suggested commands find the same files */
     shell_print_error(sources->shell, "%s", buf_string(&(*source)->passed));
     return NULL;
@@ -110,7 +110,7 @@ static void close_sources(struct sources *sources)
 }
 
 /* Returns the source with the most up-to-date log, or NULL if none has a log. */
-static const struct rescue_source *furthest_of(const struct sources *sources)
+static const struct rescue_source *most_up_to_date_source(const struct sources *sources)
 {
     const struct rescue_source *furthest = NULL;
     for (size_t i = 0; i < sources->count; i++)
@@ -275,7 +275,7 @@ static struct error *examine(struct examination *examination)
 
 /* Warns of files that the directory's owner cannot write, as after a copy with sudo. The member runs as that owner,
  * unless it is root. */
-static void say_other_owner(struct buf *out, const struct rescue_source *source)
+static void warn_of_unwritable_files(struct buf *out, const struct rescue_source *source)
 {
     struct stat root, file;
     if (!source->is_directory || stat(source->root, &root) != 0 || root.st_uid == 0) return;
@@ -320,7 +320,7 @@ static void say_verdict(struct buf *out, const struct rescue_source *source, con
         rescue_report_paragraph(out, "  ", "%s", of_members[finding->verdict]);
     else if (finding->verdict == RESCUE_USABLE)
         rescue_report_paragraph(out, "  ", "It can be restored.");
-    if (finding->verdict != RESCUE_NEEDED) say_other_owner(out, source);
+    if (finding->verdict != RESCUE_NEEDED) warn_of_unwritable_files(out, source);
     if (source->is_directory && access(source->member_folder, X_OK) != 0)
         rescue_report_paragraph(out, "  ", "To start the member, unpack these files first.");
     if (source->is_renamed && finding->verdict != RESCUE_NEEDED)
@@ -382,20 +382,20 @@ struct votes {
 static struct votes count_votes(const struct examination *examination)
 {
     const struct sources *sources = &examination->sources;
-    const struct rescue_source *knowing = furthest_of(sources);
+    const struct rescue_source *voters_source = most_up_to_date_source(sources);
     struct votes votes = {0};
     size_t without_log = 0; /* directories without a log, whose member id is unknown */
 
     for (size_t i = 0; i < sources->count; i++) {
         if (!sources->items[i]->is_directory) continue;
-        if (knowing == NULL || knowing->voters == 0) knowing = sources->items[i];
+        if (voters_source == NULL || voters_source->voters == 0) voters_source = sources->items[i];
         without_log += sources->items[i]->log.member_id == 0 && examination->findings[i].better_copy == NULL;
     }
 
-    for (; knowing != NULL && votes.all < knowing->voters; votes.all++) {
+    for (; voters_source != NULL && votes.all < voters_source->voters; votes.all++) {
         bool is_there = false, starts = false;
         for (size_t i = 0; i < sources->count; i++) {
-            if (sources->items[i]->log.member_id != knowing->voter_ids[votes.all] ||
+            if (sources->items[i]->log.member_id != voters_source->voter_ids[votes.all] ||
                 examination->findings[i].better_copy != NULL)
                 continue;
             is_there = true;
@@ -410,7 +410,7 @@ static struct votes count_votes(const struct examination *examination)
     return votes;
 }
 
-static void advise_on_original(struct buf *out, const struct examination *examination, bool has_others)
+static void advise_on_upstream_etcd(struct buf *out, const struct examination *examination, bool has_others)
 {
     const struct sources *sources = &examination->sources;
     rescue_report_paragraph(out, "",
@@ -484,7 +484,7 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
     if (broken == 0 && starting > 0)
         rescue_report_paragraph(out, "", "Start the %s%s.", starting < directories ? "other " : "",
                                 starting > 1 ? "members" : "member");
-    if (repairing > 0) advise_on_original(out, examination, votes.all != 1);
+    if (repairing > 0) advise_on_upstream_etcd(out, examination, votes.all != 1);
     if (broken == 0 || !may_live) return has_quorum;
 
     bool loses_nothing = !warn_of_other_histories(out, examination);
@@ -506,7 +506,7 @@ static bool advise_on_members(struct buf *out, const struct examination *examina
 static void advise(struct buf *out, const struct examination *examination)
 {
     const struct sources *sources = &examination->sources;
-    const struct rescue_source *furthest = furthest_of(sources);
+    const struct rescue_source *furthest = most_up_to_date_source(sources);
     const struct finding *overall = examination->overall, *best = NULL;
     size_t directories = 0;
     int64_t reached = 0; /* the highest revision that one directory gives alone */
@@ -549,7 +549,7 @@ static void advise(struct buf *out, const struct examination *examination)
                                                    : "Make");
         say_rescue_command(out, sources);
         say_result(out, "It will have", &overall->outcome);
-        rescue_report_losses(out, &overall->outcome, SHOWN);
+        rescue_report_losses(out, &overall->outcome, KEYS_SHOWN_MAX);
         if (!overall->outcome.is_exact)
             rescue_report_paragraph(
                 out, "", "Backups and the directories of other members may fill the gaps: name them too.");
@@ -582,7 +582,7 @@ static struct error *show_findings_json(struct shell *shell, const struct examin
                                            [RESCUE_NEEDED] = "needs-rescue",
                                            [RESCUE_FENCED] = "fenced"};
     const struct sources *sources = &examination->sources;
-    const struct rescue_source *furthest = furthest_of(sources);
+    const struct rescue_source *furthest = most_up_to_date_source(sources);
     json_t *list = json_array();
     for (size_t i = 0; i < sources->count; i++) {
         json_t *source = rescue_report_source_json(sources->items[i]);
@@ -683,7 +683,7 @@ static struct error *refuse_doubts(const struct rescue_outcome *outcome, struct 
 
 /* Returns how many revisions the furthest intact file is ahead of the result, including files that were left
  * out. */
-static uint64_t lead_of_sources(const struct rescuing *rescuing)
+static uint64_t revisions_ahead_in_sources(const struct rescuing *rescuing)
 {
     int64_t highest = rescuing->outcome.revision;
     for (size_t i = 0; i < rescuing->sources.count; i++) {
@@ -708,11 +708,11 @@ static struct error *make_database(void *context, const char *path)
     if (went_back || flag_changed(flags, "bump-revision"))
         rescuing->restore.bump_revision = flag_uint(flags, "bump-revision");
     if (went_back && !flag_changed(flags, "bump-revision"))
-        rescuing->restore.bump_revision += lead_of_sources(rescuing);
+        rescuing->restore.bump_revision += revisions_ahead_in_sources(rescuing);
     return NULL;
 }
 
-static const char *or_else(const char *chosen, const char *former, const char *usual)
+static const char *chosen_or_fallback(const char *chosen, const char *former, const char *usual)
 {
     return chosen[0] != 0 ? chosen : former != NULL ? former : usual;
 }
@@ -723,9 +723,9 @@ static void plan_member(struct rescuing *rescuing, struct arena *arena)
 {
     const struct flag_set *flags = &rescuing->sources.line->flags;
     const struct rescue_source *first = rescuing->sources.items[0];
-    const char *name = or_else(flag_string(flags, "name"), first->name, "default");
-    const char *urls =
-        or_else(flag_string(flags, "initial-advertise-peer-urls"), first->peer_urls, "http://localhost:2380");
+    const char *name = chosen_or_fallback(flag_string(flags, "name"), first->name, "default");
+    const char *urls = chosen_or_fallback(flag_string(flags, "initial-advertise-peer-urls"), first->peer_urls,
+                                          "http://localhost:2380");
     struct buf members = {0};
 
     for (const char *url = urls; *url != 0; url += strcspn(url, ","), url += *url == ',')
@@ -813,7 +813,7 @@ static struct error *show_rescue(struct shell *shell, const struct rescuing *res
                                            rescue_report_string(rescuing->restore.data_directory),
                                            "bumpRevision", (json_int_t)rescuing->restore.bump_revision,
                                            "rescue", rescue_report_outcome_json(&rescuing->outcome)));
-    describe_rescue(&out, rescuing, SHOWN);
+    describe_rescue(&out, rescuing, KEYS_SHOWN_MAX);
     say_next_steps(&out, rescuing);
     return print_text(shell, &out);
 }

@@ -28,7 +28,7 @@
 
 #define TEXT(...) arena_printf(job->shell->arena, __VA_ARGS__)
 
-#define NEWEST "newest."
+#define NEWEST_PREFIX "newest."
 
 /* What all hosts must agree on. Its text form, for --plan, is [newest.]POINT.REVISION.CHECK. */
 struct plan {
@@ -41,7 +41,7 @@ struct plan {
 struct job {
     struct shell *shell;
     const struct invocation *line;
-    bool is_dry_run, is_first;
+    bool is_dry_run, is_first_host;
     struct restore_site site;
     struct stored_input input;
     struct archive_target target;
@@ -77,14 +77,14 @@ static const char *urls_of(const struct job *job, const struct cluster_initial_m
 
 static const char *plan_text(const struct job *job)
 {
-    return TEXT("%s%s.%" PRId64 ".%08" PRIx32, job->plan.is_newest ? NEWEST : "",
+    return TEXT("%s%s.%" PRId64 ".%08" PRIx32, job->plan.is_newest ? NEWEST_PREFIX : "",
                 point_text(job->plan.point).text, job->plan.revision, job->plan.check);
 }
 
 static bool parse_plan(struct job *job, const char *text)
 {
-    job->plan.is_newest = bytes_starts_with(bytes_from_string(text), BYTES_LITERAL(NEWEST));
-    const char *point = job->plan.is_newest ? text + strlen(NEWEST) : text;
+    job->plan.is_newest = bytes_starts_with(bytes_from_string(text), BYTES_LITERAL(NEWEST_PREFIX));
+    const char *point = job->plan.is_newest ? text + strlen(NEWEST_PREFIX) : text;
     const char *dot = strchr(point, '.');
     if (dot == NULL || !point_parse(TEXT("%.*s", (int)(dot - point), point), &job->plan.point)) return false;
     char *end;
@@ -94,7 +94,7 @@ static bool parse_plan(struct job *job, const char *text)
 }
 
 /* Hashes the plan's revision and the members' peer URLs. Their names and order do not affect the hash. */
-static uint32_t check_of(const struct job *job)
+static uint32_t plan_checksum(const struct job *job)
 {
     uint32_t sum = 0;
     for (size_t i = 0; i < job->members.count; i++) {
@@ -104,7 +104,7 @@ static uint32_t check_of(const struct job *job)
     return sum;
 }
 
-static int64_t highest_in(const char *directory)
+static int64_t highest_revision_in(const char *directory)
 {
     return directory[0] == '\0'
                ? 0
@@ -113,11 +113,11 @@ static int64_t highest_in(const char *directory)
 
 /* Returns the highest revision in the source archive. For a snapshot file, it searches the file's directory,
  * which may hold newer backups. */
-static int64_t highest_beside_source(const struct job *job)
+static int64_t highest_revision_near_source(const struct job *job)
 {
     if (has_backups(job)) return job->state.extent.revision;
     char *parent = fs_parent(job->input.opened.path);
-    int64_t revision = highest_in(parent);
+    int64_t revision = highest_revision_in(parent);
     free(parent);
     return revision;
 }
@@ -126,8 +126,8 @@ static int64_t highest_beside_source(const struct job *job)
  * even if each is run without --plan. */
 static struct error *make_plan(struct job *job)
 {
-    const int64_t known[] = {job->state.revision, highest_beside_source(job), job->site.revision,
-                             highest_in(job->site.backups), flag_int(&job->line->flags, "above")};
+    const int64_t known[] = {job->state.revision, highest_revision_near_source(job), job->site.revision,
+                             highest_revision_in(job->site.backups), flag_int(&job->line->flags, "above")};
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
         if (known[i] > job->seen) job->seen = known[i];
     if (job->seen > INT64_MAX / 2)
@@ -135,7 +135,7 @@ static struct error *make_plan(struct job *job)
 
     job->plan.point = job->state.point;
     job->plan.revision = (job->seen / REVISION_STEP + 2) * REVISION_STEP;
-    job->plan.check = check_of(job);
+    job->plan.check = plan_checksum(job);
     return NULL;
 }
 
@@ -144,7 +144,7 @@ static struct error *make_plan(struct job *job)
 static struct error *check_plan(const struct job *job)
 {
     const struct restore_site *site = &job->site;
-    if (job->plan.check != check_of(job))
+    if (job->plan.check != plan_checksum(job))
         return error_new(
             ERROR_INVALID,
             "this plan was not made for the members %s: give --plan and --members as the first host has "
@@ -165,7 +165,7 @@ static struct error *check_plan(const struct job *job)
 static bool is_later(const struct job *job, int64_t revision)
 {
     return revision > job->state.revision &&
-           (job->is_first || revision - job->state.revision < REVISION_STEP);
+           (job->is_first_host || revision - job->state.revision < REVISION_STEP);
 }
 
 /* Fails if the newest state was requested, but this host has a later one. The source may be from a member
@@ -175,7 +175,7 @@ static struct error *check_is_newest(const struct job *job)
     const struct restore_site *site = &job->site;
     struct archive_restored own = {0};
     if (!job->plan.is_newest || job->answering[0] != '\0') return NULL;
-    if (highest_in(site->backups) > job->state.revision)
+    if (highest_revision_in(site->backups) > job->state.revision)
         error_free(archive_locate(&(const struct archive_place){fs_real(), &site->backups, .count = 1},
                                   (struct archive_target){0}, job->shell->arena, &own));
 
@@ -185,7 +185,7 @@ static struct error *check_is_newest(const struct job *job)
                      "this is not the newest state: %s has revision %" PRId64
                      ".\nTo keep the later changes, %s %s%s.\nTo drop them, use %s",
                      is_archived ? site->backups : site->data, is_archived ? own.revision : site->current,
-                     job->is_first
+                     job->is_first_host
                          ? "restore"
                          : TEXT("stop all members, and begin again on this host, with --above %" PRId64
                                 " instead of --plan,",
@@ -193,8 +193,8 @@ static struct error *check_is_newest(const struct job *job)
                      is_archived ? "from that directory" : "from a backup that has them",
                      is_archived ? ""
                                  : ". Or go on from this member's data (recovery.md, \"The quorum is lost\")",
-                     job->is_first ? TEXT("--point %s", point_text(job->plan.point).text)
-                                   : TEXT("--plan %s", plan_text(job) + strlen(NEWEST)));
+                     job->is_first_host ? TEXT("--point %s", point_text(job->plan.point).text)
+                                        : TEXT("--plan %s", plan_text(job) + strlen(NEWEST_PREFIX)));
 }
 
 /* ---- the members ---- */
@@ -204,7 +204,7 @@ static struct error *choose_members(struct job *job)
     TRY(restore_members_read(job->database, job->shell->arena, &job->backup));
     job->list = option(job, "members");
     if (job->list[0] == '\0') {
-        if (job->is_first)
+        if (job->is_first_host)
             TRY(restore_members_check(&job->backup, job->site.members.all, job->site.initial_cluster,
                                       restore_site_is_foreign(&job->site, &job->backup)));
         job->list = job->backup.all;
@@ -217,15 +217,16 @@ static struct error *choose_members(struct job *job)
     const char *everybody = job->list, *others[] = {job->backup.all, job->site.members.all};
     for (size_t i = 0; i < 2; i++)
         if (others[i][0] != '\0') everybody = TEXT("%s,%s", everybody, others[i]);
-    job->answering = job->is_first ? restore_members_probe(everybody, job->shell->arena) : "";
+    job->answering = job->is_first_host ? restore_members_probe(everybody, job->shell->arena) : "";
     return NULL;
 }
 
 static struct error *find_own_member(struct job *job)
 {
     const struct restore_site *site = &job->site;
-    const char *remedy = job->is_first ? "give all of them with --members NAME=PEER-URL,NAME=PEER-URL"
-                                       : "begin again without --plan, and give all of them with --members";
+    const char *remedy = job->is_first_host
+                             ? "give all of them with --members NAME=PEER-URL,NAME=PEER-URL"
+                             : "begin again without --plan, and give all of them with --members";
     if (site->data[0] == '\0') return NULL;
     const struct cluster_initial_member *own =
         restore_members_find(&job->members, site->name, site->peer_urls);
@@ -268,8 +269,8 @@ static void show_plan(const struct job *job)
         shell_print(shell, "Warning   " RESTORE_MEMBERS_FOREIGN "\n");
 
     shell_print(shell, "Revision  continues at %" PRId64 "%s\n", job->plan.revision,
-                job->is_first ? TEXT("; the files show that clients have seen up to %" PRId64, job->seen)
-                              : "");
+                job->is_first_host ? TEXT("; the files show that clients have seen up to %" PRId64, job->seen)
+                                   : "");
     for (size_t i = 0; i < job->members.count; i++) {
         const struct cluster_initial_member *member = &job->members.items[i];
         shell_print(shell, "%-10s%s at %s%s\n", i == 0 ? "Members" : "", member->name, urls_of(job, member),
@@ -278,17 +279,17 @@ static void show_plan(const struct job *job)
     if (job->own != NULL)
         shell_print(shell, "Directory %s%s\n", job->site.data,
                     job->site.origin[0] != '\0' ? TEXT(", from %s", job->site.origin) : "");
-    if (job->site.own_restore[0] != '\0')
+    if (job->site.distribution_restore[0] != '\0')
         shell_print(
             shell,
             "Warning   prefer the distribution's own restore, which also restores its CAs (restore.md):\n"
             "          %sSNAPSHOT\n",
-            job->site.own_restore);
+            job->site.distribution_restore);
 }
 
 /* Adapts a path or unit name for another host, by replacing the last occurrence of this member's name with
  * `name`. Hosts are usually set up alike otherwise. */
-static const char *for_member(const struct job *job, const char *text, const char *name)
+static const char *adapt_to_member(const struct job *job, const char *text, const char *name)
 {
     const char *own = job->site.name[0] != '\0' ? job->site.name : job->own->name, *last = NULL;
     if (strcmp(own, "etcd") == 0) return text;
@@ -307,7 +308,7 @@ static void add_option(struct buf *out, const struct job *job, const char *name,
 
 static void write_command(struct buf *out, const struct job *job, const char *name)
 {
-    const struct archive_place sources = etcdutl_place(job->shell, job->line, 0);
+    const struct archive_place sources = etcdutl_source_directories(job->shell, job->line, 0);
     buf_append_string(out, "etcdutl restore");
     for (size_t i = 0; i < sources.count; i++) {
         char *whole = sources.directories[i][0] == '/' ? NULL : realpath(sources.directories[i], NULL);
@@ -318,8 +319,8 @@ static void write_command(struct buf *out, const struct job *job, const char *na
     buf_printf(out, " --plan %s", plan_text(job));
     add_option(out, job, "members", job->list);
     add_option(out, job, "name", name);
-    add_option(out, job, "data-dir", for_member(job, job->site.data, name));
-    add_option(out, job, "wal-dir", for_member(job, option(job, "wal-dir"), name));
+    add_option(out, job, "data-dir", adapt_to_member(job, job->site.data, name));
+    add_option(out, job, "wal-dir", adapt_to_member(job, option(job, "wal-dir"), name));
     if (flag_bool(&job->line->flags, "skip-hash-check")) buf_append_string(out, " --skip-hash-check");
 }
 
@@ -337,17 +338,17 @@ static void show_next_steps(const struct job *job)
     buf_append_string(&out, "\n\nOn this host:\n");
     write_start(&out, site->start);
 
-    for (size_t i = 0; job->is_first && i < job->members.count; i++) {
+    for (size_t i = 0; job->is_first_host && i < job->members.count; i++) {
         const char *name = job->members.items[i].name;
         if (&job->members.items[i] == job->own) continue;
         buf_printf(&out, "On %s, with the same backup%s:\n", name,
                    option(job, "data-dir")[0] != '\0' ? " and its own directory" : "");
         if (site->stop[0] != '\0')
-            buf_printf(&out, "    %s  # unless it is stopped\n", for_member(job, site->stop, name));
+            buf_printf(&out, "    %s  # unless it is stopped\n", adapt_to_member(job, site->stop, name));
         buf_append_string(&out, "    ");
         write_command(&out, job, name);
         buf_append_string(&out, site->start[0] != '\0' ? " &&\n" : "\n");
-        write_start(&out, for_member(job, site->start, name));
+        write_start(&out, adapt_to_member(job, site->start, name));
     }
     buf_append_string(&out, "When all have started:\n    etcdctl diagnose\n");
     shell_print_bytes(job->shell, buf_bytes(&out));
@@ -356,13 +357,13 @@ static void show_next_steps(const struct job *job)
 
 /* ---- running the restore ---- */
 
-static struct error *decide(struct job *job, const char *folder)
+static struct error *restore_database_and_plan(struct job *job, const char *folder)
 {
     job->database = TEXT("%s/db", folder);
     TRY(etcdutl_make_database(&job->input, job->line, job->target, job->database, &job->state));
     TRY(choose_members(job));
     TRY(find_own_member(job));
-    TRY(job->is_first ? make_plan(job) : check_plan(job));
+    TRY(job->is_first_host ? make_plan(job) : check_plan(job));
     show_plan(job);
     return check_is_newest(job);
 }
@@ -371,7 +372,7 @@ static struct error *dry_run(struct job *job)
 {
     const char *folder;
     TRY(temporary_make_scratch(job->shell->arena, &folder));
-    struct error *error = decide(job, folder);
+    struct error *error = restore_database_and_plan(job, folder);
     error_free(fs_remove_tree(fs_real(), folder));
     if (error != NULL) return temporary_explain(error);
 
@@ -417,7 +418,7 @@ static struct error *restore(struct job *job)
     struct restore_site *site = &job->site;
     TRY(restore_site_check_stopped(site));
     TRY(restore_site_prepare(site));
-    TRY(decide(job, site->scratch));
+    TRY(restore_database_and_plan(job, site->scratch));
     if (job->answering[0] != '\0' && !flag_bool(&job->line->flags, "ignore-running"))
         return error_new(
             ERROR_UNAVAILABLE,
@@ -438,23 +439,25 @@ static struct error *advise(const struct job *job, struct error *error)
     const struct restore_site *site = &job->site;
     if (error != NULL && error->system == EACCES) return error_wrap(error, "run this as root");
     if (!error_is(error, ERROR_NO_SPACE)) return error;
-    const char *way_out = site->revision == 0
-                              ? ""
-                              : TEXT(", or move %s/member to another one%s", site->data,
-                                     job->is_first ? TEXT(" and add --above %" PRId64, site->revision) : "");
+    const char *way_out =
+        site->revision == 0
+            ? ""
+            : TEXT(", or move %s/member to another one%s", site->data,
+                   job->is_first_host ? TEXT(" and add --above %" PRId64, site->revision) : "");
     struct error *advised = error_new(ERROR_NO_SPACE, "%s\nMake room on that volume%s", error->text, way_out);
     error_free(error);
     return advised;
 }
 
-static int read_line(struct job *job)
+static int read_target_options(struct job *job)
 {
     const struct flag_set *flags = &job->line->flags;
     bool names_state =
         flag_changed(flags, "at") || flag_changed(flags, "rev") || flag_changed(flags, "point");
     job->plan.is_newest = has_backups(job) && !names_state;
     job->target.reports_other_histories = true;
-    if (job->is_first) return etcdutl_read_target(job->shell, job->line, &job->input.opened, &job->target);
+    if (job->is_first_host)
+        return etcdutl_read_target(job->shell, job->line, &job->input.opened, &job->target);
 
     if (names_state || flag_changed(flags, "above"))
         return shell_fail(job->shell, SHELL_BAD_ARGUMENTS,
@@ -469,10 +472,10 @@ static int read_line(struct job *job)
 static int run_restore(struct shell *shell, const struct invocation *line)
 {
     struct job job = {shell, line, flag_bool(&line->flags, "dry-run"),
-                      .is_first = !flag_changed(&line->flags, "plan")};
+                      .is_first_host = !flag_changed(&line->flags, "plan")};
     if (line->words.count == 0 && !flag_changed(&line->flags, "from"))
         return etcdutl_misuse(shell, line, "name a snapshot file, or directories of backups");
-    if (job.is_first && !flag_bool(&line->flags, "yes")) shell_confirm_on_terminal(shell);
+    if (job.is_first_host && !flag_bool(&line->flags, "yes")) shell_confirm_on_terminal(shell);
 
     struct error *error = restore_site_find(&job.site, option(&job, "name"), option(&job, "data-dir"),
                                             option(&job, "wal-dir"), shell->arena);
@@ -482,7 +485,7 @@ static int run_restore(struct shell *shell, const struct invocation *line)
     }
     stored_input_init(&job.input, shell, job.is_dry_run || error != NULL ? NULL : job.site.data);
     int status = etcdutl_open(&job.input, line, "");
-    if (status == SHELL_OK) status = read_line(&job);
+    if (status == SHELL_OK) status = read_target_options(&job);
     if (status == SHELL_OK && error == NULL)
         error = job.is_dry_run ? dry_run(&job) : advise(&job, restore(&job));
 

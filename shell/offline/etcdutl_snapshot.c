@@ -139,7 +139,7 @@ static int verify_input(struct stored_input *input, const struct invocation *lin
 static int run_verify(struct shell *shell, const struct invocation *line)
 {
     if (flag_changed(&line->flags, "fetch-command")) {
-        const struct archive_place originals = etcdutl_place(shell, line, 0);
+        const struct archive_place originals = etcdutl_source_directories(shell, line, 0);
         return etcdutl_verify_archive(shell, line, &originals);
     }
     if (has_wrong_count(line))

@@ -158,7 +158,8 @@ static bool shares_files(const struct copy *copy, const char *original)
 
 /* Checks that the copy has every shipped file. A test restore alone would also pass on one old backup, or on another
  * cluster's files. */
-static struct error *compare(const struct copy *copy, const char *original, const struct shipped *shipped)
+static struct error *check_copy_is_complete(const struct copy *copy, const char *original,
+                                            const struct shipped *shipped)
 {
     const char *example = NULL;
     size_t missing = 0;
@@ -186,14 +187,15 @@ static struct error *fetch(struct copy *copy, char *const *words, const char *fo
     struct shipped *shipped = arena_zalloc(copy->arena, (originals->count + 1) * sizeof(*shipped));
     for (size_t i = 0; i < originals->count; i++) {
         TRY(error_ignore(ERROR_NOT_FOUND,
-                         ship_queue_list_done(fs_real(), originals->directories[i], copy->arena,
-                                              &shipped[i].names, &shipped[i].count)));
+                         ship_queue_list_shipped(fs_real(), originals->directories[i], copy->arena,
+                                                 &shipped[i].names, &shipped[i].count)));
     }
 
     TRY(run_command(words));
     find_directories(copy, folder, 0);
 
-    for (size_t i = 0; i < originals->count; i++) TRY(compare(copy, originals->directories[i], &shipped[i]));
+    for (size_t i = 0; i < originals->count; i++)
+        TRY(check_copy_is_complete(copy, originals->directories[i], &shipped[i]));
     return copy->count > 0 ? NULL : error_new(ERROR_NOT_FOUND, "the command put no backups into {dir}");
 }
 

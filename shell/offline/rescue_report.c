@@ -79,26 +79,26 @@ static void report_part(struct buf *out, const struct rescue_part *part, const s
         outcome != NULL && outcome->disproved != NULL && strcmp(outcome->disproved, part->path) == 0;
     const char *name = strrchr(part->path, '/');
     int64_t revision = revision_of(part, outcome);
-    struct buf reach = {0};
+    struct buf extent = {0};
 
     if (part->first_index != 0)
-        buf_printf(&reach, "entries %" PRIu64 " to %" PRIu64, part->first_index, part->index);
+        buf_printf(&extent, "entries %" PRIu64 " to %" PRIu64, part->first_index, part->index);
     else if (part->index != 0)
-        buf_printf(&reach, "up to entry %" PRIu64, part->index);
-    if (revision != 0) buf_printf(&reach, "%srevision %" PRId64, reach.size > 0 ? ", " : "", revision);
+        buf_printf(&extent, "up to entry %" PRIu64, part->index);
+    if (revision != 0) buf_printf(&extent, "%srevision %" PRId64, extent.size > 0 ? ", " : "", revision);
     if (part->kind == RESCUE_SNAPSHOT || part->condition == RESCUE_MISSING ||
         (part->kind == RESCUE_SNAP_FILE && part->condition == RESCUE_DAMAGED))
-        buf_printf(&reach, "%s(%s)", reach.size > 0 ? " " : "",
+        buf_printf(&extent, "%s(%s)", extent.size > 0 ? " " : "",
                    part->condition == RESCUE_MISSING || name == NULL ? part->path : name + 1);
     buf_printf(out, "  %-11s %-8s %s\n", part_names[part->kind],
                is_disproved || part->condition == RESCUE_DAMAGED ? "DAMAGED"
                : part->condition == RESCUE_MISSING               ? "MISSING"
                                                                  : "intact",
-               buf_string(&reach));
+               buf_string(&extent));
 
     const char *detail = is_disproved ? "its content does not match the log" : part->detail;
     if (detail != NULL) rescue_report_paragraph(out, "                       ", "%s", detail);
-    buf_deinit(&reach);
+    buf_deinit(&extent);
 }
 
 void rescue_report_source(struct buf *out, const struct rescue_source *source,

@@ -62,7 +62,7 @@ struct error *restore_members_read(const char *database, struct arena *arena, st
 /* ---- comparing lists of members ---- */
 
 /* Parses a list of members. An empty or invalid list gives no members. */
-static struct cluster_initial parsed(const char *list)
+static struct cluster_initial parse_member_list(const char *list)
 {
     struct cluster_initial members = {0};
     if (call_succeeds(cluster_initial_parse(list, &members))) return members;
@@ -79,7 +79,7 @@ static bool share_url(const struct cluster_urls *one, const struct cluster_urls 
 
 static bool includes(const char *list, const char *part)
 {
-    struct cluster_initial all = parsed(list), some = parsed(part);
+    struct cluster_initial all = parse_member_list(list), some = parse_member_list(part);
     bool is_found = true;
     for (size_t i = 0; is_found && i < some.count; i++) {
         is_found = false;
@@ -96,9 +96,9 @@ static bool are_same(const char *one, const char *other)
     return includes(one, other) && includes(other, one);
 }
 
-static void offer(struct buf *text, const char *what, const char *list)
+static void append_members_choice(struct buf *text, const char *what, const char *list)
 {
-    struct cluster_initial members = parsed(list);
+    struct cluster_initial members = parse_member_list(list);
     struct buf sorted = {0};
     cluster_initial_write(&sorted, &members);
     if (members.count > 0) {
@@ -121,10 +121,11 @@ struct error *restore_members_check(const struct stored_members *backup, const c
     if (backup->count > 0 && !is_foreign && !has_changed && !expects_others && !has_non_voters) return NULL;
 
     struct buf choices = {0};
-    offer(&choices, "all members in the backup", backup->all);
-    if (has_non_voters) offer(&choices, "only those that it shows as started voters", backup->voters);
-    if (has_changed) offer(&choices, "those in this host's data directory", former);
-    if (expects_others) offer(&choices, "those in this host's --initial-cluster", configured);
+    append_members_choice(&choices, "all members in the backup", backup->all);
+    if (has_non_voters)
+        append_members_choice(&choices, "only those that it shows as started voters", backup->voters);
+    if (has_changed) append_members_choice(&choices, "those in this host's data directory", former);
+    if (expects_others) append_members_choice(&choices, "those in this host's --initial-cluster", configured);
     struct error *error = error_new(ERROR_INVALID,
                                     "%s name all voters of the new cluster with "
                                     "--members NAME=PEER-URL,NAME=PEER-URL%s",
@@ -165,7 +166,7 @@ const struct cluster_initial_member *restore_members_find(const struct cluster_i
 
 const char *restore_members_probe(const char *list, struct arena *arena)
 {
-    struct cluster_initial members = parsed(list);
+    struct cluster_initial members = parse_member_list(list);
     const char *lines = "";
     for (const struct cluster_initial_member *member = members.items; member < members.items + members.count;
          member++) {

@@ -60,19 +60,19 @@ static int rank_of(const struct restore_site *site, const struct host_member *me
 static struct error *choose_member(const struct restore_site *site, const struct host *host,
                                    const struct host_member **chosen)
 {
-    const char *rivals = "";
+    const char *candidates = "";
     int best = 0;
     for (const struct host_member *member = host->members; member < host->members + host->count; member++) {
         int rank = rank_of(site, member);
         if (rank == 0 || rank < best) continue;
         *chosen = rank > best || site->data[0] != '\0' ? member : NULL;
-        rivals = TEXT("%s\n  --name %s --data-dir %s  (%s)", rank > best ? "" : rivals,
-                      arena_shell_word(site->arena, member->settings[HOST_NAME]),
-                      arena_shell_word(site->arena, member->settings[HOST_DATA_DIR]), member->origin);
+        candidates = TEXT("%s\n  --name %s --data-dir %s  (%s)", rank > best ? "" : candidates,
+                          arena_shell_word(site->arena, member->settings[HOST_NAME]),
+                          arena_shell_word(site->arena, member->settings[HOST_DATA_DIR]), member->origin);
         best = rank;
     }
     if (best > 0 && *chosen == NULL)
-        return error_new(ERROR_INVALID, "this host has several members; choose one:%s", rivals);
+        return error_new(ERROR_INVALID, "this host has several members; choose one:%s", candidates);
     return NULL;
 }
 
@@ -125,7 +125,7 @@ static struct error *fill_from_member(struct restore_site *site, const struct ho
     site->is_running = member->pid != 0;
     site->stop = installer_step(host, member, INSTALLER_STOP, site->arena);
     site->start = installer_step(host, member, INSTALLER_START, site->arena);
-    site->own_restore = installer_step(host, member, INSTALLER_RESTORE, site->arena);
+    site->distribution_restore = installer_step(host, member, INSTALLER_RESTORE, site->arena);
 
     if (strchr("tT1", member->settings[HOST_FORCE_NEW_CLUSTER][0]) != NULL)
         return error_new(
@@ -224,7 +224,7 @@ struct error *restore_site_find(struct restore_site *site, const char *name, con
         .initial_cluster = "",
         .stop = "",
         .start = "",
-        .own_restore = "",
+        .distribution_restore = "",
         .members = {.all = "", .voters = ""},
         .scratch = "",
         .new_data = "",
@@ -318,8 +318,8 @@ struct error *restore_site_prepare(struct restore_site *site)
 }
 
 /* Makes the member's user the owner of `folder`, of the parents created for it, and of everything in `new_files`. */
-static struct error *give_away(const struct restore_site *site, const char *folder, const char *created,
-                               const char *new_files)
+static struct error *chown_to_member_user(const struct restore_site *site, const char *folder,
+                                          const char *created, const char *new_files)
 {
     if (geteuid() != 0 || site->owner == 0) return NULL;
     for (const char *path = folder;; path = parent_of(site, path)) {
@@ -351,8 +351,8 @@ static struct error *move_files(const struct restore_site *site, const char *pat
     return fs_sync_directory(fs_real(), from);
 }
 
-static struct error *record(const struct restore_site *site, int64_t revision,
-                            const struct stored_members *backup)
+static struct error *write_restore_marker(const struct restore_site *site, int64_t revision,
+                                          const struct stored_members *backup)
 {
     struct restore_marker restore = {.revision = revision};
     add_ids(&restore, backup->ids, backup->count);
@@ -377,9 +377,9 @@ struct error *restore_site_install(struct restore_site *site, int64_t revision,
         number++;
     const char *aside = TEXT("%s/" ASIDE "%u", site->data, number);
 
-    TRY(record(site, revision, backup));
-    TRY(give_away(site, site->data, site->created[0], site->new_data));
-    if (has_wal) TRY(give_away(site, site->wal, site->created[1], site->new_wal));
+    TRY(write_restore_marker(site, revision, backup));
+    TRY(chown_to_member_user(site, site->data, site->created[0], site->new_data));
+    if (has_wal) TRY(chown_to_member_user(site, site->wal, site->created[1], site->new_wal));
     /* check again: a supervisor may have restarted the member meanwhile */
     TRY(restore_site_check_stopped(site));
 

@@ -25,7 +25,8 @@ struct restore_site {
     const char *name, *data, *wal, *backups;
     const char *peer_urls, *initial_cluster;
     const char *stop, *start; /* the shell commands that stop and start the member */
-    const char *own_restore;  /* the distribution's own restore command, if it has one (INSTALLER_RESTORE) */
+    const char
+        *distribution_restore; /* the distribution's own restore command, if it has one (INSTALLER_RESTORE) */
     bool is_running;
     uid_t owner;
     gid_t group;

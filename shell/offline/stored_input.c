@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-static bool goes_on(void *context, const char *awaited)
+static bool announce_wait(void *context, const char *awaited)
 {
     struct shell *shell = context;
     if (awaited != NULL) shell_print_error(shell, "waiting for the snapshot from %s\n", awaited);
@@ -21,7 +21,7 @@ static bool goes_on(void *context, const char *awaited)
 
 void stored_input_init(struct stored_input *input, struct shell *shell, const char *output)
 {
-    const struct unpacked_options options = {output, shell->streams.in.descriptor, goes_on, shell};
+    const struct unpacked_options options = {output, shell->streams.in.descriptor, announce_wait, shell};
     *input = (struct stored_input){shell, .opened.fs = unpacked_fs_new(options)};
 }
 
@@ -130,8 +130,8 @@ int stored_input_fail(const struct stored_input *input, struct error *error)
 
 /* Returns the option to suggest for one bound of the time: --rev, or --point if the revision alone is
  * ambiguous in the archive. */
-static struct time_option option_of(struct shell *shell, const struct invocation *line,
-                                    const struct archive_place *place, struct archive_point point)
+static struct time_option option_for_bound(struct shell *shell, const struct invocation *line,
+                                           const struct archive_place *place, struct archive_point point)
 {
     const struct archive_target target = {.revision = point.position.revision};
     struct archive_restored found;
@@ -164,8 +164,8 @@ struct error *stored_input_refuse_time(struct shell *shell, const struct invocat
     struct times_source files = {.timeout = HOUR};
     struct time_choice choice = {*answer, clock_wall(), "at", .sources = &files};
     struct source *source = NULL;
-    choice.options[0] = option_of(shell, line, place, bounds->lower);
-    choice.options[1] = option_of(shell, line, place, bounds->upper);
+    choice.options[0] = option_for_bound(shell, line, place, bounds->lower);
+    choice.options[1] = option_for_bound(shell, line, place, bounds->upper);
     if (answer->lower.revision != 0 && answer->upper.revision != 0)
         open_client(shell, names, &source, &files.client);
     choice.source_count = files.client != NULL;

@@ -36,7 +36,7 @@ static void add(struct difference *difference, char sign, struct bytes text)
 
 /* Compares lines by their longest common subsequence (LCS). lengths[i][j] is the length of the LCS of
  * before[i..] and after[j..]. */
-static void compare_middle(struct difference *difference, struct lines before, struct lines after,
+static void compare_by_lcs(struct difference *difference, struct lines before, struct lines after,
                            size_t lines_max)
 {
     size_t i = 0, j = 0, width = after.count + 1;
@@ -94,7 +94,7 @@ static void compare_in_parts(struct difference *difference, struct lines before,
                          (struct lines){after.items + j + 1, after.count - j - 1}, lines_max);
         return;
     }
-    compare_middle(difference, before, after, lines_max);
+    compare_by_lcs(difference, before, after, lines_max);
 }
 
 /* Replaces each run of common lines that are far from a change by one '@'. */

@@ -25,7 +25,7 @@ static const char *continuation_prompt(char open)
     }
 }
 
-static void remember(struct repl *repl, struct buf *text)
+static void add_to_history(struct repl *repl, struct buf *text)
 {
     /* Drop the final newline, unless the text ends in a blank line, which may end a block of a
      * transaction. */
@@ -75,12 +75,12 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
                                              repl_wants_editor(&script.statements[0].line, arena));
     if (is_for_editor && pass_to_editor(repl, arena, &script)) outcome = LINE_COMPLETE;
     if (outcome != LINE_COMPLETE) buf_clear(&repl->last_line);
-    repl->has_missed_cluster = false;
+    repl->has_failed_switch = false;
     int status = outcome == LINE_COMPLETE ? repl_run_typed(repl, &script, has_paste)
                                           : repl_refuse(repl, &script, NULL);
     /* Add the text to the history, unless it only opened the transaction editor, which has added its own
      * entry. */
-    if (!(repl->has_edited && script.count == 1)) remember(repl, text);
+    if (!(repl->has_edited && script.count == 1)) add_to_history(repl, text);
     repl->has_edited = false;
     buf_clear(&repl->pasted);
     /* Start a new line, because the terminal has echoed ^C without one. */
@@ -92,7 +92,7 @@ static bool read_and_run(struct repl *repl, struct arena *arena, struct buf *tex
     return true;
 }
 
-static void converse(struct repl *repl)
+static void read_eval_loop(struct repl *repl)
 {
     struct arena *arena = arena_new();
     struct buf text = {0}, line = {0};
@@ -116,7 +116,7 @@ static int run(struct repl *repl, const struct words *words, const struct repl_f
     if (!repl_terminal_open(repl)) return SHELL_FAILED;
     repl_redirect_streams(repl);
     if (repl->has_terminal)
-        converse(repl);
+        read_eval_loop(repl);
     else
         status = repl_source(repl, file);
     undo_journal_end(repl->shell);

@@ -13,7 +13,7 @@
 
 #include <readline/readline.h>
 
-static struct repl *completing;
+static struct repl *completing_repl;
 
 static void offer_children(struct completions *completions, const struct command *command)
 {
@@ -77,7 +77,7 @@ static enum word_kind offer_for_command(struct completions *completions, const s
         if (command_find(&command_root, &names, completions->arena, &path, &rest, &unknown))
             offer_children(completions, command_of(&path));
     }
-    repl_add_names(completing, completions, kind);
+    repl_add_names(completing_repl, completions, kind);
     return kind;
 }
 
@@ -85,7 +85,7 @@ static enum word_kind offer_for_meta(struct completions *completions, const stru
 {
     enum word_kind kind = words->count == 1 ? repl_meta_argument_kind(word_string(words, 0)) : WORD_TEXT;
     if (kind == WORD_TEXT) offer_choices(completions, "", repl_meta_choices(word_string(words, 0)));
-    repl_add_names(completing, completions, kind);
+    repl_add_names(completing_repl, completions, kind);
     return kind;
 }
 
@@ -131,7 +131,7 @@ static char *encode(struct bytes word, char quote, bool goes_on)
     return copy;
 }
 
-static char *shown(struct bytes word)
+static char *escaped_copy(struct bytes word)
 {
     struct buf text = {0};
     escape_text(&text, word);
@@ -152,9 +152,9 @@ static char **matches_of(const struct completions *completions, char quote)
     rl_completion_append_character = is_folder ? '\0' : ' ';
     rl_completion_suppress_quote = is_folder;
     if (completions->count == 1) return matches;
-    for (size_t i = 0; i < completions->count; i++) matches[1 + i] = shown(completions->words[i]);
+    for (size_t i = 0; i < completions->count; i++) matches[1 + i] = escaped_copy(completions->words[i]);
     if (completions->is_cut)
-        matches[1 + completions->count] = mem_strdup(completing->utf8 ? "…and more" : "~and more");
+        matches[1 + completions->count] = mem_strdup(completing_repl->utf8 ? "…and more" : "~and more");
     return matches;
 }
 
@@ -172,9 +172,9 @@ static char **complete(const char *text, int start, int end)
     enum word_kind kind = completes && !in_file ? offer(completions, &words) : WORD_FILE;
     char **matches = matches_of(completions, quote);
     if (matches == NULL && completions->gap != NULL) {
-        char *gap = shown(bytes_from_string(completions->gap));
+        char *gap = escaped_copy(bytes_from_string(completions->gap));
         rl_clear_visible_line();
-        repl_say(completing, "(%s)\n", gap);
+        repl_say(completing_repl, "(%s)\n", gap);
         rl_forced_update_display();
         free(gap);
     }
@@ -191,10 +191,10 @@ static void complete_item(enum line_part_name part, size_t start)
     struct txn_completion *completion =
         txn_completion_new(part, bytes_of(rl_line_buffer + start, (size_t)rl_point - start));
     struct arena *arena = arena_new();
-    for (struct txn_read read; txn_completion_wants(completion, repl_access(completing), &read);) {
+    for (struct txn_read read; txn_completion_next_read(completion, repl_access(completing_repl), &read);) {
         const ProtobufCMessage *response = NULL;
-        client_error_free(repl_call(completing, (enum client_rpc)read.method, &read.message, REPL_TAB_TIMEOUT,
-                                    arena, &response));
+        client_error_free(repl_call(completing_repl, (enum client_rpc)read.method, &read.message,
+                                    REPL_TAB_TIMEOUT, arena, &response));
         txn_completion_handle_response(completion, response);
     }
     struct buf completed = {0}, choices = {0};
@@ -204,7 +204,7 @@ static void complete_item(enum line_part_name part, size_t start)
     rl_insert_text(buf_string(&completed));
     if (choices.size > 0) {
         rl_clear_visible_line();
-        repl_say(completing, "%s\n", buf_string(&choices));
+        repl_say(completing_repl, "%s\n", buf_string(&choices));
         rl_forced_update_display();
     }
     buf_deinit(&completed);
@@ -216,7 +216,8 @@ static void complete_item(enum line_part_name part, size_t start)
 static int on_tab(int count, int key)
 {
     struct coloured text = {0};
-    if (completing->statement != NULL) coloured_add(&text, COLOUR_PLAIN, buf_bytes(completing->statement));
+    if (completing_repl->statement != NULL)
+        coloured_add(&text, COLOUR_PLAIN, buf_bytes(completing_repl->statement));
     size_t earlier = text.text.size;
     coloured_add(&text, COLOUR_PLAIN, bytes_of(rl_line_buffer, (size_t)rl_point));
     struct highlight_end end = highlight_statements(&text);
@@ -228,7 +229,7 @@ static int on_tab(int count, int key)
 
 void repl_completion_install(struct repl *repl)
 {
-    completing = repl;
+    completing_repl = repl;
     rl_attempted_completion_function = complete;
     rl_bind_key('\t', on_tab);
     rl_completer_word_break_characters = " \t\n";

@@ -22,9 +22,9 @@ enum {
     READ_SIZE = 4096,
     LONG_TEXT = 16, /* longer text is inserted at once, not key by key */
     PASTE_MAX = 64 * 1024 * 1024,
-    QUIET_MILLISECONDS = 400, /* this much silence ends an unmarked paste */
-    MARK_MILLISECONDS = 50,   /* the longest gap within an escape sequence */
-    KEY_MILLISECONDS = 30,    /* input with less time per key is a paste */
+    QUIET_MILLISECONDS = 400,       /* this much silence ends an unmarked paste */
+    SEQUENCE_GAP_MILLISECONDS = 50, /* the longest gap within an escape sequence */
+    KEY_MILLISECONDS = 30,          /* input with less time per key is a paste */
     FOREVER = -1,
 };
 
@@ -41,7 +41,7 @@ static struct {
     bool has_marked_paste, has_unmarked_paste;
 } input;
 
-static bool is_break(uint8_t byte)
+static bool is_line_break(uint8_t byte)
 {
     return byte == '\r' || byte == '\n';
 }
@@ -53,12 +53,12 @@ static ssize_t read_some(uint8_t *at)
     if (ioctl(STDIN_FILENO, FIONREAD, &waiting) != 0 || waiting < 1) waiting = 1;
     ssize_t size = 0, last = 0;
     while (size < waiting && size < READ_SIZE && (last = read(STDIN_FILENO, at + size, 1)) == 1)
-        if (is_break(at[size++])) break;
+        if (is_line_break(at[size++])) break;
     return size > 0 ? size : last;
 }
 
 /* Waits at most this long for more bytes, and returns whether some came. */
-static bool fill(int milliseconds)
+static bool fill_queue(int milliseconds)
 {
     struct pollfd ready[] = {{.fd = STDIN_FILENO, .events = POLLIN},
                              {.fd = input.interrupt, .events = POLLIN}};
@@ -78,7 +78,7 @@ static bool fill(int milliseconds)
 static int get_byte(FILE *stream)
 {
     (void)stream;
-    if (input.queue.size == 0 && !fill(FOREVER)) return EOF;
+    if (input.queue.size == 0 && !fill_queue(FOREVER)) return EOF;
     input.last = input.queue.data[0];
     buf_consume(&input.queue, 1);
     return input.last;
@@ -88,7 +88,7 @@ static int get_byte(FILE *stream)
 static int has_byte(void)
 {
     if (input.last != '\x1b' && !RL_ISSTATE(RL_STATE_MULTIKEY)) return false;
-    return input.queue.size > 0 || fill(MARK_MILLISECONDS);
+    return input.queue.size > 0 || fill_queue(SEQUENCE_GAP_MILLISECONDS);
 }
 
 /* ---- Pastes ---- */
@@ -99,7 +99,7 @@ static size_t text_size(void)
     size_t size = 0;
     for (; size < input.queue.size; size++) {
         uint8_t byte = input.queue.data[size];
-        if (byte == 0x7f || (byte < ' ' && byte != '\t' && !is_break(byte))) break;
+        if (byte == 0x7f || (byte < ' ' && byte != '\t' && !is_line_break(byte))) break;
     }
     return size;
 }
@@ -141,7 +141,7 @@ static void insert(size_t size)
 static bool begins_with(struct bytes sequence)
 {
     while (input.queue.size < sequence.size && bytes_starts_with(sequence, buf_bytes(&input.queue)) &&
-           fill(MARK_MILLISECONDS)) {
+           fill_queue(SEQUENCE_GAP_MILLISECONDS)) {
     }
     return bytes_starts_with(buf_bytes(&input.queue), sequence);
 }
@@ -163,7 +163,7 @@ static void read_marked_paste(struct buf *text)
         end =
             memmem(input.queue.data + searched, input.queue.size - searched, PASTE_END.data, PASTE_END.size);
         searched = input.queue.size > PASTE_END.size ? input.queue.size - PASTE_END.size : 0;
-        if (end != NULL || input.queue.size > PASTE_MAX || !fill(FOREVER)) break;
+        if (end != NULL || input.queue.size > PASTE_MAX || !fill_queue(FOREVER)) break;
     }
     if (end == NULL) {
         refuse_paste();
@@ -177,7 +177,7 @@ static void read_marked_paste(struct buf *text)
 static bool has_text_after_break(void)
 {
     size_t size = text_size(), at = 0;
-    while (at < size && !is_break(input.queue.data[at])) at++;
+    while (at < size && !is_line_break(input.queue.data[at])) at++;
     if (at + 1 < size && input.queue.data[at] == '\r' && input.queue.data[at + 1] == '\n') at++;
     return at + 1 < size;
 }
@@ -205,22 +205,22 @@ static bool begins_unmarked_paste(void)
     bool may_go_on = is_tab_in_line || input.has_unmarked_paste || is_slow_paste() ||
                      (first == '\r' && is_faster_than_typing());
     while (!has_text_after_break()) {
-        bool is_last = (is_break(first) || is_tab_in_line) && text_size() == input.queue.size;
-        if (!is_last || !fill(may_go_on ? QUIET_MILLISECONDS : 0)) return false;
+        bool is_last = (is_line_break(first) || is_tab_in_line) && text_size() == input.queue.size;
+        if (!is_last || !fill_queue(may_go_on ? QUIET_MILLISECONDS : 0)) return false;
     }
     return true;
 }
 
 static void read_unmarked_paste(void)
 {
-    while (input.queue.size <= PASTE_MAX && fill(QUIET_MILLISECONDS)) {
+    while (input.queue.size <= PASTE_MAX && fill_queue(QUIET_MILLISECONDS)) {
     }
     if (input.queue.size > PASTE_MAX) {
         refuse_paste();
         return;
     }
     size_t size = text_size();
-    bool is_entered = is_break(input.queue.data[size - 1]);
+    bool is_entered = is_line_break(input.queue.data[size - 1]);
     insert(size);
     input.has_unmarked_paste = true;
     if (!is_entered) return;
@@ -242,14 +242,14 @@ static void insert_character(void)
     uint32_t code;
     size_t size;
     while ((size = text_utf8_decode(buf_bytes(&input.queue), &code)) == 0 &&
-           input.queue.size < CHARACTER_SIZE_MAX && fill(MARK_MILLISECONDS)) {
+           input.queue.size < CHARACTER_SIZE_MAX && fill_queue(SEQUENCE_GAP_MILLISECONDS)) {
     }
     insert(size > 0 ? size : 1);
 }
 
 void repl_input_feed(void)
 {
-    if (input.queue.size == 0 && !fill(0) && !input.has_ended) return;
+    if (input.queue.size == 0 && !fill_queue(0) && !input.has_ended) return;
     if (input.keys == 0) input.start = input.arrival;
 
     bool is_between_keys = begins_key();
@@ -293,7 +293,7 @@ static const struct {
 static size_t typed_text_size(void)
 {
     size_t size = text_size(), line = 0;
-    while (line < size && !is_break(input.queue.data[line])) line++;
+    while (line < size && !is_line_break(input.queue.data[line])) line++;
     if (line < size) return line;
     while (line > 0 && input.queue.data[line - 1] == '\t') line--;
     return line > 1 || input.queue.data[0] >= 0x80 ? line : 0;
@@ -301,7 +301,7 @@ static size_t typed_text_size(void)
 
 enum repl_key repl_input_key(struct buf *pasted)
 {
-    if (input.queue.size == 0 && !fill(0)) return input.has_ended ? REPL_KEY_END : REPL_KEY_NONE;
+    if (input.queue.size == 0 && !fill_queue(0)) return input.has_ended ? REPL_KEY_END : REPL_KEY_NONE;
     if (begins_key() && begins_with(PASTE_BEGIN)) {
         read_marked_paste(pasted);
         return REPL_KEY_PASTE;
@@ -335,7 +335,7 @@ bool repl_input_follows(int milliseconds)
 
 bool repl_input_text_follows(int milliseconds)
 {
-    return (input.queue.size > 0 || fill(milliseconds)) && text_size() > 0;
+    return (input.queue.size > 0 || fill_queue(milliseconds)) && text_size() > 0;
 }
 
 void repl_input_keep_to_lines(void)
@@ -347,7 +347,7 @@ void repl_input_keep_to_lines(void)
 
 bool repl_input_ends_line(void)
 {
-    return input.queue.size > 0 && is_break(input.queue.data[0]);
+    return input.queue.size > 0 && is_line_break(input.queue.data[0]);
 }
 
 void repl_input_begin_line(void)
@@ -369,7 +369,7 @@ bool repl_input_has_paste(void)
 bool repl_input_drop(void)
 {
     bool has_text = false;
-    for (bool more = input.queue.size > 0 || fill(0); more; more = fill(QUIET_MILLISECONDS)) {
+    for (bool more = input.queue.size > 0 || fill_queue(0); more; more = fill_queue(QUIET_MILLISECONDS)) {
         for (size_t i = 0; i < input.queue.size; i++) has_text = has_text || input.queue.data[i] > ' ';
         buf_clear(&input.queue);
     }

@@ -73,7 +73,7 @@ struct repl {
 
     const char *next_context; /* named by `context use`, but not connected to yet; or NULL */
     /* switching to another cluster has failed, so the following statements must not run on the current one */
-    bool has_missed_cluster;
+    bool has_failed_switch;
 
     bool timing;
     bool pager;
@@ -243,7 +243,7 @@ bool repl_watch_show(struct repl *repl, void (*prepare)(void));
 /* Edits a transaction; see shell_streams.edit_transaction. */
 int repl_edit_transaction(void *context, const struct invocation *line, struct buf *text);
 
-/* Runs one of the shell's own commands (script_is_own). */
+/* Runs one of the shell's own commands (script_is_builtin). */
 int repl_meta(struct repl *repl, const struct words *words);
 /* Connects to repl->next_context, if there is one. */
 int repl_follow_context(struct repl *repl);

@@ -123,7 +123,7 @@ static void add_event(struct history *history, const Mvccpb__Event *event)
 static struct client_error *collect_from(struct repl *repl, struct bytes key, int64_t from, int64_t now,
                                          int64_t last_change, struct history *history)
 {
-    const int64_t looks_every = 50 * MILLISECOND;
+    const int64_t poll_interval = 50 * MILLISECOND;
     struct blocking_inbox *inbox = blocking_inbox_new(repl->shell->session);
     const struct client_watch_options options = {.key = key,
                                                  .start_revision = from,
@@ -135,7 +135,7 @@ static struct client_error *collect_from(struct repl *repl, struct bytes key, in
     bool ended = false;
     while (!ended && reached < now && arena_footprint(history->arena) < HISTORY_BYTES_MAX) {
         struct blocking_event event;
-        enum blocking_wait wait = blocking_next(inbox, client_now() + looks_every, &event);
+        enum blocking_wait wait = blocking_next(inbox, client_now() + poll_interval, &event);
         if (wait == BLOCKING_INTERRUPTED || repl_was_interrupted(repl)) ended = true;
         if (wait != BLOCKING_EVENT) continue;
         if (event.kind == CLIENT_EVENT_END) {
@@ -229,11 +229,11 @@ static void format_version(struct repl *repl, struct buf *line, const Mvccpb__Ke
 /* Asks who made each change. Only cetcd members know that, and they tell only root; failures are ignored. */
 static struct broadcast ask_for_authors(struct repl *repl, const struct history *history)
 {
-    enum { NEWEST = 1000 };
+    enum { REVISIONS_ASKED_MAX = 1000 };
     Cetcdpb__AuthorsRequest request = CETCDPB__AUTHORS_REQUEST__INIT;
     if (history->count == 0) return (struct broadcast){0};
-    request.revisions = arena_alloc(history->arena, NEWEST * sizeof(*request.revisions));
-    for (size_t i = history->count; i-- > 0 && request.n_revisions < NEWEST;)
+    request.revisions = arena_alloc(history->arena, REVISIONS_ASKED_MAX * sizeof(*request.revisions));
+    for (size_t i = history->count; i-- > 0 && request.n_revisions < REVISIONS_ASKED_MAX;)
         request.revisions[request.n_revisions++] = history->events[i]->kv->mod_revision;
     const struct broadcast_options options = {.rpc = CLIENT_AUTHORS,
                                               .request = &request.base,

@@ -146,7 +146,7 @@ static void print_connection(struct repl *repl, void (*print)(struct repl *repl,
 
 /* Announces a switch of cluster or user to the user and the frontend, if `status` says that it succeeded.
  * Returns `status`. A dry run announces nothing, because it switches back at its end. */
-static int tell_face(struct repl *repl, int status)
+static int announce_switch(struct repl *repl, int status)
 {
     if (status != SHELL_OK || repl->frontend->on_switch == NULL || repl->shell->dry_run != NULL)
         return status;
@@ -161,7 +161,7 @@ static int tell_face(struct repl *repl, int status)
 
 int repl_follow_context(struct repl *repl)
 {
-    return repl->next_context == NULL ? SHELL_OK : tell_face(repl, reconnect(repl, NULL, NULL));
+    return repl->next_context == NULL ? SHELL_OK : announce_switch(repl, reconnect(repl, NULL, NULL));
 }
 
 static int reconnect_from(struct repl *repl, struct repl_connection earlier, const char *user)
@@ -185,7 +185,7 @@ int repl_return_to(struct repl *repl, struct repl_connection earlier)
 
     /* If switching back fails, tell the frontend which cluster the session has stayed on. */
     int status = reconnect_from(repl, earlier, NULL);
-    if (status != SHELL_OK) tell_face(repl, SHELL_OK);
+    if (status != SHELL_OK) announce_switch(repl, SHELL_OK);
     return status;
 }
 
@@ -212,10 +212,10 @@ static int connect_to(struct repl *repl, const struct words *words)
 
     int status;
     if (strcmp(name, "-") == 0) {
-        status = tell_face(repl, return_to_first(repl));
+        status = announce_switch(repl, return_to_first(repl));
     } else if (names_endpoints(repl, name)) {
         /* Unlike \endpoints, drop the user, so that the password is not sent to these endpoints. */
-        status = tell_face(repl, reconnect(repl, name, ""));
+        status = announce_switch(repl, reconnect(repl, name, ""));
     } else {
         if (name[0] != 0) repl->next_context = name;
         status = repl_follow_context(repl);
@@ -229,7 +229,7 @@ static int connect_to(struct repl *repl, const struct words *words)
 
 static int set_endpoints(struct repl *repl, const struct words *words)
 {
-    int status = words->count > 1 ? tell_face(repl, reconnect(repl, word_string(words, 1), NULL))
+    int status = words->count > 1 ? announce_switch(repl, reconnect(repl, word_string(words, 1), NULL))
                                   : repl_follow_context(repl);
     struct blocking_client *client = repl->shell->session;
     for (size_t i = 0; i < blocking_endpoint_count(client); i++)
@@ -258,7 +258,7 @@ static int login(struct repl *repl, const struct words *words)
         routed.options.endpoints = endpoints.list;
         routed.options.endpoint_count = endpoints.list_size;
     }
-    return tell_face(repl, reconnect_from(repl, routed, word_string(words, 1)));
+    return announce_switch(repl, reconnect_from(repl, routed, word_string(words, 1)));
 }
 
 /* ---- \watch: repeating the last command ---- */
@@ -376,7 +376,7 @@ static const struct meta {
     const char *arguments;
     const char *summary;
     int (*run)(struct repl *repl, const struct words *words);
-    enum word_kind takes;
+    enum word_kind argument_kind;
     const char *choices;
     const struct command *command; /* the etcdctl command for which this is an alias, or NULL */
 } metas[] = {
@@ -469,7 +469,7 @@ enum word_kind repl_meta_argument_kind(const char *name)
 {
     size_t matches;
     const struct meta *meta = find(name, &matches);
-    return meta != NULL ? meta->takes : WORD_TEXT;
+    return meta != NULL ? meta->argument_kind : WORD_TEXT;
 }
 
 const struct command *repl_meta_command(const char *name)

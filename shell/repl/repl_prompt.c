@@ -26,7 +26,7 @@ struct repl_names {
     const Etcdserverpb__MemberListResponse *members; /* read again when an unknown member answers */
     struct {
         uint64_t member; /* 0: unknown */
-        int64_t asked;
+        int64_t asked_at;
     } endpoints[NAMES_SHOWN_MAX];
 };
 
@@ -59,11 +59,11 @@ static void identify_endpoints(struct repl *repl, const Etcdserverpb__StatusResp
     if (repl->names == NULL) repl->names = mem_zalloc(1, sizeof(*repl->names));
     for (size_t i = 0; i < count && i < NAMES_SHOWN_MAX && status != NULL; i++) {
         const Etcdserverpb__StatusResponse *answer = count == 1 ? status : NULL;
-        int64_t asked = repl->names->endpoints[i].asked;
+        int64_t asked_at = repl->names->endpoints[i].asked_at;
         if (answer == NULL && repl->names->endpoints[i].member == 0 &&
-            (asked == 0 || client_now() - asked > RETRY_INTERVAL)) {
+            (asked_at == 0 || client_now() - asked_at > RETRY_INTERVAL)) {
             answer = blocking_status(client, blocking_endpoint(client, i), PROMPT_TIMEOUT, arena);
-            repl->names->endpoints[i].asked = client_now();
+            repl->names->endpoints[i].asked_at = client_now();
         }
         if (answer != NULL && answer->header != NULL)
             repl->names->endpoints[i].member = answer->header->member_id;

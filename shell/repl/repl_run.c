@@ -37,7 +37,7 @@ struct run {
 };
 
 static const char *const paste_name = "the paste";
-static const char *const too_deep = "files are nested too deeply";
+static const char *const too_deep_message = "files are nested too deeply";
 static const char *const links[] = {
     [LINE_ALWAYS] = "; ", [LINE_AFTER_SUCCESS] = " && ", [LINE_AFTER_FAILURE] = " || "};
 
@@ -123,7 +123,7 @@ static const struct command *command_in(const struct words *words, struct arena 
     struct command_path path;
     struct words rest;
     struct bytes unknown;
-    if (script_is_own(words)) return repl_meta_command(word_string(words, 0));
+    if (script_is_builtin(words)) return repl_meta_command(word_string(words, 0));
     return command_find(&command_root, words, arena, &path, &rest, &unknown) ? command_of(&path) : NULL;
 }
 
@@ -133,7 +133,7 @@ bool repl_may_write(const struct line_statement *statement, struct arena *arena)
     if (statement->program != NULL) return true;
 
     struct words words = statement->words;
-    if (script_is_own(&words)) {
+    if (script_is_builtin(&words)) {
         const struct command *command = command_in(&words, arena);
         /* \undo with an argument only reads, because its only option is --dry-run. */
         return command != NULL && !(command == &command_undo && words.count > 1);
@@ -148,8 +148,8 @@ bool repl_may_write(const struct line_statement *statement, struct arena *arena)
  * a script could delete keys and then fail to import their new values. */
 struct preflight {
     struct repl *repl;
-    bool may_miss;   /* allow missing files: the script may create them, or handles failures */
-    bool may_change; /* the script writes files, so the files it reads later cannot be checked yet */
+    bool allows_missing_files; /* allow missing files: the script may create them, or handles failures */
+    bool writes_files; /* the script writes files, so the files it reads later cannot be checked yet */
 };
 
 static int refuse_statement(struct repl *repl, const struct script *script, const char *name,
@@ -172,7 +172,7 @@ static int preflight_file(struct preflight *preflight, const char *path, int dep
     struct stat file;
     /* Skip anything but a regular file: a pipe can be read only once. */
     if (stat(path, &file) != 0 || !S_ISREG(file.st_mode)) {
-        preflight->may_miss = true;
+        preflight->allows_missing_files = true;
         return SHELL_OK;
     }
     struct bytes text;
@@ -184,7 +184,7 @@ static int preflight_file(struct preflight *preflight, const char *path, int dep
     if (status != SHELL_OK) return status;
     if (parse(text, &context, arena, &script) != LINE_COMPLETE) return repl_refuse(repl, &script, path);
     if (depth >= 0) return preflight_script(preflight, &script, path, depth);
-    preflight->may_miss = true;
+    preflight->allows_missing_files = true;
     return SHELL_OK;
 }
 
@@ -195,7 +195,7 @@ static int preflight_script(struct preflight *preflight, const struct script *sc
     struct arena *arena = arena_new();
     int status = SHELL_OK;
     bool is_sure = true; /* no exit comes before this statement */
-    for (size_t i = 0; i < script->count && status == SHELL_OK && !preflight->may_change; i++) {
+    for (size_t i = 0; i < script->count && status == SHELL_OK && !preflight->writes_files; i++) {
         const struct line_statement *statement = &script->statements[i].line;
         const struct command *command = command_in(&statement->words, arena);
         bool includes = is_named(statement, "\\i");
@@ -208,20 +208,20 @@ static int preflight_script(struct preflight *preflight, const struct script *sc
                         (i + 1 == script->count || script->statements[i + 1].line.link == LINE_ALWAYS);
 
         const char *mistake = NULL;
-        if (path != NULL && is_plain && !preflight->may_miss && (i > 0 || depth > 0) &&
+        if (path != NULL && is_plain && !preflight->allows_missing_files && (i > 0 || depth > 0) &&
             access(path, R_OK) != 0)
             mistake = strerror(errno);
         else if (path != NULL && includes && is_plain && is_sure && depth == REPL_SCRIPTS_MAX)
-            mistake = too_deep;
-        if (statement->output_file != NULL || statement->program != NULL) preflight->may_change = true;
+            mistake = too_deep_message;
+        if (statement->output_file != NULL || statement->program != NULL) preflight->writes_files = true;
         if (mistake != NULL)
             status = refuse_statement(preflight->repl, script, name,
                                       (struct script_message){statement->at,
                                                               arena_printf(arena, "%s: %s", path, mistake)});
-        else if (includes && path != NULL && !preflight->may_change)
+        else if (includes && path != NULL && !preflight->writes_files)
             status = preflight_file(preflight, path, is_plain && is_sure ? depth + 1 : -1, arena);
         else if (includes || (command != NULL && (command->properties & COMMAND_SUPPORTS_DRY_RUN) == 0))
-            preflight->may_miss = true;
+            preflight->allows_missing_files = true;
         is_sure = is_sure && !is_named(statement, "\\q");
         arena_reset(arena);
     }
@@ -277,7 +277,7 @@ static void collect(void *context, struct bytes bytes)
 
 static int run_words(struct repl *repl, const struct words *words)
 {
-    return script_is_own(words) ? repl_meta(repl, words) : shell_run(repl->shell, words);
+    return script_is_builtin(words) ? repl_meta(repl, words) : shell_run(repl->shell, words);
 }
 
 /* Runs the command, and captures its output in `result`. */
@@ -370,7 +370,7 @@ struct session_effect {
 
 static struct session_effect session_effect_of(const struct line_statement *statement, struct arena *arena)
 {
-    if (script_is_own(&statement->words)) {
+    if (script_is_builtin(&statement->words)) {
         /* \connect, \endpoints and \login USER connect by themselves. */
         bool has_word = statement->words.count > 1,
              is_endpoints = is_named(statement, "\\endpoints") || is_named(statement, "\\connect");
@@ -475,7 +475,7 @@ static int run_on_cluster(struct run *run, struct line_statement *statement, str
     struct session_effect session_effect = session_effect_of(statement, arena);
     int status = session_effect.needs_session ? repl_follow_context(repl) : SHELL_OK;
     if (status != SHELL_OK) {
-        repl->has_missed_cluster = true;
+        repl->has_failed_switch = true;
         return status;
     }
     if (session_effect.needs_session) status = repl_follow_route(repl);
@@ -489,7 +489,7 @@ static int run_on_cluster(struct run *run, struct line_statement *statement, str
             repl->next_context = NULL;
         }
     }
-    if (session_effect.changes_cluster) repl->has_missed_cluster = status != SHELL_OK;
+    if (session_effect.changes_cluster) repl->has_failed_switch = status != SHELL_OK;
     return status;
 }
 
@@ -506,7 +506,7 @@ static int run_statement(struct run *run, const struct script_statement *source)
     int status = refusal != NULL ? repl_fail(repl, "%s", refusal)
                                  : run_on_cluster(run, &statement, source->answers, &input, arena);
     if (refusal != NULL && session_effect_of(&source->line, arena).changes_cluster)
-        repl->has_missed_cluster = true;
+        repl->has_failed_switch = true;
     /* Refresh the prompt after a failure, since the state that it shows may have changed. */
     if (status != SHELL_OK) repl->prompt_time = 0;
     buf_deinit(&input);
@@ -561,13 +561,13 @@ static bool end_chain(struct run *run, bool is_last)
     int status = run->status;
     run->status = SHELL_OK;
     if (status == SHELL_OK) {
-        run->repl->has_missed_cluster = false;
+        run->repl->has_failed_switch = false;
         return true;
     }
 
     if (run->first_failure == SHELL_OK) run->first_failure = status;
     if (repl_was_interrupted(run->repl)) return false;
-    if (run->repl->has_missed_cluster) {
+    if (run->repl->has_failed_switch) {
         if (run->name != NULL)
             repl_say(run->repl, "etcdctl: stopped at line %zu of %s: the rest is for another cluster\n",
                      run->number, run->name);
@@ -625,7 +625,7 @@ static int run_script(struct run *run, bool is_dry)
 {
     struct repl *repl = run->repl;
     const struct script *script = run->script;
-    struct preflight preflight = {.repl = repl, .may_miss = run->keeps_going};
+    struct preflight preflight = {.repl = repl, .allows_missing_files = run->keeps_going};
     int status = script->count > 1 ? preflight_script(&preflight, script, run->name, 0) : SHELL_OK;
     if (status != SHELL_OK) return status;
     for (size_t i = 0; i < script->warning_count; i++)
@@ -649,7 +649,7 @@ static int run_script(struct run *run, bool is_dry)
     repl->variables = real;
     int returned = repl_return_to(repl, connection);
     repl->next_context = next_context;
-    repl->has_missed_cluster = returned != SHELL_OK;
+    repl->has_failed_switch = returned != SHELL_OK;
     return status != SHELL_OK ? status : returned;
 }
 
@@ -657,7 +657,7 @@ int repl_run_typed(struct repl *repl, const struct script *script, bool is_paste
 {
     struct run run = {.repl = repl, .script = script, .keeps_going = script->is_one_line && !is_pasted};
     const struct line_statement *only = script->count == 1 ? &script->statements[0].line : NULL;
-    bool is_setting = only != NULL && script_is_own(&only->words) && !is_named(only, "\\i") &&
+    bool is_setting = only != NULL && script_is_builtin(&only->words) && !is_named(only, "\\i") &&
                       repl_meta_command(word_string(&only->words, 0)) == NULL;
     return run_script(&run, repl->is_dry && script->count > 0 && !is_setting);
 }
@@ -697,7 +697,7 @@ static int run_file(struct run *run, bool is_dry)
 
 int repl_source(struct repl *repl, const struct repl_file *file)
 {
-    if (repl->depth == REPL_SCRIPTS_MAX) return repl_fail(repl, "%s: %s", file->path, too_deep);
+    if (repl->depth == REPL_SCRIPTS_MAX) return repl_fail(repl, "%s: %s", file->path, too_deep_message);
     struct arena *arena = arena_new();
     struct bytes text;
     struct script script;
@@ -723,7 +723,7 @@ enum line_nature { NATURE_READS, NATURE_TAKES_LONG, NATURE_NEEDS_SESSION };
 static enum line_nature nature_of_command(const struct words *words, struct arena *arena)
 {
     struct invocation line;
-    if (script_is_own(words) || !command_parse(words, arena, &line)) return NATURE_NEEDS_SESSION;
+    if (script_is_builtin(words) || !command_parse(words, arena, &line)) return NATURE_NEEDS_SESSION;
     unsigned properties = invocation_traits(&line).properties;
     if ((properties & (COMMAND_CHANGES_CLUSTER | COMMAND_NEEDS_TERMINAL)) != 0) return NATURE_NEEDS_SESSION;
     if ((properties & (COMMAND_ENDLESS | COMMAND_TAKES_LONG)) != 0) return NATURE_TAKES_LONG;

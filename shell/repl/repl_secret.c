@@ -14,7 +14,7 @@ enum verdict { UNDERSTOOD, UNKNOWN, TAKES_SECRET };
 static enum verdict classify_statement(const struct line_statement *statement, struct arena *arena)
 {
     const struct words *words = &statement->words;
-    if (script_is_own(words)) {
+    if (script_is_builtin(words)) {
         if (strcmp(repl_meta_full_name(word_string(words, 0)), "\\login") == 0) return TAKES_SECRET;
         return repl_meta_check(words, arena) == NULL ? UNDERSTOOD : UNKNOWN;
     }
@@ -56,7 +56,7 @@ static bool meta_asks_secret(const struct words *words)
 static bool statement_asks_secret(const struct words *words, struct arena *arena)
 {
     struct invocation line;
-    if (script_is_own(words)) return meta_asks_secret(words);
+    if (script_is_builtin(words)) return meta_asks_secret(words);
     if (!command_parse(words, arena, &line)) return false;
 
     const struct flag_set *flags = &line.flags;
@@ -201,7 +201,7 @@ static bool may_begin_command(struct bytes word)
     return advice_is_near(command_root.name, word) || advice_on_foreign_command(word) != NULL;
 }
 
-bool repl_is_stray(const char *line)
+bool repl_is_stray_text(const char *line)
 {
     struct bytes first_line = bytes_before(bytes_trim(bytes_from_string(line), WHITE_SPACE), '\n');
     struct bytes word = bytes_before(first_line, ' ');

@@ -13,7 +13,7 @@ bool repl_is_secret(const char *line);
 /* Whether its words show that running the line may prompt for a password. */
 bool repl_asks_secret(const char *line);
 /* Whether the line does not even resemble a command, like a password that was typed at the wrong prompt. */
-bool repl_is_stray(const char *line);
+bool repl_is_stray_text(const char *line);
 /* Returns the line or, if it may contain a password, only its command name and a placeholder. */
 const char *repl_without_secret(const char *line, struct arena *arena);
 /* Whether the line `earlier` sets a variable that the text in `secret` uses. If so, appends `earlier` to

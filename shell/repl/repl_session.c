@@ -173,7 +173,7 @@ struct repl_outcome repl_enter(struct repl *repl, const struct repl_line *line)
 {
     struct shell *shell = repl->shell;
     repl->line = *line;
-    repl->has_logged = repl->has_missed_cluster = shell->comparisons_failed = false;
+    repl->has_logged = repl->has_failed_switch = shell->comparisons_failed = false;
     shell->hashes.count = 0;
     repl_redirect_streams(repl);
     if (line->columns == 0) shell->streams.confirm = NULL;

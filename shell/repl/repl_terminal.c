@@ -29,7 +29,7 @@
 #include <readline/history.h>
 #include <readline/readline.h>
 
-static struct repl *running;
+static struct repl *running_repl;
 static struct sigaction interrupt_before, pipe_before, child_before;
 
 /* ---- Ctrl-C ---- */
@@ -37,7 +37,7 @@ static struct sigaction interrupt_before, pipe_before, child_before;
 static void on_interrupt(int number)
 {
     (void)number;
-    if (running != NULL) repl_interrupt(running);
+    if (running_repl != NULL) repl_interrupt(running_repl);
 }
 
 /* Ignores SIGPIPE. An empty handler, unlike SIG_IGN, is not inherited by the programs that the shell runs. */
@@ -52,9 +52,9 @@ static void on_child_end(int number)
 {
     (void)number;
     int before = errno;
-    struct pollfd pipe = {.fd = running == NULL ? -1 : running->output.pipe, .events = 0};
+    struct pollfd pipe = {.fd = running_repl == NULL ? -1 : running_repl->output.pipe, .events = 0};
     if (pipe.fd > 0 && poll(&pipe, 1, 0) == 1 && (pipe.revents & POLLERR) != 0)
-        shell_interrupt(running->shell);
+        shell_interrupt(running_repl->shell);
     errno = before;
 }
 
@@ -113,7 +113,7 @@ static void prepare_terminal(int meta)
 
 static int insert_prefill(void)
 {
-    if (running->prefill != NULL) rl_insert_text(running->prefill);
+    if (running_repl->prefill != NULL) rl_insert_text(running_repl->prefill);
     return 0;
 }
 
@@ -149,11 +149,12 @@ static void colour_edited_line(void)
     bool is_plain = rl_display_prompt == rl_prompt && !rl_mark_active_p() &&
                     (size_t)columns == repl_columns() && !RL_ISSTATE(RL_STATE_ISEARCH | RL_STATE_NSEARCH) &&
                     rl_end < rows * columns;
-    if (running->statement == NULL || rl_end == 0 || !is_plain || !colour_is_wanted(STDOUT_FILENO)) return;
+    if (running_repl->statement == NULL || rl_end == 0 || !is_plain || !colour_is_wanted(STDOUT_FILENO))
+        return;
 
     size_t start_row = 0, start = 0;
     if (!advance(bytes_from_string(rl_prompt), (size_t)columns, &start_row, &start)) return;
-    size_t row = 0, column = start, earlier = running->statement->size;
+    size_t row = 0, column = start, earlier = running_repl->statement->size;
     bool fits = advance(bytes_of(rl_line_buffer, (size_t)rl_point), (size_t)columns, &row, &column);
     size_t up = row;
     fits = fits && advance(bytes_of(rl_line_buffer + rl_point, (size_t)(rl_end - rl_point)), (size_t)columns,
@@ -161,7 +162,7 @@ static void colour_edited_line(void)
     if (!fits || row + 1 >= (size_t)rows) return;
 
     struct coloured text = {0};
-    coloured_add(&text, COLOUR_PLAIN, buf_bytes(running->statement));
+    coloured_add(&text, COLOUR_PLAIN, buf_bytes(running_repl->statement));
     coloured_add(&text, COLOUR_PLAIN, bytes_of(rl_line_buffer, (size_t)rl_end));
     (void)highlight_statements(&text);
     buf_consume(&text.text, earlier);
@@ -295,7 +296,7 @@ bool repl_confirm(void *context, const char *question)
 
 /* `line` contains a password, possibly in a variable. Removes this session's history entries that set the
  * variables it uses. */
-static void forget_sources(struct repl *repl, const char *line)
+static void forget_secret_assignments(struct repl *repl, const char *line)
 {
     struct buf secret = {0};
     buf_append_string(&secret, line);
@@ -321,9 +322,9 @@ static bool has_own_password(const struct shell *shell, struct bytes text)
 void repl_remember(struct repl *repl, const char *line)
 {
     if (!repl->has_terminal) return;
-    if (repl_is_secret(line) || repl_is_stray(line) ||
+    if (repl_is_secret(line) || repl_is_stray_text(line) ||
         has_own_password(repl->shell, bytes_from_string(line))) {
-        forget_sources(repl, line);
+        forget_secret_assignments(repl, line);
         return;
     }
 
@@ -386,12 +387,12 @@ static void make_readline_use_utf8(void)
 
 bool repl_terminal_open(struct repl *repl)
 {
-    assert(running == NULL && "one interactive shell at a time");
+    assert(running_repl == NULL && "one interactive shell at a time");
     if (!repl_interrupts_open(repl)) {
         shell_fail(repl->shell, SHELL_FAILED, "pipe: %s", strerror(errno));
         return false;
     }
-    running = repl;
+    running_repl = repl;
     repl->utf8 = utf8_locale_is_announced();
 
     const struct sigaction interrupt = {.sa_handler = on_interrupt}, broken = {.sa_handler = on_broken_pipe},
@@ -424,7 +425,7 @@ void repl_terminal_close(struct repl *repl)
     sigaction(SIGPIPE, &pipe_before, NULL);
     sigaction(SIGCHLD, &child_before, NULL);
     repl_interrupts_close(repl);
-    running = NULL;
+    running_repl = NULL;
 }
 
 bool repl_terminal_is_capable(void)

@@ -38,16 +38,16 @@ struct form {
     struct repl *repl;
     struct txn_editor editor;
     enum outcome outcome;
-    bool asks;
+    bool asks_confirmation;
     struct repl_region region;
     struct blocking_inbox *inbox;
-    int64_t refreshed;
+    int64_t refreshed_at;
 };
 
 /* ---- Reading the keys that the editor shows from the cluster ---- */
 
 /* Sends the next read that the editor wants, if any. Returns whether a response is outstanding. */
-static bool ask_for_keys(struct form *form)
+static bool send_wanted_read(struct form *form)
 {
     struct txn_read read;
     const struct client_call_options options = {.deadline =
@@ -55,7 +55,7 @@ static bool ask_for_keys(struct form *form)
                                                 .is_automatic = true};
     if (form->editor.draft.access == NULL)
         form->editor.draft.access = access_query_wait_for_writes(form->repl->shell->client);
-    if (txn_editor_wants(&form->editor, &read))
+    if (txn_editor_next_read(&form->editor, &read))
         blocking_post(form->inbox, (enum client_rpc)read.method, &read.message, &options, NULL);
     return form->editor.reads != TXN_READS_NOTHING;
 }
@@ -74,10 +74,10 @@ static bool await_response(struct form *form, int64_t deadline)
     return true;
 }
 
-static void wait_for_keys(struct form *form, int64_t patience)
+static void wait_for_reads(struct form *form, int64_t patience)
 {
     int64_t deadline = client_now() + patience;
-    while (ask_for_keys(form) && await_response(form, deadline)) {
+    while (send_wanted_read(form) && await_response(form, deadline)) {
     }
 }
 
@@ -124,25 +124,26 @@ static void add_help(const struct form *form, struct txn_layout *layout, struct 
     txn_layout_hint(text, editor);
     add_row(layout, text);
     if (txn_editor_is_at_end(editor)) return;
-    if (is_last && !form->asks) {
+    if (is_last && !form->asks_confirmation) {
         txn_preview_draft(text, &editor->draft);
         add_row(layout, text);
         coloured_printf(text, COLOUR_KEYWORD, "Enter sends it. ");
     }
     coloured_printf(text, COLOUR_DIM, "%sTab completes. Up %s. Ctrl-C cancels.",
-                    is_last && !form->asks   ? ""
-                    : editor->line.size == 0 ? "Enter ends this part. "
-                                             : "",
+                    is_last && !form->asks_confirmation ? ""
+                    : editor->line.size == 0            ? "Enter ends this part. "
+                                                        : "",
                     txn_draft_is_empty(&editor->draft) && editor->at.part == LINE_IF ? "recalls"
                                                                                      : "goes back");
     add_row(layout, text);
 }
 
 /* Whether the next Enter sends the transaction, or answers the confirmation question. */
-static bool is_last_stop(const struct form *form)
+static bool is_at_final_enter(const struct form *form)
 {
     const struct txn_editor *editor = &form->editor;
-    return form->asks ? txn_editor_is_at_end(editor) : editor->at.part == LINE_ELSE && editor->line.size == 0;
+    return form->asks_confirmation ? txn_editor_is_at_end(editor)
+                                   : editor->at.part == LINE_ELSE && editor->line.size == 0;
 }
 
 /* Draws the editor. If `stays` is false, the editor is closing: its rows are drawn a last time, without the
@@ -151,11 +152,11 @@ static void draw(struct form *form, bool stays)
 {
     struct txn_layout layout = lay_out(form);
     struct coloured text = {0};
-    if (form->asks && txn_editor_is_at_end(&form->editor)) add_question(form, &layout, &text);
+    if (form->asks_confirmation && txn_editor_is_at_end(&form->editor)) add_question(form, &layout, &text);
     size_t body = layout.count;
     if (stays) {
         add_help(form, &layout, &text);
-        repl_region_draw(&form->region, &layout, layout.count - body, is_last_stop(form));
+        repl_region_draw(&form->region, &layout, layout.count - body, is_at_final_enter(form));
     } else {
         repl_region_leave(&form->region, &layout);
     }
@@ -171,12 +172,12 @@ static void notify(struct form *form, const char *notice)
     buf_append_string(&form->editor.notice, notice);
 }
 
-static void sync_line(struct form *form)
+static void copy_line_from_readline(struct form *form)
 {
     txn_editor_type(&form->editor, bytes_of(rl_line_buffer, (size_t)rl_end), (size_t)rl_point);
 }
 
-static void give_line(struct form *form)
+static void copy_line_to_readline(struct form *form)
 {
     rl_replace_line(buf_string(&form->editor.line), 1);
     rl_point = (int)form->editor.cursor;
@@ -206,19 +207,19 @@ static void arrive_at_end(struct form *form)
 {
     /* If more text follows a transaction without success operations, it is probably an unmarked paste that an
      * extra blank line has ended early. Do not send it. */
-    if (!form->asks && form->editor.draft.counts[LINE_THEN] == 0 && repl_input_text_follows(0) &&
+    if (!form->asks_confirmation && form->editor.draft.counts[LINE_THEN] == 0 && repl_input_text_follows(0) &&
         repl_input_drop()) {
         txn_editor_clear(&form->editor);
         notify(form, "not sent: the text goes on after three parts. Is there an extra blank line?");
         return;
     }
-    if (!form->asks) {
-        wait_for_keys(form, REPL_TAB_TIMEOUT);
+    if (!form->asks_confirmation) {
+        wait_for_reads(form, REPL_TAB_TIMEOUT);
         form->outcome = FORM_SENT;
         return;
     }
     txn_editor_refresh(&form->editor, true);
-    wait_for_keys(form, SECOND); /* responses that come later update the summary above the question */
+    wait_for_reads(form, SECOND); /* responses that come later update the summary above the question */
     drop_typing_ahead(form);
 }
 
@@ -253,13 +254,13 @@ static void enter(struct form *form)
 static void finish(struct form *form)
 {
     if (!txn_editor_finish(&form->editor)) return;
-    if (form->asks)
+    if (form->asks_confirmation)
         arrive_at_end(form);
     else
         txn_editor_up(&form->editor);
 }
 
-static void obey(struct form *form, enum repl_key key, struct bytes pasted)
+static void handle_key(struct form *form, enum repl_key key, struct bytes pasted)
 {
     struct txn_editor *editor = &form->editor;
     switch (key) {
@@ -269,7 +270,7 @@ static void obey(struct form *form, enum repl_key key, struct bytes pasted)
     case REPL_KEY_TAB:
         txn_editor_complete(editor);
         for (int64_t deadline = client_now() + REPL_TAB_TIMEOUT;
-             editor->completion != NULL && ask_for_keys(form) && await_response(form, deadline);) {
+             editor->completion != NULL && send_wanted_read(form) && await_response(form, deadline);) {
         }
         break;
     case REPL_KEY_UP:
@@ -303,13 +304,13 @@ static void obey(struct form *form, enum repl_key key, struct bytes pasted)
 
 /* ---- Editing in place, on a terminal whose cursor can move ---- */
 
-static volatile sig_atomic_t is_to_stop, has_lost_line;
+static volatile sig_atomic_t must_suspend, has_lost_line;
 
 /* Handles SIGTSTP and SIGWINCH. Either signal also interrupts the wait for input, so after a resize the rows
  * are redrawn for the new size. */
 static void on_signal(int number)
 {
-    if (number == SIGTSTP) is_to_stop = 1;
+    if (number == SIGTSTP) must_suspend = 1;
 }
 
 /* Called if one of the user's key bindings accepts the line without Enter. readline then starts an empty
@@ -326,41 +327,41 @@ static void handle_input(struct form *form)
 {
     struct buf pasted = {0};
     enum repl_key key = repl_input_key(&pasted);
-    if (has_lost_line) give_line(form);
+    if (has_lost_line) copy_line_to_readline(form);
     has_lost_line = 0;
     if (key != REPL_KEY_NONE) {
-        sync_line(form);
-        obey(form, key, buf_bytes(&pasted));
-        if (form->outcome == FORM_OPEN) give_line(form);
+        copy_line_from_readline(form);
+        handle_key(form, key, buf_bytes(&pasted));
+        if (form->outcome == FORM_OPEN) copy_line_to_readline(form);
     }
     buf_deinit(&pasted);
 }
 
-static void wait_for_news(struct form *form)
+static void wait_for_input_or_response(struct form *form)
 {
     struct pollfd ready[] = {{.fd = STDIN_FILENO, .events = POLLIN},
                              {.fd = repl_interrupt_descriptor(form->repl), .events = POLLIN},
                              {.fd = blocking_inbox_descriptor(form->inbox), .events = POLLIN}};
-    if (client_now() - form->refreshed >= REFRESH_INTERVAL) {
+    if (client_now() - form->refreshed_at >= REFRESH_INTERVAL) {
         txn_editor_refresh(&form->editor, false);
-        form->refreshed = client_now();
+        form->refreshed_at = client_now();
     }
     if (!form->editor.is_typing || poll(ready, 3, TYPING_MILLISECONDS) == 0) {
-        (void)ask_for_keys(form);
+        (void)send_wanted_read(form);
         (void)poll(ready, 3, REFRESH_INTERVAL / MILLISECOND);
     }
     bool completes = form->editor.completion != NULL;
-    if (ready[2].revents != 0) wait_for_keys(form, FRAME_INTERVAL);
+    if (ready[2].revents != 0) wait_for_reads(form, FRAME_INTERVAL);
     while (await_response(form, client_now())) {
     }
-    if (completes) give_line(form);
+    if (completes) copy_line_to_readline(form);
 }
 
 /* Suspends the process after Ctrl-Z, with the terminal restored for the user's shell until it resumes. */
 static void suspend(struct form *form)
 {
     struct sigaction ours;
-    is_to_stop = 0;
+    must_suspend = 0;
     draw(form, false);
     rl_deprep_term_function();
     sigaction(SIGTSTP, &(struct sigaction){.sa_handler = SIG_DFL}, &ours);
@@ -369,28 +370,28 @@ static void suspend(struct form *form)
     rl_prep_term_function(1);
 }
 
-static void converse(struct form *form)
+static void run_editor_loop(struct form *form)
 {
     /* How long the last frame took to draw. Wait that long for more input before drawing, so that a long
      * paste, which arrives in pieces, is not redrawn for each piece. */
     int frame_milliseconds = 0;
-    give_line(form);
+    copy_line_to_readline(form);
     draw(form, true);
     while (form->outcome == FORM_OPEN) {
-        if (is_to_stop) suspend(form);
+        if (must_suspend) suspend(form);
         if (repl_was_interrupted(form->repl)) {
             form->outcome = FORM_DROPPED;
         } else if (repl_input_follows(frame_milliseconds)) {
             handle_input(form);
         } else {
             int64_t start = client_now();
-            sync_line(form);
+            copy_line_from_readline(form);
             draw(form, true);
             frame_milliseconds = (int)((client_now() - start) / MILLISECOND);
-            wait_for_news(form);
+            wait_for_input_or_response(form);
         }
     }
-    sync_line(form);
+    copy_line_from_readline(form);
 }
 
 static void edit_in_place(struct form *form)
@@ -407,7 +408,7 @@ static void edit_in_place(struct form *form)
     rl_callback_handler_install("", on_line);
     sigaction(SIGWINCH, &action, &resize_before);
     sigaction(SIGTSTP, &action, &stop_before);
-    converse(form);
+    run_editor_loop(form);
     sigaction(SIGWINCH, &resize_before, NULL);
     sigaction(SIGTSTP, &stop_before, NULL);
     rl_free_line_state();
@@ -426,7 +427,7 @@ static void edit_in_place(struct form *form)
 static void print_rows(struct form *form)
 {
     txn_editor_refresh(&form->editor, true);
-    wait_for_keys(form, form->repl->shell->command_timeout);
+    wait_for_reads(form, form->repl->shell->command_timeout);
     struct txn_layout layout = lay_out(form);
     struct coloured summary = {0};
     txn_preview_draft(&summary, &form->editor.draft);
@@ -440,7 +441,7 @@ static void print_rows(struct form *form)
 static void read_printed_line(struct form *form, struct buf *line)
 {
     struct txn_editor *editor = &form->editor;
-    bool is_open = txn_editor_is_open(editor);
+    bool is_open = txn_editor_line_continues(editor);
     if (repl_read_text(form->repl, "", is_open ? "" : buf_string(&editor->line), line) != REPL_LINE) {
         form->outcome = FORM_DROPPED;
     } else if (is_open) {
@@ -500,18 +501,18 @@ static void write_option(struct buf *out, const struct flag_value *value)
 /* Adds the transaction to the history. The entry reopens the editor, instead of running at once, in two
  * cases: if the transaction was not sent and may be unfinished, or if it comes from a one-shot command, whose
  * cluster may differ from that of the shell that recalls it. */
-static void remember(struct form *form, const struct invocation *line)
+static void add_to_history(struct form *form, const struct invocation *line)
 {
     if (txn_draft_is_empty(&form->editor.draft)) return;
     struct buf options = {0}, entry = {0};
     for (size_t i = 0; i < line->flags.count; i++) {
         const struct flag_value *value = &line->flags.values[i];
-        if (value->changed && (form->asks || !value->inherited) &&
+        if (value->changed && (form->asks_confirmation || !value->inherited) &&
             !word_is_listed("interactive edit", bytes_from_string(value->flag->name), false))
             write_option(&options, value);
     }
-    txn_editor_write_entry(&form->editor, form->outcome != FORM_SENT || !form->asks, buf_string(&options),
-                           &entry);
+    txn_editor_write_entry(&form->editor, form->outcome != FORM_SENT || !form->asks_confirmation,
+                           buf_string(&options), &entry);
     repl_remember(form->repl, buf_string(&entry));
     form->repl->has_edited = true;
     if (form->repl->shell->journal != NULL)
@@ -526,11 +527,11 @@ static void remember(struct form *form, const struct invocation *line)
 static enum outcome edit(struct repl *repl, const struct invocation *line, struct buf *text)
 {
     struct form form = {.repl = repl,
-                        .asks = repl->shell->streams.manner != SHELL_ONE_SHOT,
+                        .asks_confirmation = repl->shell->streams.manner != SHELL_ONE_SHOT,
                         .inbox = blocking_inbox_new(repl->shell->client),
-                        .refreshed = client_now()};
+                        .refreshed_at = client_now()};
     struct txn_editor *editor = &form.editor;
-    editor->draft = (struct txn_draft){.variables = &repl->variables, .is_one_shot = !form.asks};
+    editor->draft = (struct txn_draft){.variables = &repl->variables, .is_one_shot = !form.asks_confirmation};
     editor->values = repl->shell->style.values;
     load_history(editor);
     if (repl->parts != NULL) txn_editor_set_parts(editor, repl->parts);
@@ -542,7 +543,7 @@ static enum outcome edit(struct repl *repl, const struct invocation *line, struc
     repl->shell->is_drawing = false;
     txn_draft_check(&editor->draft);
     if (form.outcome == FORM_SENT) txn_draft_write_blocks(&editor->draft, text);
-    remember(&form, line);
+    add_to_history(&form, line);
     blocking_inbox_free(form.inbox);
     txn_editor_deinit(editor);
     return form.outcome;

@@ -43,13 +43,13 @@ struct repl_watch {
     pthread_t thread;
     struct blocking_inbox *inbox;
     char **environment;
-    struct program_place place;
+    struct program_background place;
     int output;      /* the reading end of the pipe with the command's output */
     struct buf line; /* an incomplete line of output */
 };
 
 struct repl_watches {
-    struct repl_watch places[REPL_WATCHES_MAX];
+    struct repl_watch slots[REPL_WATCHES_MAX];
     unsigned next_number;
 };
 
@@ -94,14 +94,14 @@ static struct repl_watches *watches_of(struct repl *repl)
     return repl->watches;
 }
 
-static struct repl_watch *free_place(struct repl *repl)
+static struct repl_watch *find_free_slot(struct repl *repl)
 {
     for (size_t i = 0; i < REPL_WATCHES_MAX; i++)
-        if (watches_of(repl)->places[i].number == 0) return &repl->watches->places[i];
+        if (watches_of(repl)->slots[i].number == 0) return &repl->watches->slots[i];
     return NULL;
 }
 
-static void forget(struct repl_watch *watch)
+static void release_watch(struct repl_watch *watch)
 {
     if (watch->has_thread) {
         watch->stops = true;
@@ -121,7 +121,7 @@ static void forget(struct repl_watch *watch)
 
 /* ---- Watches that run a command for each event ---- */
 
-static void tell(int descriptor, const char *text)
+static void write_line(int descriptor, const char *text)
 {
     struct buf line = {0};
     buf_printf(&line, "%s\n", text);
@@ -137,7 +137,7 @@ static void run_for_events(struct repl_watch *watch, const Etcdserverpb__WatchRe
         struct buf reason = {0};
         if (watch_run_command(&watch->request, watch->environment, revision, response->events[i],
                               &watch->place, &reason) != SHELL_OK)
-            tell(watch->place.output, buf_string(&reason));
+            write_line(watch->place.output, buf_string(&reason));
         buf_deinit(&reason);
     }
 }
@@ -158,7 +158,7 @@ static void *run_commands(void *context)
         } else if (event.error != NULL) {
             struct buf text = {0};
             client_error_format(&text, event.error);
-            tell(watch->place.output, buf_string(&text));
+            write_line(watch->place.output, buf_string(&text));
             buf_deinit(&text);
         }
         blocking_event_deinit(&event);
@@ -224,14 +224,14 @@ static bool read_request(struct repl *repl, struct repl_watch *watch, const stru
 
 int repl_watch_start(struct repl *repl, const struct words *words, const char *text)
 {
-    struct repl_watch *watch = free_place(repl);
+    struct repl_watch *watch = find_free_slot(repl);
     if (watch == NULL)
         return repl_fail(repl, "%d watches are already running; \\unwatch N stops one", REPL_WATCHES_MAX);
     *watch = (struct repl_watch){.arena = arena_new()};
     bool good = read_request(repl, watch, words);
     if (good && watch->request.command.count > 0) good = start_thread(repl, watch);
     if (!good) {
-        forget(watch);
+        release_watch(watch);
         return SHELL_FAILED;
     }
     if (!watch->has_thread) {
@@ -251,7 +251,7 @@ int repl_watch_start(struct repl *repl, const struct words *words, const char *t
 int repl_watch_stop(struct repl *repl, unsigned number)
 {
     for (size_t i = 0; i < REPL_WATCHES_MAX; i++) {
-        struct repl_watch *watch = &watches_of(repl)->places[i];
+        struct repl_watch *watch = &watches_of(repl)->slots[i];
         if (watch->number != number || number == 0) continue;
         /* The END event that follows frees the entry. */
         blocking_source_cancel(watch->source);
@@ -264,7 +264,7 @@ void repl_watch_stop_all(struct repl *repl, const char *reason)
 {
     if (repl->watches == NULL) return;
     for (size_t i = 0; i < REPL_WATCHES_MAX; i++) {
-        struct repl_watch *watch = &repl->watches->places[i];
+        struct repl_watch *watch = &repl->watches->slots[i];
         if (watch->number == 0) continue;
         if (reason != NULL)
             repl_say(repl, "[watch %u] ended: %s; to start it again: %s\n", watch->number, reason,
@@ -274,7 +274,7 @@ void repl_watch_stop_all(struct repl *repl, const char *reason)
     blocking_inbox_free(repl->inbox);
     repl->inbox = NULL;
     for (size_t i = 0; i < REPL_WATCHES_MAX; i++)
-        if (repl->watches->places[i].number != 0) forget(&repl->watches->places[i]);
+        if (repl->watches->slots[i].number != 0) release_watch(&repl->watches->slots[i]);
     free(repl->watches);
     repl->watches = NULL;
 }
@@ -283,7 +283,7 @@ void repl_watch_list(struct repl *repl)
 {
     bool any = false;
     for (size_t i = 0; i < REPL_WATCHES_MAX; i++) {
-        const struct repl_watch *watch = &watches_of(repl)->places[i];
+        const struct repl_watch *watch = &watches_of(repl)->slots[i];
         if (watch->number == 0) continue;
         repl_print(repl, "%3u  %s\n", watch->number, watch->text);
         any = true;
@@ -298,8 +298,8 @@ size_t repl_watch_descriptors(struct repl *repl, int *descriptors, size_t room)
     size_t count = 0;
     if (repl->inbox != NULL && room > 0) descriptors[count++] = blocking_inbox_descriptor(repl->inbox);
     for (size_t i = 0; repl->watches != NULL && i < REPL_WATCHES_MAX && count < room; i++)
-        if (repl->watches->places[i].number != 0 && repl->watches->places[i].has_thread)
-            descriptors[count++] = repl->watches->places[i].output;
+        if (repl->watches->slots[i].number != 0 && repl->watches->slots[i].has_thread)
+            descriptors[count++] = repl->watches->slots[i].output;
     return count;
 }
 
@@ -359,7 +359,7 @@ static void show_end(struct repl *repl, struct repl_watch *watch, const struct c
     repl_print(repl, "[watch %u] ended%s%s\n", watch->number, text.size > 0 ? ": " : "", buf_string(&text));
     watch_explain_denial(repl->shell, repl->shell->session, &watch->request, error);
     buf_deinit(&text);
-    forget(watch);
+    release_watch(watch);
 }
 
 static bool show_events(struct repl *repl, void (*prepare)(void))
@@ -401,7 +401,7 @@ static bool show_command_output(struct repl *repl, struct repl_watch *watch, voi
     if (!ended) return any;
     if (!any) prepare();
     repl_print(repl, "[watch %u] ended\n", watch->number);
-    forget(watch);
+    release_watch(watch);
     return true;
 }
 
@@ -409,7 +409,7 @@ bool repl_watch_show(struct repl *repl, void (*prepare)(void))
 {
     bool any = show_events(repl, prepare);
     for (size_t i = 0; repl->watches != NULL && i < REPL_WATCHES_MAX; i++) {
-        struct repl_watch *watch = &repl->watches->places[i];
+        struct repl_watch *watch = &repl->watches->slots[i];
         if (watch->number != 0 && watch->has_thread && show_command_output(repl, watch, prepare)) any = true;
     }
     return any;

@@ -94,7 +94,7 @@ static void paint_command_name(struct lexer *lexer, size_t start)
     struct bytes word = since(lexer, start);
     if (word_is_listed("$ etcdctl", word, false)) return;
     lexer->command = command_child(group, word);
-    bool is_known = lexer->command != NULL || (group == &command_root && script_is_own_name(word));
+    bool is_known = lexer->command != NULL || (group == &command_root && script_is_builtin_name(word));
     bool may_be_known = lexer->at == lexer->text.size && begins_a_name(group, word);
     /* Do not mark the word as unknown if it may be a variable, a name in capitals or an option's value. */
     for (size_t i = 0; i < word.size; i++)

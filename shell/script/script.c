@@ -28,14 +28,14 @@ bool script_next_line(struct script_parser *parser, struct bytes *line)
     return has_line;
 }
 
-bool script_is_own_name(struct bytes name)
+bool script_is_builtin_name(struct bytes name)
 {
     return word_is_listed("? ls exit quit", name, false) || bytes_starts_with(name, BYTES_LITERAL("\\"));
 }
 
-bool script_is_own(const struct words *words)
+bool script_is_builtin(const struct words *words)
 {
-    return script_is_own_name(words->items[0]);
+    return script_is_builtin_name(words->items[0]);
 }
 
 /* ---- Normalising commands ---- */
@@ -385,7 +385,7 @@ static const char *expand_command(struct line_statement *statement, const struct
     const struct command *command = command_child(&command_root, statement->words.items[0]);
     bool takes_value = command != NULL ? command->takes[1] == WORD_VALUE
                                        : strcmp(word_string(&statement->words, 0), "\\set") == 0;
-    return expand_words(statement, takes_value, !script_is_own(&statement->words), variables, arena);
+    return expand_words(statement, takes_value, !script_is_builtin(&statement->words), variables, arena);
 }
 
 static const char *expand_item(struct line_statement *item, enum line_part_name part,

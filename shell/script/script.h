@@ -79,8 +79,8 @@ void script_explain(struct buf *out, const struct script *script, const char *na
                     struct script_message message);
 
 /* Whether the words are a built-in of the interactive shell, such as \set, and not an etcdctl command. */
-bool script_is_own(const struct words *words);
-bool script_is_own_name(struct bytes name);
+bool script_is_builtin(const struct words *words);
+bool script_is_builtin_name(struct bytes name);
 
 /* Expands the variables in a statement that is about to run. If the statement has a transaction, writes it to
  * `input` as the three blocks that `txn` reads. Returns NULL, or why the statement must not run. */

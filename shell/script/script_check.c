@@ -233,8 +233,8 @@ static size_t count_own_words(const struct invocation *line)
  * that it is intended and needs no typo check. */
 static size_t range_end_of(const struct invocation *line)
 {
-    const struct flag_value *is_meant = flag_find(&line->flags, "range");
-    if (is_meant != NULL && is_meant->boolean) return 0;
+    const struct flag_value *range_flag = flag_find(&line->flags, "range");
+    if (range_flag != NULL && range_flag->boolean) return 0;
     return line->command->range_end < count_own_words(line) ? line->command->range_end : 0;
 }
 
@@ -286,7 +286,7 @@ static bool check_range_end(struct check *check, size_t end)
 
 /* Warns of a key that ends in a slash but lacks --prefix, since the user probably means the keys below it.
  * get and del are exempt, because they give that hint themselves if they find nothing. */
-static void warn_of_folder(const struct check *check)
+static void warn_of_missing_prefix_flag(const struct check *check)
 {
     const struct invocation *line = &check->line;
     if (!check->parser->context->is_typed || line->command->range_end == 0 || line->command == &command_get ||
@@ -303,7 +303,7 @@ static bool check_typos(struct check *check)
 {
     const struct invocation *line = &check->line;
     struct arena *arena = check->parser->scratch;
-    warn_of_folder(check);
+    warn_of_missing_prefix_flag(check);
     size_t end = range_end_of(line), count = count_own_words(line);
     for (size_t i = 0; i < count && i < COMMAND_WORDS_MAX; i++) {
         struct bytes word = line->words.items[i];
@@ -461,7 +461,7 @@ bool script_check_command(struct script_parser *parser, const struct line_statem
         return refuse(&check, SHELL_FAILED, 0,
                       "a command with > or < cannot run in the background: remove the &");
 
-    if (script_is_own(&statement->words)) {
+    if (script_is_builtin(&statement->words)) {
         if (statement->variable != NULL)
             return refuse(&check, SHELL_FAILED, 0, "$( ) takes a command such as get or lease grant");
         const char *mistake = parser->context->check_own != NULL
@@ -495,7 +495,7 @@ void script_write_item(struct buf *out, enum line_part_name part, const struct w
 
 /* Whether text directly follows the word's closing single quote, in the transaction editor. A script may join
  * words that way, as sh does, but in the editor it indicates a paste at the wrong position. */
-static bool is_joined(const struct check *check, size_t index)
+static bool has_text_after_quote(const struct check *check, size_t index)
 {
     struct bytes text = check->parser->script->text;
     size_t at = check->statement->marks[index].at;
@@ -509,7 +509,7 @@ static bool check_comparison(struct check *check)
     for (size_t i = LINE_KEY; i <= LINE_VALUE; i += LINE_VALUE - LINE_KEY) {
         const char *typo = is_bare(check, i) ? typo_in_word(check->words.items[i], NULL, arena) : NULL;
         if (typo != NULL) return refuse(check, SHELL_BAD_INPUT, i, typo);
-        if (is_joined(check, i))
+        if (has_text_after_quote(check, i))
             return refuse(check, SHELL_BAD_INPUT, i, "unexpected text after the closing quote");
     }
     if (check->words.items[LINE_KEY].size == 0)

@@ -206,14 +206,14 @@ static void dispatch_event(struct client_archive *follow, const struct blocking_
 /* ---- Messages and metrics ---- */
 
 /* Prints a message with the time. After an interrupt, calls are expected to fail, so nothing is printed. */
-static void tell(void *context, const char *text)
+static void log_message(void *context, const char *text)
 {
     struct shell *shell = ((struct follower *)context)->shell;
     if (!shell->interrupted) shell_print_error(shell, "%s %s\n", moment_text(clock_wall()).text, text);
 }
 
 /* Makes the path absolute, and drops needless slashes and dots. Unlike realpath, it needs no existing directory. */
-static const char *plain_path(const char *path, struct arena *arena)
+static const char *normalized_absolute_path(const char *path, struct arena *arena)
 {
     char current[PATH_MAX], *rest;
     struct buf plain = {0};
@@ -233,7 +233,7 @@ static struct series_memory_file find_memory_file(const char *directory, struct 
         state = home != NULL && home[0] == '/' ? arena_printf(arena, "%s/.local/state", home) : NULL;
     if (state == NULL) return (struct series_memory_file){0};
 
-    const char *path = plain_path(directory, arena);
+    const char *path = normalized_absolute_path(directory, arena);
     return (struct series_memory_file){arena_printf(arena, "%s/etcdctl/follow-%08" PRIx32, state,
                                                     crc32c(0, path, strlen(path))),
                                        .directory = path};
@@ -241,7 +241,7 @@ static struct series_memory_file find_memory_file(const char *directory, struct 
 
 /* Saves the state of the series for the next run. Errors are ignored: without the file, the next start merely
  * cannot warn if the series has been lost. */
-static void remember(void *context, const struct series_memory *memory)
+static void save_series_memory(void *context, const struct series_memory *memory)
 {
     const struct series_memory_file *file = &((struct follower *)context)->memory_file;
     if (file->path == NULL) return;
@@ -307,7 +307,7 @@ static struct error *follow_cluster(struct follower *follower, const struct arch
                    .file_age = options->policy.awaits_shipping ? options->ship_interval : 0},
         .retention = options->policy,
         .cluster = {read_clocks, poll_at, status, hash, hash_keys, lease_ttl, list_leases, auth_status,
-                    times_of, watch, snapshot, hang_up, remember, tell, follower},
+                    times_of, watch, snapshot, hang_up, save_series_memory, log_message, follower},
         .health = &follower->health,
         .memory = memory,
         .seed = (uint64_t)(clock_wall() ^ clock_monotonic()),

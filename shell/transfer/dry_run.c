@@ -64,8 +64,8 @@ void dry_run_adjust(const struct dry_run *dry_run, struct bytes key, struct byte
 }
 
 /* Simulates a put, or a deletion if `after` is NULL. `before` is the state that the command has read. */
-static void change(struct dry_run *dry_run, struct bytes key, const struct record *before,
-                   const struct record *after)
+static void simulate_change(struct dry_run *dry_run, struct bytes key, const struct record *before,
+                            const struct record *after)
 {
     struct touched_key *touched = find(dry_run, key);
     if (touched == NULL) {
@@ -107,7 +107,7 @@ void dry_run_apply(struct dry_run *dry_run, struct plan *plan)
         struct record after = planned->after != NULL ? *planned->after : (struct record){0};
         if (planned->loses_lease) after.lease = 0;
         if (plan->grants_leases && after.lease != 0) set_lease(dry_run, after.lease, true);
-        change(dry_run, planned->key, planned->before, planned->after != NULL ? &after : NULL);
+        simulate_change(dry_run, planned->key, planned->before, planned->after != NULL ? &after : NULL);
     }
     plan->transactions = 1;
 }
@@ -138,7 +138,7 @@ static struct error *read_lease(struct dry_run *dry_run, int64_t id, struct word
     return (lease != NULL ? lease->exists : exists) ? NULL : refusal(API_ERROR_LEASE_NOT_FOUND);
 }
 
-static int in_asked_order(const void *a, const void *b, void *context)
+static int compare_in_requested_order(const void *a, const void *b, void *context)
 {
     const Etcdserverpb__RangeRequest *request = context;
     const struct record *first = a, *second = b;
@@ -177,7 +177,8 @@ static struct error *get(struct dry_run *dry_run, const Etcdserverpb__RangeReque
         request->limit > 0 && request->limit < response->count)
         found.count = (size_t)request->limit + 1;
     if (found.count > 0)
-        qsort_r(found.items, found.count, sizeof(*found.items), in_asked_order, (void *)(uintptr_t)request);
+        qsort_r(found.items, found.count, sizeof(*found.items), compare_in_requested_order,
+                (void *)(uintptr_t)request);
 
     for (size_t i = 0; i < found.count && !request->count_only; i++) {
         if (!is_between(found.items[i].mod_revision, request->min_mod_revision, request->max_mod_revision) ||
@@ -204,7 +205,7 @@ static struct error *put(struct dry_run *dry_run, const Etcdserverpb__PutRequest
     struct record after = {.value = message_bytes(request->value), .lease = request->lease};
     if (before != NULL && request->ignore_value) after.value = before->value;
     if (before != NULL && request->ignore_lease) after.lease = before->lease;
-    change(dry_run, message_bytes(request->key), before, &after);
+    simulate_change(dry_run, message_bytes(request->key), before, &after);
     return NULL;
 }
 
@@ -213,7 +214,8 @@ static struct error *delete_range(struct dry_run *dry_run, const Etcdserverpb__D
 {
     struct records found = {0};
     TRY(read_range(dry_run, request->key, request->range_end, &found));
-    for (size_t i = 0; i < found.count; i++) change(dry_run, found.items[i].key, &found.items[i], NULL);
+    for (size_t i = 0; i < found.count; i++)
+        simulate_change(dry_run, found.items[i].key, &found.items[i], NULL);
     *deleted = (int64_t)found.count;
     return NULL;
 }
@@ -254,12 +256,13 @@ static struct error *revoke_lease(struct dry_run *dry_run, int64_t id)
     TRY(plan_look_up(&plan));
     for (size_t i = 0; i < plan.count; i++)
         if (plan.changes[i].before != NULL && plan.changes[i].before->lease == id)
-            change(dry_run, plan.changes[i].key, plan.changes[i].before, NULL);
+            simulate_change(dry_run, plan.changes[i].key, plan.changes[i].before, NULL);
     set_lease(dry_run, id, false);
     return NULL;
 }
 
-static struct error *answer(struct dry_run *dry_run, enum client_rpc rpc, const void *request, void *response)
+static struct error *simulate_request(struct dry_run *dry_run, enum client_rpc rpc, const void *request,
+                                      void *response)
 {
     dry_run->revision++;
     if (rpc == CLIENT_RANGE) return get(dry_run, request, response);
@@ -276,13 +279,13 @@ static struct error *answer(struct dry_run *dry_run, enum client_rpc rpc, const 
 }
 
 static struct client_error *call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
-                                 enum shell_patience patience, const char *endpoint,
+                                 enum shell_call_timeout patience, const char *endpoint,
                                  ProtobufCMessage **response)
 {
     bool reads_history = rpc == CLIENT_RANGE && ((const Etcdserverpb__RangeRequest *)request)->revision > 0;
     if (reads_history) return shell_send(shell, rpc, request, patience, endpoint, response);
     *response = message_new(client_method(rpc)->response, shell->arena);
-    struct error *error = answer(shell->dry_run, rpc, request, *response);
+    struct error *error = simulate_request(shell->dry_run, rpc, request, *response);
     struct client_error *failure = error != NULL ? client_error_from_text(error->text) : NULL;
     error_free(error);
     return failure;

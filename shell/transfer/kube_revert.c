@@ -82,7 +82,7 @@ static bool will_exist(const struct kube_revert *kube, struct bytes name)
 
 /* ---- What belongs to a namespace ---- */
 
-static bool is_inside(const struct kube_revert *kube, const struct object *object)
+static bool is_in_namespace(const struct kube_revert *kube, const struct object *object)
 {
     return kube->space.size > 0 &&
            bytes_equal(object->kind == OBJECT_NAMESPACE ? object->alias : object->space, kube->space);
@@ -104,7 +104,7 @@ void kube_revert_read_past(struct kube_revert *kube, struct bulk_client source, 
     EACH_ITEM (item, kube->past) {
         /* Skip objects with a lease. Only Events have one, and they would be restored without it and never
          * expire. */
-        if (!is_inside(kube, &item->object) || item->record.lease != 0) continue;
+        if (!is_in_namespace(kube, &item->object) || item->record.lease != 0) continue;
         /* If the history ends too early, the object stays terminating, which is reported as a hazard. */
         error_free(kube_revert_rewind(kube, source, item, &(int64_t){0}));
         item->belongs = true;
@@ -118,11 +118,12 @@ void kube_revert_read_past(struct kube_revert *kube, struct bulk_client source, 
 
 /* Decides whether to write an object that belongs to the namespace. An object outside the namespace that
  * still exists, such as a volume, is never written: Kubernetes binds a volume to its old claim by itself. */
-static void choose(struct kube_revert *kube, struct kube_revert_item *item)
+static void decide_whether_to_write(struct kube_revert *kube, struct kube_revert_item *item)
 {
     const struct kube_revert_item *present = item->present;
     item->is_written = present == NULL;
-    if (present == NULL || !is_inside(kube, &item->object) || plan_is_same(&present->record, &item->record))
+    if (present == NULL || !is_in_namespace(kube, &item->object) ||
+        plan_is_same(&present->record, &item->record))
         return;
     bool is_dying = present->object.is_terminating && bytes_equal(present->object.uid, item->object.uid);
     item->is_written = is_dying || kube->overwrites;
@@ -145,11 +146,11 @@ enum hazard {
     UNRESERVED
 };
 
-#define STOP "stop kube-controller-manager and your operators"
+#define STOP_CONTROLLERS_ADVICE "stop kube-controller-manager and your operators"
 
 static const char *const hazard_texts[] = {
-    [TERMINATING] =
-        "This namespace is still being deleted, with all that returns to it. Wait until it is gone, or " STOP,
+    [TERMINATING] = "This namespace is still being deleted, with all that returns to it. Wait until it is "
+                    "gone, or " STOP_CONTROLLERS_ADVICE,
     [RECREATED] =
         "This namespace was created anew. Its new objects are kept unless you use --overwrite. Stop what has "
         "created it, and delete it first if you can",
@@ -157,9 +158,9 @@ static const char *const hazard_texts[] = {
         "The deletion of these objects had already begun, and the controllers will finish it. Choose an "
         "earlier time; --namespace finds it if the history reaches that far",
     [UNREADABLE] = "These values are encrypted or damaged, so their owners are unknown. Give "
-                   "--encryption-config, or " STOP,
-    [UNSHIELDED] =
-        "Controllers may replace these objects while they return with their owners. To be safe, " STOP,
+                   "--encryption-config, or " STOP_CONTROLLERS_ADVICE,
+    [UNSHIELDED] = "Controllers may replace these objects while they return with their owners. To be "
+                   "safe, " STOP_CONTROLLERS_ADVICE,
     [ORPHANED] = "No owner of these objects is among the keys that were read. The garbage collector deletes "
                  "them unless "
                  "one exists, so restore the owners first",
@@ -177,7 +178,7 @@ static const char *const hazard_texts[] = {
                    "out twice until the API server repairs its records",
 };
 
-static void note(struct kube_revert_item *item, enum hazard hazard, bool applies)
+static void note_hazard(struct kube_revert_item *item, enum hazard hazard, bool applies)
 {
     if (applies) item->hazards |= 1U << hazard;
 }
@@ -185,31 +186,31 @@ static void note(struct kube_revert_item *item, enum hazard hazard, bool applies
 static void check_returning(const struct kube_revert *kube, struct kube_revert_item *item)
 {
     const struct object *object = &item->object;
-    note(item, WAS_TERMINATING, object->is_terminating);
-    note(item, UNREADABLE, object->is_unreadable);
-    note(item, UNDEFINED,
-         kube_revert_find(&kube->past, object->type) != NULL && !will_exist(kube, object->type));
-    note(item, VOLUME_DELETED, object->kind == OBJECT_VOLUME && !object->is_retained);
-    note(item, UNRESERVED, object->addresses.count > 0 && !item->belongs);
+    note_hazard(item, WAS_TERMINATING, object->is_terminating);
+    note_hazard(item, UNREADABLE, object->is_unreadable);
+    note_hazard(item, UNDEFINED,
+                kube_revert_find(&kube->past, object->type) != NULL && !will_exist(kube, object->type));
+    note_hazard(item, VOLUME_DELETED, object->kind == OBJECT_VOLUME && !object->is_retained);
+    note_hazard(item, UNRESERVED, object->addresses.count > 0 && !item->belongs);
     for (size_t i = 0; i < object->addresses.count; i++) {
         const struct kube_revert_item *holder = kube_revert_find(&kube->present, object->addresses.items[i]);
         if (holder != NULL && holder != item->present) item->rival = holder;
     }
-    note(item, TAKEN, item->rival != NULL);
+    note_hazard(item, TAKEN, item->rival != NULL);
 
     bool is_exposed = object->space.size > 0 && !kube_revert_restores_namespace_of(kube, item);
     bool has_owner = object->owners.count == 0 || object->kind == OBJECT_VOLUME;
     for (size_t i = 0; i < object->owners.count; i++) {
         has_owner = has_owner || will_exist(kube, object->owners.items[i]);
-        note(item, UNSHIELDED, is_exposed && returns(kube, object->owners.items[i]));
+        note_hazard(item, UNSHIELDED, is_exposed && returns(kube, object->owners.items[i]));
     }
-    note(item, ORPHANED, !has_owner);
+    note_hazard(item, ORPHANED, !has_owner);
 
     struct kube_revert_item *space =
         object->kind == OBJECT_NAMESPACE ? item : kube_revert_find(&kube->past, object->space);
     if (space == NULL || space->present == NULL) return;
-    note(space, TERMINATING, space->present->object.is_terminating);
-    note(space, RECREATED, !bytes_equal(space->present->object.uid, space->object.uid));
+    note_hazard(space, TERMINATING, space->present->object.is_terminating);
+    note_hazard(space, RECREATED, !bytes_equal(space->present->object.uid, space->object.uid));
 }
 
 /* Checks an IP address or a volume that still exists, if the Service or claim that held it is restored. Notes
@@ -221,9 +222,9 @@ static void check_binding(const struct kube_revert *kube, struct kube_revert_ite
     if (holder == NULL || !holder->returns) return;
     if (holder->rival == NULL && now->holder.size > 0 && !bytes_equal(then->holder, now->holder))
         holder->rival = item->present;
-    note(holder, TAKEN, holder->rival != NULL);
-    note(item, VOLUME_DOOMED,
-         now->kind == OBJECT_VOLUME && !now->is_retained && bytes_equal(then->holder, now->holder));
+    note_hazard(holder, TAKEN, holder->rival != NULL);
+    note_hazard(item, VOLUME_DOOMED,
+                now->kind == OBJECT_VOLUME && !now->is_retained && bytes_equal(then->holder, now->holder));
 }
 
 static void show_hazard(struct kube_revert *kube, enum hazard hazard)
@@ -293,7 +294,7 @@ void kube_revert_plan(struct kube_revert *kube, const struct records *now)
 
     EACH_ITEM (item, kube->past) {
         item->present = kube_revert_at(&kube->present, item->record.key);
-        if (item->belongs) choose(kube, item);
+        if (item->belongs) decide_whether_to_write(kube, item);
         const struct object *present = item->present != NULL ? &item->present->object : NULL;
         bool is_alive =
             present != NULL && !present->is_terminating && bytes_equal(present->uid, item->object.uid);
@@ -352,10 +353,11 @@ struct error *kube_revert_verify(const struct kube_revert *kube)
         lost++;
     }
     if (lost > 0)
-        return error_new(ERROR_OTHER,
-                         "%zu of %zu restored objects did not survive. Heed any warning above, " STOP
-                         ", and repeat this with --overwrite",
-                         lost, restored.count);
+        return error_new(
+            ERROR_OTHER,
+            "%zu of %zu restored objects did not survive. Heed any warning above, " STOP_CONTROLLERS_ADVICE
+            ", and repeat this with --overwrite",
+            lost, restored.count);
     if (is_at_risk)
         shell_print_error(shell, "Restored objects that are still there: all %zu.\n", restored.count);
     return NULL;

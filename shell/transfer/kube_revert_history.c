@@ -40,8 +40,8 @@ struct error *kube_revert_rewind(const struct kube_revert *kube, struct bulk_cli
 /* Searches backwards from revision `absent` for the last revision that has the key, and returns 0 if it finds
  * none. This is for archives, which can be read at revisions that no watch reaches. The steps grow slowly, so
  * that millions of revisions take a few thousand reads. After overshooting, it continues by bisection. */
-static int64_t search(const struct kube_revert *kube, struct bulk_client source, struct bytes key,
-                      int64_t absent)
+static int64_t search_last_revision_with_key(const struct kube_revert *kube, struct bulk_client source,
+                                             struct bytes key, int64_t absent)
 {
     enum { DISTANCE_PER_STEP = 2000 };
     int64_t low = 0, found = 0;
@@ -61,8 +61,8 @@ static int64_t search(const struct kube_revert *kube, struct bulk_client source,
 }
 
 /* Sets *revision to the last revision at which the deleted Namespace's key existed; 0 if there is none. */
-static struct error *find_last(const struct kube_revert *kube, struct bulk_client source, struct bytes key,
-                               int64_t *revision)
+static struct error *find_last_namespace_revision(const struct kube_revert *kube, struct bulk_client source,
+                                                  struct bytes key, int64_t *revision)
 {
     struct kube_revert_item live, newest;
     int64_t deleted = 0;
@@ -75,7 +75,8 @@ static struct error *find_last(const struct kube_revert *kube, struct bulk_clien
 
     TRY(keys_last_deletion(source, key, BYTES_EMPTY, 1, &deleted));
     if (deleted == 0 && source.client != kube->plan->shell->client)
-        *revision = search(kube, source, key, exists ? newest.record.create_revision : *revision);
+        *revision = search_last_revision_with_key(kube, source, key,
+                                                  exists ? newest.record.create_revision : *revision);
     else
         *revision = max_int64(deleted - 1, 0);
     return NULL;
@@ -90,7 +91,7 @@ struct error *kube_revert_find_revision(const struct kube_revert *kube, struct b
                                        arena_string(arena, kube->space)));
     const char *shown = value_line_text(key, arena);
     bool is_given = *revision != 0;
-    if (!is_given) TRY(find_last(kube, source, key, revision));
+    if (!is_given) TRY(find_last_namespace_revision(kube, source, key, revision));
     if (*revision == 0)
         return error_new(
             ERROR_NOT_FOUND,

@@ -25,39 +25,43 @@ enum {
 };
 
 /* One change of the plan, with the values that determine its position in the order. */
-struct turn {
+struct ordered_change {
     struct plan_change change;
     const struct kube_revert_item *item; /* the object that the change brings back; NULL for other changes */
     int64_t stage;
-    int64_t depth;       /* greater than the depth of its owners; UNPLACED until it is known */
-    struct turn *family; /* a union-find forest of owners and dependents in the same stage */
-    int64_t weight;      /* in a family's root: the family's size, by which families are sorted */
+    int64_t depth;                 /* greater than the depth of its owners; UNPLACED until it is known */
+    struct ordered_change *family; /* a union-find forest of owners and dependents in the same stage */
+    int64_t weight;                /* in a family's root: the family's size, by which families are sorted */
 };
 
 struct order {
     const struct kube_revert *kube;
-    struct turn **by_item; /* indexed like kube->past.items; NULL for objects that are not brought back */
+    struct ordered_change *
+        *by_item; /* indexed like kube->past.items; NULL for objects that are not brought back */
 };
 
-static struct turn *family_of(struct turn *turn)
+static struct ordered_change *family_of(struct ordered_change *ordered_change)
 {
-    for (; turn->family != turn; turn = turn->family) turn->family = turn->family->family;
-    return turn;
+    for (; ordered_change->family != ordered_change; ordered_change = ordered_change->family)
+        ordered_change->family = ordered_change->family->family;
+    return ordered_change;
 }
 
-static struct turn *owner_of(const struct order *order, const struct turn *turn, size_t index)
+static struct ordered_change *owner_of(const struct order *order, const struct ordered_change *ordered_change,
+                                       size_t index)
 {
     const struct kube_revert_items *past = &order->kube->past;
-    const struct kube_revert_item *owner = kube_revert_find(past, turn->item->object.owners.items[index]);
+    const struct kube_revert_item *owner =
+        kube_revert_find(past, ordered_change->item->object.owners.items[index]);
     return owner == NULL ? NULL : order->by_item[owner - past->items];
 }
 
 /* Sets the stage and depth of an object, so that it follows its owners. Returns false if an owner has not
  * been placed yet. */
-static bool place(const struct order *order, struct turn *turn)
+static bool place(const struct order *order, struct ordered_change *ordered_change)
 {
-    const struct object *object = &turn->item->object;
-    bool is_shielded = kube_revert_restores_namespace_of(order->kube, turn->item);
+    const struct object *object = &ordered_change->item->object;
+    bool is_shielded = kube_revert_restores_namespace_of(order->kube, ordered_change->item);
     /* An IPAddress also waits for a later stage than its owner, because an API server deletes an old
      * IPAddress at once if it has not yet seen its Service. */
     bool waits = is_shielded || object->kind == OBJECT_IP_ADDRESS;
@@ -65,32 +69,33 @@ static bool place(const struct order *order, struct turn *turn)
     if (is_shielded && (object->is_unreadable || object->kind == OBJECT_ENDPOINT_SLICE)) stage = STAGE_LATE;
 
     for (size_t i = 0; i < object->owners.count; i++) {
-        const struct turn *owner = owner_of(order, turn, i);
+        const struct ordered_change *owner = owner_of(order, ordered_change, i);
         if (owner == NULL) continue;
         if (owner->depth == UNPLACED) return false;
         stage = max_int64(stage, owner->stage + (waits && owner->stage < STAGE_DEEPEST));
         depth = max_int64(depth, owner->depth);
     }
-    turn->stage = stage;
-    turn->depth = depth + 1;
+    ordered_change->stage = stage;
+    ordered_change->depth = depth + 1;
     return true;
 }
 
-static void join_owners(const struct order *order, struct turn *turn)
+static void join_owners(const struct order *order, struct ordered_change *ordered_change)
 {
-    for (size_t i = 0; turn->item != NULL && i < turn->item->object.owners.count; i++) {
-        struct turn *owner = owner_of(order, turn, i);
-        assert(owner == NULL || owner->stage <= turn->stage);
-        if (owner == NULL || owner->stage != turn->stage) continue;
-        struct turn *kept = family_of(owner), *joined = family_of(turn);
+    for (size_t i = 0; ordered_change->item != NULL && i < ordered_change->item->object.owners.count; i++) {
+        struct ordered_change *owner = owner_of(order, ordered_change, i);
+        assert(owner == NULL || owner->stage <= ordered_change->stage);
+        if (owner == NULL || owner->stage != ordered_change->stage) continue;
+        struct ordered_change *kept = family_of(owner), *joined = family_of(ordered_change);
         if (kept != joined) kept->weight += joined->weight;
         joined->family = kept;
     }
 }
 
-static int by_turn(const void *left, const void *right)
+static int compare_order(const void *left, const void *right)
 {
-    struct turn *a = *(struct turn *const *)left, *b = *(struct turn *const *)right;
+    struct ordered_change *a = *(struct ordered_change *const *)left,
+                          *b = *(struct ordered_change *const *)right;
     if (a->stage != b->stage) return compare_int64(a->stage, b->stage);
     if (family_of(a) != family_of(b)) {
         a = family_of(a);
@@ -107,32 +112,35 @@ void kube_revert_order(const struct kube_revert *kube)
     struct plan *plan = kube->plan;
     struct arena *arena = plan->shell->arena;
     const struct order order = {kube, arena_zalloc(arena, kube->past.count * sizeof(*order.by_item))};
-    struct turn *turns = arena_alloc(arena, plan->count * sizeof(*turns));
-    struct turn **sorted = arena_alloc(arena, plan->count * sizeof(*sorted));
+    struct ordered_change *ordered = arena_alloc(arena, plan->count * sizeof(*ordered));
+    struct ordered_change **sorted = arena_alloc(arena, plan->count * sizeof(*sorted));
 
     for (size_t i = 0; i < plan->count; i++) {
         const struct kube_revert_item *item = kube_revert_at(&kube->past, plan->changes[i].key);
-        struct turn *turn = sorted[i] = &turns[i];
-        *turn = (struct turn){.change = plan->changes[i], .depth = UNPLACED, .family = turn, .weight = 1};
+        struct ordered_change *ordered_change = sorted[i] = &ordered[i];
+        *ordered_change = (struct ordered_change){.change = plan->changes[i],
+                                                  .depth = UNPLACED,
+                                                  .family = ordered_change,
+                                                  .weight = 1};
         if (item == NULL || !item->returns) continue;
-        order.by_item[item - kube->past.items] = turn;
-        turn->item = item;
-        turn->stage =
+        order.by_item[item - kube->past.items] = ordered_change;
+        ordered_change->item = item;
+        ordered_change->stage =
             STAGE_NAMESPACE; /* the default, kept by objects that own each other and so are never placed */
         /* sort it last: any family may own it */
-        if (item->object.is_unreadable) turn->weight += (int64_t)plan->count;
+        if (item->object.is_unreadable) ordered_change->weight += (int64_t)plan->count;
         /* the API server may recreate it first */
-        turn->change.yields = item->object.kind == OBJECT_IP_ADDRESS;
+        ordered_change->change.yields = item->object.kind == OBJECT_IP_ADDRESS;
     }
 
     for (bool has_placed = true; has_placed;) {
         has_placed = false;
         for (size_t i = 0; i < plan->count; i++)
-            if (turns[i].item != NULL && turns[i].depth == UNPLACED && place(&order, &turns[i]))
+            if (ordered[i].item != NULL && ordered[i].depth == UNPLACED && place(&order, &ordered[i]))
                 has_placed = true;
     }
-    for (size_t i = 0; i < plan->count; i++) join_owners(&order, &turns[i]);
-    qsort(sorted, plan->count, sizeof(*sorted), by_turn);
+    for (size_t i = 0; i < plan->count; i++) join_owners(&order, &ordered[i]);
+    qsort(sorted, plan->count, sizeof(*sorted), compare_order);
 
     for (size_t i = 0; i < plan->count; i++) {
         plan->changes[i] = sorted[i]->change;

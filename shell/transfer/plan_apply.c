@@ -29,8 +29,8 @@ struct held_lease {
 struct run {
     struct plan *plan;
     struct bulk_client bulk;
-    struct blocking_client *own_client; /* a client without a send limit, opened on demand */
-    struct arena *arena;                /* reset for each attempt */
+    struct blocking_client *unlimited_client; /* a client without a send limit, opened on demand */
+    struct arena *arena;                      /* reset for each attempt */
     size_t operations_max, bytes_max;
     /* the server refused the first group of changes joined by with_next as too large, so split that group */
     bool splits_groups;
@@ -96,7 +96,7 @@ static struct error *check_renewals(struct run *run)
 
 /* ---- Choosing and sending one batch ---- */
 
-static size_t size_of(const struct plan_change *change)
+static size_t estimate_change_size(const struct plan_change *change)
 {
     bool puts = change->after != NULL && change->after != change->before;
     return 2 * change->key.size + (puts ? change->after->value.size : 0) + CHANGE_OVERHEAD;
@@ -115,7 +115,7 @@ static void choose_batch(struct run *run)
         if (run->count > 0 && change->pause > 0) return;
         if (change->state == PLAN_PENDING) {
             run->batch[count++] = change;
-            bytes += size_of(change);
+            bytes += estimate_change_size(change);
         }
         if (run->count > 0 && (count > run->operations_max || bytes > run->bytes_max)) return;
         if (change->with_next && !run->splits_groups) continue;
@@ -226,29 +226,30 @@ static struct client_error *put_alone(struct run *run)
 
 /* If the client's own send limit refused the request, reconnects without that limit, because the server may
  * accept more. Returns true if it has reconnected. */
-static bool lift_own_limit(struct run *run, const struct client_error *error)
+static bool lift_send_limit(struct run *run, const struct client_error *error)
 {
     struct shell *shell = run->plan->shell;
     struct client_options options = shell->options;
-    if (run->own_client != NULL || options.max_send_bytes != 0 || strstr(error->message, "to send") == NULL)
+    if (run->unlimited_client != NULL || options.max_send_bytes != 0 ||
+        strstr(error->message, "to send") == NULL)
         return false;
     options.max_send_bytes = INT32_MAX;
-    if (shell_dial(shell, &options, &run->own_client) != SHELL_OK) return false;
-    run->bulk.client = run->own_client;
+    if (shell_dial(shell, &options, &run->unlimited_client) != SHELL_OK) return false;
+    run->bulk.client = run->unlimited_client;
     return true;
 }
 
-static void use_usual_batches(struct run *run)
+static void cap_batch_limits(struct run *run)
 {
     if (run->operations_max > run->plan->operations_max) run->operations_max = run->plan->operations_max;
     if (run->bytes_max > BATCH_BYTES) run->bytes_max = BATCH_BYTES;
 }
 
 /* Lowers the batch limits after the server has refused a batch of several changes as too large. */
-static void shrink(struct run *run, const struct client_error *error)
+static void shrink_batch_limits(struct run *run, const struct client_error *error)
 {
     size_t count = run->count;
-    use_usual_batches(run);
+    cap_batch_limits(run);
     if (error->known == API_ERROR_TOO_MANY_OPS && count <= run->operations_max)
         run->operations_max = count / 2;
     if (error->known != API_ERROR_TOO_MANY_OPS && run->bytes <= run->bytes_max)
@@ -263,7 +264,7 @@ static struct error *does_not_fit(void)
                                   "--max-request-bytes), so nothing was changed");
 }
 
-static struct error *name_key(struct run *run, struct error *error)
+static struct error *prefix_error_with_key(struct run *run, struct error *error)
 {
     return error_wrap(error, "%s", value_line_text(run->batch[0]->key, run->arena));
 }
@@ -276,23 +277,25 @@ static struct error *attempt(struct run *run)
     if (succeeded) return NULL;
 
     if (bulk_is_too_large(error)) {
-        bool repeats = lift_own_limit(run, error);
+        bool repeats = lift_send_limit(run, error);
         bool is_refused = !repeats && run->plan->extent == PLAN_ATOMIC;
         bool is_alone = !repeats && run->count == 1;
-        if (!repeats && !is_alone) shrink(run, error);
-        if (is_alone && run->batch[0]->after == NULL) return name_key(run, bulk_error(error));
+        if (!repeats && !is_alone) shrink_batch_limits(run, error);
+        if (is_alone && run->batch[0]->after == NULL) return prefix_error_with_key(run, bulk_error(error));
         client_error_free(error);
         if (is_refused) return does_not_fit();
         if (!is_alone) return NULL;
         error = put_alone(run);
-        if (!bulk_is_uncertain(error)) return error == NULL ? NULL : name_key(run, bulk_error(error));
+        if (!bulk_is_uncertain(error))
+            return error == NULL ? NULL : prefix_error_with_key(run, bulk_error(error));
     }
 
     while (error == NULL || bulk_is_uncertain(error)) {
         if (++run->attempts > ATTEMPTS_MAX)
             return error != NULL
                        ? bulk_error(error)
-                       : name_key(run, error_new(ERROR_OTHER, "this key or one after it keeps changing"));
+                       : prefix_error_with_key(run, error_new(ERROR_OTHER,
+                                                              "this key or one after it keeps changing"));
         run->is_uncertain = run->is_uncertain || error != NULL;
         bool goes_on = error == NULL || bulk_pause(run->bulk, SECOND / 8 * run->attempts);
         client_error_free(error);
@@ -305,11 +308,11 @@ static struct error *attempt(struct run *run)
 static struct error *apply_all(struct run *run)
 {
     struct plan *plan = run->plan;
-    if (plan->extent == PLAN_IN_BATCHES) use_usual_batches(run);
+    if (plan->extent == PLAN_IN_BATCHES) cap_batch_limits(run);
     choose_batch(run);
     if (plan->extent != PLAN_IN_BATCHES && run->count < plan->count) {
         if (plan->extent == PLAN_ATOMIC) return does_not_fit();
-        use_usual_batches(run);
+        cap_batch_limits(run);
     }
     for (choose_batch(run); run->count > 0 && !run->stops; choose_batch(run)) {
         int64_t pause = run->batch[0]->pause;
@@ -343,7 +346,7 @@ struct error *plan_apply(struct plan *plan)
     if (shell->journal != NULL && !plan->is_undo) undo_journal_add_plan(shell->journal, plan, run.cluster);
     HASH_CLEAR(hh, run.leases);
     blocking_inbox_free(run.renewals);
-    blocking_free(run.own_client);
+    blocking_free(run.unlimited_client);
     arena_free(run.arena);
     return error;
 }

@@ -188,7 +188,7 @@ int compare_keys(const void *a, const void *b)
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
-static int by_key_and_place(const void *a, const void *b)
+static int by_key_and_position(const void *a, const void *b)
 {
     const struct record *left = *(const struct record *const *)a, *right = *(const struct record *const *)b;
     int order = compare_keys(left, right);
@@ -205,7 +205,7 @@ void records_sort(struct records *records)
         memcpy(mem_alloc(count * sizeof(*unsorted)), records->items, count * sizeof(*unsorted));
     const struct record **order = mem_alloc(count * sizeof(*order));
     for (size_t i = 0; i < count; i++) order[i] = &unsorted[i];
-    qsort(order, count, sizeof(*order), by_key_and_place);
+    qsort(order, count, sizeof(*order), by_key_and_position);
     records->count = 0;
     for (size_t i = 0; i < count; i++)
         if (i + 1 == count || compare_keys(order[i], order[i + 1]) != 0)

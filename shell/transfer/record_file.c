@@ -11,7 +11,7 @@
 #include <yaml.h>
 
 /* The memory that a command needs for each record besides the record itself, mainly for its plan. */
-enum { WORK_PER_RECORD = 256 };
+enum { EXTRA_BYTES_PER_RECORD = 256 };
 
 enum field {
     FIELD_KEY,
@@ -45,7 +45,7 @@ struct draft {
     struct record record;
     size_t line;
     unsigned seen; /* a bit for each enum field that was read */
-    bool names_base64;
+    bool has_base64_field;
     bool is_from_get; /* the record is from `get -w json`, so its key and value may still be in base64 */
     struct bytes lease;
     bool lease_is_number;
@@ -57,7 +57,7 @@ struct reader {
     struct arena *arena;
     struct record_file *file;
     uint64_t memory_max;       /* the most bytes for the arena, which holds the text and the records */
-    bool is_start;             /* the text is only the first lines of the file */
+    bool is_first_lines_only;  /* the text is only the first lines of the file */
     bool has_sequence;         /* a YAML sequence has begun */
     size_t line, line_start;   /* the line that is being read, and its offset */
     struct draft *get_records; /* records from `get -w json`, held until their encoding is known */
@@ -73,7 +73,7 @@ static struct error *error_at(const struct reader *reader, size_t line, const ch
     return error_new(ERROR_INVALID, "%s, line %zu: %s", reader->name, line, what);
 }
 
-static bool has(const struct draft *draft, enum field field)
+static bool has_field(const struct draft *draft, enum field field)
 {
     return (draft->seen & 1U << field) != 0;
 }
@@ -140,12 +140,12 @@ static const char *store_field(struct draft *draft, struct bytes name, struct by
         buf_append_string(&quoted, " is not one of key, value, lease, ttl");
         return arena_take_text(arena, &quoted);
     }
-    if (has(draft, known->field))
+    if (has_field(draft, known->field))
         return arena_printf(arena, "the record has its %s twice; in YAML, each record starts with a dash",
                             known->name);
 
     draft->seen |= 1U << known->field;
-    draft->names_base64 = draft->names_base64 || known->is_base64;
+    draft->has_base64_field = draft->has_base64_field || known->is_base64;
     if (known->field == FIELD_LEASE) draft->lease = value;
     if (known->field == FIELD_TTL &&
         !text_parse_int64(arena_string(arena, value), 10, &draft->record.ttl, NULL))
@@ -159,7 +159,7 @@ static const char *store_field(struct draft *draft, struct bytes name, struct by
 /* Parses the record's lease id. export writes it in unsigned hexadecimal, get in signed decimal. */
 static bool read_lease(struct draft *draft, struct arena *arena)
 {
-    if (!has(draft, FIELD_LEASE)) return true;
+    if (!has_field(draft, FIELD_LEASE)) return true;
     const char *text = arena_string(arena, draft->lease);
     if (draft->is_from_get) return text_parse_int64(text, 10, &draft->record.lease, NULL);
     uint64_t id = 0;
@@ -187,7 +187,7 @@ static bool is_base64(struct bytes text, bool *is_text)
 static bool looks_encoded(const struct draft *draft)
 {
     bool is_text = false, ignored = false;
-    return draft->seen == (1U << FIELD_KEY | 1U << FIELD_VALUE) && !draft->names_base64 &&
+    return draft->seen == (1U << FIELD_KEY | 1U << FIELD_VALUE) && !draft->has_base64_field &&
            draft->record.key.data[0] == 'L' && is_base64(draft->record.key, &is_text) && is_text &&
            is_base64(draft->record.value, &ignored);
 }
@@ -195,7 +195,8 @@ static bool looks_encoded(const struct draft *draft)
 static struct error *check_memory(const struct reader *reader)
 {
     size_t count = reader->get_count > 0 ? reader->get_count : reader->file->records.count;
-    if (arena_footprint(reader->arena) + (uint64_t)count * WORK_PER_RECORD <= reader->memory_max) return NULL;
+    if (arena_footprint(reader->arena) + (uint64_t)count * EXTRA_BYTES_PER_RECORD <= reader->memory_max)
+        return NULL;
     return whole_file_refuse(arena_printf(reader->arena, "%s with its records", reader->name),
                              reader->memory_max);
 }
@@ -211,7 +212,7 @@ static struct error *add_record(struct reader *reader, const struct draft *draft
     return check_memory(reader);
 }
 
-static struct error *finish(struct reader *reader, struct draft *draft)
+static struct error *finish_record(struct reader *reader, struct draft *draft)
 {
     if (draft->record.key.size == 0) return error_at(reader, draft->line, "the key is missing or empty");
     if (!read_lease(draft, reader->arena))
@@ -221,13 +222,13 @@ static struct error *finish(struct reader *reader, struct draft *draft)
         ARRAY_ADD_IN(reader->arena, reader->get_records, reader->get_count, *draft);
         return check_memory(reader);
     }
-    draft->record.line_without_value = has(draft, FIELD_VALUE) ? 0 : draft->line;
-    if (has(draft, FIELD_TTL) && !has(draft, FIELD_LEASE))
+    draft->record.line_without_value = has_field(draft, FIELD_VALUE) ? 0 : draft->line;
+    if (has_field(draft, FIELD_TTL) && !has_field(draft, FIELD_LEASE))
         return error_at(reader, draft->line,
                         "ttl applies to a lease, but the record has none; add an id, as in lease: \"1a\"");
     if (reader->first_line == 0) reader->first_line = draft->line;
     reader->encoded_count += looks_encoded(draft);
-    return add_record(reader, draft, reader->encoding == RECORD_BASE64 && !draft->names_base64);
+    return add_record(reader, draft, reader->encoding == RECORD_BASE64 && !draft->has_base64_field);
 }
 
 /* ---- Detecting the encoding in the output of `get -w json` ---- */
@@ -238,7 +239,7 @@ static enum record_encoding detect_encoding(const struct reader *reader)
     for (size_t i = 0; i < reader->get_count; i++) {
         const struct record *record = &reader->get_records[i].record;
         bool is_text = false;
-        if (reader->get_records[i].names_base64 || !is_base64(record->value, &is_text) ||
+        if (reader->get_records[i].has_base64_field || !is_base64(record->value, &is_text) ||
             !is_base64(record->key, &is_text))
             return RECORD_TEXT;
         plausible += is_text || record->key.data[record->key.size - 1] == '=';
@@ -247,14 +248,14 @@ static enum record_encoding detect_encoding(const struct reader *reader)
 }
 
 /* Refuses a file in which most keys look like base64, but one record does not: it is probably damaged base64. */
-static struct error *check_text(const struct reader *reader)
+static struct error *refuse_damaged_base64(const struct reader *reader)
 {
     const struct draft *odd = NULL;
     size_t plausible = 0;
     for (size_t i = 0; i < reader->get_count; i++) {
         const struct draft *draft = &reader->get_records[i];
         bool is_text = false, ignored = false;
-        if (draft->names_base64) return NULL;
+        if (draft->has_base64_field) return NULL;
         bool has_encoded_key = is_base64(draft->record.key, &is_text);
         plausible += has_encoded_key && is_text;
         if (odd == NULL && (!has_encoded_key || !is_base64(draft->record.value, &ignored))) odd = draft;
@@ -266,19 +267,19 @@ static struct error *check_text(const struct reader *reader)
         "plain text");
 }
 
-static struct error *finish_get(struct reader *reader, enum record_encoding encoding)
+static struct error *add_get_records(struct reader *reader, enum record_encoding encoding)
 {
     if (reader->get_count == 0) return NULL;
     size_t first = reader->get_records[0].line;
     bool has_values = false;
     for (size_t i = 0; i < reader->get_count; i++)
-        has_values = has_values || has(&reader->get_records[i], FIELD_VALUE);
+        has_values = has_values || has_field(&reader->get_records[i], FIELD_VALUE);
     if (!has_values)
         return error_at(reader, first, "no key has a value: is this the output of get --keys-only?");
 
     if (encoding == RECORD_DETECT) {
         encoding = detect_encoding(reader);
-        if (encoding == RECORD_TEXT) TRY(check_text(reader));
+        if (encoding == RECORD_TEXT) TRY(refuse_damaged_base64(reader));
     }
     if (encoding == RECORD_DETECT)
         return error_at(reader, first,
@@ -352,7 +353,7 @@ static const char *store_json_field(struct draft *draft, struct bytes name, stru
     /* Recognise the output of get by its field order: export writes the value before the revisions, get after
      * them. */
     if (bytes_equal(name, BYTES_LITERAL("create_revision")) &&
-        !(has(draft, FIELD_VALUE) && has(draft, FIELD_VERSION)))
+        !(has_field(draft, FIELD_VALUE) && has_field(draft, FIELD_VERSION)))
         draft->is_from_get = true;
     if (is_lease) draft->lease_is_number = !is_string;
     return store_field(draft, name, value, arena);
@@ -386,8 +387,8 @@ static struct error *read_object(struct reader *reader, struct bytes *rest, bool
 
     if (is_response && draft.seen == 0) return NULL;
     /* A lease in quotes means an export, even if jq -S has reordered its fields. */
-    if (!is_kv && has(&draft, FIELD_LEASE) && !draft.lease_is_number) draft.is_from_get = false;
-    return finish(reader, &draft);
+    if (!is_kv && has_field(&draft, FIELD_LEASE) && !draft.lease_is_number) draft.is_from_get = false;
+    return finish_record(reader, &draft);
 }
 
 /* Reads an object, or an array of them. The recursion is bounded, because json_scan has limited the
@@ -409,7 +410,7 @@ static struct error *read_json(struct reader *reader)
         struct json_scanner scanner = {0};
         size_t used = 0;
         enum json_scan end = json_scan(&scanner, rest, &used);
-        if (end == JSON_SCAN_MORE && reader->is_start) return NULL;
+        if (end == JSON_SCAN_MORE && reader->is_first_lines_only) return NULL;
         if (end == JSON_SCAN_MORE)
             return error_at(reader, last_line(reader),
                             "the file ends in the middle of a record: it is truncated");
@@ -446,7 +447,7 @@ static struct error *next_event(struct reader *reader, yaml_parser_t *parser, ya
 }
 
 /* Returns the text that follows libyaml's position `mark`. */
-static struct bytes text_behind(struct reader *reader, yaml_mark_t mark)
+static struct bytes text_after_mark(struct reader *reader, yaml_mark_t mark)
 {
     advance(reader, mark.line + 1, reader->text.size);
     size_t at = reader->line_start;
@@ -459,7 +460,7 @@ static struct bytes text_behind(struct reader *reader, yaml_mark_t mark)
 static const char *check_plain_scalar(struct reader *reader, const yaml_event_t *event)
 {
     const char *text = (const char *)event->data.scalar.value;
-    struct bytes behind = bytes_trim_start(text_behind(reader, event->end_mark), " \t");
+    struct bytes behind = bytes_trim_start(text_after_mark(reader, event->end_mark), " \t");
     bool has_comment = behind.size > 0 && behind.data[0] == '#';
     if (has_comment && (text[0] == 0 || (behind.size > 1 && !json_is_blank(behind.data[1]))))
         return "YAML treats # and what follows as a comment: quote the value";
@@ -482,7 +483,8 @@ static const char *check_scalar(struct reader *reader, const yaml_event_t *event
     const char *problem = style == YAML_PLAIN_SCALAR_STYLE ? check_plain_scalar(reader, event) : NULL;
     if (problem != NULL) return problem;
     if (event->data.scalar.length == 0) return "the block has no lines: is the file truncated?";
-    if (reader->text.data[reader->text.size - 1] != '\n' && text_behind(reader, event->end_mark).size == 0)
+    if (reader->text.data[reader->text.size - 1] != '\n' &&
+        text_after_mark(reader, event->end_mark).size == 0)
         return "the file ends inside this text: is it truncated? If it is complete, add a newline";
     return NULL;
 }
@@ -520,10 +522,10 @@ static struct error *read_mapping(struct reader *reader, yaml_parser_t *parser, 
 
         /* Refuse a missing value, which JSON treats as empty. In YAML it may mean a truncated file or an
          * unclosed quote. */
-        if (ends && draft.record.key.size > 0 && !draft.is_from_get && !has(&draft, FIELD_VALUE))
+        if (ends && draft.record.key.size > 0 && !draft.is_from_get && !has_field(&draft, FIELD_VALUE))
             return error_at(reader, draft.line,
                             "the record has no value: is the file truncated? Write \"\" for an empty value");
-        if (ends) return finish(reader, &draft);
+        if (ends) return finish_record(reader, &draft);
         if (mistake != NULL) return error_at(reader, line, mistake);
     }
 }
@@ -554,7 +556,7 @@ static struct error *read_events(struct reader *reader, yaml_parser_t *parser)
 }
 
 /* Detects a truncated YAML export: each begin marker needs its end marker. */
-static struct error *check_marks(const struct reader *reader)
+static struct error *check_export_markers(const struct reader *reader)
 {
     const struct bytes first = BYTES_LITERAL(RECORD_YAML_FIRST), last = BYTES_LITERAL(RECORD_YAML_LAST);
     struct reader at = *reader;
@@ -575,14 +577,14 @@ static struct error *check_marks(const struct reader *reader)
 
 static struct error *read_yaml(struct reader *reader)
 {
-    if (!reader->is_start) TRY(check_marks(reader));
+    if (!reader->is_first_lines_only) TRY(check_export_markers(reader));
     yaml_parser_t parser;
     if (yaml_parser_initialize(&parser) != 1) return error_new(ERROR_OTHER, "out of memory");
     yaml_parser_set_input_string(&parser, reader->text.data, reader->text.size);
     struct error *error = read_events(reader, &parser);
     /* If only the file's first lines are being checked, ignore an error at their end: the record there may
      * just be cut off. */
-    bool may_be_cut = reader->is_start && parser.mark.line + 1 >= last_line(reader) &&
+    bool may_be_cut = reader->is_first_lines_only && parser.mark.line + 1 >= last_line(reader) &&
                       (reader->has_sequence || parser.error != YAML_NO_ERROR);
     yaml_parser_delete(&parser);
     if (!may_be_cut) return error;
@@ -612,10 +614,11 @@ static struct error *read_text(struct reader *reader)
     return is_json(start) ? read_json(reader) : read_yaml(reader);
 }
 
-static struct error *check_start(const char *name, struct bytes lines)
+static struct error *check_first_lines(const char *name, struct bytes lines)
 {
     struct record_file file = {0};
-    struct reader reader = {name, lines, arena_new(), &file, UINT64_MAX, .is_start = true, .line = 1};
+    struct reader reader = {name,     lines, arena_new(), &file, UINT64_MAX, .is_first_lines_only = true,
+                            .line = 1};
     struct error *error = read_text(&reader);
     arena_free(reader.arena);
     return error;
@@ -631,7 +634,7 @@ static struct error *parse(struct reader reader)
         return error_at(&reader, reader.first_line,
                         "all keys and values seem to be in base64, as get -w json prints them: use "
                         "--encoding=base64 for that, and --encoding=text to read them as plain text");
-    TRY(finish_get(&reader, reader.encoding));
+    TRY(add_get_records(&reader, reader.encoding));
     size_t count = file->records.count;
     records_sort(&file->records);
     file->overridden = count - file->records.count;
@@ -648,7 +651,7 @@ struct error *record_file_read(const char *path, enum record_encoding encoding, 
                                struct record_file *file)
 {
     struct bytes text;
-    TRY(whole_file_read(path, BYTES_EMPTY, check_start, arena, &text));
+    TRY(whole_file_read(path, BYTES_EMPTY, check_first_lines, arena, &text));
     return parse((struct reader){text_file_name(path), text, arena, file, whole_file_size_max(), .line = 1,
                                  .encoding = encoding});
 }

@@ -33,7 +33,7 @@ struct undo_journal {
     const struct shell *shell;
     TAILQ_HEAD(entries, entry) entries; /* the newest first */
     size_t bytes;
-    bool has_forgotten, has_last_command;
+    bool has_evicted_entries, has_last_command;
     struct buf name;
 };
 
@@ -104,7 +104,7 @@ static void store_entry(struct undo_journal *journal, struct entry *entry, struc
     size_t size = arena_footprint(entry->arena);
     while (journal->bytes + size > JOURNAL_BYTES_MAX && !TAILQ_EMPTY(&journal->entries)) {
         drop(journal, TAILQ_LAST(&journal->entries, entries));
-        journal->has_forgotten = true;
+        journal->has_evicted_entries = true;
     }
     journal->bytes += size;
     journal->has_last_command = entry->no_undo_reason == NULL && !entry->is_partial;
@@ -207,7 +207,7 @@ static void add_call(struct undo_journal *journal, struct bulk_client bulk, cons
     store_entry(journal, writes.entry, error);
 }
 
-static void add_leased(void *context, size_t index, const struct record *before)
+static void add_leased_key(void *context, size_t index, const struct record *before)
 {
     struct entry *entry = context;
     (void)index;
@@ -216,14 +216,14 @@ static void add_leased(void *context, size_t index, const struct record *before)
 
 /* Revokes a lease. Its keys are read first, because they cannot be listed afterwards. */
 static struct client_error *revoke_lease(struct shell *shell, const Etcdserverpb__LeaseRevokeRequest *request,
-                                         enum shell_patience patience, ProtobufCMessage **response)
+                                         enum shell_call_timeout patience, ProtobufCMessage **response)
 {
     struct entry *entry = entry_new(shell->journal, 0);
     struct words keys = {0};
     struct error *read_error = keys_of_lease(plan_client(shell), request->id, shell->arena, &keys, NULL);
     if (read_error == NULL)
         read_error =
-            bulk_error(bulk_look_up(plan_client(shell), keys.items, keys.count, 0, add_leased, entry));
+            bulk_error(bulk_look_up(plan_client(shell), keys.items, keys.count, 0, add_leased_key, entry));
     struct client_error *error =
         shell_send(shell, CLIENT_LEASE_REVOKE, &request->base, patience, NULL, response);
     if (error != NULL) {
@@ -238,7 +238,7 @@ static struct client_error *revoke_lease(struct shell *shell, const Etcdserverpb
 }
 
 static struct client_error *call(struct shell *shell, enum client_rpc rpc, const ProtobufCMessage *request,
-                                 enum shell_patience patience, const char *endpoint,
+                                 enum shell_call_timeout patience, const char *endpoint,
                                  ProtobufCMessage **response)
 {
     if (rpc == CLIENT_LEASE_REVOKE)
@@ -318,7 +318,7 @@ static struct error *plan_undo(struct plan *plan, const struct entry *entry)
 
 /* Updates older entries with the new revisions that an undo gave the restored keys. Otherwise undoing those
  * entries would report a conflict. */
-static void renumber(const struct entry *undone, const struct plan *plan)
+static void update_older_revisions(const struct entry *undone, const struct plan *plan)
 {
     for (struct entry *older = TAILQ_NEXT(undone, link); older != NULL; older = TAILQ_NEXT(older, link))
         for (size_t i = 0; i < older->count; i++) {
@@ -356,7 +356,7 @@ int undo_journal_undo(struct shell *shell, bool only_shows)
     struct entry *entry = TAILQ_FIRST(&journal->entries);
     if (entry == NULL)
         return shell_fail(shell, SHELL_FAILED, "there is nothing to undo%s",
-                          journal->has_forgotten ? ": older changes are no longer remembered" : "");
+                          journal->has_evicted_entries ? ": older changes are no longer remembered" : "");
     const char *next =
         only_shows || TAILQ_NEXT(entry, link) == NULL ? "" : "; the next undo goes further back";
     if (entry->no_undo_reason != NULL) {
@@ -381,7 +381,7 @@ int undo_journal_undo(struct shell *shell, bool only_shows)
         status = apply_pending(&plan, entry);
     else if (conflicts == 0)
         shell_print(shell, "the keys are already as they were before `%s`\n", entry->name);
-    renumber(entry, &plan);
+    update_older_revisions(entry, &plan);
 
     /* Keep the entry if the user declined the undo, or if it failed halfway. */
     if (plan_total(plan_count(&plan, PLAN_PENDING)) > 0) return SHELL_FAILED;

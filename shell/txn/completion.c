@@ -44,7 +44,7 @@ static size_t word_end(struct bytes text, size_t at, const char *ends)
     return size > 0 ? at + size : SIZE_MAX;
 }
 
-static void want(struct txn_completion *completion, size_t start, const char *const *names)
+static void want_name(struct txn_completion *completion, size_t start, const char *const *names)
 {
     completion->start = start;
     completion->wants = WANTS_NAME;
@@ -70,7 +70,7 @@ static void want_key(struct txn_completion *completion, size_t start)
 
 static void want_lease(struct txn_completion *completion, size_t start)
 {
-    want(completion, start, (const char *const[]){NULL});
+    want_name(completion, start, (const char *const[]){NULL});
     completion->wants = WANTS_LEASE;
 }
 
@@ -103,7 +103,7 @@ static void analyze_comparison(struct txn_completion *completion)
     struct bytes text = completion->before;
     size_t key = skip(text, 0, "(", false) + 1;
     if (key > text.size) {
-        want(completion, skip(text, 0, " ", true), targets);
+        want_name(completion, skip(text, 0, " ", true), targets);
         return;
     }
 
@@ -116,9 +116,9 @@ static void analyze_comparison(struct txn_completion *completion)
     size_t sign = skip(text, end, ") ", true), sign_end = skip(text, sign, "=!<>", true);
     size_t value = skip(text, sign_end, " ", true);
     if (end == text.size)
-        want(completion, end, (const char *const[]){") = ", NULL});
+        want_name(completion, end, (const char *const[]){") = ", NULL});
     else if (sign_end == text.size)
-        want(completion, sign, signs);
+        want_name(completion, sign, signs);
     else if (value == text.size || (value + 1 == text.size && is_quote(text, value)))
         want_compared_value(completion, value);
     else if (bytes_starts_with(bytes_trim_start(text, " "), BYTES_LITERAL("lease(")))
@@ -127,7 +127,7 @@ static void analyze_comparison(struct txn_completion *completion)
 
 static void want_option(struct txn_completion *completion, size_t start, const struct command *command)
 {
-    want(completion, start, (const char *const[]){NULL});
+    want_name(completion, start, (const char *const[]){NULL});
     for (const struct flag *flag = command->flags; flag->name != NULL; flag++)
         if (txn_accepts_option(flag->name))
             completions_add_string(&completion->found, arena_printf(completion->arena, "--%s%c", flag->name,
@@ -143,7 +143,7 @@ static void analyze_operation(struct txn_completion *completion)
     struct words words;
     struct invocation line;
     if (!txn_split_words(bytes_of(text.data, start), completion->arena, &words)) return;
-    if (words.count == 0) want(completion, start, names);
+    if (words.count == 0) want_name(completion, start, names);
     const struct command *command =
         words.count > 0 ? command_child(&command_transaction_root, words.items[0]) : NULL;
     if (command == NULL) return;
@@ -183,8 +183,8 @@ void txn_completion_free(struct txn_completion *completion)
 
 /* ---- Reading candidates from the cluster ---- */
 
-bool txn_completion_wants(struct txn_completion *completion, const struct access *access,
-                          struct txn_read *read)
+bool txn_completion_next_read(struct txn_completion *completion, const struct access *access,
+                              struct txn_read *read)
 {
     if (completion->wants == WANTS_LEASE) {
         *read =

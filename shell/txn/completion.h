@@ -4,7 +4,7 @@
  * current value. There is no I/O here:
  *
  *     completion = txn_completion_new(part, before);
- *     while (txn_completion_wants(completion, access, &read))
+ *     while (txn_completion_next_read(completion, access, &read))
  *         txn_completion_handle_response(completion, response or NULL);
  *     txn_completion_finish(completion, &completed, &choices);
  */
@@ -26,8 +26,8 @@ void txn_completion_free(struct txn_completion *completion);
 
 /* Fills in the next read that the completion needs, or returns false if there is none. The request points
  * into the completion. It lists only keys that `access` allows; NULL allows all. */
-bool txn_completion_wants(struct txn_completion *completion, const struct access *access,
-                          struct txn_read *read);
+bool txn_completion_next_read(struct txn_completion *completion, const struct access *access,
+                              struct txn_read *read);
 void txn_completion_handle_response(struct txn_completion *completion, const ProtobufCMessage *response);
 /* Writes the new text for the line up to the cursor to `completed`. Writes the candidates, or why there are
  * none, to `choices`. */

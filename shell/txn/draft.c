@@ -204,7 +204,7 @@ void txn_draft_remove(struct txn_draft *draft, struct txn_place place)
 
 /* ---- Checking for duplicate keys and other mistakes ---- */
 
-static bool first_lines_clash(const struct txn_line *lines, size_t count, Etcdserverpb__RequestOp **room)
+static bool has_duplicate_key(const struct txn_line *lines, size_t count, Etcdserverpb__RequestOp **room)
 {
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
     request.success = room;
@@ -213,18 +213,18 @@ static bool first_lines_clash(const struct txn_line *lines, size_t count, Etcdse
     return kv_check_txn(&request, UINT64_MAX) == API_ERROR_DUPLICATE_KEY;
 }
 
-static void mark_first_clash(struct txn_line *lines, size_t count)
+static void mark_first_duplicate_key(struct txn_line *lines, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         if (lines[i].clashes) lines[i].mistake.text = NULL;
         lines[i].clashes = false;
     }
     Etcdserverpb__RequestOp **room = mem_zalloc(count + 1, sizeof(*room));
-    if (first_lines_clash(lines, count, room)) {
+    if (has_duplicate_key(lines, count, room)) {
         size_t good = 0, bad = count;
         while (good + 1 < bad) {
             size_t middle = (good + bad) / 2;
-            *(first_lines_clash(lines, middle, room) ? &bad : &good) = middle;
+            *(has_duplicate_key(lines, middle, room) ? &bad : &good) = middle;
         }
         lines[good].clashes = true;
         lines[good].mistake =
@@ -237,7 +237,7 @@ static void mark_first_clash(struct txn_line *lines, size_t count)
 void txn_draft_check(struct txn_draft *draft)
 {
     for (enum line_part_name part = LINE_THEN; part < LINE_PARTS; part++)
-        mark_first_clash(draft->lines[part], draft->counts[part]);
+        mark_first_duplicate_key(draft->lines[part], draft->counts[part]);
 }
 
 bool txn_draft_is_empty(const struct txn_draft *draft)

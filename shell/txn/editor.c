@@ -10,7 +10,7 @@
 
 /* ---- The cursor ---- */
 
-static struct txn_line *line_here(const struct txn_editor *editor)
+static struct txn_line *line_at_cursor(const struct txn_editor *editor)
 {
     return txn_draft_line(&editor->draft, editor->at);
 }
@@ -34,7 +34,7 @@ static void move_cursor(struct txn_editor *editor, struct txn_place place)
         place.line = editor->draft.counts[place.part];
     editor->at = place;
     if (place.part > editor->reached) editor->reached = place.part;
-    const struct txn_line *line = line_here(editor);
+    const struct txn_line *line = line_at_cursor(editor);
     buf_clear(&editor->line);
     if (line != NULL) buf_append_bytes(&editor->line, line->text);
     editor->cursor = editor->line.size;
@@ -57,7 +57,7 @@ static void replace_variables(struct txn_editor *editor, const struct txn_line *
 
 void txn_editor_go(struct txn_editor *editor, struct txn_place place)
 {
-    const struct txn_line *line = line_here(editor);
+    const struct txn_line *line = line_at_cursor(editor);
     if (line != NULL && bytes_trim(line->text, WHITE_SPACE).size == 0) {
         txn_draft_remove(&editor->draft, editor->at);
         place.line -= place.part == editor->at.part && place.line > editor->at.line;
@@ -67,10 +67,10 @@ void txn_editor_go(struct txn_editor *editor, struct txn_place place)
     move_cursor(editor, place);
 }
 
-static struct txn_place below(const struct txn_editor *editor)
+static struct txn_place place_below_cursor(const struct txn_editor *editor)
 {
-    return line_here(editor) != NULL ? (struct txn_place){editor->at.part, editor->at.line + 1}
-                                     : (struct txn_place){editor->at.part + 1, 0};
+    return line_at_cursor(editor) != NULL ? (struct txn_place){editor->at.part, editor->at.line + 1}
+                                          : (struct txn_place){editor->at.part + 1, 0};
 }
 
 static void clear_draft(struct txn_editor *editor)
@@ -198,7 +198,7 @@ void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *par
 {
     txn_editor_clear(editor);
     txn_draft_add_parts(&editor->draft, parts);
-    for (struct txn_place place = {LINE_IF, 0}; place.part < LINE_PARTS; place = below(editor))
+    for (struct txn_place place = {LINE_IF, 0}; place.part < LINE_PARTS; place = place_below_cursor(editor))
         txn_editor_go(editor, place);
     txn_editor_go(editor, (struct txn_place){LINE_IF, 0});
 }
@@ -245,7 +245,7 @@ void txn_editor_type(struct txn_editor *editor, struct bytes line, size_t cursor
     if (cursor != editor->cursor) drop_completion(editor);
     editor->cursor = cursor;
     if (bytes_equal(line, buf_bytes(&editor->line))) return;
-    if (line_here(editor) != NULL) {
+    if (line_at_cursor(editor) != NULL) {
         txn_draft_set(&editor->draft, editor->at, line);
     } else if (!txn_draft_insert(&editor->draft, editor->at, line)) {
         move_cursor(editor, editor->at);
@@ -266,16 +266,16 @@ static bool ends_open(struct bytes text, enum line_part_name part)
     return is_open;
 }
 
-bool txn_editor_is_open(const struct txn_editor *editor)
+bool txn_editor_line_continues(const struct txn_editor *editor)
 {
-    const struct txn_line *line = line_here(editor);
+    const struct txn_line *line = line_at_cursor(editor);
     return line != NULL && line->mistake.text != NULL && ends_open(buf_bytes(&editor->line), editor->at.part);
 }
 
 /* Handles a comment, prompt, `txn` command or whole transaction on the current line. Returns false for any other line. */
 static bool handle_copied_line(struct txn_editor *editor)
 {
-    const struct txn_line *line = line_here(editor);
+    const struct txn_line *line = line_at_cursor(editor);
     if (line == NULL || line->words.count > 0) return false;
     const size_t *counts = editor->draft.counts;
     enum txn_line_kind kind = txn_paste_kind(line->text);
@@ -294,7 +294,7 @@ static bool handle_copied_line(struct txn_editor *editor)
     return true;
 }
 
-static void refuse(struct txn_editor *editor)
+static void refuse_enter(struct txn_editor *editor)
 {
     drop_completion(editor);
     editor->is_typing = false;
@@ -311,10 +311,10 @@ static void split_joined_lines(struct txn_editor *editor)
     if (!editor->is_refused || line.size <= refused.size || !bytes_starts_with(line, refused)) return;
     struct bytes next = bytes_skip(line, refused.size);
     if (!txn_draft_would_accept(&editor->draft, editor->at.part, next) ||
-        !txn_draft_insert(&editor->draft, below(editor), next))
+        !txn_draft_insert(&editor->draft, place_below_cursor(editor), next))
         return;
     txn_draft_set(&editor->draft, editor->at, refused);
-    move_cursor(editor, below(editor));
+    move_cursor(editor, place_below_cursor(editor));
 }
 
 /* Joins the current line to the one above if it continues a JSON value that began there. In etcd's grammar
@@ -322,7 +322,7 @@ static void split_joined_lines(struct txn_editor *editor)
  * by being invalid alone but fitting as the rest of the value. */
 static void join_continued_lines(struct txn_editor *editor)
 {
-    const struct txn_line *line = line_here(editor);
+    const struct txn_line *line = line_at_cursor(editor);
     if (line == NULL || line->mistake.text == NULL || editor->at.line == 0) return;
     const struct txn_place above = {editor->at.part, editor->at.line - 1};
     const struct txn_line *first = txn_draft_line(&editor->draft, above);
@@ -350,7 +350,7 @@ bool txn_editor_finish(struct txn_editor *editor)
     txn_draft_check(&editor->draft);
     if (!txn_draft_find_mistake(&editor->draft, &wrong)) return true;
     move_cursor(editor, wrong);
-    refuse(editor);
+    refuse_enter(editor);
     buf_append_string(&editor->notice, "not sent: this line has an error");
     return false;
 }
@@ -367,31 +367,31 @@ static void continue_line(struct txn_editor *editor, bool more_follows)
     txn_draft_set(&editor->draft, editor->at, buf_bytes(&editor->line));
     editor->cursor = editor->line.size;
     drop_completion(editor);
-    if (is_stuck) refuse(editor);
+    if (is_stuck) refuse_enter(editor);
 }
 
 void txn_editor_enter(struct txn_editor *editor, bool more_follows)
 {
     if (txn_editor_is_at_end(editor) || handle_copied_line(editor)) return;
     join_continued_lines(editor);
-    if (txn_editor_is_open(editor)) {
+    if (txn_editor_line_continues(editor)) {
         continue_line(editor, more_follows);
         return;
     }
     split_joined_lines(editor);
-    const struct txn_line *line = line_here(editor);
+    const struct txn_line *line = line_at_cursor(editor);
     if (!more_follows) txn_draft_check(&editor->draft);
     if (line != NULL && line->mistake.text != NULL && !more_follows) {
-        refuse(editor);
+        refuse_enter(editor);
         return;
     }
     /* Treat a line of spaces at the end of a part as the empty line that ends the part. */
     if (line != NULL && is_blank(editor) && editor->at.line + 1 == editor->draft.counts[editor->at.part])
         txn_editor_go(editor, editor->at);
-    if (below(editor).part == LINE_PARTS)
+    if (place_below_cursor(editor).part == LINE_PARTS)
         (void)txn_editor_finish(editor);
     else
-        txn_editor_go(editor, below(editor));
+        txn_editor_go(editor, place_below_cursor(editor));
 }
 
 void txn_editor_up(struct txn_editor *editor)
@@ -407,7 +407,7 @@ void txn_editor_up(struct txn_editor *editor)
 
 void txn_editor_down(struct txn_editor *editor)
 {
-    if (below(editor).part < LINE_PARTS) txn_editor_go(editor, below(editor));
+    if (place_below_cursor(editor).part < LINE_PARTS) txn_editor_go(editor, place_below_cursor(editor));
 }
 
 /* ---- Pasting ---- */
@@ -417,12 +417,12 @@ static void insert_items(struct txn_editor *editor, const struct txn_paste *past
 {
     const struct txn_place start = editor->at;
     struct txn_place end = start;
-    if (line_here(editor) != NULL) txn_draft_remove(&editor->draft, start);
+    if (line_at_cursor(editor) != NULL) txn_draft_remove(&editor->draft, start);
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) {
         editor->at = part == start.part ? start : (struct txn_place){part, editor->draft.counts[part]};
         for (size_t i = 0; i < paste->items[part].count; i++, editor->at.line++) {
             (void)txn_draft_insert(&editor->draft, editor->at, paste->items[part].items[i]);
-            replace_variables(editor, line_here(editor));
+            replace_variables(editor, line_at_cursor(editor));
         }
         if (part == paste->part) end = (struct txn_place){part, editor->at.line - paste->ends_in_item};
     }
@@ -475,7 +475,7 @@ void txn_editor_paste(struct txn_editor *editor, struct bytes text)
 static void continue_completion(struct txn_editor *editor)
 {
     struct txn_read read;
-    if (txn_completion_wants(editor->completion, editor->draft.access, &read)) return;
+    if (txn_completion_next_read(editor->completion, editor->draft.access, &read)) return;
     struct buf line = {0}, choices = {0};
     txn_completion_finish(editor->completion, &line, &choices);
     size_t cursor = line.size;
@@ -503,7 +503,7 @@ static struct txn_line *find_line(const struct txn_editor *editor, uint64_t seri
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
         for (size_t i = 0; i < editor->draft.counts[part]; i++) {
             struct txn_line *line = &editor->draft.lines[part][i];
-            bool waits = line == line_here(editor) && editor->is_typing && line->range_end.size > 0;
+            bool waits = line == line_at_cursor(editor) && editor->is_typing && line->range_end.size > 0;
             if (serial != 0 ? line->serial == serial : (line->keys.is_due && !waits) || line->lease.is_due)
                 return line;
         }
@@ -534,10 +534,11 @@ static void store_lease(struct txn_lease *lease, const Etcdserverpb__LeaseTimeTo
     lease->left = response->ttl;
 }
 
-bool txn_editor_wants(struct txn_editor *editor, struct txn_read *read)
+bool txn_editor_next_read(struct txn_editor *editor, struct txn_read *read)
 {
     if (editor->reads != TXN_READS_NOTHING) return false;
-    if (editor->completion != NULL && txn_completion_wants(editor->completion, editor->draft.access, read)) {
+    if (editor->completion != NULL &&
+        txn_completion_next_read(editor->completion, editor->draft.access, read)) {
         editor->reads = TXN_READS_COMPLETION;
         return true;
     }

@@ -56,7 +56,7 @@ static inline bool txn_editor_is_at_end(const struct txn_editor *editor)
 }
 
 /* Whether the cursor's line ends inside a quote or JSON, so that Enter continues it. */
-bool txn_editor_is_open(const struct txn_editor *editor);
+bool txn_editor_line_continues(const struct txn_editor *editor);
 
 /* ---- Keystrokes ---- */
 
@@ -98,8 +98,8 @@ void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *par
 
 /* Fills in the next read that the editor needs, valid until the next call. Returns false if there is none, or one is
  * in flight. */
-bool txn_editor_wants(struct txn_editor *editor, struct txn_read *read);
-/* Delivers the response to the read from txn_editor_wants. If the read failed, pass NULL and the error
+bool txn_editor_next_read(struct txn_editor *editor, struct txn_read *read);
+/* Delivers the response to the read from txn_editor_next_read. If the read failed, pass NULL and the error
  * text. */
 void txn_editor_handle_response(struct txn_editor *editor, const ProtobufCMessage *response,
                                 const char *failure);

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 
 enum {
-    COLUMNS_LEAST = 12,
-    NOTE_COLUMN_MOST = 50,
-    NOTE_ROOM_LEAST = 20, /* with fewer free columns, a long note gets its own row */
+    COLUMNS_MIN = 12,
+    NOTE_COLUMN_MAX = 50,
+    NOTE_WIDTH_MIN = 20, /* with fewer free columns, a long note gets its own row */
     GAP = 2,
 };
 
@@ -33,7 +33,7 @@ void txn_layout_clear(struct txn_layout *layout)
 
 static size_t columns_of(const struct txn_layout *layout)
 {
-    return layout->columns > COLUMNS_LEAST ? layout->columns : COLUMNS_LEAST;
+    return layout->columns > COLUMNS_MIN ? layout->columns : COLUMNS_MIN;
 }
 
 static struct txn_row *last_row(const struct pen *pen)
@@ -129,11 +129,11 @@ static void write_wrapped(struct pen *pen, const struct coloured *text, bool at_
 static void add_note(struct pen *pen, struct coloured *note)
 {
     size_t columns = columns_of(pen->layout), width = width_between(note, 0, note->text.size);
-    size_t usual = columns * 5 / 8 < NOTE_COLUMN_MOST ? columns * 5 / 8 : NOTE_COLUMN_MOST;
+    size_t usual = columns * 5 / 8 < NOTE_COLUMN_MAX ? columns * 5 / 8 : NOTE_COLUMN_MAX;
     size_t start = pen->column + GAP > usual ? pen->column + GAP : usual;
-    if (start + (width < NOTE_ROOM_LEAST ? width : NOTE_ROOM_LEAST) > columns) {
+    if (start + (width < NOTE_WIDTH_MIN ? width : NOTE_WIDTH_MIN) > columns) {
         *pen = new_row(pen->layout, (struct txn_row){0}, 0);
-        start = usual + NOTE_ROOM_LEAST <= columns ? usual : pen->layout->indent + GAP;
+        start = usual + NOTE_WIDTH_MIN <= columns ? usual : pen->layout->indent + GAP;
     }
     pad_to(pen, start);
 
@@ -239,7 +239,7 @@ void txn_layout_hint(struct coloured *out, const struct txn_editor *editor)
 {
     if (editor->notice.size > 0)
         coloured_add(out, COLOUR_NAME, buf_bytes(&editor->notice));
-    else if (bytes_contains_byte(buf_bytes(&editor->line), '\n') && txn_editor_is_open(editor))
+    else if (bytes_contains_byte(buf_bytes(&editor->line), '\n') && txn_editor_line_continues(editor))
         coloured_printf(out, COLOUR_NAME,
                         "the value goes on until you close its quote or bracket; Ctrl-U clears it");
     else if (editor->at.part == LINE_IF)

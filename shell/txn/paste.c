@@ -66,7 +66,7 @@ struct reading {
     enum txn_line_kind previous;
     /* a blank line followed a comment or prompt in an empty `then` part, so it is unclear whether that part
      * has ended */
-    bool is_in_doubt;
+    bool is_part_ambiguous;
 };
 
 static bool begins_with_comparison(struct bytes line)
@@ -82,10 +82,11 @@ static const char *parse_item(struct reading *reading, struct bytes text, struct
     struct txn_paste *paste = &reading->paste;
     if (reading->count++ == 0 && reading->first == LINE_IF && begins_with_comparison(*line)) {
         paste->part = LINE_IF;
-        reading->is_in_doubt = false;
+        reading->is_part_ambiguous = false;
     }
     if (paste->part == LINE_PARTS) return "it comes after the three parts; is there an extra blank line?";
-    if (reading->is_in_doubt) return "its part is unclear, because a blank line follows a comment or prompt";
+    if (reading->is_part_ambiguous)
+        return "its part is unclear, because a blank line follows a comment or prompt";
 
     line->size = txn_paste_item_size(text, paste->part, reading->form, &(bool){false});
     words_add(&paste->items[paste->part], reading->arena, *line);
@@ -117,10 +118,10 @@ static const char *parse_line(struct reading *reading, struct bytes text, struct
     if (kind == TXN_ITEM) return parse_item(reading, text, line);
     if (kind == TXN_PROMPT || kind == TXN_COMMAND) {
         paste->part = kind == TXN_PROMPT ? txn_paste_prompt(*line) : LINE_IF;
-        reading->is_in_doubt = false;
+        reading->is_part_ambiguous = false;
     } else if (kind == TXN_BLANK && blank_ends_part(reading) && line->size < text.size) {
-        reading->is_in_doubt |= paste->part == LINE_THEN && paste->items[LINE_THEN].count == 0 &&
-                                (reading->previous == TXN_COMMENT || reading->previous == TXN_PROMPT);
+        reading->is_part_ambiguous |= paste->part == LINE_THEN && paste->items[LINE_THEN].count == 0 &&
+                                      (reading->previous == TXN_COMMENT || reading->previous == TXN_PROMPT);
         paste->part++;
     }
     reading->has_result = kind == TXN_RESULT;
@@ -129,7 +130,7 @@ static const char *parse_line(struct reading *reading, struct bytes text, struct
 }
 
 /* Returns the body if the text is `etcdctl txn` with a here-document, and otherwise the text. */
-static struct bytes unwrap(struct bytes text)
+static struct bytes strip_here_document(struct bytes text)
 {
     struct bytes body = bytes_trim(text, WHITE_SPACE), head = bytes_split(&body, '\n');
     struct bytes command = bytes_split(&head, '<'), mark = bytes_trim(head, "<-'\" ");
@@ -144,7 +145,7 @@ struct txn_paste txn_paste_read(struct bytes text, enum line_part_name first, en
 {
     enum { QUOTED_MAX = 30 };
     struct reading reading = {.paste.part = first, .arena = arena, .first = first, .form = form};
-    if (first == LINE_IF) text = unwrap(text);
+    if (first == LINE_IF) text = strip_here_document(text);
     for (struct bytes rest = text; rest.size > 0;)
         reading.has_prompt[txn_paste_prompt(bytes_split(&rest, '\n'))] = true;
     while (text.size > 0 && reading.paste.refusal == NULL) {

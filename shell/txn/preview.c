@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-enum { USUAL_OPERATIONS_MAX = 128 }; /* the default of --max-txn-ops */
+enum { DEFAULT_MAX_TXN_OPS = 128 }; /* the default of --max-txn-ops */
 
 static void note_comparison(struct coloured *out, const struct txn_line *line,
                             const struct value_options *values, bool is_ascii)
@@ -60,7 +60,7 @@ static void note_put(struct coloured *out, const struct txn_line *line, const st
     note_value(out, put->ignore_value ? "stays" : "was", record, values);
 }
 
-static bool deletes(const struct txn_line *line)
+static bool is_delete(const struct txn_line *line)
 {
     return line->operation != NULL &&
            line->operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
@@ -87,23 +87,24 @@ void txn_preview_line(struct coloured *out, const struct txn_line *line, const s
     else if (line->operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
         note_put(out, line, values);
     else if (line->range_end.size > 0)
-        coloured_printf(out, deletes(line) && keys->count > 0 ? COLOUR_DANGER : COLOUR_DIM, "%lld key%s",
+        coloured_printf(out, is_delete(line) && keys->count > 0 ? COLOUR_DANGER : COLOUR_DIM, "%lld key%s",
                         (long long)keys->count, plural(keys->count));
     else if (keys->record == NULL)
         coloured_printf(out, COLOUR_DIM, "no such key");
     else
-        note_value(out, deletes(line) ? "1 key, was" : "is", keys->record, values);
+        note_value(out, is_delete(line) ? "1 key, was" : "is", keys->record, values);
 }
 
 /* ---- Warnings about lines that will fail or may surprise ---- */
 
-static const char *denial_of(const struct txn_draft *draft, const struct txn_line *line, struct arena *arena)
+static const char *permission_denial(const struct txn_draft *draft, const struct txn_line *line,
+                                     struct arena *arena)
 {
     return line->words.count > 0 ? txn_caution_denial(draft->access, line->compare, line->operation, arena)
                                  : NULL;
 }
 
-static bool gets(const struct txn_line *line)
+static bool is_get(const struct txn_line *line)
 {
     return line->operation != NULL &&
            line->operation->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
@@ -112,8 +113,8 @@ static bool gets(const struct txn_line *line)
 static bool is_changed_above(const struct txn_line *lines, size_t index)
 {
     const struct txn_line *line = &lines[index];
-    for (size_t i = 0; i < index && i < USUAL_OPERATIONS_MAX; i++) {
-        if (lines[i].operation == NULL || gets(&lines[i])) continue;
+    for (size_t i = 0; i < index && i < DEFAULT_MAX_TXN_OPS; i++) {
+        if (lines[i].operation == NULL || is_get(&lines[i])) continue;
         if (key_in_range(line->key, lines[i].key, lines[i].range_end) ||
             key_in_range(lines[i].key, line->key, line->range_end))
             return true;
@@ -126,10 +127,10 @@ static const char *caution_on_operation(const struct txn_draft *draft, struct tx
     const struct txn_line *line = txn_draft_line(draft, place);
     if (place.part == LINE_ELSE && place.line == 0 && draft->counts[LINE_IF] == 0)
         return "this part never runs, because there is no comparison that could fail";
-    if (!gets(line) && !deletes(line)) return NULL;
+    if (!is_get(line) && !is_delete(line)) return NULL;
     if (!key_in_range(line->key, line->key, line->range_end))
         return "this range is always empty: in byte order, its end is not after its start";
-    if (gets(line) && line->operation->request_range->revision > 0)
+    if (is_get(line) && line->operation->request_range->revision > 0)
         return "the note shows the present, not the revision that this reads";
     if (is_changed_above(draft->lines[place.part], place.line))
         return "a line above changes this first; the note shows the state before that";
@@ -144,15 +145,15 @@ const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place 
 {
     const struct txn_line *line = txn_draft_line(draft, place);
     if (line == NULL || line->words.count == 0) return NULL;
-    const char *denial = denial_of(draft, line, arena);
+    const char *denial = permission_denial(draft, line, arena);
     if (denial != NULL) return arena_printf(arena, "permission denied: %s", denial);
     if (line->lease.state == TXN_LEASE_MISSING)
         return arena_printf(arena, "the lease %016" PRIx64 " does not exist, so %s", (uint64_t)line->lease.id,
                             line->compare != NULL ? "no key has it" : "this fails");
-    if (place.line == USUAL_OPERATIONS_MAX)
+    if (place.line == DEFAULT_MAX_TXN_OPS)
         return arena_printf(arena,
                             "a part with more than %d lines is refused, unless --max-txn-ops is raised",
-                            USUAL_OPERATIONS_MAX);
+                            DEFAULT_MAX_TXN_OPS);
     if (line->operation != NULL) return caution_on_operation(draft, place);
     return line->keys.state == TXN_KEYS_KNOWN
                ? txn_caution_unexpected_result(line->compare, line->keys.record)
@@ -172,7 +173,7 @@ static void note_denial(struct coloured *out, const struct txn_draft *draft)
     const char *denial = NULL;
     for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++)
         for (size_t i = 0; i < draft->counts[part] && denial == NULL; i++)
-            denial = denial_of(draft, &draft->lines[part][i], arena);
+            denial = permission_denial(draft, &draft->lines[part][i], arena);
     if (denial != NULL)
         coloured_printf(out, COLOUR_BAD, "It will be refused, whichever part would run: %s. ", denial);
     arena_free(arena);
@@ -210,7 +211,7 @@ static void note_deletions(struct coloured *out, const struct txn_draft *draft, 
     bool is_known = true;
     for (size_t i = 0; i < draft->counts[part]; i++) {
         const struct txn_line *line = &draft->lines[part][i];
-        if (!deletes(line)) continue;
+        if (!is_delete(line)) continue;
         lines++;
         count += line->keys.count;
         ranges += line->range_end.size > 0;

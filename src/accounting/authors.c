@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-enum { USERS = 256, ANSWERS_MAX = 4096 };
+enum { USER_CACHE_SIZE = 256, ANSWERS_MAX = 4096 };
 
 struct run {
     int64_t first, last;
@@ -14,8 +14,8 @@ struct run {
 };
 
 struct authors {
-    uint64_t count;              /* the number of runs ever added */
-    struct caller *users[USERS]; /* a cache of recent users, indexed by the hash of the name */
+    uint64_t count;                        /* the number of runs ever added */
+    struct caller *users[USER_CACHE_SIZE]; /* a cache of recent users, indexed by the hash of the name */
     struct run runs[AUTHORS_MAX];
 };
 
@@ -27,7 +27,7 @@ struct authors *authors_new(void)
 void authors_free(struct authors *authors)
 {
     if (authors == NULL) return;
-    for (size_t i = 0; i < USERS; i++) caller_unref(authors->users[i]);
+    for (size_t i = 0; i < USER_CACHE_SIZE; i++) caller_unref(authors->users[i]);
     for (size_t i = 0; i < AUTHORS_MAX; i++) caller_unref(authors->runs[i].caller);
     free(authors);
 }
@@ -47,8 +47,8 @@ void authors_add(struct authors *authors, int64_t revision, struct caller *calle
 void authors_add_user(struct authors *authors, int64_t revision, struct bytes user)
 {
     if (user.size == 0) return;
-    user = caller_cut(user);
-    struct caller **known = &authors->users[crc32c(0, user.data, user.size) % USERS];
+    user = caller_truncate_name(user);
+    struct caller **known = &authors->users[crc32c(0, user.data, user.size) % USER_CACHE_SIZE];
     if (*known == NULL || !bytes_equal((*known)->names.user, user)) {
         caller_unref(*known);
         *known = caller_new(&(struct caller_names){.user = user});

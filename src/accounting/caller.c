@@ -24,10 +24,10 @@ struct caller *caller_new(const struct caller_names *names)
     struct bytes *const texts[] = {&own.user, &own.certificate, &own.agent, &own.host, &own.address};
     enum { TEXTS = sizeof(texts) / sizeof(texts[0]) };
     size_t size = TEXTS;
-    for (size_t i = 0; i < TEXTS; i++) size += caller_cut(*texts[i]).size;
+    for (size_t i = 0; i < TEXTS; i++) size += caller_truncate_name(*texts[i]).size;
     struct caller *caller = mem_alloc(sizeof(*caller) + size);
     uint8_t *at = caller->memory;
-    for (size_t i = 0; i < TEXTS; i++) *texts[i] = put_text(&at, caller_cut(*texts[i]));
+    for (size_t i = 0; i < TEXTS; i++) *texts[i] = put_text(&at, caller_truncate_name(*texts[i]));
     caller->references = 1;
     caller->names = own;
     caller->client = bytes_of(caller->memory, size - own.address.size - 1);

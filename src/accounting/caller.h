@@ -28,7 +28,7 @@ struct caller {
     uint8_t memory[];
 };
 
-static inline struct bytes caller_cut(struct bytes text)
+static inline struct bytes caller_truncate_name(struct bytes text)
 {
     return bytes_of(text.data, text.size < CALLER_TEXT_MAX ? text.size : CALLER_TEXT_MAX);
 }
@@ -41,7 +41,7 @@ static inline bool caller_is_dashboard(struct bytes agent)
 }
 
 /* Whether two callers differ at most in their connection's address. `other` may be NULL. */
-static inline bool caller_is_client_of(const struct caller *caller, const struct caller *other)
+static inline bool caller_is_same_client(const struct caller *caller, const struct caller *other)
 {
     return other != NULL && bytes_equal(caller->client, other->client);
 }

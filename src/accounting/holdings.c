@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { SLOTS = 64 * 1024, SIZE_BITS = 27, SHIFT_MAX = 31, GRAIN_LEAST = 64 };
+enum { SLOTS = 64 * 1024, SIZE_BITS = 27, SHIFT_MAX = 31, GRAIN_MIN = 64 };
 
 /* One live key, in a hash table with linear probing. Keys with the same hash are treated as the same key. */
 struct slot {
@@ -20,7 +20,7 @@ struct slot {
 struct holdings {
     LIST_HEAD(, holding) all;
     size_t count, slot_count;
-    uint64_t draws;
+    uint64_t random_counter;
     struct slot slots[SLOTS];
 };
 
@@ -118,7 +118,7 @@ static uint32_t hash_of(struct bytes key)
     return crc32c(0, key.data, key.size);
 }
 
-static size_t home_of(uint32_t hash)
+static size_t first_probe_index(uint32_t hash)
 {
     return (hash * UINT32_C(0x9e3779b1) >> 16) % SLOTS;
 }
@@ -126,7 +126,7 @@ static size_t home_of(uint32_t hash)
 /* Returns the slot with this hash, or else the free one where it belongs. */
 static struct slot *find(struct holdings *holdings, uint32_t hash)
 {
-    size_t at = home_of(hash);
+    size_t at = first_probe_index(hash);
     while (holdings->slots[at].holding != NULL && holdings->slots[at].hash != hash) at = (at + 1) % SLOTS;
     return &holdings->slots[at];
 }
@@ -151,7 +151,7 @@ static void free_slot(struct holdings *holdings, struct slot *slot)
 
     size_t gap = (size_t)(slot - slots);
     for (size_t at = (gap + 1) % SLOTS; slots[at].holding != NULL; at = (at + 1) % SLOTS) {
-        if ((at - home_of(slots[at].hash)) % SLOTS < (at - gap) % SLOTS) continue;
+        if ((at - first_probe_index(slots[at].hash)) % SLOTS < (at - gap) % SLOTS) continue;
         slots[gap] = slots[at];
         gap = at;
     }
@@ -160,12 +160,12 @@ static void free_slot(struct holdings *holdings, struct slot *slot)
 
 /* Resamples the slot at the rate that its holding's `grain` now requires, and raises its weight to match.
  * Returns whether the slot stays in the sample. */
-static bool survives(struct holdings *holdings, struct slot *slot)
+static bool stays_in_sample(struct holdings *holdings, struct slot *slot)
 {
     int wanted = MIN(SHIFT_MAX, __builtin_clzll(slot->size | 1) - __builtin_clzll(slot->holding->grain | 1));
     if (wanted <= slot->shift) return true;
 
-    bool is_drawn = digest_of(++holdings->draws) >> (64 - (wanted - slot->shift)) == 0;
+    bool is_drawn = digest_of(++holdings->random_counter) >> (64 - (wanted - slot->shift)) == 0;
     slot->shift = (unsigned)wanted & SHIFT_MAX;
     return is_drawn;
 }
@@ -176,7 +176,7 @@ void holdings_sweep(struct holdings *holdings)
 {
     for (struct slot *slot = holdings->slots; slot < holdings->slots + SLOTS; slot++) {
         struct slot kept = *slot;
-        for (; kept.holding != NULL && (kept.holding->holder == NULL || !survives(holdings, &kept));
+        for (; kept.holding != NULL && (kept.holding->holder == NULL || !stays_in_sample(holdings, &kept));
              kept = *slot)
             free_slot(holdings, slot);
         if (kept.holding == NULL || kept.shift == slot->shift) continue;
@@ -194,7 +194,7 @@ static void make_room(struct holdings *holdings)
         size_t most = 0;
         LIST_FOREACH (holding, &holdings->all, link) most = MAX(most, holding->slot_count);
         LIST_FOREACH (holding, &holdings->all, link)
-            if (holding->slot_count > most / 2) holding->grain = MAX(GRAIN_LEAST, 2 * holding->grain);
+            if (holding->slot_count > most / 2) holding->grain = MAX(GRAIN_MIN, 2 * holding->grain);
         holdings_sweep(holdings);
     }
 }
@@ -216,7 +216,7 @@ struct holding *holdings_add(struct holdings *holdings, struct holder *holder, s
         holding_of(holdings, holder, kind_of_keys(API_METHOD_PUT, key, BYTES_EMPTY));
     if (holdings->slot_count < HOLDINGS_KEYS_MAX / 4) holding->grain = 0;
     struct slot added = {.holding = holding, .size = MIN(size, LARGEST) & LARGEST};
-    if (!survives(holdings, &added)) return holding;
+    if (!stays_in_sample(holdings, &added)) return holding;
 
     added.hash = hash_of(key);
     struct slot *slot = find(holdings, added.hash);

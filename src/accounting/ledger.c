@@ -19,7 +19,7 @@ static struct ledger_client *add_client(struct ledger *ledger, struct caller *ca
     return client;
 }
 
-static void hold(struct ledger *ledger, struct ledger_client *client)
+static void retain_client(struct ledger *ledger, struct ledger_client *client)
 {
     if (client->holders++ == 0) ledger->absent_count--;
 }
@@ -48,7 +48,7 @@ static void free_client(struct ledger *ledger, struct ledger_client *client)
     free(client);
 }
 
-static void forget(struct ledger *ledger, struct ledger_client *client)
+static void merge_into_others(struct ledger *ledger, struct ledger_client *client)
 {
     struct ledger_client *others = ledger->others;
     struct ledger_lease *lease;
@@ -58,7 +58,7 @@ static void forget(struct ledger *ledger, struct ledger_client *client)
     }
     meter_merge(&others->meter, &client->meter);
     ledger->row_count -= kinds_count(&others->kinds);
-    kinds_merge(&others->kinds, &client->kinds, ROWS_OF_ONE, ledger->now);
+    kinds_merge(&others->kinds, &client->kinds, KIND_ROWS_PER_CLIENT, ledger->now);
     ledger->row_count += kinds_count(&others->kinds);
     free_client(ledger, client);
     ledger->absent_count--;
@@ -91,14 +91,14 @@ struct weighed *ledger_rank(const struct ledger *ledger, struct load *all)
     return ranked;
 }
 
-static void release(struct ledger *ledger, struct ledger_client *client)
+static void release_client(struct ledger *ledger, struct ledger_client *client)
 {
     struct load all;
     if (--client->holders > 0 || ++ledger->absent_count < LEDGER_ABSENT_MAX) return;
     struct weighed *ranked = ledger_rank(ledger, &all);
     for (size_t i = HASH_COUNT(ledger->clients); i > 0 && ledger->absent_count > LEDGER_ABSENT_MAX / 2; i--) {
         struct ledger_client *light = ranked[i - 1].item;
-        if (light->holders == 0) forget(ledger, light);
+        if (light->holders == 0) merge_into_others(ledger, light);
     }
     holdings_sweep(ledger->holdings);
     free(ranked);
@@ -123,7 +123,7 @@ struct ledger *ledger_new(uint64_t member_id)
     ledger->holdings = holdings_new();
     ledger->others = add_client(ledger, nobody);
     snprintf(ledger->others->id, CALLER_ID_SIZE, "others");
-    hold(ledger, ledger->others);
+    retain_client(ledger, ledger->others);
     caller_unref(nobody);
     return ledger;
 }
@@ -149,14 +149,14 @@ void ledger_advance(struct ledger *ledger, int64_t now)
 
 /* ---- connections ---- */
 
-static void join(struct ledger *ledger, struct ledger_connection *connection,
-                 const struct caller_names *names)
+static void attach_connection(struct ledger *ledger, struct ledger_connection *connection,
+                              const struct caller_names *names)
 {
     struct caller *caller = caller_new(names);
     struct ledger_client *client = NULL;
     HASH_FIND(hh, ledger->clients, caller->client.data, (unsigned)caller->client.size, client);
     if (client == NULL) client = add_client(ledger, caller);
-    hold(ledger, client);
+    retain_client(ledger, client);
     LIST_INSERT_HEAD(&client->connections, connection, link);
     client->connection_count++;
     connection->client = client;
@@ -165,11 +165,11 @@ static void join(struct ledger *ledger, struct ledger_connection *connection,
 }
 
 /* Detaches a connection from its client. Returns connection->caller; release it with caller_unref. */
-static struct caller *leave(struct ledger *ledger, struct ledger_connection *connection)
+static struct caller *detach_connection(struct ledger *ledger, struct ledger_connection *connection)
 {
     LIST_REMOVE(connection, link);
     connection->client->connection_count--;
-    release(ledger, connection->client);
+    release_client(ledger, connection->client);
     return connection->caller;
 }
 
@@ -178,21 +178,21 @@ struct ledger_connection *ledger_connect(struct ledger *ledger, const struct cal
     struct ledger_connection *connection = mem_zalloc(1, sizeof(*connection));
     connection->owner = owner;
     connection->opened_at = ledger->now;
-    join(ledger, connection, names);
+    attach_connection(ledger, connection, names);
     return connection;
 }
 
 void ledger_disconnect(struct ledger *ledger, struct ledger_connection *connection)
 {
-    caller_unref(leave(ledger, connection));
+    caller_unref(detach_connection(ledger, connection));
     free(connection);
 }
 
 void ledger_rename(struct ledger *ledger, struct ledger_connection *connection,
                    const struct caller_names *names)
 {
-    struct caller *former = leave(ledger, connection);
-    join(ledger, connection, names);
+    struct caller *former = detach_connection(ledger, connection);
+    attach_connection(ledger, connection, names);
     caller_unref(former);
 }
 
@@ -201,8 +201,8 @@ struct caller *ledger_caller(const struct ledger_connection *connection)
     return connection->caller;
 }
 
-static inline void meter_all(struct kind_row *row, struct ledger_connection *connection,
-                             struct ledger_client *client, int64_t second, struct common_cost cost)
+static inline void add_to_meters(struct kind_row *row, struct ledger_connection *connection,
+                                 struct ledger_client *client, int64_t second, struct common_cost cost)
 {
     meter_add(&row->meter, second, &cost);
     meter_add(&connection->meter, second, &cost);
@@ -218,7 +218,7 @@ void ledger_count(struct ledger *ledger, struct ledger_connection *connection, c
         connection->row = ledger_row(ledger, client, kind);
         connection->generation = client->kinds.generation;
     }
-    meter_all(connection->row, connection, client, ledger->second, *cost);
+    add_to_meters(connection->row, connection, client, ledger->second, *cost);
 }
 
 void ledger_charge(struct ledger_connection *connection, enum cost_measure measure, uint64_t amount)
@@ -233,7 +233,7 @@ void ledger_charge(struct ledger_connection *connection, enum cost_measure measu
 static struct ledger_client *writer_of(struct ledger *ledger, const struct caller *author)
 {
     if (author == NULL) return NULL;
-    if (ledger->latest_writer == NULL || !caller_is_client_of(author, ledger->latest_writer->caller))
+    if (ledger->latest_writer == NULL || !caller_is_same_client(author, ledger->latest_writer->caller))
         HASH_FIND(hh, ledger->clients, author->client.data, (unsigned)author->client.size,
                   ledger->latest_writer);
     return ledger->latest_writer;
@@ -323,8 +323,8 @@ static void meter_stream(struct ledger *ledger, struct ledger_stream *stream)
 {
     const struct common_cost cost = {{[COST_BYTES_OUT] = stream->unmetered}};
     if (stream->unmetered == 0) return;
-    meter_all(ledger_row(ledger, stream->client, &stream->kind), stream->connection, stream->client,
-              ledger->second, cost);
+    add_to_meters(ledger_row(ledger, stream->client, &stream->kind), stream->connection, stream->client,
+                  ledger->second, cost);
     stream->unmetered = 0;
     LIST_REMOVE(stream, unmetered_link);
 }
@@ -343,7 +343,7 @@ struct ledger_stream *ledger_stream_open(struct ledger *ledger, struct ledger_co
     stream->watches = watches;
     stream->kind = (struct kind){.method = API_METHOD_WATCH, .prefix.data = stream->prefix};
     LIST_INSERT_HEAD(&stream->client->streams, stream, link);
-    hold(ledger, stream->client);
+    retain_client(ledger, stream->client);
     return stream;
 }
 
@@ -352,7 +352,7 @@ void ledger_stream_close(struct ledger *ledger, struct ledger_stream *stream)
     meter_stream(ledger, stream);
     LIST_REMOVE(stream, link);
     stream->client->meter.now = (struct gauges){{[LOAD_LEASES] = stream->client->lease_count}};
-    release(ledger, stream->client);
+    release_client(ledger, stream->client);
     free(stream);
 }
 
@@ -363,15 +363,15 @@ void ledger_stream_watches(struct ledger *ledger, struct ledger_stream *stream, 
         stream->kind = *kind;
         stream->kind.prefix.data = stream->prefix;
     }
-    struct kind both = kind_of_both(&stream->kind, kind);
+    struct kind both = kind_covering_both(&stream->kind, kind);
     if (both.prefix.size < stream->kind.prefix.size) meter_stream(ledger, stream);
     stream->kind = both;
 }
 
 void ledger_stream_failed(struct ledger *ledger, struct ledger_stream *stream)
 {
-    meter_all(ledger_row(ledger, stream->client, &stream->kind), stream->connection, stream->client,
-              ledger->second, (struct common_cost){{[COST_ERRORS] = 1}});
+    add_to_meters(ledger_row(ledger, stream->client, &stream->kind), stream->connection, stream->client,
+                  ledger->second, (struct common_cost){{[COST_ERRORS] = 1}});
 }
 
 void ledger_stream_sent(struct ledger *ledger, struct ledger_stream *stream, size_t bytes)

@@ -14,10 +14,10 @@
 enum {
     LIMIT_DEFAULT = 100,
     LIMIT_MAX = 10000,
-    SHORT_LIST = 4,
-    SHORT_PREFIXES = 12,
+    BRIEF_LIST_MAX = 4,
+    BRIEF_PREFIXES_MAX = 12,
     CLIENTS_WITH_PREFIXES = 16,
-    ROWS_OF_SUM = 32768,
+    SUMMED_ROWS_MAX = 32768,
 };
 
 /* ---- reading the gauges of watchers and leases ---- */
@@ -115,8 +115,8 @@ static bool add_watcher(void *context, const struct watch_watcher *watcher)
     if (list->message->n_watchers == list->listing->limit) return false;
     if ((watcher->behind > 0) != list->wants_slow) return true;
     Cetcdpb__Watcher *item = (void *)message_new(&cetcdpb__watcher__descriptor, arena);
-    item->key = caller_printable(caller_cut(watcher->key), arena);
-    item->range_end = caller_printable(caller_cut(watcher->range_end), arena);
+    item->key = caller_printable(caller_truncate_name(watcher->key), arena);
+    item->range_end = caller_printable(caller_truncate_name(watcher->range_end), arena);
     item->backlog_revisions = watcher->behind;
     list->message->watchers[list->message->n_watchers++] = item;
     return true;
@@ -149,7 +149,7 @@ static void add_to_all_levels(struct kinds *sum, struct bytes prefix, const stru
 {
     for (struct kind kind = {.has_keys = true, .prefix = prefix}; kind.prefix.size > 0;
          kind = kind_parent(kind))
-        meter_merge(&kinds_row(sum, &kind, ROWS_OF_SUM, now)->meter, meter);
+        meter_merge(&kinds_row(sum, &kind, SUMMED_ROWS_MAX, now)->meter, meter);
 }
 
 static void list_prefixes(const struct listing *listing, const struct ledger_client *client,
@@ -162,13 +162,13 @@ static void list_prefixes(const struct listing *listing, const struct ledger_cli
     for (const struct holding *holding = client->holder.holdings; holding != NULL; holding = holding->hh.next)
         add_to_all_levels(&sum, holding->prefix, &holding->meter, now);
 
-    size_t limit = *listing->request->id != '\0' ? listing->limit : SHORT_PREFIXES;
+    size_t limit = *listing->request->id != '\0' ? listing->limit : BRIEF_PREFIXES_MAX;
     message->prefixes = kinds_to_messages(&sum, limit, now, listing->arena, &message->n_prefixes);
     for (size_t i = 0; i < message->n_prefixes; i++) message->prefixes[i]->method[0] = '\0';
     kinds_deinit(&sum);
 }
 
-static Cetcdpb__Caller *name_of(const struct ledger_client *client, struct arena *arena)
+static Cetcdpb__Caller *client_identity_message(const struct ledger_client *client, struct arena *arena)
 {
     Cetcdpb__Caller *caller = caller_to_message(client->caller, arena);
     caller->address = caller_printable(client->caller->names.host, arena);
@@ -184,14 +184,14 @@ static Cetcdpb__Client *client_to_message(const struct listing *listing, const s
     bool in_detail = *listing->request->id != '\0';
 
     message->id = arena_strdup(arena, client->id);
-    message->caller = name_of(client, arena);
+    message->caller = client_identity_message(client, arena);
     message->load = load_to_message(&load, arena);
     message->connection_count = client->connection_count;
     message->idle_seconds = (uint64_t)(ledger->second - client->meter.second);
 
     list_connections(listing, client,
-                     in_detail || listing->request->connections ? listing->limit : SHORT_LIST, message);
-    message->requests = kinds_to_messages(&client->kinds, in_detail ? listing->limit : SHORT_LIST,
+                     in_detail || listing->request->connections ? listing->limit : BRIEF_LIST_MAX, message);
+    message->requests = kinds_to_messages(&client->kinds, in_detail ? listing->limit : BRIEF_LIST_MAX,
                                           ledger->now, arena, &message->n_requests);
     if (in_detail) {
         list_watchers(listing, client, message);
@@ -211,7 +211,7 @@ void ledger_list_grantees(const struct ledger *ledger, const int64_t *leases, si
 
         Cetcdpb__Client *message = (void *)message_new(&cetcdpb__client__descriptor, arena);
         message->id = arena_strdup(arena, lease->client->id);
-        message->caller = name_of(lease->client, arena);
+        message->caller = client_identity_message(lease->client, arena);
         message->connection_count = lease->client->connection_count;
         message->leases = arena_alloc(arena, sizeof(*message->leases));
         message->leases[message->n_leases++] = lease->id;
@@ -249,8 +249,8 @@ static void list_kinds(const struct listing *listing, const struct caller *left_
     const struct ledger *ledger = listing->ledger;
     struct kinds sum = {0};
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next)
-        if (!caller_is_client_of(client->caller, left_out))
-            kinds_merge(&sum, &client->kinds, ROWS_OF_SUM, ledger->now);
+        if (!caller_is_same_client(client->caller, left_out))
+            kinds_merge(&sum, &client->kinds, SUMMED_ROWS_MAX, ledger->now);
     response->requests =
         kinds_to_messages(&sum, listing->limit, ledger->now, listing->arena, &response->n_requests);
     response->prefixes_merged = sum.is_approximate;
@@ -290,7 +290,7 @@ Cetcdpb__Caller *ledger_match(struct ledger *ledger, const char *target,
     ledger->searches++;
     for (const struct ledger_client *client = ledger->clients; client != NULL; client = client->hh.next) {
         bool has_id = strcasecmp(client->id, wanted.text) == 0;
-        if (has_id) found = name_of(client, arena);
+        if (has_id) found = client_identity_message(client, arena);
         bool is_meant = has_id || kill_target_matches(&wanted, client->caller->names.host);
         LIST_FOREACH (connection, &client->connections, link)
             if (is_meant || kill_target_matches(&wanted, connection->caller->names.address))

@@ -35,7 +35,7 @@ static const struct gauges notable_gauges = {{
     [LOAD_CONNECTIONS] = 2000,
 }};
 
-#define WEIGHT_OF_THE_PAST 1e-3
+#define LIFETIME_TOTAL_WEIGHT 1e-3
 
 /* The offset of each counter in the message cetcdpb.Cost. */
 static const size_t cost_fields[COST_MEASURES] = {
@@ -93,7 +93,7 @@ double load_weight(const struct load *part, const struct load *all)
     double rate = largest_share(part->per_minute.of, all->per_minute.of, notable_cost.of, COST_MEASURES);
     double now = largest_share(part->now.of, all->now.of, notable_gauges.of, LOAD_GAUGES);
     double past = largest_share(part->total.of, all->total.of, notable_cost.of, COST_MEASURES);
-    return (rate > now ? rate : now) * (1 - WEIGHT_OF_THE_PAST) + past * WEIGHT_OF_THE_PAST;
+    return (rate > now ? rate : now) * (1 - LIFETIME_TOTAL_WEIGHT) + past * LIFETIME_TOTAL_WEIGHT;
 }
 
 static int by_weight(const void *left, const void *right)

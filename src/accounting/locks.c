@@ -26,7 +26,7 @@ struct lock {
     uint8_t name[];
 };
 
-bool locks_key_is_of(struct bytes key, int64_t lease)
+bool locks_key_matches_lease(struct bytes key, int64_t lease)
 {
     char end[24];
     if (lease == 0 || key.size > LOCKS_KEY_SIZE_MAX) return false;
@@ -95,7 +95,7 @@ void locks_clear(struct locks *locks)
     HASH_ITER (hh, locks->keys, key, next) remove_key(locks, key, 0);
 }
 
-static uint64_t milliseconds_of(const struct lock_key *key, int64_t now)
+static uint64_t age_in_milliseconds(const struct lock_key *key, int64_t now)
 {
     return now > key->since ? (uint64_t)((now - key->since) / MILLISECOND) : 0;
 }
@@ -104,10 +104,10 @@ static Cetcdpb__Lock *to_message(const struct lock *lock, int64_t now, struct ar
 {
     const struct lock_key *holder = TAILQ_FIRST(&lock->queue);
     Cetcdpb__Lock *message = (void *)message_new(&cetcdpb__lock__descriptor, arena);
-    message->name = caller_printable(caller_cut(bytes_of(lock->name, lock->hh.keylen)), arena);
+    message->name = caller_printable(caller_truncate_name(bytes_of(lock->name, lock->hh.keylen)), arena);
     message->waiters = lock->waiters;
-    message->longest_wait_milliseconds = milliseconds_of(TAILQ_NEXT(holder, link), now);
-    message->held_milliseconds = milliseconds_of(holder, now);
+    message->longest_wait_milliseconds = age_in_milliseconds(TAILQ_NEXT(holder, link), now);
+    message->held_milliseconds = age_in_milliseconds(holder, now);
     message->lease = holder->lease;
     if (holder->caller == NULL) return message;
     message->holder = caller_to_message(holder->caller, arena);
@@ -123,7 +123,7 @@ void locks_list(const struct locks *locks, int64_t now, struct arena *arena,
     struct lock *lock;
     size_t count = 0;
     LIST_FOREACH (lock, &locks->contended, link) {
-        double longest = (double)milliseconds_of(TAILQ_NEXT(TAILQ_FIRST(&lock->queue), link), now);
+        double longest = (double)age_in_milliseconds(TAILQ_NEXT(TAILQ_FIRST(&lock->queue), link), now);
         ranked[count++] = (struct weighed){.weight = (double)lock->waiters * longest, .item = lock};
     }
     weighed_sort(ranked, count);

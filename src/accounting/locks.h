@@ -29,7 +29,7 @@ struct locks {
 /* Forgets all locks and frees their memory. */
 void locks_clear(struct locks *locks);
 /* Whether the key has the form NAME/LEASE for this lease. */
-bool locks_key_is_of(struct bytes key, int64_t lease);
+bool locks_key_matches_lease(struct bytes key, int64_t lease);
 /* Puts a newly created lock key at the end of its lock's queue. `caller` is NULL if the key came through another
  * member; otherwise a reference is taken. */
 void locks_add(struct locks *locks, struct bytes key, int64_t lease, struct caller *caller, int64_t now);

@@ -22,7 +22,7 @@ const struct measure measures[MEASURES] = {
     [MEASURE_HISTORY] = {"history", NULL, MEASURE_BYTES, false, LOAD_HISTORY_BYTES},
     [MEASURE_KEYS] = {"keys", NULL, MEASURE_COUNT, false, LOAD_KEYS},
     [MEASURE_STORED] = {"stored", NULL, MEASURE_BYTES, true, COST_STORED_BYTES},
-    [MEASURE_OPEN] = {"conns", NULL, MEASURE_COUNT, false, LOAD_CONNECTIONS},
+    [MEASURE_OPEN_CONNECTIONS] = {"conns", NULL, MEASURE_COUNT, false, LOAD_CONNECTIONS},
 };
 
 double measure_of(const Cetcdpb__Load *load, enum measure_id id)

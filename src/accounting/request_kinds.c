@@ -9,7 +9,7 @@
 #include <endian.h>
 #include <stdlib.h>
 
-enum { LEVELS_MAX = 3, NAME_HEAD = 2 };
+enum { LEVELS_MAX = 3, NAME_HEADER_SIZE = 2 };
 _Static_assert(API_METHOD_COUNT <= UINT8_MAX, "a row's name has one byte for the method");
 
 /* ---- prefixes ---- */
@@ -66,7 +66,7 @@ struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct byt
                          .has_exact_key = range_end.size == 0 && size == key.size};
 }
 
-struct kind kind_of_both(const struct kind *first, const struct kind *second)
+struct kind kind_covering_both(const struct kind *first, const struct kind *second)
 {
     struct bytes a = first->prefix, b = second->prefix;
     size_t shared = bytes_common_prefix(a, b);
@@ -94,7 +94,7 @@ struct kind kind_parent(struct kind kind)
 /* ---- rows ---- */
 
 struct name {
-    uint8_t bytes[NAME_HEAD + KIND_PREFIX_MAX];
+    uint8_t bytes[NAME_HEADER_SIZE + KIND_PREFIX_MAX];
     unsigned size, hash;
 };
 
@@ -102,8 +102,8 @@ static void name_of(const struct kind *kind, struct name *name)
 {
     name->bytes[0] = (uint8_t)kind->method;
     name->bytes[1] = kind->has_keys;
-    bytes_copy(name->bytes + NAME_HEAD, kind->prefix);
-    name->size = (unsigned)(NAME_HEAD + kind->prefix.size);
+    bytes_copy(name->bytes + NAME_HEADER_SIZE, kind->prefix);
+    name->size = (unsigned)(NAME_HEADER_SIZE + kind->prefix.size);
     name->hash = crc32c(0, name->bytes, name->size);
 }
 
@@ -118,7 +118,7 @@ static struct kind_row *add_row(struct kinds *kinds, const struct kind *kind, co
     struct kind_row *row = mem_zalloc(1, sizeof(*row) + name->size);
     memcpy(row->name, name->bytes, name->size);
     row->kind = *kind;
-    row->kind.prefix.data = row->name + NAME_HEAD;
+    row->kind.prefix.data = row->name + NAME_HEADER_SIZE;
     HASH_ADD_KEYPTR_BYHASHVALUE(hh, kinds->rows, row->name, name->size, name->hash, row);
     return row;
 }

@@ -14,13 +14,13 @@
 enum { KIND_PREFIX_MAX = 96 };
 
 /* Limits on the number of rows in the tables of request kinds. One client, such as an API server, may have
- * ROWS_OF_ONE rows. Once all clients together have ROWS_OF_ALL, that limit drops to
- * ROWS_OF_ONE_AMONG_MANY. */
-enum { ROWS_OF_ALL = 8192, ROWS_OF_ONE = 1024, ROWS_OF_ONE_AMONG_MANY = 12 };
+ * KIND_ROWS_PER_CLIENT rows. Once all clients together have KIND_ROWS_TOTAL, that limit drops to
+ * KIND_ROWS_PER_CLIENT_WHEN_FULL. */
+enum { KIND_ROWS_TOTAL = 8192, KIND_ROWS_PER_CLIENT = 1024, KIND_ROWS_PER_CLIENT_WHEN_FULL = 12 };
 
 static inline size_t kinds_limit(size_t rows_of_all)
 {
-    return rows_of_all < ROWS_OF_ALL ? ROWS_OF_ONE : ROWS_OF_ONE_AMONG_MANY;
+    return rows_of_all < KIND_ROWS_TOTAL ? KIND_ROWS_PER_CLIENT : KIND_ROWS_PER_CLIENT_WHEN_FULL;
 }
 
 struct kind {
@@ -36,7 +36,7 @@ struct kind {
  * no slash-terminated level, the prefix ends before its first digit. */
 struct kind kind_of_keys(enum api_method_id method, struct bytes key, struct bytes range_end);
 /* Returns the narrowest kind that covers the keys of both. Its prefix points into that of `first`. */
-struct kind kind_of_both(const struct kind *first, const struct kind *second);
+struct kind kind_covering_both(const struct kind *first, const struct kind *second);
 /* Returns the kind with the last level of its prefix removed. The prefix must not be empty. */
 struct kind kind_parent(struct kind kind);
 /* Whether a table with `count` of at most `limit` rows accepts a new row for `kind`. Prefixes with more

@@ -48,7 +48,7 @@ static int64_t rank_of(const struct slow_request *request)
     return (caller_is_dashboard(request->caller->names.agent) ? 1 : request->took) + request->node_time;
 }
 
-static struct entry *least_entry(struct period *period)
+static struct entry *lowest_ranked_entry(struct period *period)
 {
     struct entry *least = &period->entries[0];
     for (size_t i = 1; i < SLOW_LOG_PER_PERIOD; i++)
@@ -58,15 +58,15 @@ static struct entry *least_entry(struct period *period)
 
 bool slow_log_wants(const struct slow_log *log, int64_t ended, int64_t took, int64_t node_time)
 {
-    if (took < SLOW_LOG_FASTEST) return false;
+    if (took < SLOW_LOG_MIN_DURATION) return false;
     int64_t number = ended / SLOW_LOG_PERIOD;
     const struct period *period = &log->periods[number % SLOW_LOG_PERIODS];
     return period->number < number || took + node_time > period->least;
 }
 
-static struct bytes keep(uint8_t memory[CALLER_TEXT_MAX], struct bytes text)
+static struct bytes copy_truncated(uint8_t memory[CALLER_TEXT_MAX], struct bytes text)
 {
-    text = caller_cut(text);
+    text = caller_truncate_name(text);
     bytes_copy(memory, text);
     return bytes_of(memory, text.size);
 }
@@ -81,13 +81,13 @@ void slow_log_add(struct slow_log *log, const struct slow_request *request)
         period->number = number;
     }
     if (rank_of(request) <= period->least) return;
-    struct entry *entry = least_entry(period);
+    struct entry *entry = lowest_ranked_entry(period);
     caller_unref(entry->request.caller);
     entry->request = *request;
     entry->request.caller = caller_ref(request->caller);
-    entry->request.key = keep(entry->key, request->key);
-    entry->request.range_end = keep(entry->range_end, request->range_end);
-    period->least = rank_of(&least_entry(period)->request);
+    entry->request.key = copy_truncated(entry->key, request->key);
+    entry->request.range_end = copy_truncated(entry->range_end, request->range_end);
+    period->least = rank_of(&lowest_ranked_entry(period)->request);
 }
 
 static Cetcdpb__SlowRequest *to_message(const struct slow_request *request, struct arena *arena)
@@ -130,7 +130,8 @@ void slow_log_list(const struct slow_log *log, const Cetcdpb__SlowLogRequest *re
     for (size_t i = 0; i < ENTRIES; i++) {
         const struct slow_request *slow =
             &log->periods[i / SLOW_LOG_PER_PERIOD].entries[i % SLOW_LOG_PER_PERIOD].request;
-        if (slow->caller == NULL || now - slow->ended > oldest || caller_is_client_of(slow->caller, left_out))
+        if (slow->caller == NULL || now - slow->ended > oldest ||
+            caller_is_same_client(slow->caller, left_out))
             continue;
         ranked[count++] = (struct weighed){.weight = (double)slow->took, .item = (void *)(uintptr_t)slow};
     }

@@ -14,8 +14,8 @@
 #include "api/method.h"
 #include "base/duration.h"
 
-#define SLOW_LOG_FASTEST MILLISECOND /* faster requests are never kept */
-#define SLOW_LOG_PERIOD  (10 * SECOND)
+#define SLOW_LOG_MIN_DURATION MILLISECOND /* faster requests are never kept */
+#define SLOW_LOG_PERIOD       (10 * SECOND)
 
 enum { SLOW_LOG_PERIODS = 90, SLOW_LOG_PER_PERIOD = 8, SLOW_STEPS_MAX = 4 };
 

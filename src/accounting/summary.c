@@ -60,8 +60,8 @@ static void *list_finish(struct list *list, size_t load_offset, const struct loa
 
 /* Concatenates two arrays of `size`-byte elements in the arena. `first` has *count elements and `second` has
  * `more`. Sets *count to the total. */
-static void *joined(const void *first, size_t *count, const void *second, size_t more, size_t size,
-                    struct arena *arena)
+static void *concatenate(const void *first, size_t *count, const void *second, size_t more, size_t size,
+                         struct arena *arena)
 {
     char *both = arena_alloc(arena, (*count + more) * size);
     if (*count > 0) memcpy(both, first, *count * size);
@@ -71,8 +71,8 @@ static void *joined(const void *first, size_t *count, const void *second, size_t
 }
 
 #define JOIN(sum, part, field, arena)                                                                        \
-    ((sum)->field = joined((sum)->field, &(sum)->n_##field, (part)->field, (part)->n_##field,                \
-                           sizeof(__typeof__((sum)->field[0])), arena))
+    ((sum)->field = concatenate((sum)->field, &(sum)->n_##field, (part)->field, (part)->n_##field,           \
+                                sizeof(__typeof__((sum)->field[0])), arena))
 
 static Cetcdpb__RequestKind **sum_kinds(Cetcdpb__RequestKind **kinds, size_t *count, const struct load *all,
                                         struct arena *arena)

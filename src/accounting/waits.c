@@ -25,8 +25,8 @@ enum number {
     SYNCS,
     APPLY_TIME,
     APPLIES,
-    TRIP_TIME,
-    TRIPS,
+    ROUND_TRIP_TIME,
+    ROUND_TRIPS,
     RANGE_TIME,
     HAS_LEADER,
     PROPOSALS,
@@ -53,8 +53,8 @@ static const struct source {
     {"etcd_disk_wal_fsync_duration_seconds_count", SYNCS, 1},
     {"etcd_server_apply_duration_seconds_sum", APPLY_TIME, 1},
     {"etcd_server_apply_duration_seconds_count", APPLIES, 1},
-    {"etcd_network_peer_round_trip_time_seconds_sum", TRIP_TIME, 1},
-    {"etcd_network_peer_round_trip_time_seconds_count", TRIPS, 1},
+    {"etcd_network_peer_round_trip_time_seconds_sum", ROUND_TRIP_TIME, 1},
+    {"etcd_network_peer_round_trip_time_seconds_count", ROUND_TRIPS, 1},
     {"etcd_server_range_duration_seconds_sum", RANGE_TIME, 1},
     {"etcd_server_has_leader", HAS_LEADER, 1},
     {"etcd_server_proposals_pending", PROPOSALS, 1},
@@ -113,14 +113,14 @@ struct interval {
     double seconds;
 };
 
-static double positive(double value)
+static double at_least_zero(double value)
 {
     return value > 0 ? value : 0;
 }
 
 static double rate(const struct interval *interval, int counter)
 {
-    return positive(interval->after[counter] - interval->before[counter]) / interval->seconds;
+    return at_least_zero(interval->after[counter] - interval->before[counter]) / interval->seconds;
 }
 
 static double mean(const struct interval *interval, int time, int count)
@@ -129,16 +129,16 @@ static double mean(const struct interval *interval, int time, int count)
 }
 
 /* Returns the lower of a gauge's two readings, to ignore a call that only one scrape happened to catch. */
-static double lasting(const struct interval *interval, int gauge)
+static double lower_gauge_reading(const struct interval *interval, int gauge)
 {
-    return positive(MIN(interval->before[gauge], interval->after[gauge]));
+    return at_least_zero(MIN(interval->before[gauge], interval->after[gauge]));
 }
 
 /* Returns the calls in flight, less one read that may be the tool's own. */
-static double under_way(const double *numbers)
+static double calls_in_flight(const double *numbers)
 {
-    return positive(numbers[READS_BEGUN] - numbers[READS_ENDED] - 1) +
-           positive(numbers[WRITES_BEGUN] - numbers[WRITES_ENDED]);
+    return at_least_zero(numbers[READS_BEGUN] - numbers[READS_ENDED] - 1) +
+           at_least_zero(numbers[WRITES_BEGUN] - numbers[WRITES_ENDED]);
 }
 
 /*
@@ -150,32 +150,32 @@ static void estimate(struct waits *waits, const struct interval *interval, doubl
 {
     const double *now = interval->after;
     double writes = rate(interval, WRITES_ENDED), all_reads = rate(interval, READS_ENDED);
-    double reads = positive(all_reads - own_reads / interval->seconds);
-    double trip = rate(interval, TRIPS) > 0 ? mean(interval, TRIP_TIME, TRIPS)
-                  : now[TRIPS] >= 1         ? positive(now[TRIP_TIME]) / now[TRIPS]
-                                            : 0;
+    double reads = at_least_zero(all_reads - own_reads / interval->seconds);
+    double trip = rate(interval, ROUND_TRIPS) > 0 ? mean(interval, ROUND_TRIP_TIME, ROUND_TRIPS)
+                  : now[ROUND_TRIPS] >= 1         ? at_least_zero(now[ROUND_TRIP_TIME]) / now[ROUND_TRIPS]
+                                                  : 0;
     waits->source = WAITS_ESTIMATED;
     waits->calls = reads + writes;
-    waits->of[WAIT_ADMISSION] = lasting(interval, OPEN_LOGINS);
+    waits->of[WAIT_ADMISSION] = lower_gauge_reading(interval, OPEN_LOGINS);
     waits->of[WAIT_PROCESSOR] = reads * mean(interval, RANGE_TIME, READS_ENDED);
     waits->of[WAIT_LOG] = writes * mean(interval, SYNC_TIME, SYNCS);
     waits->of[WAIT_QUORUM] = waits->calls * trip;
     waits->of[WAIT_APPLY] = writes * mean(interval, APPLY_TIME, APPLIES);
-    waits->of[WAIT_LOCK] = lasting(interval, OPEN_LOCKS);
-    waits->of[WAIT_READER] = lasting(interval, SLOW_WATCHERS);
+    waits->of[WAIT_LOCK] = lower_gauge_reading(interval, OPEN_LOCKS);
+    waits->of[WAIT_READER] = lower_gauge_reading(interval, SLOW_WATCHERS);
 }
 
 /* Guesses what blocks the calls of an original etcd, when its completed work does not explain their number. */
-static enum wait obstacle(const struct interval *interval)
+static enum wait guess_blocking_wait(const struct interval *interval)
 {
     const double *now = interval->after, busy = 0.85;
     if (now[HAS_LEADER] < 1) return WAIT_QUORUM;
-    if (lasting(interval, PROPOSALS) > 0 && rate(interval, SYNCS) <= 0 && now[DEFRAGMENTING] < 1)
+    if (lower_gauge_reading(interval, PROPOSALS) > 0 && rate(interval, SYNCS) <= 0 && now[DEFRAGMENTING] < 1)
         return WAIT_LOG;
     if (now[DEFRAGMENTING] >= 1 || rate(interval, APPLY_TIME) > busy) return WAIT_APPLY;
     if (rate(interval, SYNC_TIME) > busy) return WAIT_LOG;
     if (now[PROCESSORS] >= 1 && rate(interval, CPU_TIME) > busy * now[PROCESSORS]) return WAIT_PROCESSOR;
-    return lasting(interval, UNAPPLIED) > 0 ? WAIT_APPLY : WAIT_OTHER;
+    return lower_gauge_reading(interval, UNAPPLIED) > 0 ? WAIT_APPLY : WAIT_OTHER;
 }
 
 struct waits waits_between(const struct wait_sample *before, const struct wait_sample *after, int64_t span,
@@ -201,22 +201,22 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
     } else {
         return waits;
     }
-    waits.of[WAIT_READER] += lasting(&interval, OPEN_SNAPSHOTS);
+    waits.of[WAIT_READER] += lower_gauge_reading(&interval, OPEN_SNAPSHOTS);
 
     /* Add the calls in flight that the waits do not explain. Two scrapes measure them poorly, so only a large
      * surplus counts. Our members show a surplus while one log entry takes seconds to apply, because they
      * update their wait counters between entries. */
-    double open = MIN(under_way(before->numbers), under_way(after->numbers));
-    if (open > 2 * waits_service(&waits))
-        waits.of[waits.source == WAITS_MEASURED ? WAIT_OTHER : obstacle(&interval)] +=
-            open - waits_service(&waits);
+    double open = MIN(calls_in_flight(before->numbers), calls_in_flight(after->numbers));
+    if (open > 2 * waits_service_time(&waits))
+        waits.of[waits.source == WAITS_MEASURED ? WAIT_OTHER : guess_blocking_wait(&interval)] +=
+            open - waits_service_time(&waits);
     return waits;
 }
 
-double waits_service(const struct waits *waits)
+double waits_service_time(const struct waits *waits)
 {
     double sum = 0;
-    for (enum wait wait = 0; wait < WAITS; wait++) sum += wait_is_service(wait) ? waits->of[wait] : 0;
+    for (enum wait wait = 0; wait < WAITS; wait++) sum += wait_is_service_time(wait) ? waits->of[wait] : 0;
     return sum;
 }
 
@@ -224,7 +224,7 @@ enum wait waits_largest(const struct waits *waits)
 {
     enum wait largest = WAITS;
     for (enum wait wait = 0; wait < WAITS; wait++)
-        if (wait_is_service(wait) && waits->of[wait] > (largest == WAITS ? 0 : waits->of[largest]))
+        if (wait_is_service_time(wait) && waits->of[wait] > (largest == WAITS ? 0 : waits->of[largest]))
             largest = wait;
     return largest;
 }
@@ -276,7 +276,7 @@ struct wait_user waits_heaviest(const Cetcdpb__ClientListResponse *clients, enum
     return user;
 }
 
-struct wait_user waits_user(const Cetcdpb__ClientListResponse *clients, enum wait wait)
+struct wait_user waits_top_client(const Cetcdpb__ClientListResponse *clients, enum wait wait)
 {
     enum measure_id measure = wait < WAITS ? resources[wait].used_by : MEASURES;
     return measure == MEASURES ? (struct wait_user){.measure = measure} : waits_heaviest(clients, measure);

@@ -1,7 +1,7 @@
 /* waits: works out from two scrapes of a member's metrics what its calls wait for, and which client causes that.
  *
  *     /metrics ─▶ wait_sample ─┐
- *     /metrics ─▶ wait_sample ─┴─▶ waits_between ─▶ waits_largest ─▶ waits_user ◀─ ClientList
+ *     /metrics ─▶ wait_sample ─┴─▶ waits_between ─▶ waits_largest ─▶ waits_top_client ◀─ ClientList
  *
  * The unit is seconds of waiting per second, which is also the average number of waiting calls. A cetcd member measures
  * this itself, including calls that are still waiting and excluding those of etcdtop. For an original etcd it is
@@ -50,12 +50,12 @@ struct waits waits_between(const struct wait_sample *before, const struct wait_s
 
 /* Whether the member is responsible for this wait. Waits for locks and slow readers depend on clients, and may last for
  * hours by design. */
-static inline bool wait_is_service(enum wait wait)
+static inline bool wait_is_service_time(enum wait wait)
 {
     return wait != WAIT_LOCK && wait != WAIT_READER;
 }
 /* Sums the waits that the member is responsible for. Divided by `calls`, this is the mean latency. */
-double waits_service(const struct waits *waits);
+double waits_service_time(const struct waits *waits);
 /* Returns the largest wait that the member is responsible for; WAITS if no call has waited. */
 enum wait waits_largest(const struct waits *waits);
 /* Returns a label of at most 11 columns, such as "log sync" or "lock holder". */
@@ -73,6 +73,6 @@ struct wait_user {
 /* Returns the client with the highest value of a measure, such as MEASURE_COMPACTIONS. Ignores etcdtop. */
 struct wait_user waits_heaviest(const Cetcdpb__ClientListResponse *clients, enum measure_id measure);
 /* Returns the client that uses most of the resource behind a wait. For lock holders, see clients->locks instead. */
-struct wait_user waits_user(const Cetcdpb__ClientListResponse *clients, enum wait wait);
+struct wait_user waits_top_client(const Cetcdpb__ClientListResponse *clients, enum wait wait);
 
 #endif

@@ -106,7 +106,7 @@ static struct error *read_packed(struct input *input, const uint8_t *end, uint64
 
 /* Rewinds the input to the start of the value that has just been read, to parse its content. Returns the
  * value's end. */
-static const uint8_t *enter(struct input *input, const struct wire_field *field)
+static const uint8_t *rewind_to_value(struct input *input, const struct wire_field *field)
 {
     const uint8_t *end = input->rest.data;
     input->rest = bytes_of(field->bytes.data, field->bytes.size + input->rest.size);
@@ -195,7 +195,7 @@ static bool omits_default(const ProtobufCFieldDescriptor *known)
 }
 
 /* Converts a received varint to the canonical value for the field's type. */
-static uint64_t narrow(const ProtobufCFieldDescriptor *known, uint64_t value)
+static uint64_t narrow_to_field_type(const ProtobufCFieldDescriptor *known, uint64_t value)
 {
     if (known->type == PROTOBUF_C_TYPE_INT64 || known->type == PROTOBUF_C_TYPE_UINT64) return value;
     if (known->type == PROTOBUF_C_TYPE_BOOL) return value != 0;
@@ -236,14 +236,15 @@ static struct error *check_numbers(struct input *input, const ProtobufCFieldDesc
     TRY(read_value(input, field));
     if (packed != is_packed(known)) input->is_noncanonical = true;
     if (!packed) {
-        if (field->value == 0 ? omits_default(known) : field->value != narrow(known, field->value))
+        if (field->value == 0 ? omits_default(known)
+                              : field->value != narrow_to_field_type(known, field->value))
             input->is_noncanonical = true;
         return NULL;
     }
     if (field->bytes.size == 0) input->is_noncanonical = true;
-    for (const uint8_t *end = enter(input, field); input->rest.data < end;) {
+    for (const uint8_t *end = rewind_to_value(input, field); input->rest.data < end;) {
         TRY(read_packed(input, end, &field->value));
-        if (field->value != narrow(known, field->value)) input->is_noncanonical = true;
+        if (field->value != narrow_to_field_type(known, field->value)) input->is_noncanonical = true;
     }
     return NULL;
 }
@@ -341,7 +342,7 @@ static void write_value(const struct output *output, const ProtobufCFieldDescrip
 {
     struct buf *out = output->out;
     if (is_number(known)) {
-        uint64_t value = narrow(known, field->value);
+        uint64_t value = narrow_to_field_type(known, field->value);
         if (value != 0 || !omits_default(known)) wire_uint_field(out, known->id, value);
         return;
     }
@@ -382,7 +383,7 @@ static bool walk_next(struct walk *walk)
         assert(is_good);
         walk->known = find_field(walk->descriptor, walk->field.number, &walk->hint);
         if (walk->known == NULL || !is_number(walk->known) || walk->field.type != WIRE_LENGTH) return true;
-        walk->packed_end = enter(input, &walk->field);
+        walk->packed_end = rewind_to_value(input, &walk->field);
     }
     struct error *error = read_packed(input, walk->packed_end, &walk->field.value);
     assert(error == NULL);
@@ -402,7 +403,7 @@ static void write_field(const struct output *output, const ProtobufCMessageDescr
         if (walk.known != known) {
             if (walk.known != NULL && share_oneof(walk.known, known)) is_set = false;
         } else if (is_packed(known)) {
-            wire_varint(&joined, narrow(known, walk.field.value));
+            wire_varint(&joined, narrow_to_field_type(known, walk.field.value));
         } else if (is_repeated(known)) {
             write_value(output, known, &walk.field);
         } else {

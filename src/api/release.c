@@ -6,22 +6,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct release usual = {ETCD_VERSION, ETCD_API_LEVEL, false};
-static const struct release later = {ETCD_LATER_VERSION, "3.7", true};
+static const struct release default_release = {ETCD_VERSION, ETCD_API_LEVEL, false};
+static const struct release later_release = {ETCD_LATER_VERSION, "3.7", true};
 
 const struct release *release_for_cluster(struct version cluster)
 {
     struct version own;
-    bool valid = version_parse(bytes_from_string(usual.version), &own);
+    bool valid = version_parse(bytes_from_string(default_release.version), &own);
     assert(valid);
-    return version_compare_minor(cluster, own) > 0 ? &later : &usual;
+    return version_compare_minor(cluster, own) > 0 ? &later_release : &default_release;
 }
 
 const struct release *release_for_setting(const char *max_cluster_version)
 {
     struct version highest;
-    if (max_cluster_version == NULL) return &usual;
-    if (!version_parse_target(bytes_from_string(max_cluster_version), &highest)) return &usual;
+    if (max_cluster_version == NULL) return &default_release;
+    if (!version_parse_target(bytes_from_string(max_cluster_version), &highest)) return &default_release;
     return release_for_cluster(highest);
 }
 

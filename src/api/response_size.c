@@ -100,7 +100,7 @@ static void add_range(struct reads *reads, const Etcdserverpb__RangeRequest *ran
     copy->serializable = false;
 }
 
-static void add_previous(struct reads *reads, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+static void add_prev_kv_read(struct reads *reads, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
     range.key = key;
@@ -110,13 +110,13 @@ static void add_previous(struct reads *reads, ProtobufCBinaryData key, ProtobufC
 
 static void add_put(struct reads *reads, const Etcdserverpb__PutRequest *put)
 {
-    if (put->prev_kv) add_previous(reads, put->key, (ProtobufCBinaryData){0});
+    if (put->prev_kv) add_prev_kv_read(reads, put->key, (ProtobufCBinaryData){0});
     note_put(reads, put);
 }
 
 static void add_delete(struct reads *reads, const Etcdserverpb__DeleteRangeRequest *deletion)
 {
-    if (deletion->prev_kv) add_previous(reads, deletion->key, deletion->range_end);
+    if (deletion->prev_kv) add_prev_kv_read(reads, deletion->key, deletion->range_end);
 }
 
 /* Adds the reads of one branch of a transaction. The decoder's nesting limit bounds the recursion. */
@@ -161,29 +161,29 @@ static void add_write(struct reads *success, struct reads *failure, enum api_met
     }
 }
 
-uint64_t response_most_keys(enum api_method_id method, const void *request)
+uint64_t response_max_keys(enum api_method_id method, const void *request)
 {
     struct reads success = {0}, failure = {0};
     add_write(&success, &failure, method, request);
     return success.most_keys > failure.most_keys ? success.most_keys : failure.most_keys;
 }
 
-uint64_t response_read_back(enum api_method_id method, const void *request)
+uint64_t response_read_back_bytes(enum api_method_id method, const void *request)
 {
     struct reads success = {0}, failure = {0};
     add_write(&success, &failure, method, request);
     return success.read_back > failure.read_back ? success.read_back : failure.read_back;
 }
 
-size_t response_reserve(enum api_method_id method, const void *request)
+size_t response_bytes_to_reserve(enum api_method_id method, const void *request)
 {
     enum { BYTES_PER_KEY = 1 << 20, KEYS_MAX = 16 };
-    uint64_t keys = response_most_keys(method, request);
+    uint64_t keys = response_max_keys(method, request);
     return (size_t)(keys < KEYS_MAX ? keys : KEYS_MAX) * BYTES_PER_KEY;
 }
 
-const Etcdserverpb__TxnRequest *response_trial(enum api_method_id method, const void *request,
-                                               struct arena *arena)
+const Etcdserverpb__TxnRequest *response_trial_txn(enum api_method_id method, const void *request,
+                                                   struct arena *arena)
 {
     struct txn_builder *trial = arena_alloc(arena, sizeof(*trial));
     *trial = txn_builder_in(arena);

@@ -35,15 +35,15 @@ uint64_t response_list_length(enum api_method_id method, struct bytes response);
 /* ---- bounding the response of a write (RESPONSE_OF_WRITE) ---- */
 
 /* The most keys that the response can contain; at least UINT32_MAX if the request does not limit them. */
-uint64_t response_most_keys(enum api_method_id method, const void *request);
+uint64_t response_max_keys(enum api_method_id method, const void *request);
 /* Returns an upper bound on the bytes that a transaction puts and then reads back with its own ranges. */
-uint64_t response_read_back(enum api_method_id method, const void *request);
+uint64_t response_read_back_bytes(enum api_method_id method, const void *request);
 /* Estimates the memory to reserve for a write's response before applying it; 0 if the response has no keys. */
-size_t response_reserve(enum api_method_id method, const void *request);
+size_t response_bytes_to_reserve(enum api_method_id method, const void *request);
 /* Builds a read-only transaction that reads the keys which the write would return, so that the response can
  * be measured before the write runs. It includes the ranges of both branches of nested transactions, and
  * points into `request`. */
-const Etcdserverpb__TxnRequest *response_trial(enum api_method_id method, const void *request,
-                                               struct arena *arena);
+const Etcdserverpb__TxnRequest *response_trial_txn(enum api_method_id method, const void *request,
+                                                   struct arena *arena);
 
 #endif

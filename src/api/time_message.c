@@ -3,7 +3,7 @@
 #include "api/message.h"
 #include "base/number.h"
 
-int64_t time_message_wanted(const Cetcdpb__RevisionTimesRequest *request, int64_t now)
+int64_t time_message_requested_time(const Cetcdpb__RevisionTimesRequest *request, int64_t now)
 {
     return request->time != 0 ? request->time : now - max_int64(request->ago, 0);
 }

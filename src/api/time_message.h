@@ -8,7 +8,7 @@
 #include "times.pb-c.h"
 
 /* Returns the time that the request asks for. */
-int64_t time_message_wanted(const Cetcdpb__RevisionTimesRequest *request, int64_t now);
+int64_t time_message_requested_time(const Cetcdpb__RevisionTimesRequest *request, int64_t now);
 /* Builds the response for `answer`, without a header. `periods` says when each revision listed in the request
  * was made. */
 Cetcdpb__RevisionTimesResponse *time_message_new(const struct time_answer *answer,

@@ -4,13 +4,13 @@
 
 #include <stdlib.h>
 
-#define KEPT_INTERVAL MINUTE
+#define SAMPLING_INTERVAL MINUTE
 
 /* Until a record has this many readings, it keeps every change, not only those near its focus. If a clock was
  * wrong, the answer may lie far from the focus, and a small record then still gives the tightest bounds. */
-enum { KEPT_WHOLE = 4096 };
+enum { KEEP_ALL_CHANGES_BELOW = 4096 };
 
-static bool is_unclear(const struct time_reading *reading)
+static bool is_imprecise_change(const struct time_reading *reading)
 {
     return reading->is_change && !time_period_is_precise(reading->at);
 }
@@ -21,7 +21,7 @@ static bool is_break(const struct time_reading *before, const struct time_readin
 }
 
 /* Whether the record's last reading must be kept when `next` is added, because an answer may depend on it. */
-static bool needs_last(const struct time_record *record, const struct time_reading *next)
+static bool must_keep_last_reading(const struct time_record *record, const struct time_reading *next)
 {
     if (record->count < 2) return true;
     const struct time_reading *last = &record->readings[record->count - 1], *before = last - 1;
@@ -30,16 +30,17 @@ static bool needs_last(const struct time_record *record, const struct time_readi
 
     /* A recorder that catches up gives all missed changes the same earliest time. Keep only the last of such
      * a run. */
-    if (is_unclear(last)) return !is_unclear(next) || next->at.earliest != last->at.earliest;
-    if (last->is_change && record->count < KEPT_WHOLE) return true;
-    return is_unclear(next) || last->at.latest - before->at.latest >= KEPT_INTERVAL;
+    if (is_imprecise_change(last))
+        return !is_imprecise_change(next) || next->at.earliest != last->at.earliest;
+    if (last->is_change && record->count < KEEP_ALL_CHANGES_BELOW) return true;
+    return is_imprecise_change(next) || last->at.latest - before->at.latest >= SAMPLING_INTERVAL;
 }
 
 void time_record_add(struct time_record *record, struct time_reading reading)
 {
-    if (!needs_last(record, &reading)) {
+    if (!must_keep_last_reading(record, &reading)) {
         const struct time_reading *last = &record->readings[--record->count];
-        reading.skips_changes = last->skips_changes || (last->is_change && !is_unclear(last));
+        reading.skips_changes = last->skips_changes || (last->is_change && !is_imprecise_change(last));
     }
     ARRAY_RESERVE(record->readings, record->capacity, record->count + 1);
     record->readings[record->count++] = reading;

@@ -23,7 +23,7 @@
 /* Readings that differ by no more than this do not show that a clock is wrong, or that a recorder has stopped. */
 #define TIME_TOLERANCE (2 * SECOND)
 /* The longest gap between two readings of a recorder that is running. A longer gap counts as a break. */
-#define TIME_BREAK (5 * SECOND)
+#define TIME_READING_GAP_MAX (5 * SECOND)
 
 /* The earliest and the latest time at which a change can have been made. */
 struct time_period {
@@ -77,7 +77,7 @@ void time_record_deinit(struct time_record *record);
 /* Whether two successive readings of a clock are too far apart, in either direction, for TIME_FOLLOWS. */
 static inline bool time_is_break(int64_t before, int64_t after)
 {
-    return after - before > TIME_BREAK || before - after > TIME_TOLERANCE;
+    return after - before > TIME_READING_GAP_MAX || before - after > TIME_TOLERANCE;
 }
 
 /* Whether a clock must have been set back between two readings. */

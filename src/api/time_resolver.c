@@ -39,7 +39,7 @@ struct range {
     size_t first, end;
 };
 
-static int64_t shown_at(const struct time_resolver *resolver, size_t i)
+static int64_t clock_at(const struct time_resolver *resolver, size_t i)
 {
     return resolver->readings[i].at.latest;
 }
@@ -47,44 +47,44 @@ static int64_t shown_at(const struct time_resolver *resolver, size_t i)
 /* Returns the latest time that the clock had certainly reached before reading `i`. That can be earlier than
  * the previous reading: the last changes before a pause may have been dated after the pause, and their period
  * then ends at an estimate that no clock has shown. */
-static int64_t shown_before(const struct time_resolver *resolver, size_t i)
+static int64_t clock_before(const struct time_resolver *resolver, size_t i)
 {
-    int64_t last = shown_at(resolver, i - 1), reached = last;
+    int64_t last = clock_at(resolver, i - 1), reached = last;
     if (resolver->readings[i].link != TIME_AFTER_PAUSE) return last;
 
-    while (i-- > 0 && shown_at(resolver, i) == last)
+    while (i-- > 0 && clock_at(resolver, i) == last)
         if (resolver->readings[i].at.earliest != 0)
             reached = min_int64(reached, resolver->readings[i].at.earliest);
     return reached;
 }
 
-static int64_t jump_to(const struct time_resolver *resolver, size_t i)
+static int64_t clock_jump_at(const struct time_resolver *resolver, size_t i)
 {
-    return shown_at(resolver, i) - shown_before(resolver, i) - resolver->readings[i].elapsed;
+    return clock_at(resolver, i) - clock_before(resolver, i) - resolver->readings[i].elapsed;
 }
 
-static bool is_step(const struct time_resolver *resolver, size_t i)
+static bool is_clock_step(const struct time_resolver *resolver, size_t i)
 {
     return resolver->readings[i].link == TIME_AFTER_STEP;
 }
 
 /* Whether the break before reading `i` can have shifted the clock by `change`. Across a pause, the observed
  * jump also includes the unknown length of the pause. */
-static bool can_move(const struct time_resolver *resolver, size_t i, int64_t change)
+static bool can_shift_clock(const struct time_resolver *resolver, size_t i, int64_t change)
 {
     if (resolver->readings[i].link == TIME_FOLLOWS) return false;
-    if (change > 0) return jump_to(resolver, i) + TIME_TOLERANCE >= change;
-    return !is_step(resolver, i) || jump_to(resolver, i) < 0;
+    if (change > 0) return clock_jump_at(resolver, i) + TIME_TOLERANCE >= change;
+    return !is_clock_step(resolver, i) || clock_jump_at(resolver, i) < 0;
 }
 
 /* Whether the next break is a clock step that reverses the jump at reading `i`. If so, that jump was the
  * error. */
-static bool is_undone(const struct time_resolver *resolver, size_t i)
+static bool is_jump_undone(const struct time_resolver *resolver, size_t i)
 {
     size_t next = i + 1;
     while (next < resolver->count && resolver->readings[next].link == TIME_FOLLOWS) next++;
-    return next < resolver->count && is_step(resolver, next) &&
-           can_move(resolver, next, -jump_to(resolver, i));
+    return next < resolver->count && is_clock_step(resolver, next) &&
+           can_shift_clock(resolver, next, -clock_jump_at(resolver, i));
 }
 
 /* ---- finding readings of a clock that jumped away and later came back ---- */
@@ -92,25 +92,25 @@ static bool is_undone(const struct time_resolver *resolver, size_t i)
 /* The clock goes backwards at reading `back`. Finds the readings before it that were ahead: an earlier jump
  * forward skipped the time to which the clock now returns. Returns an empty range if there was no such
  * jump. */
-static struct range find_ahead(const struct time_resolver *resolver, size_t back)
+static struct range find_readings_ahead(const struct time_resolver *resolver, size_t back)
 {
     size_t first = back;
     while (first > 0 && (resolver->places[first - 1].is_set_aside ||
-                         shown_before(resolver, first) > shown_at(resolver, back)))
+                         clock_before(resolver, first) > clock_at(resolver, back)))
         first--;
-    bool has_jumped =
-        first > 0 ? can_move(resolver, first, -jump_to(resolver, back)) : is_step(resolver, back);
+    bool has_jumped = first > 0 ? can_shift_clock(resolver, first, -clock_jump_at(resolver, back))
+                                : is_clock_step(resolver, back);
     return has_jumped ? (struct range){first, back} : (struct range){0};
 }
 
 /* The clock goes backwards at reading `back`. Finds the readings from there on that were behind: a later jump
  * forward passes the time that the clock had left. Returns an empty range if there is no such jump. */
-static struct range find_behind(const struct time_resolver *resolver, size_t back)
+static struct range find_readings_behind(const struct time_resolver *resolver, size_t back)
 {
     size_t end = back;
-    int64_t left = shown_before(resolver, back);
-    while (end < resolver->count && shown_at(resolver, end) < left) end++;
-    bool jumps = end < resolver->count && can_move(resolver, end, -jump_to(resolver, back));
+    int64_t left = clock_before(resolver, back);
+    while (end < resolver->count && clock_at(resolver, end) < left) end++;
+    bool jumps = end < resolver->count && can_shift_clock(resolver, end, -clock_jump_at(resolver, back));
     return jumps ? (struct range){back, end} : (struct range){0};
 }
 
@@ -122,13 +122,14 @@ static void set_aside(struct time_resolver *resolver, struct range range)
 /* The clock goes backwards at reading `back`. Decides whether the readings before or after it were wrong, and
  * marks those as set aside. The side whose other end is a clock step is the likeliest; a pause may be a mere
  * outage, and the start of the record is the weakest evidence. On a tie, both sides are set aside. */
-static void judge_jump(struct time_resolver *resolver, size_t back)
+static void judge_backward_jump(struct time_resolver *resolver, size_t back)
 {
     enum { NONE, BY_START, BY_PAUSE, BY_STEP };
-    const struct range ahead = find_ahead(resolver, back), behind = find_behind(resolver, back);
-    int for_ahead = ahead.first == 0 ? BY_START : is_step(resolver, ahead.first) ? BY_STEP : BY_PAUSE;
-    int for_behind = behind.end == 0 ? NONE : is_step(resolver, behind.end) ? BY_STEP : BY_PAUSE;
-    if (is_undone(resolver, back)) for_behind = BY_STEP;
+    const struct range ahead = find_readings_ahead(resolver, back),
+                       behind = find_readings_behind(resolver, back);
+    int for_ahead = ahead.first == 0 ? BY_START : is_clock_step(resolver, ahead.first) ? BY_STEP : BY_PAUSE;
+    int for_behind = behind.end == 0 ? NONE : is_clock_step(resolver, behind.end) ? BY_STEP : BY_PAUSE;
+    if (is_jump_undone(resolver, back)) for_behind = BY_STEP;
 
     if (for_ahead >= for_behind) set_aside(resolver, ahead);
     if (for_behind >= for_ahead) set_aside(resolver, behind);
@@ -160,17 +161,17 @@ static void date_as_shown(struct time_resolver *resolver)
 }
 
 /* Rounds a duration to whole seconds, so that different recorders arrive at the same correction. */
-static int64_t whole_seconds(int64_t length)
+static int64_t round_to_seconds(int64_t length)
 {
     return (length + (length < 0 ? -SECOND : SECOND) / 2) / SECOND * SECOND;
 }
 
 /* Returns the first reading in `range` that has precisely timed changes, and after which the clock ran
  * without a break until a step corrected it. Returns range.end if there is none. */
-static size_t find_first_seen(const struct time_resolver *resolver, struct range range)
+static size_t find_first_precise_change(const struct time_resolver *resolver, struct range range)
 {
     size_t seen = range.end;
-    for (size_t i = range.end; is_step(resolver, range.end) && i-- > range.first;) {
+    for (size_t i = range.end; is_clock_step(resolver, range.end) && i-- > range.first;) {
         const struct time_reading *reading = &resolver->readings[i];
         if (reading->skips_changes || (reading->is_change && time_period_is_precise(reading->at))) seen = i;
         if (reading->link != TIME_FOLLOWS) break;
@@ -184,13 +185,13 @@ static size_t find_first_seen(const struct time_resolver *resolver, struct range
 static void date_between(struct time_resolver *resolver, struct range range)
 {
     struct place *places = resolver->places;
-    int64_t until = shown_at(resolver, range.end);
-    int64_t since = range.first > 0 ? min_int64(shown_before(resolver, range.first), until) : 0;
-    size_t seen = find_first_seen(resolver, range);
+    int64_t until = clock_at(resolver, range.end);
+    int64_t since = range.first > 0 ? min_int64(clock_before(resolver, range.first), until) : 0;
+    size_t seen = find_first_precise_change(resolver, range);
     for (size_t i = range.first; i < range.end; i++) {
         if (i == seen) {
-            int64_t shown = shown_at(resolver, i > 0 && resolver->readings[i].skips_changes ? i - 1 : i);
-            int64_t corrected = shown + whole_seconds(jump_to(resolver, range.end)) - TIME_PRECISION;
+            int64_t shown = clock_at(resolver, i > 0 && resolver->readings[i].skips_changes ? i - 1 : i);
+            int64_t corrected = shown + round_to_seconds(clock_jump_at(resolver, range.end)) - TIME_PRECISION;
             since = min_int64(max_int64(since, corrected), until);
         }
         places[i].made = (struct time_period){since, until};
@@ -198,7 +199,7 @@ static void date_between(struct time_resolver *resolver, struct range range)
     }
 
     /* Later changes may have taken the start of their period from a wrong reading, so raise it. */
-    for (size_t i = range.end; i < resolver->count && shown_at(resolver, i) >= since; i++)
+    for (size_t i = range.end; i < resolver->count && clock_at(resolver, i) >= since; i++)
         places[i].made.earliest = max_int64(places[i].made.earliest, since);
 }
 
@@ -206,15 +207,16 @@ static void date_between(struct time_resolver *resolver, struct range range)
  * if they are to be trusted. */
 static struct range find_corrected(const struct time_resolver *resolver, size_t end)
 {
-    int64_t correction = jump_to(resolver, end);
+    int64_t correction = clock_jump_at(resolver, end);
     size_t first = end - 1;
-    while (first > 0 && !resolver->places[first - 1].is_set_aside && !can_move(resolver, first, -correction))
+    while (first > 0 && !resolver->places[first - 1].is_set_aside &&
+           !can_shift_clock(resolver, first, -correction))
         first--;
 
-    int64_t length = shown_at(resolver, end - 1) - shown_at(resolver, first);
-    int64_t length_max = first > 0                ? WRONG_SINCE_BREAK_MAX
-                         : is_step(resolver, end) ? WRONG_SINCE_START_MAX
-                                                  : -1;
+    int64_t length = clock_at(resolver, end - 1) - clock_at(resolver, first);
+    int64_t length_max = first > 0                      ? WRONG_SINCE_BREAK_MAX
+                         : is_clock_step(resolver, end) ? WRONG_SINCE_START_MAX
+                                                        : -1;
     bool is_believed = length > length_max || length / DRIFT_RATIO > llabs(correction);
     return is_believed ? (struct range){0} : (struct range){first, end};
 }
@@ -223,24 +225,25 @@ static struct range find_corrected(const struct time_resolver *resolver, size_t 
  * its size is unknown, but the error is no larger than the jump that began it. */
 static int64_t largest_error(const struct time_resolver *resolver, struct range range)
 {
-    int64_t jump = llabs(jump_to(resolver, is_step(resolver, range.end) ? range.end : range.first));
-    return whole_seconds(jump) + TIME_PRECISION;
+    int64_t jump =
+        llabs(clock_jump_at(resolver, is_clock_step(resolver, range.end) ? range.end : range.first));
+    return round_to_seconds(jump) + TIME_PRECISION;
 }
 
 /* Widens the periods of the readings in `range` to cover both the time shown and the corrected time. The
  * periods stay between the neighbouring readings, unless those contradict each other. */
-static void allow_for_error(struct time_resolver *resolver, struct range range)
+static void widen_for_clock_error(struct time_resolver *resolver, struct range range)
 {
     struct place *places = resolver->places;
-    int64_t error = largest_error(resolver, range), until = shown_at(resolver, range.end);
-    int64_t since = range.first > 0 ? shown_before(resolver, range.first) : 0;
-    bool was_behind = jump_to(resolver, range.end) > 0;
+    int64_t error = largest_error(resolver, range), until = clock_at(resolver, range.end);
+    int64_t since = range.first > 0 ? clock_before(resolver, range.first) : 0;
+    bool was_behind = clock_jump_at(resolver, range.end) > 0;
     bool was_set_back = was_behind && places[range.first].goes_back && since <= until;
 
     for (size_t i = range.first; i < range.end; i++) {
         struct time_period *made = &places[i].made;
         if (resolver->readings[i].skips_changes)
-            made->earliest = min_int64(made->earliest, shown_at(resolver, i - 1));
+            made->earliest = min_int64(made->earliest, clock_at(resolver, i - 1));
         if (was_behind)
             made->latest += min_int64(error, until - made->latest);
         else
@@ -252,7 +255,7 @@ static void allow_for_error(struct time_resolver *resolver, struct range range)
 
     if (was_set_back) places[range.first].goes_back = false;
     if (was_behind && range.first == 0) {
-        resolver->corrected_start = shown_at(resolver, 0) + (error - TIME_TOLERANCE);
+        resolver->corrected_start = clock_at(resolver, 0) + (error - TIME_TOLERANCE);
         resolver->corrected = range.end;
     }
 }
@@ -260,8 +263,8 @@ static void allow_for_error(struct time_resolver *resolver, struct range range)
 static bool is_correction(const struct time_resolver *resolver, size_t i)
 {
     const struct place *place = &resolver->places[i];
-    return (is_step(resolver, i) || place->goes_back) && !place->is_set_aside && !place[-1].is_set_aside &&
-           !is_undone(resolver, i);
+    return (is_clock_step(resolver, i) || place->goes_back) && !place->is_set_aside &&
+           !place[-1].is_set_aside && !is_jump_undone(resolver, i);
 }
 
 struct time_resolver *time_resolver_new(struct time_record *record, const void *source)
@@ -274,7 +277,7 @@ struct time_resolver *time_resolver_new(struct time_record *record, const void *
 
     for (size_t i = 1; i < count; i++)
         if (!places[i].is_set_aside && time_goes_back(&resolver->readings[i - 1], &resolver->readings[i]))
-            judge_jump(resolver, i);
+            judge_backward_jump(resolver, i);
 
     date_as_shown(resolver);
     for (size_t first = 0, end = 0; first < count; first = ++end) {
@@ -284,7 +287,7 @@ struct time_resolver *time_resolver_new(struct time_record *record, const void *
     for (size_t i = 1; i < count; i++) {
         const struct range range =
             is_correction(resolver, i) ? find_corrected(resolver, i) : (struct range){0};
-        if (range.end != 0) allow_for_error(resolver, range);
+        if (range.end != 0) widen_for_clock_error(resolver, range);
     }
 
     /* Within a run of rising times, cap each period so that it ends no later than the next one. */
@@ -329,7 +332,7 @@ static struct range find_stretches(const struct time_resolver *resolver, int64_t
     int64_t nearest_end = 0;
     for (size_t first = 0, end = 1; first < resolver->count; first = end++) {
         while (end < resolver->count && !resolver->places[end].goes_back) end++;
-        int64_t from = min_int64(shown_at(resolver, first), resolver->places[first].made.latest);
+        int64_t from = min_int64(clock_at(resolver, first), resolver->places[first].made.latest);
         int64_t until = bound_of(resolver, end - 1, time).time;
         if (first == 0) nearest = (struct range){first, end};
         /* After a jump backwards, a change whose start is unknown reaches back before the stretch. */
@@ -373,7 +376,7 @@ static void add_possible_changes(const struct time_resolver *resolver, struct ra
 }
 
 /* Returns the revision at TIME_TOLERANCE after `time`, or 0 if the record ends before that. */
-static int64_t revision_soon(const struct time_resolver *resolver, size_t next, int64_t time)
+static int64_t revision_after_tolerance(const struct time_resolver *resolver, size_t next, int64_t time)
 {
     while (next < resolver->count && resolver->places[next].made.earliest - TIME_TOLERANCE <= time) next++;
     return next < resolver->count ? resolver->readings[next - 1].revision : 0;
@@ -399,7 +402,8 @@ struct time_answer time_resolve(const struct time_resolver *resolver, int64_t ti
     if (next == range.end && time > lower.time)
         return (struct time_answer){time, TIME_AFTER_END, lower, .is_single = next < resolver->count};
 
-    struct time_answer answer = {time, TIME_EXACT, lower, lower, .soon = revision_soon(resolver, next, time)};
+    struct time_answer answer = {time, TIME_EXACT, lower, lower,
+                                 .soon = revision_after_tolerance(resolver, next, time)};
     if (time > lower.time && resolver->readings[next].link != TIME_FOLLOWS &&
         !resolver->places[next].goes_back)
         answer.pause = (struct time_period){lower.time, resolver->places[next].made.latest};
@@ -415,7 +419,7 @@ bool time_answer_is_exact(const struct time_answer *answer)
                                            answer->time - answer->lower.time <= TIME_TOLERANCE);
 }
 
-struct time_answer time_answer_beside(struct time_bound state, int64_t time)
+struct time_answer time_answer_from_bound(struct time_bound state, int64_t time)
 {
     if (state.time > time) return (struct time_answer){time, TIME_BEFORE_START, .upper = state};
     return (struct time_answer){time, TIME_AFTER_END, state, .is_single = true};

@@ -73,7 +73,7 @@ void time_resolver_free(struct time_resolver *resolver);
 struct time_answer time_resolve(const struct time_resolver *resolver, int64_t time);
 /* Builds the answer for `time` from a single state with an approximate time, such as a backup. The state
  * becomes the upper bound if it is later than `time`, and otherwise the lower bound. */
-struct time_answer time_answer_beside(struct time_bound state, int64_t time);
+struct time_answer time_answer_from_bound(struct time_bound state, int64_t time);
 /* Combines the answers of two recorders for one time. */
 struct time_answer time_answer_join(struct time_answer a, struct time_answer b);
 /* Whether answer->lower is the state at that time. Ask this after joining all answers. */

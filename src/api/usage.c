@@ -67,7 +67,7 @@ static struct row *take_smallest(struct largest *largest)
     return (struct row *)node;
 }
 
-static void offer(struct largest *largest, struct bytes path, const struct usage *usage)
+static void keep_if_among_largest(struct largest *largest, struct bytes path, const struct usage *usage)
 {
     int64_t size = (int64_t)usage_size(usage);
     bool is_full = largest->rows.count == largest->limit;
@@ -146,7 +146,7 @@ static struct bytes innermost(const struct usage_tally *tally)
 static void close_directory(struct usage_tally *tally)
 {
     const struct usage *usage = &tally->open[tally->depth].usage;
-    offer(&tally->directories, innermost(tally), usage);
+    keep_if_among_largest(&tally->directories, innermost(tally), usage);
     usage_add(&tally->open[--tally->depth].usage, usage);
 }
 
@@ -173,7 +173,7 @@ void usage_tally_add(struct usage_tally *tally, struct bytes key, const struct u
     while (!bytes_starts_with(path, innermost(tally))) close_directory(tally);
     open_directories(tally, path);
     usage_add(&tally->open[tally->depth].usage, usage);
-    if (!tally->own_keys || tally->depth == 0) offer(&tally->keys, path, usage);
+    if (!tally->own_keys || tally->depth == 0) keep_if_among_largest(&tally->keys, path, usage);
 }
 
 static int compare_paths(const void *a, const void *b)

@@ -402,7 +402,7 @@ bool backend_close_replaced(struct backend *backend)
     while (file != NULL) {
         struct backend_file *next = file->next;
         /* errors do not matter: the file is no longer used */
-        error_free(file->lost_its_name ? bolt_discard(file->bolt) : bolt_close(file->bolt));
+        error_free(file->is_durably_replaced ? bolt_discard(file->bolt) : bolt_close(file->bolt));
         free(file);
         atomic_fetch_sub(&backend->open_files, 1);
         file = next;
@@ -748,7 +748,7 @@ struct error *backend_commit(struct backend *backend, struct backend_batch *batc
     struct bolt_commit_times times = bolt_commit_times(bolt);
     batch->met_damage = error_is(error, ERROR_CORRUPT);
     if (batch->met_damage) bolt_tolerate_damage(bolt, false);
-    if (error == NULL) backend_record(backend, batch);
+    if (error == NULL) backend_record_for_defragment(backend, batch);
     backend->written += backend_batch_bytes(batch);
     if (backend->written >= FORGET_AFTER) {
         backend->written = 0;

@@ -27,7 +27,7 @@ enum {
     TRIES_MAX = 3,    /* if snapshots are installed meanwhile */
 };
 
-void backend_record(struct backend *backend, struct backend_batch *batch)
+void backend_record_for_defragment(struct backend *backend, struct backend_batch *batch)
 {
     struct recording *recording = &backend->recording;
     if (!recording->active || recording->overflowed) return;
@@ -113,7 +113,7 @@ void backend_swap_files(struct backend *backend, struct bolt *bolt, bool durable
 {
     struct backend_file *old = backend->file, *new = backend_file_new(backend, bolt);
     pthread_mutex_lock(&backend->file_lock);
-    old->lost_its_name = durable;
+    old->is_durably_replaced = durable;
     backend->file = new;
     pthread_mutex_unlock(&backend->file_lock);
     backend_file_unref(old);

@@ -24,7 +24,7 @@ struct error *backend_reader_index(const struct backend_reader *reader, uint64_t
 /* ---- checking a received database ---- */
 
 /* Checks that every row can be found by its key. The keys in branch pages have no checksum. */
-static struct error *walk(const struct bolt_bucket *bucket)
+static struct error *walk_all_rows(const struct bolt_bucket *bucket)
 {
     struct bolt_cursor cursor;
     bolt_cursor_init(&cursor, bucket);
@@ -42,7 +42,7 @@ static struct error *check_rows(struct bolt *bolt, bool all, uint64_t index)
     for (enum backend_bucket i = 0; error == NULL && i < BUCKET_COUNT; i++) {
         struct bolt_bucket bucket;
         error = backend_open_bucket(tx, i, &bucket);
-        if (error == NULL && all) error = walk(&bucket);
+        if (error == NULL && all) error = walk_all_rows(&bucket);
     }
     if (error == NULL) error = backend_tx_index(tx, &found);
     bolt_end_read(tx);
@@ -120,28 +120,28 @@ static struct error *set_aside(const struct backend *backend, struct bolt *image
     return error;
 }
 
-static bool is_kept(const struct backend *backend)
+static bool must_keep_old_file(const struct backend *backend)
 {
     return backend->is_preserved || bolt_damage(backend->file->bolt) != NULL;
 }
 
-static struct error *make_way(const struct backend *backend, struct bolt *image)
+static struct error *prepare_replacement(const struct backend *backend, struct bolt *image)
 {
     bool exists = true;
     TRY(fs_exists(backend->fs, backend->path, &exists));
     if (!exists) return NULL;
     TRY(backend_check_path(backend));
-    return is_kept(backend) ? set_aside(backend, image) : NULL;
+    return must_keep_old_file(backend) ? set_aside(backend, image) : NULL;
 }
 
 static struct error *put_in_place(struct backend *backend, struct bolt *image)
 {
     bool renamed = false;
     pthread_mutex_lock(&backend->write_lock);
-    struct error *error = make_way(backend, image);
+    struct error *error = prepare_replacement(backend, image);
     if (error == NULL) error = bolt_rename(image, backend->path, &renamed);
     if (renamed) {
-        backend_swap_files(backend, image, error == NULL && !is_kept(backend));
+        backend_swap_files(backend, image, error == NULL && !must_keep_old_file(backend));
         backend->generation++;
         backend->is_preserved = false;
         if (backend->unusable != NULL) error_free(fs_file_close(backend->unusable));
@@ -164,7 +164,7 @@ static struct error *copy_image(struct fs *fs, const char *from, const char *to)
     return error;
 }
 
-static struct error *take_file(struct backend *backend, const char *path)
+static struct error *install_file(struct backend *backend, const char *path)
 {
     const struct bolt_options options = {
         .initial_map_size = backend->map_size,
@@ -178,11 +178,11 @@ static struct error *take_file(struct backend *backend, const char *path)
 
 /* Installs a copy of the received file at `target`, to which the database's path is a symbolic link. The
  * received file stays until the copy is in place, so that a restart can begin again. */
-static struct error *take_copy(struct backend *backend, const char *path, const char *target)
+static struct error *install_copy(struct backend *backend, const char *path, const char *target)
 {
     char *copy = mem_printf("%s.tmp.received", target);
     struct error *error = copy_image(backend->fs, path, copy);
-    if (error == NULL) error = take_file(backend, copy);
+    if (error == NULL) error = install_file(backend, copy);
     /* on failure, it is removed later with other old files */
     if (error == NULL) error_free(fs_remove(backend->fs, path));
     free(copy);
@@ -193,8 +193,8 @@ struct error *backend_install(struct backend *backend, const char *path, uint64_
 {
     assert(backend->in_flight == NULL && !backend->read_only);
     char *target = fs_follow_links(backend->fs, backend->path);
-    struct error *error =
-        strcmp(target, backend->path) == 0 ? take_file(backend, path) : take_copy(backend, path, target);
+    struct error *error = strcmp(target, backend->path) == 0 ? install_file(backend, path)
+                                                             : install_copy(backend, path, target);
     free(target);
     if (error == NULL) error = backend_start_over(backend);
     backend_close_replaced(backend); /* frees the old file's disk space */

@@ -54,7 +54,8 @@ struct backend_file {
     struct backend *backend;
     struct bolt *bolt;
     atomic_uint users;
-    bool lost_its_name; /* the file was durably replaced: even a power failure cannot give it its path back */
+    bool
+        is_durably_replaced; /* the file was durably replaced: even a power failure cannot give it its path back */
     struct backend_file *next; /* next in backend.replaced */
 };
 
@@ -131,6 +132,6 @@ void backend_swap_files(struct backend *backend, struct bolt *bolt, bool durable
 /* Drops the active batch and loads the node side's state from the file. */
 struct error *backend_start_over(struct backend *backend) __attribute__((warn_unused_result));
 /* Records a committed batch for a running defragmentation. Requires write_lock. */
-void backend_record(struct backend *backend, struct backend_batch *batch);
+void backend_record_for_defragment(struct backend *backend, struct backend_batch *batch);
 
 #endif

@@ -42,7 +42,7 @@ static void *scan_part(void *task)
     return NULL;
 }
 
-static struct error *check_seam(const struct part *left, const struct part *right)
+static struct error *check_part_boundary(const struct part *left, const struct part *right)
 {
     if (left->stopped || bytes_equal(left->behind, right->first)) return NULL;
     return error_new(ERROR_CORRUPT, "bucket %s: the keys in its branch pages contradict its rows",
@@ -90,7 +90,7 @@ struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bu
 
     for (size_t i = 0; i < count; i++) {
         error = error_first(error, parts[i].error);
-        if (error == NULL && i > 0) error = check_seam(&parts[i - 1], &parts[i]);
+        if (error == NULL && i > 0) error = check_part_boundary(&parts[i - 1], &parts[i]);
     }
     return error;
 }

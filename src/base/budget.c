@@ -11,7 +11,7 @@ void budget_open(struct budget_account *account, struct budget *budget, uint64_t
 
 /* Rounds down to a multiple of BUDGET_ALLOWANCE. Only this amount counts for the client, so most claims write
  * to nothing that threads share. */
-static size_t counted(size_t held)
+static size_t round_to_allowance(size_t held)
 {
     return held - held % BUDGET_ALLOWANCE;
 }
@@ -22,7 +22,7 @@ static size_t counted(size_t held)
 static void add(struct budget_account *account, size_t change)
 {
     size_t before = atomic_fetch_add(&account->held, change);
-    size_t from = counted(before), to = counted(before + change);
+    size_t from = round_to_allowance(before), to = round_to_allowance(before + change);
     if (from == to) return;
     atomic_fetch_add(&account->budget->held, to - from);
 
@@ -32,7 +32,7 @@ static void add(struct budget_account *account, size_t change)
     atomic_fetch_add(&account->budget->all.held, MIN(before + change, half) - MIN(before, half));
 }
 
-static bool is_free(const struct budget_account *account, size_t size)
+static bool fits_in_allowance(const struct budget_account *account, size_t size)
 {
     return account->held + size < BUDGET_ALLOWANCE;
 }
@@ -88,7 +88,7 @@ bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t
     struct budget_account *account = claim->account;
     budget_set(claim, 0);
     claim->size = size;
-    if ((account->waiting.count == 0 && is_free(account, size)) ||
+    if ((account->waiting.count == 0 && fits_in_allowance(account, size)) ||
         (account->client->waiting == 0 && has_room(account, size))) {
         add(account, size);
         return true;
@@ -110,8 +110,8 @@ bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t
 static struct budget_claim *grant_next(struct budget_queue *queue, struct budget_account *account)
 {
     struct budget_claim *claim = CONTAINER(fair_queue_first(&account->waiting), struct budget_claim, item);
-    if (!is_free(account, claim->size) && !has_room(account, claim->size)) {
-        if (is_free(account, 0)) account->client->shortage++;
+    if (!fits_in_allowance(account, claim->size) && !has_room(account, claim->size)) {
+        if (fits_in_allowance(account, 0)) account->client->shortage++;
         if (account->client->held == 0) account->budget->all.shortage++;
         return NULL;
     }

@@ -60,13 +60,13 @@ static bool read_quota(const char *folder, bool is_version_2, long long time[2])
     return time[0] > 0 && time[1] > 0;
 }
 
-static uint64_t quota_in(const char *folder, bool is_version_2)
+static uint64_t read_processor_limit(const char *folder, bool is_version_2)
 {
     long long time[2];
     return read_quota(folder, is_version_2, time) ? (uint64_t)((time[0] - 1) / time[1] + 1) : UINT64_MAX;
 }
 
-static uint64_t throttled_in(const char *folder, bool is_version_2)
+static uint64_t read_throttled_time(const char *folder, bool is_version_2)
 {
     static const char name[] = "nr_throttled ";
     char line[64];
@@ -80,7 +80,7 @@ static uint64_t throttled_in(const char *folder, bool is_version_2)
     return periods * (uint64_t)time[1];
 }
 
-static uint64_t memory_in(const char *folder, bool is_version_2)
+static uint64_t read_memory_limit(const char *folder, bool is_version_2)
 {
     long long most = 0, high = 0; /* above memory.high, the kernel slows the process down to a crawl */
     read_numbers(folder, is_version_2 ? "memory.max" : "memory.limit_in_bytes", &most, 1);
@@ -112,8 +112,8 @@ static char *own_group(const char *root, const struct controller *controller, bo
 
 /* Reads the controller's value for the process's cgroup and each ancestor within this mount, and combines the
  * values with `result`. */
-static uint64_t read_under(const char *root, const struct controller *controller, const struct mount *mount,
-                           uint64_t result)
+static uint64_t read_groups_in_mount(const char *root, const struct controller *controller,
+                                     const struct mount *mount, uint64_t result)
 {
     bool is_version_2 = strcmp(mount->type, "cgroup2") == 0;
     if (!is_version_2 &&
@@ -179,7 +179,7 @@ static uint64_t read_groups(const char *root, const struct controller *controlle
     if (file == NULL) return result;
     while (getline(&line, &size, file) > 0) {
         struct mount mount;
-        if (parse_mount(line, &mount)) result = read_under(root, controller, &mount, result);
+        if (parse_mount(line, &mount)) result = read_groups_in_mount(root, controller, &mount, result);
     }
     free(line);
     (void)fclose(file);
@@ -188,15 +188,15 @@ static uint64_t read_groups(const char *root, const struct controller *controlle
 
 uint64_t cgroup_processors(const char *root)
 {
-    return read_groups(root, &(const struct controller){"cpu", quota_in, false});
+    return read_groups(root, &(const struct controller){"cpu", read_processor_limit, false});
 }
 
 uint64_t cgroup_memory(const char *root)
 {
-    return read_groups(root, &(const struct controller){"memory", memory_in, false});
+    return read_groups(root, &(const struct controller){"memory", read_memory_limit, false});
 }
 
 uint64_t cgroup_throttled(const char *root)
 {
-    return read_groups(root, &(const struct controller){"cpu", throttled_in, true});
+    return read_groups(root, &(const struct controller){"cpu", read_throttled_time, true});
 }

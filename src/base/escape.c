@@ -2,7 +2,7 @@
 
 #include "base/text.h"
 
-enum manner { AS_TEXT, AS_LINE, AS_JSON };
+enum escape_mode { AS_TEXT, AS_LINE, AS_JSON };
 
 bool escape_is_control(uint32_t code_point)
 {
@@ -11,28 +11,28 @@ bool escape_is_control(uint32_t code_point)
            (code_point >= 0x2066 && code_point <= 0x2069);
 }
 
-static void escape(struct buf *out, uint32_t code_point, enum manner manner)
+static void escape(struct buf *out, uint32_t code_point, enum escape_mode escape_mode)
 {
     const char *letter = code_point == '\r'   ? "r"
                          : code_point == '\n' ? "n"
                          : code_point == '\t' ? "t"
                                               : NULL;
-    if (letter != NULL && manner != AS_JSON)
+    if (letter != NULL && escape_mode != AS_JSON)
         buf_printf(out, "\\%s", letter);
     else
-        buf_printf(out, code_point < 0x100 && manner != AS_JSON ? "\\x%02x" : "\\u%04x", code_point);
+        buf_printf(out, code_point < 0x100 && escape_mode != AS_JSON ? "\\x%02x" : "\\u%04x", code_point);
 }
 
-static void append(struct buf *out, struct bytes text, enum manner manner)
+static void append(struct buf *out, struct bytes text, enum escape_mode escape_mode)
 {
     size_t copied = 0;
     for (size_t at = 0, size; at < text.size; at += size) {
         uint32_t code_point = text.data[at];
         size = code_point < 0x80 ? 1 : text_utf8_decode(bytes_skip(text, at), &code_point);
-        bool lays_out = manner != AS_LINE && (code_point == '\n' || code_point == '\t');
+        bool lays_out = escape_mode != AS_LINE && (code_point == '\n' || code_point == '\t');
         if (size > 0 && (lays_out || !escape_is_control(code_point))) continue;
         buf_append(out, text.data + copied, at - copied);
-        escape(out, size > 0 ? code_point : manner == AS_JSON ? 0xfffd : text.data[at], manner);
+        escape(out, size > 0 ? code_point : escape_mode == AS_JSON ? 0xfffd : text.data[at], escape_mode);
         if (size == 0) size = 1;
         copied = at + size;
     }

@@ -123,7 +123,7 @@ void fair_queue_remove(struct fair_queue *queue, struct fair_item *item)
     update(queue, flow);
 }
 
-bool fair_item_leads(const struct fair_item *item)
+bool fair_item_is_first_in_flow(const struct fair_item *item)
 {
     return item->flow->next == item;
 }

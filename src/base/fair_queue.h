@@ -45,7 +45,7 @@ struct fair_item *fair_queue_take(struct fair_queue *queue);
 void fair_queue_remove(struct fair_queue *queue, struct fair_item *item);
 
 /* Whether the item, which must be waiting, is the first among those with the same path. */
-bool fair_item_leads(const struct fair_item *item);
+bool fair_item_is_first_in_flow(const struct fair_item *item);
 
 static inline bool fair_item_waits(const struct fair_item *item)
 {

@@ -7,8 +7,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { COLUMNS_LEAST = 40, COLUMNS_USUAL = 80, COLUMNS_MOST = 120 };
-enum { INDENT = 2, GAP = 2, INDENT_BELOW = 8, TEXT_LEAST = 32, FLAG_WIDTH = 22 };
+enum { COLUMNS_MIN = 40, COLUMNS_DEFAULT = 80, COLUMNS_MAX = 120 };
+enum { INDENT = 2, GAP = 2, INDENT_BELOW = 8, TEXT_WIDTH_MIN = 32, FLAG_WIDTH = 22 };
 
 struct help_text help_text_for(struct buf *out, size_t columns)
 {
@@ -16,9 +16,9 @@ struct help_text help_text_for(struct buf *out, size_t columns)
     const char *variable = getenv("COLUMNS");
     if (columns == 0 && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) columns = size.ws_col;
     if (columns == 0 && variable != NULL) columns = strtoul(variable, NULL, 10);
-    if (columns == 0) columns = COLUMNS_USUAL;
-    if (columns < COLUMNS_LEAST) columns = COLUMNS_LEAST;
-    return (struct help_text){out, columns < COLUMNS_MOST ? (int)columns : COLUMNS_MOST};
+    if (columns == 0) columns = COLUMNS_DEFAULT;
+    if (columns < COLUMNS_MIN) columns = COLUMNS_MIN;
+    return (struct help_text){out, columns < COLUMNS_MAX ? (int)columns : COLUMNS_MAX};
 }
 
 /* Writes the text wrapped and indented. `used` columns of the first line are already filled. */
@@ -40,7 +40,7 @@ void help_text_lines(struct help_text help, int indent, const char *text)
 void help_text_row(struct help_text help, const char *name, int width, const char *text)
 {
     int used = INDENT + (int)strlen(name), indent = INDENT + width + GAP;
-    if (help.columns - indent < TEXT_LEAST) indent = INDENT_BELOW;
+    if (help.columns - indent < TEXT_WIDTH_MIN) indent = INDENT_BELOW;
     bool is_beside = used + GAP <= indent;
     buf_printf(help.out, "%*s%s%s", INDENT, "", name, is_beside ? "" : "\n");
     write_lines(help, is_beside ? used : 0, indent, text);

@@ -34,19 +34,19 @@ void metrics_number(struct buf *out, double value)
 /* ---- protobuf: metrics.proto of Prometheus' client_model. It is proto2, so zeros are written too. ---- */
 
 enum {
-    FAMILY_NAME = 1,
-    FAMILY_HELP = 2,
-    FAMILY_TYPE = 3,
-    FAMILY_METRIC = 4,
-    METRIC_LABEL = 1,
-    METRIC_SUMMARY = 4,
-    METRIC_BUCKETS = 7,
-    VALUE = 1,
-    COUNTER_CREATED = 3,
-    DISTRIBUTION_COUNT = 1,
-    DISTRIBUTION_SUM = 2,
-    DISTRIBUTION_BUCKET = 3,
-    HISTOGRAM_CREATED = 15,
+    FAMILY_NAME_TAG = 1,
+    FAMILY_HELP_TAG = 2,
+    FAMILY_TYPE_TAG = 3,
+    FAMILY_METRIC_TAG = 4,
+    METRIC_LABEL_TAG = 1,
+    METRIC_SUMMARY_TAG = 4,
+    METRIC_HISTOGRAM_TAG = 7,
+    VALUE_TAG = 1,
+    COUNTER_CREATED_TAG = 3,
+    DISTRIBUTION_COUNT_TAG = 1,
+    DISTRIBUTION_SUM_TAG = 2,
+    DISTRIBUTION_BUCKET_TAG = 3,
+    HISTOGRAM_CREATED_TAG = 15,
 };
 
 /* A type's number in metrics.proto, and the field of Metric that contains its value. */
@@ -55,8 +55,8 @@ static const struct {
     uint32_t number, field;
 } types[] = {{"counter", 0, 3},
              {"gauge", 1, 2},
-             {"summary", 2, METRIC_SUMMARY},
-             {"histogram", 4, METRIC_BUCKETS}};
+             {"summary", 2, METRIC_SUMMARY_TAG},
+             {"histogram", 4, METRIC_HISTOGRAM_TAG}};
 
 static size_t type_of(const char *name)
 {
@@ -103,9 +103,9 @@ static const char *put_label_value(struct buf *out, const char *at)
 /* Begins a metric and writes its labels, which are given as `name="value",...`. */
 static size_t begin_metric(struct metrics_writer *writer, const char *labels)
 {
-    size_t metric = wire_message_begin(&writer->text, FAMILY_METRIC);
+    size_t metric = wire_message_begin(&writer->text, FAMILY_METRIC_TAG);
     while (labels != NULL && *labels != '\0') {
-        size_t label = wire_message_begin(&writer->text, METRIC_LABEL), size = strcspn(labels, "=");
+        size_t label = wire_message_begin(&writer->text, METRIC_LABEL_TAG), size = strcspn(labels, "=");
         wire_bytes_field(&writer->text, 1, bytes_of(labels, size));
         labels = put_label_value(&writer->text, labels + size + 2);
         wire_message_end(&writer->text, label);
@@ -118,8 +118,8 @@ static void put_sample(struct metrics_writer *writer, const char *labels, double
 {
     size_t type = type_of(writer->families[writer->count - 1].type), metric = begin_metric(writer, labels);
     size_t mark = wire_message_begin(&writer->text, types[type].field);
-    put_double(&writer->text, VALUE, value);
-    if (types[type].number == 0) put_created(writer, COUNTER_CREATED);
+    put_double(&writer->text, VALUE_TAG, value);
+    if (types[type].number == 0) put_created(writer, COUNTER_CREATED_TAG);
     wire_message_end(&writer->text, mark);
     wire_message_end(&writer->text, metric);
 }
@@ -132,24 +132,24 @@ static void put_distribution(struct metrics_writer *writer, uint32_t field, cons
     uint64_t total = 0, below = 0;
     size_t metric = begin_metric(writer, labels), mark = wire_message_begin(&writer->text, field);
     for (size_t i = 0; i <= bound_count; i++) total += counts[i];
-    wire_uint_field(&writer->text, DISTRIBUTION_COUNT, total);
-    put_double(&writer->text, DISTRIBUTION_SUM, sum);
+    wire_uint_field(&writer->text, DISTRIBUTION_COUNT_TAG, total);
+    put_double(&writer->text, DISTRIBUTION_SUM_TAG, sum);
     for (size_t i = 0; i < bound_count; i++) {
-        size_t bucket = wire_message_begin(&writer->text, DISTRIBUTION_BUCKET);
+        size_t bucket = wire_message_begin(&writer->text, DISTRIBUTION_BUCKET_TAG);
         wire_uint_field(&writer->text, 1, below += counts[i]);
         put_double(&writer->text, 2, bounds[i]);
         wire_message_end(&writer->text, bucket);
     }
-    if (field == METRIC_BUCKETS) put_created(writer, HISTOGRAM_CREATED);
+    if (field == METRIC_HISTOGRAM_TAG) put_created(writer, HISTOGRAM_CREATED_TAG);
     wire_message_end(&writer->text, mark);
     wire_message_end(&writer->text, metric);
 }
 
 static void put_family(struct metrics_writer *writer, const char *name, const char *type, const char *help)
 {
-    wire_bytes_field(&writer->text, FAMILY_NAME, bytes_from_string(name));
-    wire_bytes_field(&writer->text, FAMILY_HELP, bytes_from_string(help));
-    wire_uint_field(&writer->text, FAMILY_TYPE, types[type_of(type)].number);
+    wire_bytes_field(&writer->text, FAMILY_NAME_TAG, bytes_from_string(name));
+    wire_bytes_field(&writer->text, FAMILY_HELP_TAG, bytes_from_string(help));
+    wire_uint_field(&writer->text, FAMILY_TYPE_TAG, types[type_of(type)].number);
 }
 
 /* ---- both formats ---- */
@@ -178,7 +178,7 @@ void metrics_begin(struct metrics_writer *writer, const char *name, const char *
     writer->families[writer->count - 1].samples = writer->text.size;
 }
 
-static const char *current(const struct metrics_writer *writer)
+static const char *current_family_name(const struct metrics_writer *writer)
 {
     assert(writer->count > 0);
     return writer->families[writer->count - 1].name;
@@ -186,7 +186,7 @@ static const char *current(const struct metrics_writer *writer)
 
 static void append_sample(struct metrics_writer *writer, const char *suffix, const char *labels, double value)
 {
-    buf_printf(&writer->text, "%s%s", current(writer), suffix);
+    buf_printf(&writer->text, "%s%s", current_family_name(writer), suffix);
     if (labels != NULL) buf_printf(&writer->text, "{%s}", labels);
     buf_append_byte(&writer->text, ' ');
     metrics_number(&writer->text, value);
@@ -226,18 +226,18 @@ void metrics_buckets(struct metrics_writer *writer, const char *labels, const do
 {
     uint64_t total = 0;
     if (writer->is_protobuf) {
-        put_distribution(writer, METRIC_BUCKETS, labels, bounds, counts, bound_count, sum);
+        put_distribution(writer, METRIC_HISTOGRAM_TAG, labels, bounds, counts, bound_count, sum);
         return;
     }
     for (size_t i = 0; i <= bound_count; i++) {
         total += counts[i];
-        buf_printf(&writer->text, "%s_bucket{%s%sle=\"", current(writer), labels == NULL ? "" : labels,
-                   labels == NULL ? "" : ",");
+        buf_printf(&writer->text, "%s_bucket{%s%sle=\"", current_family_name(writer),
+                   labels == NULL ? "" : labels, labels == NULL ? "" : ",");
         metrics_number(&writer->text, i == bound_count ? (double)INFINITY : bounds[i]);
         buf_printf(&writer->text, "\"} %llu\n", (unsigned long long)total);
     }
     append_sample(writer, "_sum", labels, sum);
-    buf_printf(&writer->text, "%s_count", current(writer));
+    buf_printf(&writer->text, "%s_count", current_family_name(writer));
     if (labels != NULL) buf_printf(&writer->text, "{%s}", labels);
     buf_printf(&writer->text, " %llu\n", (unsigned long long)total);
 }
@@ -245,7 +245,7 @@ void metrics_buckets(struct metrics_writer *writer, const char *labels, const do
 void metrics_summary(struct metrics_writer *writer, uint64_t count, double sum)
 {
     if (writer->is_protobuf) {
-        put_distribution(writer, METRIC_SUMMARY, NULL, NULL, &count, 0, sum);
+        put_distribution(writer, METRIC_SUMMARY_TAG, NULL, NULL, &count, 0, sum);
         return;
     }
     append_sample(writer, "_sum", NULL, sum);

@@ -46,7 +46,7 @@ static bool accept_word(const char **at, const char *word)
 }
 
 /* Skips what may stand between a day and its time. */
-static void skip_to_clock(const char **at)
+static void skip_to_time_of_day(const char **at)
 {
     accept_word(at, ",");
     accept_word(at, " ");
@@ -80,9 +80,9 @@ struct reading {
     int offset;        /* seconds east of UTC */
     char zone_name[8]; /* without has_zone: a name of the local zone, or "" */
     bool has_clock;
-    bool is_complete; /* the whole text has the form of a date */
-    bool is_stamp;    /* the text has seconds or a "T", like a timestamp written by a program */
-    bool may_be_span; /* the zone offset could also be the end of a span, as in 03:00-05:00 */
+    bool is_complete;  /* the whole text has the form of a date */
+    bool is_timestamp; /* the text has seconds or a "T", like a timestamp written by a program */
+    bool may_be_span;  /* the zone offset could also be the end of a span, as in 03:00-05:00 */
 };
 
 /* Parses the English name of a month or weekday, or at least its first three letters. Returns its index, or -1. */
@@ -161,7 +161,7 @@ static bool parse_clock(const char **text, bool needs_colons, struct reading *re
     if (has_colons ? accept_word(&at, ":") : isdigit((unsigned char)*at) != 0) {
         if (!parse_number(&at, 2, 2, 59, &second)) return false;
         reading->fraction = parse_fraction(&at);
-        reading->is_stamp = true;
+        reading->is_timestamp = true;
     }
 
     accept_word(&at, " ");
@@ -198,7 +198,7 @@ static void parse_zone(const char **text, struct reading *reading)
 
     int64_t length = (hours - reading->parts.tm_hour) * HOUR + (minutes - reading->parts.tm_min) * MINUTE;
     bool is_compact = strspn(*text + 1, DIGITS) > 2;
-    reading->may_be_span = sign < 0 && reading->has_clock && !reading->is_stamp && !is_compact &&
+    reading->may_be_span = sign < 0 && reading->has_clock && !reading->is_timestamp && !is_compact &&
                            (*text)[-1] != ' ' && !reading->has_zone && (length + DAY) % DAY <= OVERNIGHT_MAX;
     reading->has_zone = true;
     reading->offset = sign * seconds;
@@ -209,7 +209,7 @@ static void parse_zone(const char **text, struct reading *reading)
 
 /* Converts to Unix time, with `is_summer` as tm_isdst. Returns false if the time does not exist, such as
  * February 30 or the hour that daylight saving skips. */
-static bool time_in_season(const struct reading *reading, int is_summer, int64_t *time)
+static bool unix_time_with_dst(const struct reading *reading, int is_summer, int64_t *time)
 {
     struct tm parts = reading->parts;
     parts.tm_isdst = is_summer;
@@ -224,8 +224,8 @@ static bool time_in_season(const struct reading *reading, int is_summer, int64_t
  * or standard time. */
 static bool time_of(const struct reading *reading, int64_t *time)
 {
-    if (reading->zone_name[0] == '\0') return time_in_season(reading, -1, time);
-    return time_in_season(reading, 0, time) || time_in_season(reading, 1, time);
+    if (reading->zone_name[0] == '\0') return unix_time_with_dst(reading, -1, time);
+    return unix_time_with_dst(reading, 0, time) || unix_time_with_dst(reading, 1, time);
 }
 
 static bool time_on_day(struct reading reading, int64_t now, int days_ago, int64_t *time)
@@ -279,8 +279,8 @@ static bool parse_date(const char *at, int64_t now, struct reading *reading, int
     bool is_joined =
         /* a time must follow, so "-" begins no zone here */
         is_numeric && (accept_word(&at, "-") || accept_word(&at, "_"));
-    reading->is_stamp = !is_joined && accept_word(&at, "T");
-    if (!is_joined) skip_to_clock(&at);
+    reading->is_timestamp = !is_joined && accept_word(&at, "T");
+    if (!is_joined) skip_to_time_of_day(&at);
     if (!parse_clock(&at, !is_numeric, reading) && is_joined) return false;
     has_year = has_year || parse_year(&at, parts);
     parse_zone(&at, reading);
@@ -309,7 +309,7 @@ static bool parse_time_of_day(const char *at, int64_t now, struct reading *resul
 {
     struct reading reading = {0};
     bool is_yesterday = accept_word(&at, "yesterday"), is_today = !is_yesterday && accept_word(&at, "today");
-    skip_to_clock(&at);
+    skip_to_time_of_day(&at);
     if (!parse_clock(&at, true, &reading) && !is_yesterday && !is_today) return false;
     parse_zone(&at, &reading);
     *result = reading;
@@ -319,7 +319,7 @@ static bool parse_time_of_day(const char *at, int64_t now, struct reading *resul
 
 /* Parses Unix time. To tell it from a revision, it needs an "@", a fraction as in the journal, or a plausible value.
  * Grafana, the journal and Loki count in milli-, micro- and nanoseconds. */
-static bool parse_seconds(const char *at, int64_t now, int64_t *time)
+static bool parse_unix_time(const char *at, int64_t now, int64_t *time)
 {
     char *end;
     bool is_marked = accept_word(&at, "@");
@@ -361,7 +361,7 @@ static struct error *parse_ago(const char *at, int64_t now, int64_t *time)
     return age < now ? NULL : error_new(ERROR_INVALID, "it lies before 1970; write a duration such as 7d");
 }
 
-static bool shows_same(int64_t a, int64_t b)
+static bool have_same_local_time(int64_t a, int64_t b)
 {
     struct tm first = local_parts(a), second = local_parts(b);
     return first.tm_mday == second.tm_mday && first.tm_hour == second.tm_hour &&
@@ -370,10 +370,10 @@ static bool shows_same(int64_t a, int64_t b)
 
 /* Rejects a local time that occurred twice because clocks went back, by up to two hours. If the second occurrence is
  * still in the future, chooses the first. */
-static struct error *require_one(int64_t now, int64_t *time)
+static struct error *require_unambiguous(int64_t now, int64_t *time)
 {
     for (int64_t step = -2 * HOUR; step <= 2 * HOUR; step += HOUR / 2) {
-        if (step == 0 || *time + step <= 0 || !shows_same(*time, *time + step)) continue;
+        if (step == 0 || *time + step <= 0 || !have_same_local_time(*time, *time + step)) continue;
         int64_t first = step < 0 ? *time + step : *time, second = first + llabs(step);
         *time = first;
         if (first <= now && now < second) return NULL;
@@ -425,7 +425,7 @@ static bool parse_point(const char *text, int64_t now, struct point *point)
     *point = (struct point){0};
     int64_t *time = &point->moment.time;
     point->moment.is_relative = call_succeeds(parse_ago(text, now, time));
-    if (point->moment.is_relative || parse_seconds(text, now, time)) return true;
+    if (point->moment.is_relative || parse_unix_time(text, now, time)) return true;
     bool is_read = parse_klog(text, now, time) || parse_date(text, now, &point->reading, time) ||
                    parse_time_of_day(text, now, &point->reading, time);
     point->is_local = !names_zone(&point->reading);
@@ -496,7 +496,7 @@ static struct error *parse_tidy(const char *text, int64_t now, struct moment *be
         return error_new(ERROR_INVALID, "it is a span; write one time, such as 14:32");
 
     for (size_t i = 0; i <= is_span; i++)
-        if (ends[i].is_local) TRY(require_one(now, &ends[i].moment.time));
+        if (ends[i].is_local) TRY(require_unambiguous(now, &ends[i].moment.time));
     *begin = ends[0].moment;
     if (!is_span) return NULL;
 

@@ -56,7 +56,7 @@ static bool reached_kernel_by_number(long number)
 
 /* Tries a system call, in the child process, with arguments that are invalid or harmless. The C library picks the
  * variant for this architecture. */
-static bool make(enum optional_call call)
+static bool probe_call(enum optional_call call)
 {
     switch (call) {
     case OPTIONAL_ALARM:
@@ -116,7 +116,7 @@ static bool try_in_child(enum optional_call call)
     pid_t child = fork();
     if (child == 0) {
         (void)prctl(PR_SET_DUMPABLE, 0L);
-        _exit(make(call) && write(ends[1], "!", 1) == 1 ? 0 : 1);
+        _exit(probe_call(call) && write(ends[1], "!", 1) == 1 ? 0 : 1);
     }
 
     char sign;

@@ -35,7 +35,7 @@ struct obstacle {
 
 /* Changes `path` to its parent folder. If `follows` is set and `path` is a symbolic link, changes it to the
  * link's target instead. */
-static void step_back(char path[PATH_MAX], bool follows)
+static void go_to_parent_or_target(char path[PATH_MAX], bool follows)
 {
     char target[PATH_MAX] = "";
     bool is_link = follows && readlink(path, target, sizeof(target) - 1) > 0;
@@ -51,13 +51,13 @@ static bool find_obstacle(const char *path, enum permission_need need, struct ob
 {
     char at[PATH_MAX];
     snprintf(at, sizeof(at), "%s", path);
-    if (need == PERMISSION_RENAME) step_back(at, false);
+    if (need == PERMISSION_RENAME) go_to_parent_or_target(at, false);
     obstacle->rights = need == PERMISSION_READ ? R_OK : need == PERMISSION_WRITE ? R_OK | W_OK : W_OK | X_OK;
 
     for (int steps = 0; stat(at, &obstacle->status) != 0; steps++) {
         if (steps == STEPS_MAX) return false;
         obstacle->rights = errno == ENOENT ? W_OK | X_OK : X_OK;
-        step_back(at, true);
+        go_to_parent_or_target(at, true);
     }
 
     if (realpath(at, obstacle->path) == NULL) memcpy(obstacle->path, at, sizeof(at));
@@ -88,7 +88,7 @@ static const char *find_missing_folder(const char *path)
     char needed[PATH_MAX];
     snprintf(needed, sizeof(needed), "%s", path);
     const char *name = strrchr(path, '/');
-    if (name != NULL && strcmp(name, "/.touch") == 0) step_back(needed, false);
+    if (name != NULL && strcmp(name, "/.touch") == 0) go_to_parent_or_target(needed, false);
 
     for (size_t i = 0; i < own_folder_count; i++) {
         const char *folder = own_folders[i];

@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { NAME_MAX_SIZE = 128, KNOWN_MAX = 256 };
+enum { NAME_MAX_SIZE = 128, KNOWN_SECRETS_MAX = 256 };
 /* A secret shorter than KNOWN_SIZE_MIN is not remembered. One shorter than UNMISTAKABLE_SIZE is masked only
  * where it is a whole word. */
 enum { KNOWN_SIZE_MIN = 4, UNMISTAKABLE_SIZE = 8 };
 
-static char *known[KNOWN_MAX];
+static char *known_secrets[KNOWN_SECRETS_MAX];
 static size_t known_count;
 
 enum kind {
@@ -25,7 +25,7 @@ enum kind {
     KIND_PROXY /* a URL, whose scheme may be missing */
 };
 
-static bool is_of_name(uint8_t byte)
+static bool is_name_character(uint8_t byte)
 {
     return isalnum(byte) || byte == '_' || byte == '-';
 }
@@ -84,11 +84,11 @@ static int next_decoded(const char **at)
 }
 
 /* Returns the size of the longest remembered secret with which `text` begins, or 0. */
-static size_t known_size(const char *text, bool begins_word)
+static size_t remembered_secret_size(const char *text, bool begins_word)
 {
     size_t longest = 0;
     for (size_t i = 0; i < known_count; i++) {
-        const char *at = text, *secret = known[i];
+        const char *at = text, *secret = known_secrets[i];
         bool is_same = true;
         while (is_same && *secret != '\0')
             is_same = *at != '\0' && next_decoded(&at) == next_decoded(&secret);
@@ -109,9 +109,10 @@ static void remember(struct bytes value)
     const struct bytes parts[] = {value, bytes_of(word, strcspn(word, "'\"; \r\n")),
                                   bytes_from_string(rest + (*rest != '\0'))};
     for (size_t i = 0; i < ARRAY_COUNT(parts); i++)
-        if (parts[i].size >= KNOWN_SIZE_MIN && known_count < KNOWN_MAX &&
+        if (parts[i].size >= KNOWN_SIZE_MIN && known_count < KNOWN_SECRETS_MAX &&
             (i == 0 || parts[i].size < value.size))
-            known[known_count++] = mem_printf("%.*s", (int)parts[i].size, (const char *)parts[i].data);
+            known_secrets[known_count++] =
+                mem_printf("%.*s", (int)parts[i].size, (const char *)parts[i].data);
     free(text);
 }
 
@@ -230,7 +231,7 @@ static void run(struct scan *scan)
 {
     while (scan->at < scan->text.size) {
         size_t start = scan->at;
-        while (is_of_name(peek(scan))) scan->at++;
+        while (is_name_character(peek(scan))) scan->at++;
         const struct bytes name = bytes_of(scan->text.data + start, scan->at - start);
         bool is_in_query = start > 0 && (name.data[-1] == '?' || name.data[-1] == '&');
         if (accept_text(scan, "://")) {
@@ -271,7 +272,7 @@ static const char *scan_word(struct arena *arena, const char *before, const char
                         .remembers = remembers,
                         .out = &masked};
     size_t size = 0;
-    while (is_of_name((uint8_t)before[size])) size++;
+    while (is_name_character((uint8_t)before[size])) size++;
     if (before[size] == 0) mask_value(&scan, kind_of(bytes_of(before, size)));
     if (scan.copied == 0) scan.at = 0;
     run(&scan);
@@ -297,7 +298,7 @@ char *secret_mask_foreign(struct arena *arena, const char *text)
 {
     struct buf rest = {0}, masked = {0};
     for (const char *at = text; *at != '\0';) {
-        size_t size = known_size(at, at == text || !isalnum((uint8_t)at[-1]));
+        size_t size = remembered_secret_size(at, at == text || !isalnum((uint8_t)at[-1]));
         buf_append_bytes(&rest, size > 0 ? BYTES_LITERAL(SECRET_MASK) : bytes_of(at, 1));
         at += size > 0 ? size : 1;
     }

@@ -13,7 +13,7 @@ static const struct {
 #include "src/base/terminals.inc"
 };
 
-static bool is_described(const char *name)
+static bool has_terminfo_entry(const char *name)
 {
     int status = 0;
     if (setupterm(name, STDOUT_FILENO, &status) != OK) return false;
@@ -23,7 +23,7 @@ static bool is_described(const char *name)
 
 static bool provide(const char *name)
 {
-    if (is_described(name)) return true;
+    if (has_terminfo_entry(name)) return true;
 
     for (size_t i = 0; i < sizeof(built_in) / sizeof(built_in[0]); i++)
         if (strcmp(built_in[i].name, name) == 0) return setenv("TERMINFO", built_in[i].description, 1) == 0;

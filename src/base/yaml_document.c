@@ -154,7 +154,7 @@ static void resolve(struct reader *reader, struct document_value *value)
 
 /* Whether the scalar's type is inferred from its text. A scalar that is quoted or tagged !!str is always a
  * string, but any other tag overrides the quotes. */
-static bool is_resolved(const yaml_event_t *event)
+static bool has_inferred_type(const yaml_event_t *event)
 {
     const char *tag = (const char *)event->data.scalar.tag;
     return tag == NULL ? event->data.scalar.plain_implicit == 1 : strcmp(tag, YAML_STR_TAG) != 0;
@@ -167,7 +167,7 @@ static struct error *read_scalar(struct reader *reader, struct document_value *v
     if (bytes_find_byte(text, 0) != NULL) return malformed(value->line, "a string contains a zero byte");
     value->kind = DOCUMENT_TEXT;
     value->plain = value->text = arena_string(reader->arena, text);
-    if (is_resolved(event)) resolve(reader, value);
+    if (has_inferred_type(event)) resolve(reader, value);
     return NULL;
 }
 
@@ -205,7 +205,7 @@ static struct error *merge(struct reader *reader, struct document_value *into, s
     from->is_shared = true;
     for (size_t i = is_list ? from->count : 1; i > 0; i--) {
         const struct document_value *one = is_list ? from->items[i - 1] : from;
-        if (one->kind != DOCUMENT_BLOCK)
+        if (one->kind != DOCUMENT_MAPPING)
             return malformed(one->line, "map merge requires map or sequence of maps as the value");
         TRY(merge_block(reader, into, one));
     }
@@ -244,7 +244,7 @@ static struct error *read_entries(struct reader *reader, int depth, struct docum
 
 static struct error *read_block(struct reader *reader, int depth, struct document_value *block)
 {
-    block->kind = DOCUMENT_BLOCK;
+    block->kind = DOCUMENT_MAPPING;
     TRY(advance(reader));
     TRY(read_entries(reader, depth, block));
     if (block->count > 0) qsort(block->entries, block->count, sizeof(*block->entries), compare_strings);

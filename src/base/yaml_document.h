@@ -18,7 +18,7 @@ enum document_kind {
     DOCUMENT_NUMBER,
     DOCUMENT_TEXT,
     DOCUMENT_LIST,
-    DOCUMENT_BLOCK,
+    DOCUMENT_MAPPING,
 };
 
 struct document_value {
@@ -28,7 +28,7 @@ struct document_value {
     const char *text;  /* scalars: as written, without quotes */
     const char *plain; /* scalars: as resolved: "true", "false", "8589934592"; else `text` */
     const struct document_value **items; /* for DOCUMENT_LIST */
-    /* for DOCUMENT_BLOCK, a YAML mapping; unique keys, sorted by byte value */
+    /* for DOCUMENT_MAPPING, a YAML mapping; unique keys, sorted by byte value */
     struct document_entry *entries;
     size_t count; /* the number of items or entries */
 };

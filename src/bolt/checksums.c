@@ -57,7 +57,7 @@ void bolt_tolerate_damage(struct bolt *db, bool tolerates)
     db->tolerates_damage = tolerates;
 }
 
-static struct error *wrong_page(const struct bolt *db, uint64_t id)
+static struct error *wrong_page_error(const struct bolt *db, uint64_t id)
 {
     return error_new(ERROR_CORRUPT, "page %" PRIu64 " at offset %" PRIu64 " is not what was written there",
                      id, id * db->page_size);
@@ -128,7 +128,7 @@ struct error *bolt_check_mapped(const struct bolt_tx *tx, uint64_t first, uint64
         if (!tx->writable) /* no second try for a writer, which may have copied wrong rows already */
             bolt_read_again(tx, bytes_of(page, tx->db->page_size));
         if (tx->writable || differs(tx->db, id, page))
-            return bolt_note_damage(tx->db, wrong_page(tx->db, id));
+            return bolt_note_damage(tx->db, wrong_page_error(tx->db, id));
     }
     return NULL;
 }
@@ -166,7 +166,7 @@ struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, ui
         uint64_t id = (offset + at) / db->page_size;
         if (at + db->page_size > read)
             return error_new(ERROR_CORRUPT, "the file ends at %" PRIu64 ", within its pages", offset + read);
-        if (differs(db, id, pages + at) && may_be_in_state(tx, id)) return wrong_page(db, id);
+        if (differs(db, id, pages + at) && may_be_in_state(tx, id)) return wrong_page_error(db, id);
     }
     return NULL;
 }
@@ -192,11 +192,11 @@ static struct error *check_meta_pages(const struct bolt_tx *tx, const uint8_t *p
     uint64_t written = db->meta.txid + (db->failure != NULL); /* a failed commit may have reached the disk */
     bool is_replaced = written > tx->meta.txid && written >= taken.txid;
     pthread_mutex_unlock(&db->writer_lock);
-    return is_replaced ? NULL : wrong_page(db, MAX(taken.txid, tx->meta.txid) % 2);
+    return is_replaced ? NULL : wrong_page_error(db, MAX(taken.txid, tx->meta.txid) % 2);
 }
 
-static struct error *check_step(const struct bolt_tx *tx, struct fs_file *file, uint64_t offset,
-                                uint8_t *pages)
+static struct error *check_scrub_step(const struct bolt_tx *tx, struct fs_file *file, uint64_t offset,
+                                      uint8_t *pages)
 {
     TRY(bolt_read_pages(tx, file, offset, pages, BOLT_SCRUB_STEP));
     return offset == 0 ? check_meta_pages(tx, pages) : NULL;
@@ -216,7 +216,7 @@ static bool read_verified(struct bolt *db, uint64_t id, uint8_t *page)
 
 /* Repairs BOLT_SCRUB_STEP bytes on the disk, by rewriting the pages that are correct in the page cache. Each
  * page gets the content that it should have already, so a crash in between does no harm. */
-static struct error *write_step_again(const struct bolt_tx *tx, uint64_t offset, uint8_t *page)
+static struct error *rewrite_from_page_cache(const struct bolt_tx *tx, uint64_t offset, uint8_t *page)
 {
     struct bolt *db = tx->db;
     struct error *error = NULL;
@@ -237,10 +237,10 @@ struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint6
     uint8_t *memory = mem_alloc(BOLT_SCRUB_STEP + FS_BLOCK);
     uint8_t *pages = memory + FS_BLOCK - (uintptr_t)memory % FS_BLOCK;
 
-    struct error *error = check_step(tx, device, offset, pages);
+    struct error *error = check_scrub_step(tx, device, offset, pages);
     bool is_mended = error_is(error, ERROR_CORRUPT) && !tx->db->read_only &&
-                     call_succeeds(write_step_again(tx, offset, pages)) &&
-                     call_succeeds(check_step(tx, device, offset, pages));
+                     call_succeeds(rewrite_from_page_cache(tx, offset, pages)) &&
+                     call_succeeds(check_scrub_step(tx, device, offset, pages));
     free(memory);
     *mended = is_mended ? error : NULL;
     return is_mended ? NULL : bolt_note_damage(tx->db, error);

@@ -81,11 +81,11 @@ static inline uint32_t guess(const struct lookup *lookup)
 }
 
 /* The functions below are compiled once for branches and once for leaves, each with only its half of page_locate. */
-#define FOR_EACH_KIND static inline __attribute__((always_inline))
+#define SPECIALIZED_INLINE static inline __attribute__((always_inline))
 
 /* Returns a copy of the lookup's page that can stay in registers, and in which `leaf` is a compile-time
  * constant. */
-FOR_EACH_KIND struct page page_of(const struct lookup *lookup, bool is_leaf)
+SPECIALIZED_INLINE struct page page_of(const struct lookup *lookup, bool is_leaf)
 {
     return (struct page){.data = lookup->page.data,
                          .size = lookup->page.size,
@@ -94,7 +94,7 @@ FOR_EACH_KIND struct page page_of(const struct lookup *lookup, bool is_leaf)
 }
 
 /* Finds the last element whose key is not above the lookup's, or else the first element. */
-FOR_EACH_KIND bool search(struct lookup *lookup, bool is_leaf, struct element *found)
+SPECIALIZED_INLINE bool search(struct lookup *lookup, bool is_leaf, struct element *found)
 {
     const struct page page = page_of(lookup, is_leaf);
     uint32_t first = 0, end = page.count;
@@ -117,7 +117,7 @@ FOR_EACH_KIND bool search(struct lookup *lookup, bool is_leaf, struct element *f
     return page_locate(&page, first, found);
 }
 
-FOR_EACH_KIND void guess_all(struct lookup *lookups, size_t count, bool is_leaf)
+SPECIALIZED_INLINE void guess_all(struct lookup *lookups, size_t count, bool is_leaf)
 {
     for (size_t i = 0; i < count; i++) {
         lookups[i].index = guess(&lookups[i]);

@@ -14,7 +14,7 @@
 enum {
     SECTION_BLOCKS = FS_SECTION / FS_BLOCK,
     FETCHED_MIN = 4, /* the least that a miss fetches: enough for a leaf with values of a few kilobytes */
-    AHEAD_MAX = 256,
+    READ_AHEAD_MAX = 256,
     GAP_MAX = 8, /* the largest gap between two misses that still continues a short run */
 };
 
@@ -95,7 +95,7 @@ void bolt_residency_clear(struct bolt_residency *residency)
 
 /* Asks the kernel which blocks are cached in the section that contains `block`. Returns false if the kernel
  * does not tell. */
-static bool survey(const struct bolt_tx *tx, uint64_t block, uint32_t *cached)
+static bool query_cached_blocks(const struct bolt_tx *tx, uint64_t block, uint32_t *cached)
 {
     struct bytes section = mapped(tx, (struct bolt_extent){block - block % SECTION_BLOCKS, SECTION_BLOCKS});
     return section.size > 0 && fs_file_survey(tx->db->file, section.data, section.size, cached);
@@ -107,7 +107,7 @@ static bool is_cached(const struct bolt_tx *tx, uint64_t block)
     if ((*known & bit_of(block)) != 0) return true;
 
     tx->residency->questions++;
-    if (survey(tx, block, &cached))
+    if (query_cached_blocks(tx, block, &cached))
         *known |= cached;
     else if (fs_file_is_cached(tx->db->file, block * FS_BLOCK))
         *known |= bit_of(block);
@@ -118,7 +118,7 @@ static bool is_cached(const struct bolt_tx *tx, uint64_t block)
 
 /* Whether a miss at `block` continues the run. A gap is allowed, because a scan skips blocks that are free or
  * cached. */
-static bool continues(struct bolt_extent run, uint64_t block)
+static bool continues_run(struct bolt_extent run, uint64_t block)
 {
     uint64_t gap = MIN(MAX(run.count, GAP_MAX), SECTION_BLOCKS);
     return run.count > 0 && block >= end_of(run) && block < end_of(run) + gap;
@@ -129,9 +129,9 @@ static struct bolt_extent with_read_ahead(struct bolt_residency *residency, stru
 {
     struct bolt_extent *runs = residency->runs;
     size_t i = 0;
-    while (i < BOLT_RUNS - 1 && !continues(runs[i], needed.first)) i++;
-    uint64_t so_far = continues(runs[i], needed.first) ? runs[i].count : 0;
-    uint64_t count = MAX(MAX(needed.count, FETCHED_MIN), MIN(so_far, AHEAD_MAX));
+    while (i < BOLT_RUNS - 1 && !continues_run(runs[i], needed.first)) i++;
+    uint64_t so_far = continues_run(runs[i], needed.first) ? runs[i].count : 0;
+    uint64_t count = MAX(MAX(needed.count, FETCHED_MIN), MIN(so_far, READ_AHEAD_MAX));
 
     /* Do not count the gap in the run's length. Otherwise scattered misses would soon count as a long
      * scan. */
@@ -187,7 +187,7 @@ static void prepare_to_wait(const struct bolt_tx *tx, struct bolt_extent needed)
 }
 
 /* Returns the blocks of these pages from the first uncached one on; an empty extent if all are cached. */
-static struct bolt_extent lacking(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
+static struct bolt_extent uncached_blocks(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
     /* Treat a bad page number as cached, because page_open will report it. */
     if (tx->residency == NULL || pages == 0 || id >= tx->meta.high_water) return (struct bolt_extent){0};
@@ -199,7 +199,7 @@ static struct bolt_extent lacking(const struct bolt_tx *tx, uint64_t id, uint64_
 
 bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
-    struct bolt_extent needed = lacking(tx, id, pages);
+    struct bolt_extent needed = uncached_blocks(tx, id, pages);
     if (needed.count > 0 && !tx->residency->waits) note_miss(tx->residency, needed);
     return needed.count == 0;
 }
@@ -208,16 +208,16 @@ void bolt_want_page(const struct bolt_tx *tx, uint64_t id)
 {
     struct bolt_residency *residency = tx->residency;
     struct bolt_extents *missed = &residency->missed;
-    struct bolt_extent needed = lacking(tx, id, 1), *run = &residency->runs[0];
+    struct bolt_extent needed = uncached_blocks(tx, id, 1), *run = &residency->runs[0];
     if (!is_worth_noting(residency, needed)) return;
 
     append_child(missed, needed);
-    if (continues(*run, needed.first)) run->count = end_of(needed) - run->first;
+    if (continues_run(*run, needed.first)) run->count = end_of(needed) - run->first;
 }
 
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
-    struct bolt_extent needed = lacking(tx, id, pages);
+    struct bolt_extent needed = uncached_blocks(tx, id, pages);
     if (needed.count == 0) return NULL;
     if (tx->residency->waits) {
         prepare_to_wait(tx, needed);
@@ -244,7 +244,7 @@ static void note_borrowed(const struct bolt_tx *tx, struct bolt_extent extent, s
     uint32_t cached = 0;
     for (uint64_t block = extent.first; block < end; block++) {
         bool begins_section = block == extent.first || block % SECTION_BLOCKS == 0;
-        if (begins_section && !survey(tx, block, &cached)) return;
+        if (begins_section && !query_cached_blocks(tx, block, &cached)) return;
         if ((cached & bit_of(block)) == 0) append_block(borrowed, own_from, block);
     }
 }

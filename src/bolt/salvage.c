@@ -36,7 +36,7 @@ static uint32_t guess_page_size(struct bytes file)
     return best;
 }
 
-static const char *find_refusal(const struct bolt_salvage *salvage, const struct meta *meta)
+static const char *find_open_failure(const struct bolt_salvage *salvage, const struct meta *meta)
 {
     const uint8_t *ids;
     uint64_t count;
@@ -71,7 +71,7 @@ void bolt_salvage_init(struct bolt_salvage *salvage, struct bytes file)
         salvage->roots[i].page = meta->root;
         salvage->roots[i].has_checksum = meta_rows_checksum(meta, &salvage->roots[i].checksum);
     }
-    salvage->refusal = count > 0        ? find_refusal(salvage, &metas[newest])
+    salvage->refusal = count > 0        ? find_open_failure(salvage, &metas[newest])
                        : file.size == 0 ? "the file is empty"
                                         : "it has no valid meta page";
 }

@@ -50,7 +50,7 @@ static bool set_bit(_Atomic uint64_t *bits, uint64_t id)
 
 /* Queues a child page for the next level. If another thread marks that page as seen just after the check here,
  * scan_page detects the double reference in the next level. */
-static struct error *scan_want(struct share *share, uint64_t id)
+static struct error *queue_child_page(struct share *share, uint64_t id)
 {
     struct scan *scan = share->scan;
     if (id < 2 || id >= scan->db->meta.high_water)
@@ -80,7 +80,7 @@ static struct error *scan_leaf(struct share *share, const struct page *page)
         struct bucket_header header;
         TRY(bucket_header_decode(element.value, element.key, &header));
         if (header.root != 0) {
-            TRY(scan_want(share, header.root));
+            TRY(queue_child_page(share, header.root));
             continue;
         }
         struct page inner;
@@ -105,7 +105,7 @@ static struct error *scan_page(struct share *share, uint64_t id)
     for (uint32_t i = 0; i < page->count; i++) {
         struct element element = {0};
         if (!page_locate(page, i, &element)) return page_element_error(page, i);
-        TRY(scan_want(share, element.child));
+        TRY(queue_child_page(share, element.child));
     }
     return NULL;
 }
@@ -144,7 +144,7 @@ static struct error *scan_level(struct scan *scan, uint64_t pages)
 static struct error *scan_all(struct scan *scan)
 {
     struct share top = {.scan = scan};
-    TRY(scan_want(&top, scan->db->meta.root));
+    TRY(queue_child_page(&top, scan->db->meta.root));
     for (scan->wanted = 1; scan->wanted > 0;) {
         _Atomic uint64_t *visited = scan->now;
         uint64_t pages = scan->wanted;
@@ -158,7 +158,7 @@ static struct error *scan_all(struct scan *scan)
 }
 
 /* Adds the pages that were not visited to the freelist. */
-static void add_unseen(struct scan *scan)
+static void free_unvisited_pages(struct scan *scan)
 {
     uint64_t high_water = scan->db->meta.high_water, start = 0;
     for (uint64_t id = 2; id <= high_water; id++) {
@@ -228,7 +228,7 @@ struct error *bolt_verify(struct bolt *db)
 
     struct error *error = scan_file(&scan);
     if (error == NULL) error = check_rows(db, scan.rows);
-    if (error == NULL && !db->read_only) add_unseen(&scan);
+    if (error == NULL && !db->read_only) free_unvisited_pages(&scan);
     db->is_verified = error == NULL;
     if (db->is_verified)
         db->checksums = scan.checksums;

@@ -10,7 +10,7 @@
 enum { RANGES_DESCRIBED_MAX = 4 };
 
 /* Replaces the empty key, which Range refuses, by the smallest valid key. */
-static struct bytes at_least_smallest(struct bytes key)
+static struct bytes nonempty_key(struct bytes key)
 {
     return key.size == 0 ? KEY_OPEN_END : key;
 }
@@ -50,7 +50,7 @@ void access_allow(struct access *access, struct bytes key, struct bytes end)
 {
     assert(access->kind == ACCESS_BY_ROLES);
     if (key.size == 0 && end.size == 0) return;
-    key = at_least_smallest(key);
+    key = nonempty_key(key);
     uint8_t *copy = arena_zalloc(access->arena, key.size + 1);
     bytes_copy(copy, key);
     struct access_range added = {bytes_of(copy, key.size), end.size == 0 ? bytes_of(copy, key.size + 1)
@@ -116,7 +116,7 @@ bool access_update(struct access *access, const struct access *learnt)
 bool access_first_readable(const struct access *access, struct bytes key, struct bytes end,
                            struct access_range *part)
 {
-    struct access_range found = {at_least_smallest(key), end};
+    struct access_range found = {nonempty_key(key), end};
     if (access->is_limited) {
         size_t i = 0;
         while (i < access->range_count && compare_with_end(found.key, access->ranges[i].end) >= 0) i++;
@@ -143,9 +143,8 @@ bool access_next_readable(const struct access *access, struct bytes end, struct 
 bool access_covers(const struct access *access, struct bytes key, struct bytes end)
 {
     struct access_range part;
-    return !access->is_limited ||
-           (access_first_readable(access, key, end, &part) && bytes_equal(part.key, at_least_smallest(key)) &&
-            bytes_equal(part.end, end));
+    return !access->is_limited || (access_first_readable(access, key, end, &part) &&
+                                   bytes_equal(part.key, nonempty_key(key)) && bytes_equal(part.end, end));
 }
 
 enum access_share access_to_prefix(const struct access *access, struct bytes prefix)

@@ -82,7 +82,7 @@ static void finish_as(struct query *query, enum access_kind kind)
     finish(query);
 }
 
-static enum access_kind kind_after(const struct client_error *error)
+static enum access_kind access_kind_for_error(const struct client_error *error)
 {
     if (client_error_is(error, API_ERROR_USER_EMPTY)) return ACCESS_NO_LOGIN;
     if (client_error_is(error, API_ERROR_USER_NOT_FOUND))
@@ -132,7 +132,7 @@ static void on_user(void *context, struct client_reply *reply)
 {
     struct query *query = context;
     const Etcdserverpb__AuthUserGetResponse *user = (const void *)reply->response;
-    enum access_kind kind = user == NULL ? kind_after(reply->error) : ACCESS_BY_ROLES;
+    enum access_kind kind = user == NULL ? access_kind_for_error(reply->error) : ACCESS_BY_ROLES;
     for (size_t i = 0; user != NULL && i < user->n_roles; i++)
         if (strcmp(user->roles[i], GRANTS_ROOT) == 0) kind = ACCESS_ALL;
     /* If authentication is off, all keys are readable: etcd 3.4 refused the watch only because of a stale
@@ -186,7 +186,7 @@ static void on_watch_end(struct operation *operation, struct client_error *error
     if (!client_error_is_refusal(error)) {
         finish_as(query, ACCESS_UNDETERMINED);
     } else if (query->user == NULL) {
-        finish_as(query, query->client->token == NULL ? ACCESS_NO_LOGIN : kind_after(error));
+        finish_as(query, query->client->token == NULL ? ACCESS_NO_LOGIN : access_kind_for_error(error));
     } else {
         ask_for_user(query);
     }

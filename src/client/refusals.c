@@ -11,8 +11,8 @@ enum { REFUSALS_MAX = 4096 }; /* beyond this, the oldest refusal is forgotten */
 
 struct refusal {
     const struct api_method *method;
-    char *endpoint;     /* "": the call was for any member */
-    bool is_of_request; /* only this request is refused, and not the whole method */
+    char *endpoint;           /* "": the call was for any member */
+    bool is_request_specific; /* only this request is refused, and not the whole method */
     struct buf request;
     struct client_error *error;
     TAILQ_ENTRY(refusal) all;
@@ -44,7 +44,7 @@ const struct client_error *refusals_find(const struct operation *operation)
     if (!operation->is_automatic) return NULL;
     TAILQ_FOREACH (refusal, &operation->client->refusals, all)
         if (refusal->method == operation->method && strcmp(refusal->endpoint, endpoint_of(operation)) == 0 &&
-            (!refusal->is_of_request ||
+            (!refusal->is_request_specific ||
              bytes_equal(buf_bytes(&refusal->request), buf_bytes(&operation->request))))
             return refusal->error;
     return NULL;
@@ -60,7 +60,7 @@ static void forget(struct client *client, struct refusal *refusal)
     free(refusal);
 }
 
-static void forget_those_of_login(struct client *client)
+static void forget_login_refusals(struct client *client)
 {
     for (struct refusal *refusal = TAILQ_FIRST(&client->refusals), *next; refusal != NULL; refusal = next) {
         next = TAILQ_NEXT(refusal, all);
@@ -71,7 +71,7 @@ static void forget_those_of_login(struct client *client)
 void refusals_note(const struct operation *operation, const struct client_error *error)
 {
     struct client *client = operation->client;
-    if (error == NULL && !operation->is_automatic) forget_those_of_login(client);
+    if (error == NULL && !operation->is_automatic) forget_login_refusals(client);
     if (!operation->is_automatic || operation->method->kind != GRPC_UNARY ||
         !client_error_is_refusal(error) || client_error_wants_login(client, error))
         return;
@@ -80,7 +80,7 @@ void refusals_note(const struct operation *operation, const struct client_error 
     struct refusal *refusal = mem_zalloc(1, sizeof(*refusal));
     refusal->method = operation->method;
     refusal->endpoint = mem_strdup(endpoint_of(operation));
-    refusal->is_of_request = !client_error_is_of_login(error) && depends_on_request(operation->method);
+    refusal->is_request_specific = !client_error_is_of_login(error) && depends_on_request(operation->method);
     buf_append_bytes(&refusal->request, buf_bytes(&operation->request));
     refusal->error = client_error_copy(error);
     TAILQ_INSERT_TAIL(&client->refusals, refusal, all);

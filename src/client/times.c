@@ -12,8 +12,8 @@
 #include "rpc.pb-c.h"
 
 /* The timeouts for asking further members, which may be down. They are shorter once there is an answer to confirm. */
-#define OTHER_TIMEOUT   (2 * SECOND)
-#define CONFIRM_TIMEOUT SECOND
+#define OTHER_MEMBER_TIMEOUT (2 * SECOND)
+#define CONFIRM_TIMEOUT      SECOND
 
 /* ---- asking the members of one cluster ---- */
 
@@ -44,7 +44,7 @@ void times_inquiry_add_endpoint(struct times_inquiry *inquiry, const char *endpo
 
 /* Whether the client reads files instead of a cluster. The members listed in those files are then not asked,
  * because they are not the source that the user named. */
-static bool is_of_files(const struct times_inquiry *inquiry)
+static bool has_file_source(const struct times_inquiry *inquiry)
 {
     return inquiry->endpoint_count > 0 &&
            bytes_starts_with(bytes_from_string(inquiry->endpoints[0]), BYTES_LITERAL(ENDPOINT_FILE));
@@ -62,7 +62,7 @@ bool times_inquiry_next(struct times_inquiry *inquiry, struct times_call *call)
     if (inquiry->stage == TIMES_HAS_ENDED) return false;
     if (inquiry->stage == TIMES_ASKS_ANY) return true;
 
-    int64_t timeout = inquiry->answer.doubt == TIME_EXACT ? CONFIRM_TIMEOUT : OTHER_TIMEOUT;
+    int64_t timeout = inquiry->answer.doubt == TIME_EXACT ? CONFIRM_TIMEOUT : OTHER_MEMBER_TIMEOUT;
     call->options.deadline = client_deadline_after(min_int64(inquiry->timeout, timeout));
     if (needs_member_list(inquiry)) {
         static const Etcdserverpb__MemberListRequest list = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
@@ -85,7 +85,7 @@ static void add_members(struct times_inquiry *inquiry, const Etcdserverpb__Membe
             times_inquiry_add_endpoint(inquiry, list->members[i]->clienturls[0]);
 }
 
-static bool has_range(const struct time_period *periods, size_t count)
+static bool has_imprecise_period(const struct time_period *periods, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (periods[i].latest != 0 && time_period_moment(periods[i]) == 0) return true;
@@ -104,9 +104,9 @@ static void merge_times(struct times_inquiry *inquiry, const Cetcdpb__RevisionTi
     size_t count = inquiry->request.n_revisions;
     for (size_t i = 0; i < count; i++)
         inquiry->periods[i] = time_period_join(inquiry->periods[i], time_message_period(response, i));
-    if (count > 0 && !has_range(inquiry->periods, count)) inquiry->stage = TIMES_HAS_ENDED;
+    if (count > 0 && !has_imprecise_period(inquiry->periods, count)) inquiry->stage = TIMES_HAS_ENDED;
 
-    inquiry->request.time = time_message_wanted(&inquiry->request, response->now);
+    inquiry->request.time = time_message_requested_time(&inquiry->request, response->now);
     inquiry->answer = time_answer_join(inquiry->answer, time_message_answer(response, inquiry->request.time));
 }
 
@@ -122,7 +122,7 @@ void times_inquiry_handle_response(struct times_inquiry *inquiry, const Protobuf
         /* Go on if the member lacks the method: it is an original etcd, but other members may be able to
          * answer. */
         bool goes_on = error == NULL || error->code == GRPC_UNIMPLEMENTED;
-        inquiry->stage = goes_on && !is_of_files(inquiry) ? TIMES_ASKS_ENDPOINTS : TIMES_HAS_ENDED;
+        inquiry->stage = goes_on && !has_file_source(inquiry) ? TIMES_ASKS_ENDPOINTS : TIMES_HAS_ENDED;
         inquiry->failure = error != NULL ? client_error_copy(error) : NULL;
         inquiry->asked = inquiry->endpoint_count == 1; /* the only endpoint has just been asked */
     } else {
@@ -222,13 +222,13 @@ void times_narrow(struct blocking_client *client, const int64_t *revisions, size
     inquiry.request.revisions = (int64_t *)revisions;
     inquiry.request.n_revisions = count < TIMES_REVISIONS_MAX ? count : TIMES_REVISIONS_MAX;
     inquiry.periods = periods;
-    if (has_range(periods, inquiry.request.n_revisions)) inquire(client, &inquiry);
+    if (has_imprecise_period(periods, inquiry.request.n_revisions)) inquire(client, &inquiry);
     times_inquiry_deinit(&inquiry);
 }
 
 /* ---- showing when a change was made ---- */
 
-static struct moment_text unambiguous(int64_t time, int64_t now)
+static struct moment_text unambiguous_time_text(int64_t time, int64_t now)
 {
     static const int64_t shifts[] = {-HOUR, -HOUR / 2, HOUR / 2, HOUR};
     struct moment_text text = moment_brief(time, now);
@@ -246,7 +246,7 @@ struct moment_text times_period_text(struct time_period made, int64_t now)
 {
     struct moment_text text = {""};
     int64_t moment = time_period_moment(made);
-    if (moment != 0) return unambiguous(moment, now);
+    if (moment != 0) return unambiguous_time_text(moment, now);
     if (made.earliest != 0) /* the end is rounded up */
         snprintf(text.text, sizeof(text.text), "%.21s to %.21s", moment_brief(made.earliest, now).text,
                  moment_brief(made.latest + SECOND - 1, now).text);

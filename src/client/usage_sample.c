@@ -9,10 +9,16 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define BYTES_LEAST   (2.0 * 1024 * 1024)
-#define PAGE_BYTES    (256.0 * 1024)
-#define VALUE_LARGEST (1.5 * 1024 * 1024) /* etcd's default for --max-request-bytes */
-enum { RECORD_OVERHEAD = 64, BOLT_PAGE = 4096, BLIND_PAGE_KEYS = 2, WITNESSES = 2, OLD_READS = 3 };
+#define BYTE_LIMIT_MIN (2.0 * 1024 * 1024)
+#define PAGE_BYTES     (256.0 * 1024)
+#define VALUE_SIZE_MAX (1.5 * 1024 * 1024) /* etcd's default for --max-request-bytes */
+enum {
+    RECORD_OVERHEAD = 64,
+    BOLT_PAGE = 4096,
+    UNKNOWN_SIZE_PAGE_KEYS = 2,
+    WITNESSES = 2,
+    OLD_VERSION_READS = 3
+};
 /* history is not sampled where it could add up to less than this share of the database */
 #define HISTORY_IGNORED 0.125
 
@@ -86,7 +92,7 @@ void usage_sample_free(struct usage_sample *sample)
 
 static double bytes_allowed(const struct usage_sample *sample)
 {
-    return fmin(USAGE_SAMPLE_BYTES_MAX, fmax(BYTES_LEAST, sample->in_use / 4));
+    return fmin(USAGE_SAMPLE_BYTES_MAX, fmax(BYTE_LIMIT_MIN, sample->in_use / 4));
 }
 
 /* Counts the record as read, and returns its estimated size in the database file. bbolt leaves a tenth of
@@ -122,8 +128,8 @@ static void consider_history(struct usage_sample *sample, const Mvccpb__KeyValue
 static const Etcdserverpb__RangeRequest *ask_old_version(struct usage_sample *sample)
 {
     const struct witness *key = &sample->witnesses[sample->witness_count - 1];
-    const int64_t revisions[OLD_READS] = {key->oldest, key->newest,
-                                          key->oldest + (key->newest - key->oldest) / 2};
+    const int64_t revisions[OLD_VERSION_READS] = {key->oldest, key->newest,
+                                                  key->oldest + (key->newest - key->oldest) / 2};
     sample->old_request.key = message_binary(key->key);
     sample->old_request.revision = revisions[key->reads];
     return &sample->old_request;
@@ -139,7 +145,7 @@ static void add_old_version(struct usage_sample *sample, const Etcdserverpb__Ran
     if (key->reads++ == 0) key->first_version = old == NULL ? key->version : old->version;
     key->lightest = fmin(key->lightest, old == NULL ? 0 : weigh(sample, old));
     double versions = fmax(0, (double)key->version - (double)key->first_version);
-    if (key->reads < OLD_READS && versions > 1) return;
+    if (key->reads < OLD_VERSION_READS && versions > 1) return;
 
     sample->least_history = fmin(sample->least_history, versions * key->lightest);
     if (--sample->witness_count > 0) return;
@@ -153,7 +159,7 @@ static void add_old_version(struct usage_sample *sample, const Etcdserverpb__Ran
 
 /* Estimates how many bytes the gap may hold. Each key counts at least as the database's average, because
  * bytes that the neighboring pages do not explain could be in any key. */
-static double promise_of(const struct usage_sample *sample, const struct gap *gap)
+static double estimate_gap_bytes(const struct usage_sample *sample, const struct gap *gap)
 {
     return gap->count * fmax(sample->in_use / fmax(1, sample->keys), fmax(gap->left->live, gap->right->live));
 }
@@ -182,12 +188,13 @@ static const Etcdserverpb__RangeRequest *ask_page(struct usage_sample *sample)
 {
     sample->asked = 0;
     for (size_t i = 1; i < sample->gap_count; i++)
-        if (promise_of(sample, &sample->gaps[i]) > promise_of(sample, &sample->gaps[sample->asked]))
+        if (estimate_gap_bytes(sample, &sample->gaps[i]) >
+            estimate_gap_bytes(sample, &sample->gaps[sample->asked]))
             sample->asked = i;
 
     struct gap *gap = &sample->gaps[sample->asked];
     double fitting = fmin(PAGE_BYTES / fmax(1, fmax(gap->left->live, gap->right->live)),
-                          gap->right == &no_page ? BLIND_PAGE_KEYS : USAGE_SAMPLE_PAGE_KEYS);
+                          gap->right == &no_page ? UNKNOWN_SIZE_PAGE_KEYS : USAGE_SAMPLE_PAGE_KEYS);
     sample->request.limit = (int64_t)fmax(1, fitting);
     sample->request.key = message_binary(start_of_page(sample, gap));
     sample->request.range_end = message_binary(gap->end);
@@ -271,7 +278,7 @@ struct usage usage_sample_result(const struct usage_sample *sample)
         if (gap->count == INFINITY) return (struct usage){0};
         sum.live += gap->count * fmin(gap->left->live, gap->right->live);
         sum.history += gap->count * fmin(gap->left->history, gap->right->history);
-        live_most += gap->count * fmax(VALUE_LARGEST, fmax(gap->left->live, gap->right->live));
+        live_most += gap->count * fmax(VALUE_SIZE_MAX, fmax(gap->left->live, gap->right->live));
     }
 
     double live = fmin(sum.live, sample->in_use);

@@ -7,7 +7,7 @@
 
 /* The pause after a defragmentation, as a multiple of its duration. This limits the cost of runs that do not
  * help. */
-enum { RESTS_PER_RUN = 10 };
+enum { DEFRAGMENT_PAUSE_FACTOR = 10 };
 
 void maintainer_init(struct maintainer *maintainer, uint64_t member_id,
                      const struct maintainer_policy *policy, int64_t last_backup)
@@ -61,14 +61,14 @@ static uint64_t bytes_to_free(const struct maintainer *maintainer, const struct 
     uint64_t unused = view->size > view->in_use ? view->size - view->in_use : 0;
     if (policy->free_percent == 0 || maintainer->is_defragmenting) return 0;
     if (unused < policy->free_bytes || unused < view->size / 100 * policy->free_percent) return 0;
-    if (view->clock < maintainer->defragments_after) return 0;
+    if (view->clock < maintainer->next_defragment_at) return 0;
     return view->is_full || is_in_window(policy, view->minute) ? unused : 0;
 }
 
 static int64_t backup_interval(const struct maintainer *maintainer, const struct maintainer_view *view)
 {
     if (view->is_behind || view->is_corrupt || maintainer->is_backing_up) return 0;
-    return view->clock >= maintainer->backs_up_after ? maintainer->policy.backup_interval : 0;
+    return view->clock >= maintainer->backup_retry_at ? maintainer->policy.backup_interval : 0;
 }
 
 static int64_t backup_age(const struct maintainer *maintainer, const struct maintainer_view *view)
@@ -83,13 +83,14 @@ static int64_t backup_age(const struct maintainer *maintainer, const struct main
  * worked, because verifying the new file reports no progress and takes longer for a larger file. */
 static bool has_stalled(const struct maintainer *maintainer, const struct maintainer_view *view)
 {
-    int64_t since = maintainer->backs_up_since, patience = SCHEDULE_ABANDONED * maintainer->policy.step;
-    int64_t moved_at = view->backup_moved_at > since ? view->backup_moved_at : since;
+    int64_t since = maintainer->backup_started_at, patience = SCHEDULE_ABANDONED * maintainer->policy.step;
+    int64_t moved_at = view->backup_progressed_at > since ? view->backup_progressed_at : since;
     if (patience < BACKUP_STALL) patience = BACKUP_STALL;
     return view->clock - moved_at > patience + 2 * (moved_at - since);
 }
 
-const char *maintainer_backup_obstacle(struct maintainer *maintainer, const struct maintainer_view *view)
+const char *maintainer_backup_abandon_reason(struct maintainer *maintainer,
+                                             const struct maintainer_view *view)
 {
     if (!maintainer->is_backing_up || maintainer->obstacle != NULL) return maintainer->obstacle;
     if (view->is_corrupt)
@@ -109,18 +110,18 @@ static void begin(struct maintainer *maintainer, const struct maintainer_view *v
      * somebody may have defragmented by hand. */
     if (question->defragment == maintainer->member_id && bytes_to_free(maintainer, view) > 0) {
         work->defragment = maintainer->is_defragmenting = true;
-        maintainer->defragments_since = view->clock;
+        maintainer->defragment_started_at = view->clock;
     }
     if (question->backup == maintainer->member_id && backup_interval(maintainer, view) > 0) {
         work->back_up = maintainer->is_backing_up = true;
-        maintainer->backs_up_since = view->clock;
+        maintainer->backup_started_at = view->clock;
         maintainer->backs_up_until = INT64_MAX;
     }
 }
 
-bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view *view,
-                     const struct schedule_question *question, struct schedule_answer *answer,
-                     struct maintainer_work *work)
+bool maintainer_handle_question(struct maintainer *maintainer, const struct maintainer_view *view,
+                                const struct schedule_question *question, struct schedule_answer *answer,
+                                struct maintainer_work *work)
 {
     int64_t patience = SCHEDULE_ABANDONED * maintainer->policy.step;
     bool is_abandoned = maintainer->heard.term == 0 || view->clock - maintainer->heard_at > patience;
@@ -137,7 +138,8 @@ bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view
         .member_id = maintainer->member_id,
         .reply = SCHEDULE_ANSWERED,
         .is_defragmenting = maintainer->is_defragmenting || view->is_occupied,
-        .is_backing_up = maintainer->is_backing_up && maintainer_backup_obstacle(maintainer, view) == NULL,
+        .is_backing_up =
+            maintainer->is_backing_up && maintainer_backup_abandon_reason(maintainer, view) == NULL,
         .free_bytes = bytes_to_free(maintainer, view),
         .backup_interval = backup_interval(maintainer, view),
         .backup_age = backup_age(maintainer, view),
@@ -147,9 +149,9 @@ bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view
 
 void maintainer_defragmented(struct maintainer *maintainer, int64_t clock)
 {
-    int64_t took = clock - maintainer->defragments_since, step = maintainer->policy.step;
+    int64_t took = clock - maintainer->defragment_started_at, step = maintainer->policy.step;
     maintainer->is_defragmenting = false;
-    maintainer->defragments_after = clock + RESTS_PER_RUN * (took > step ? took : step);
+    maintainer->next_defragment_at = clock + DEFRAGMENT_PAUSE_FACTOR * (took > step ? took : step);
 }
 
 void maintainer_directory_hangs(struct maintainer *maintainer)
@@ -172,7 +174,7 @@ void maintainer_backed_up(struct maintainer *maintainer, int64_t clock, int64_t 
     if (time != 0)
         maintainer->last_backup = time;
     else
-        maintainer->backs_up_after = clock + BACKUP_RETRY;
+        maintainer->backup_retry_at = clock + BACKUP_RETRY;
 }
 
 int64_t maintainer_backup_deadline(const struct maintainer *maintainer)

@@ -6,9 +6,9 @@
  *
  *     the leader                                       every member, the leader too
  *
- *     maintainer_step ───────── "who wants to?" ─────────▶ maintainer_hear
+ *     maintainer_step ───────── "who wants to?" ─────────▶ maintainer_handle_question
  *     maintainer_choose ◀────── answers ───────────────────────┘
- *          └─────────────── "m2 defragments" ────────▶ maintainer_hear ──▶ the work ──▶ maintainer_defragmented
+ *          └─────────────── "m2 defragments" ────────▶ maintainer_handle_question ──▶ the work ──▶ maintainer_defragmented
  *
  * Orders expire. A process that hangs, or a broken connection, may deliver a question or an answer long
  * after it was sent, when other members have failed or somebody else has been chosen.
@@ -32,17 +32,17 @@ struct maintainer_policy {
 
 /* The present state of the member. */
 struct maintainer_view {
-    int64_t clock;           /* monotonic, in nanoseconds */
-    int64_t time;            /* seconds since 1970 */
-    int minute;              /* minutes since local midnight */
-    uint64_t leads;          /* the term, if this member is the leader; otherwise 0 */
-    uint64_t size;           /* the database's size in bytes */
-    uint64_t in_use;         /* the bytes that a defragmentation would not free */
-    bool is_full;            /* this member, or a former one, has raised the NOSPACE alarm */
-    bool is_occupied;        /* a manual defragmentation is running */
-    bool is_behind;          /* the member is still joining, or installing a snapshot */
-    bool is_corrupt;         /* a CORRUPT alarm names this member, or no member */
-    int64_t backup_moved_at; /* the value of `clock` when a backup last made progress */
+    int64_t clock;                /* monotonic, in nanoseconds */
+    int64_t time;                 /* seconds since 1970 */
+    int minute;                   /* minutes since local midnight */
+    uint64_t leads;               /* the term, if this member is the leader; otherwise 0 */
+    uint64_t size;                /* the database's size in bytes */
+    uint64_t in_use;              /* the bytes that a defragmentation would not free */
+    bool is_full;                 /* this member, or a former one, has raised the NOSPACE alarm */
+    bool is_occupied;             /* a manual defragmentation is running */
+    bool is_behind;               /* the member is still joining, or installing a snapshot */
+    bool is_corrupt;              /* a CORRUPT alarm names this member, or no member */
+    int64_t backup_progressed_at; /* the value of `clock` when a backup last made progress */
 };
 
 struct maintainer {
@@ -52,7 +52,7 @@ struct maintainer {
     struct schedule_member heard;
     int64_t heard_at;
     bool is_defragmenting, is_backing_up;
-    int64_t defragments_since, defragments_after, backs_up_since, backs_up_until, backs_up_after;
+    int64_t defragment_started_at, next_defragment_at, backup_started_at, backs_up_until, backup_retry_at;
     const char *obstacle; /* why the present backup was given up */
     int64_t last_backup;  /* seconds since 1970; 0: none */
     struct schedule_leader leader;
@@ -86,9 +86,9 @@ struct maintainer_work {
 };
 
 /* Handles the leader's question, and fills in *answer and *work. Returns false if no answer must be sent. */
-bool maintainer_hear(struct maintainer *maintainer, const struct maintainer_view *view,
-                     const struct schedule_question *question, struct schedule_answer *answer,
-                     struct maintainer_work *work);
+bool maintainer_handle_question(struct maintainer *maintainer, const struct maintainer_view *view,
+                                const struct schedule_question *question, struct schedule_answer *answer,
+                                struct maintainer_work *work);
 void maintainer_defragmented(struct maintainer *maintainer, int64_t clock);
 /* Reports that the backup directory hangs at startup. The member makes no backups until it responds. */
 void maintainer_directory_hangs(struct maintainer *maintainer);
@@ -98,7 +98,8 @@ void maintainer_directory_answers(struct maintainer *maintainer, int64_t last_ba
 void maintainer_backed_up(struct maintainer *maintainer, int64_t clock, int64_t time);
 /* Returns why the backup must be abandoned, as a static string; NULL if it may continue. Call it at every
  * step, and when the node has answered NODE_BACK_UP. */
-const char *maintainer_backup_obstacle(struct maintainer *maintainer, const struct maintainer_view *view);
+const char *maintainer_backup_abandon_reason(struct maintainer *maintainer,
+                                             const struct maintainer_view *view);
 /* Returns the time at which the running backup must be abandoned, because another member may then start one.
  * Each question from the leader may extend this deadline. */
 int64_t maintainer_backup_deadline(const struct maintainer *maintainer);

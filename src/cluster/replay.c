@@ -9,8 +9,8 @@
 
 /* Fields of InternalRaftRequest that replaced v2 Requests in 3.5 (membershippb). */
 enum {
-    FIELD_VERSION_SET = 1300,
-    FIELD_ATTRIBUTES_SET = 1301,
+    VERSION_SET_TAG = 1300,
+    ATTRIBUTES_SET_TAG = 1301,
 };
 
 /* ---- the snapshot ---- */
@@ -148,8 +148,8 @@ static struct error *replay_request(struct cluster_replay *replay, struct bytes 
     if (cluster_find_v2_request(data, &v2)) return replay_v2(replay, v2);
     while (wire_next(&reader, &field)) {
         if (field.type != WIRE_LENGTH) continue;
-        if (field.number == FIELD_VERSION_SET) replay_version(replay, field.bytes);
-        if (field.number == FIELD_ATTRIBUTES_SET) TRY(replay_attributes(replay, field.bytes));
+        if (field.number == VERSION_SET_TAG) replay_version(replay, field.bytes);
+        if (field.number == ATTRIBUTES_SET_TAG) TRY(replay_attributes(replay, field.bytes));
     }
     return NULL;
 }
@@ -161,7 +161,7 @@ bool cluster_replays_entry(const struct raft_entry *entry)
     struct wire_field field;
     if (entry->type != RAFT_ENTRY_NORMAL || cluster_find_v2_request(data, &v2)) return true;
     while (wire_next(&reader, &field))
-        if (field.number == FIELD_VERSION_SET || field.number == FIELD_ATTRIBUTES_SET) return true;
+        if (field.number == VERSION_SET_TAG || field.number == ATTRIBUTES_SET_TAG) return true;
     return false;
 }
 

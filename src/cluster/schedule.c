@@ -57,8 +57,8 @@ static bool has_backup(const struct schedule_answer *answer)
 
 /* Whether the member of `answer` should make the next backup instead of that of `best`. The member that made
  * the last one continues, so that backups stay in one place. Otherwise followers are preferred. */
-static bool is_better_place(const struct schedule_answer *answer, const struct schedule_answer *best,
-                            uint64_t leader_id)
+static bool is_better_backup_member(const struct schedule_answer *answer, const struct schedule_answer *best,
+                                    uint64_t leader_id)
 {
     if (best == NULL) return true;
     if (has_backup(answer) != has_backup(best)) return has_backup(answer);
@@ -81,7 +81,7 @@ static uint64_t choose_backup(const struct schedule_leader *leader, uint64_t lea
     for (size_t i = 0; i < count; i++) {
         const struct schedule_answer *answer = &answers[i];
         bool is_due = answer->backup_interval > 0 && youngest >= answer->backup_interval;
-        if (answer->reply == SCHEDULE_ANSWERED && is_due && is_better_place(answer, best, leader_id))
+        if (answer->reply == SCHEDULE_ANSWERED && is_due && is_better_backup_member(answer, best, leader_id))
             best = answer;
     }
     return best == NULL ? 0 : best->member_id;

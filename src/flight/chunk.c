@@ -10,7 +10,7 @@
 #define MAGIC      BYTES_LITERAL("\0cetcd-flight\0")
 #define WALL_LIMIT (INT64_MAX / 2) /* the year 2116; sums of times cannot overflow */
 
-enum { FORMAT = 1, OPENING_SIZE = 16, FRAME_SIZE = 7 };
+enum { FORMAT = 1, CHUNK_PREAMBLE_SIZE = 16, FRAME_SIZE = 7 };
 
 static void make_frame(uint8_t frame[FRAME_SIZE], struct bytes payload)
 {
@@ -43,12 +43,12 @@ void chunk_append(struct buf *out, const struct chunk_record *record, int64_t pr
 
 bool chunk_begins(struct bytes data)
 {
-    return data.size >= OPENING_SIZE && bytes_starts_with(data, MAGIC);
+    return data.size >= CHUNK_PREAMBLE_SIZE && bytes_starts_with(data, MAGIC);
 }
 
 struct chunk_reader chunk_reader_of(struct bytes data)
 {
-    return (struct chunk_reader){.rest = bytes_skip(data, OPENING_SIZE)};
+    return (struct chunk_reader){.rest = bytes_skip(data, CHUNK_PREAMBLE_SIZE)};
 }
 
 static size_t payload_size(struct bytes record)
@@ -113,7 +113,7 @@ static bool parse_chunk(struct bytes data, struct chunk *chunk)
 static bool is_torn(struct bytes tail)
 {
     while (tail.size > 0 && tail.data[tail.size - 1] == 0) tail.size--;
-    if (chunk_begins(tail)) tail = bytes_skip(tail, OPENING_SIZE);
+    if (chunk_begins(tail)) tail = bytes_skip(tail, CHUNK_PREAMBLE_SIZE);
     if (tail.size < FRAME_SIZE || bytes_starts_with(MAGIC, bytes_of(tail.data, tail.size - 1))) return true;
     return has_valid_size(tail) && !is_whole(tail);
 }

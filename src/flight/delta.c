@@ -10,7 +10,7 @@ static bool is_number(const ProtobufCFieldDescriptor *field)
     return field->type != PROTOBUF_C_TYPE_STRING && field->type != PROTOBUF_C_TYPE_MESSAGE;
 }
 
-static bool is_wide(const ProtobufCFieldDescriptor *field)
+static bool is_64_bit(const ProtobufCFieldDescriptor *field)
 {
     assert(field->type != PROTOBUF_C_TYPE_BYTES);
     return message_element_size(field->type) == sizeof(uint64_t);
@@ -21,7 +21,7 @@ static bool is_wide(const ProtobufCFieldDescriptor *field)
 static uint64_t number_at(const ProtobufCFieldDescriptor *field, const void *place)
 {
     if (place == NULL) return 0;
-    return is_wide(field) ? *(const uint64_t *)place : *(const uint32_t *)place;
+    return is_64_bit(field) ? *(const uint64_t *)place : *(const uint32_t *)place;
 }
 
 static const void *pointer_at(const void *place)
@@ -123,7 +123,7 @@ void delta_encode(struct buf *out, const ProtobufCMessage *before, const Protobu
 
 static void add_number(const ProtobufCFieldDescriptor *field, void *place, uint64_t coded)
 {
-    if (is_wide(field))
+    if (is_64_bit(field))
         *(uint64_t *)place += delta_unzigzag(coded);
     else
         *(uint32_t *)place += (uint32_t)delta_unzigzag(coded);

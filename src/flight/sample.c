@@ -11,7 +11,7 @@ enum {
     WAIT_SOME = 60,
     WAIT_LONG = 1000,
     SILENCE_LONG = 2500,
-    RECENT = 1500,
+    RECENT_AGE_MAX = 1500,
     RECEIVED_MUCH = 400000,
     SENT_MUCH = 4000000,
     LEASES_MANY = 25,
@@ -19,17 +19,18 @@ enum {
     UNAPPLIED_MANY = 500,
 };
 
-static void flip(Cetcdpb__Occurrence **list, size_t count, uint64_t uptime, uint32_t grain)
+static void swap_age_and_uptime(Cetcdpb__Occurrence **list, size_t count, uint64_t uptime, uint32_t grain)
 {
     for (size_t i = 0; i < count; i++) list[i]->age = ((uint32_t)uptime - list[i]->age) / grain * grain;
 }
 
 void sample_swap_ages_and_uptimes(Cetcdpb__Report *report, uint32_t grain)
 {
-    flip(report->stalls, report->n_stalls, report->uptime, grain);
-    flip(report->slow_calls, report->n_slow_calls, report->uptime, grain);
+    swap_age_and_uptime(report->stalls, report->n_stalls, report->uptime, grain);
+    swap_age_and_uptime(report->slow_calls, report->n_slow_calls, report->uptime, grain);
     for (size_t i = 0; i < report->n_conditions; i++)
-        flip(report->conditions[i]->recent, report->conditions[i]->n_recent, report->uptime, grain);
+        swap_age_and_uptime(report->conditions[i]->recent, report->conditions[i]->n_recent, report->uptime,
+                            grain);
 }
 
 void sample_trim_clients(Cetcdpb__ClientListResponse *list, size_t count, size_t details)
@@ -58,7 +59,7 @@ static uint32_t slowest(const Cetcdpb__FlightHistogram *before, const Cetcdpb__F
 
 static bool is_recent(const Cetcdpb__Report *report, Cetcdpb__Occurrence *const *list, size_t count)
 {
-    return count > 0 && (uint32_t)report->uptime - list[0]->age <= RECENT;
+    return count > 0 && (uint32_t)report->uptime - list[0]->age <= RECENT_AGE_MAX;
 }
 
 static uint32_t longest_wait(const Cetcdpb__FlightSample *before, const Cetcdpb__FlightSample *now)

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FILE_FULL = 190000, FILE_MAX = 1 << 20, FILES_VISITED = 3, DIGITS = 8 };
+enum { FILE_ROTATE_SIZE = 190000, FILE_MAX = 1 << 20, FILES_VISITED = 3, DIGITS = 8 };
 
 struct path {
     char text[PATH_MAX];
@@ -64,7 +64,7 @@ static struct error *adopt_file(struct tier *tier, uint32_t number)
 {
     if (tier->count == TIER_FILES_MAX) TRY(remove_oldest(tier));
     struct tier_file *file = &tier->files[tier->count++];
-    *file = (struct tier_file){.number = number, .size = FILE_FULL};
+    *file = (struct tier_file){.number = number, .size = FILE_ROTATE_SIZE};
 
     /* An unreadable file stays in the list, and is removed when it is the oldest. */
     struct fs_file *opened = NULL;
@@ -148,7 +148,8 @@ static uint64_t total_size(const struct tier *tier)
 
 struct error *tier_append(struct tier *tier, struct bytes records)
 {
-    if (chunk_begins(records) && (tier->newest == NULL || tier->files[tier->count - 1].size >= FILE_FULL))
+    if (chunk_begins(records) &&
+        (tier->newest == NULL || tier->files[tier->count - 1].size >= FILE_ROTATE_SIZE))
         TRY(begin_file(tier));
     assert(tier->newest != NULL);
     while (tier->count > 1 && total_size(tier) + records.size > tier->limit) TRY(remove_oldest(tier));

@@ -19,13 +19,13 @@ enum {
     SECONDS_SIZE = 4200000,
     MINUTES_SIZE = 9400000,
     EVENTS_SIZE = 2000000,
-    CHUNK_FULL = 64000,
+    CHUNK_ROTATE_SIZE = 64000,
     /* the minutes tier's burst allowance in bytes: every sample for about 15 minutes */
     MINUTES_BURST = 400000,
     RECORD_OVERHEAD = 16,
     EVENTS_BURST = 100,    /* the most events of one topic in a burst */
     SPACE_LOW = 128 << 20, /* free bytes below which the files stop growing: two WAL segments */
-    SPACE_LAST = 2 << 20,
+    SPACE_EXHAUSTED = 2 << 20,
     BACKLOG_SIZE = 256000,   /* the backlog's limit in encoded bytes; beyond half, only samples are kept */
     BACKLOG_STRIDE = 30,     /* a half-full backlog takes one sample in this many */
     CHECK_ENTRIES = 10,      /* entries between two checks of the free space */
@@ -35,8 +35,8 @@ enum {
 static_assert(SECONDS_SIZE + MINUTES_SIZE + EVENTS_SIZE + 400000 <= FLIGHT_SIZE_MAX,
               "files end in partial blocks");
 
-#define BYTE_PERIOD  (7 * DAY / (MINUTES_SIZE - 2 * MINUTES_BURST))
-#define EVENT_PERIOD (10 * MINUTE)
+#define MINUTES_BYTE_REFILL_PERIOD (7 * DAY / (MINUTES_SIZE - 2 * MINUTES_BURST))
+#define EVENT_REFILL_PERIOD        (10 * MINUTE)
 
 /* A tier with the chunk that is being written. */
 struct stream {
@@ -117,7 +117,7 @@ static void write_record(struct flight_writer *writer, struct stream *stream, st
     stream->wall = record.wall;
     stream->chunk_size += writer->records.size;
     if (is_thinned && writer->problem == NULL) writer->minutes.spent += (double)writer->records.size;
-    if (writer->problem != NULL || stream->chunk_size >= CHUNK_FULL) end_chunk(stream);
+    if (writer->problem != NULL || stream->chunk_size >= CHUNK_ROTATE_SIZE) end_chunk(stream);
 }
 
 /* Writes a sample as a delta. If `sample` shares memory with stream->sample, do not use it after this
@@ -168,11 +168,11 @@ static void write_peak(struct flight_writer *writer)
     writer->peak = (struct peak){0};
 }
 
-static void keep_for_week(struct flight_writer *writer, const Cetcdpb__FlightSample *sample,
-                          struct chunk_record record, uint32_t wait)
+static void select_for_minutes_tier(struct flight_writer *writer, const Cetcdpb__FlightSample *sample,
+                                    struct chunk_record record, uint32_t wait)
 {
     const struct stream *seconds = &writer->streams[SECONDS], *minutes = &writer->streams[MINUTES];
-    double spent = token_bucket_spent(&writer->minutes, record.wall, BYTE_PERIOD);
+    double spent = token_bucket_spent(&writer->minutes, record.wall, MINUTES_BYTE_REFILL_PERIOD);
     bool is_grave = wait >= 1000 || sample->status->leader == 0 || sample->n_others > 0;
     bool is_detail = record.kind == CHUNK_TRANSITION && spent < MINUTES_BURST * (is_grave ? 1 : 0.5);
     bool is_new_minute = seconds->sample != NULL && record.wall / MINUTE != seconds->sampled.wall / MINUTE;
@@ -223,7 +223,7 @@ static void add_sample(struct flight_writer *writer, const struct flight_entry *
     const struct chunk_record record = {.kind = classify(writer, entry->number, trouble.signs),
                                         .wall = entry->wall,
                                         .number = entry->number};
-    keep_for_week(writer, &sample, record, trouble.wait);
+    select_for_minutes_tier(writer, &sample, record, trouble.wait);
     write_sample(writer, seconds, &sample, record);
 }
 
@@ -232,7 +232,7 @@ static void add_sample(struct flight_writer *writer, const struct flight_entry *
 static bool spend_token(struct flight_writer *writer, const struct chunk_record *event)
 {
     struct token_bucket *bucket =
-        &token_bucket_of_topic(&writer->topics, event->number, event->wall, EVENT_PERIOD)->bucket;
+        &token_bucket_of_topic(&writer->topics, event->number, event->wall, EVENT_REFILL_PERIOD)->bucket;
     if (bucket->spent >= EVENTS_BURST) return false;
     bucket->spent++;
     return true;
@@ -249,7 +249,7 @@ static void add_event(struct flight_writer *writer, const struct flight_entry *e
 
 /* ---- While the volume is full ---- */
 
-static void hold_back(struct backlog *backlog, struct flight_entry entry)
+static void add_to_backlog(struct backlog *backlog, struct flight_entry entry)
 {
     const ProtobufCMessage *message = entry.sample != NULL ? &entry.sample->base : &entry.event->base;
     bool is_preferred = entry.sample != NULL && entry.number % BACKLOG_STRIDE == 0;
@@ -290,7 +290,7 @@ static void charge_earlier_record(void *context, const struct chunk_record *reco
     struct flight_writer *writer = context;
     if (record->kind == CHUNK_EVENT) spend_token(writer, record);
     if (!chunk_is_sample(record->kind)) return;
-    token_bucket_spent(&writer->minutes, record->wall, BYTE_PERIOD);
+    token_bucket_spent(&writer->minutes, record->wall, MINUTES_BYTE_REFILL_PERIOD);
     writer->minutes.spent += (double)(record->body.size + RECORD_OVERHEAD);
 }
 
@@ -325,7 +325,7 @@ static struct error *check_volume(struct flight_writer *writer)
     if (error != NULL) return error;
 
     for (size_t i = 0; i < TIERS; i++) writer->streams[i].tier.must_not_grow = space < SPACE_LOW;
-    writer->is_full = space < SPACE_LAST;
+    writer->is_full = space < SPACE_EXHAUSTED;
     if (!writer->is_full) return NULL;
     tier_shrink(seconds, 2);
     return error_new(ERROR_NO_SPACE, "the volume of %s is full", seconds->folder);
@@ -339,7 +339,7 @@ void flight_writer_add(struct flight_writer *writer, const struct flight_entry *
 
     if (!writer->is_full) write_backlog(writer);
     if (writer->is_full && (entry->sample != NULL || entry->event->level < LOG_FATAL))
-        hold_back(&writer->backlog, *entry);
+        add_to_backlog(&writer->backlog, *entry);
     else
         add_entry(writer, entry);
 }

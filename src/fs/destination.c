@@ -56,7 +56,7 @@ static int stat_entry(struct walk *walk, const char *name, struct stat *entry, c
     return failure;
 }
 
-static int step(struct walk *walk, const char *name)
+static int open_subfolder(struct walk *walk, const char *name)
 {
     struct stat entry;
     int flags = O_PATH | O_DIRECTORY | O_CLOEXEC | (is_in_proc(walk) ? 0 : O_NOFOLLOW);
@@ -69,7 +69,7 @@ static int step(struct walk *walk, const char *name)
     return 0;
 }
 
-static int enter(struct walk *walk, const char *path, size_t size);
+static int walk_folders(struct walk *walk, const char *path, size_t size);
 
 static int step_through_link(struct walk *walk, const char *name)
 {
@@ -79,20 +79,20 @@ static int step_through_link(struct walk *walk, const char *name)
     if (failure == 0 && target == NULL) failure = ENOTDIR;
     if (failure == 0) {
         walk->has_met_planted_link = is_planted(walk, &entry);
-        failure = walk->has_met_planted_link ? EACCES : enter(walk, target, strlen(target));
+        failure = walk->has_met_planted_link ? EACCES : walk_folders(walk, target, strlen(target));
     }
     free(target);
     return failure;
 }
 
 /* Walks into the folder given by the first `size` bytes of `path`. */
-static int enter(struct walk *walk, const char *path, size_t size)
+static int walk_folders(struct walk *walk, const char *path, size_t size)
 {
     char *names = mem_printf("%.*s", (int)size, path), *rest = NULL;
-    int failure = names[0] == '/' ? step(walk, "/") : 0;
+    int failure = names[0] == '/' ? open_subfolder(walk, "/") : 0;
     for (char *name = strtok_r(names, "/", &rest); name != NULL && failure == 0;
          name = strtok_r(NULL, "/", &rest)) {
-        failure = step(walk, name);
+        failure = open_subfolder(walk, name);
         if (failure == ENOTDIR) failure = step_through_link(walk, name);
     }
     free(names);
@@ -104,7 +104,7 @@ static int resolve_rest(struct walk *walk, struct destination *destination, size
 {
     char *path = destination->path, *slash = strrchr(path, '/'), *target = NULL;
     size_t stem = slash == NULL ? 0 : (size_t)(slash + 1 - path);
-    int failure = enter(walk, path + done, stem - done);
+    int failure = walk_folders(walk, path + done, stem - done);
     if (failure != 0) return failure;
 
     destination->name = path[stem] == 0 ? "." : path + stem;

@@ -218,7 +218,7 @@ static struct error *real_size(struct fs_file *file, uint64_t *size)
 
 /* Whether the file has no name left and nobody else has it open; if so, sets *size. The test is a write
  * lease, which the kernel grants only if nobody else has the file open. The lease is released at once. */
-static bool is_ours_alone(const struct real_file *real, uint64_t *size)
+static bool is_unlinked_and_unshared(const struct real_file *real, uint64_t *size)
 {
     struct stat status;
     if (fstat(real->descriptor, &status) != 0 || status.st_nlink != 0) return false;
@@ -233,7 +233,7 @@ static struct error *real_discard(struct fs_file *file)
     const struct timespec pause = {.tv_nsec = DISCARD_PAUSE};
     struct real_file *real = real_of(file);
     uint64_t size = 0;
-    if (!is_ours_alone(real, &size)) return real_close(file);
+    if (!is_unlinked_and_unshared(real, &size)) return real_close(file);
     while (size > DISCARD_BYTES) {
         size -= DISCARD_BYTES;
         if (ftruncate(real->descriptor, (off_t)size) != 0) break;
@@ -555,7 +555,7 @@ static struct error *real_list(struct fs *fs, const char *path, char ***names, s
 /* Gives the open file the owner, group and permissions of `earlier`. Changes only what differs, because a
  * service's system call filter may forbid chown. If the group cannot be set, the group permissions are left
  * out. */
-static struct error *take_permissions(int descriptor, const struct stat *earlier, const char *path)
+static struct error *copy_permissions(int descriptor, const struct stat *earlier, const char *path)
 {
     struct stat own;
     if (fstat(descriptor, &own) != 0) return error_system(errno, "stat %s", path);
@@ -578,7 +578,7 @@ static struct error *pass_on_permissions(const char *from, const char *to)
     int descriptor = path_open(from, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (descriptor < 0)
         return permission_explain(error_system(errno, "rename %s to %s", from, to), to, PERMISSION_RENAME);
-    struct error *error = take_permissions(descriptor, &earlier, from);
+    struct error *error = copy_permissions(descriptor, &earlier, from);
     close(descriptor);
     return error;
 }

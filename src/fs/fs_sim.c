@@ -222,7 +222,7 @@ static struct error *sim_pread(struct fs_file *base, void *data, size_t size, ui
     lock_sim(file->sim);
     struct error *error = begin_on_file(file, FS_SIM_READ, NULL);
     const struct sim_content *content = &file->inode->content;
-    if (error == NULL && file->sim->options.locks_bar_reads && file->inode->exclusive_lock &&
+    if (error == NULL && file->sim->options.locks_block_reads && file->inode->exclusive_lock &&
         !file->has_exclusive)
         error = error_system(EACCES, "read %s", file->path);
     if (error == NULL && offset < content->size) {

@@ -40,7 +40,7 @@ struct fs_sim_options {
     /* use malloc instead of mmap: a file takes memory for its whole size, and access beyond its end does not
      * fault */
     bool is_on_heap;
-    bool locks_bar_reads; /* as on SMB, only the holder of an exclusive lock can read the file */
+    bool locks_block_reads; /* as on SMB, only the holder of an exclusive lock can read the file */
 };
 
 struct fs_sim *fs_sim_new(const struct fs_sim_options *options)

@@ -21,7 +21,7 @@
 
 enum {
     STEM_MAX = 230, /* the most bytes of the file name that are reused in the temporary name */
-    NAMES_TRIED = 100,
+    NAME_ATTEMPTS_MAX = 100,
 };
 
 /* ---- temporary files ---- */
@@ -64,7 +64,7 @@ static void remove_leftovers(const struct destination *place)
 static int create_part(struct output_file *file, mode_t mode)
 {
     const struct destination *place = &file->destination;
-    for (unsigned tries = 0; tries < NAMES_TRIED; tries++) {
+    for (unsigned tries = 0; tries < NAME_ATTEMPTS_MAX; tries++) {
         struct stat status;
         unsigned number = (unsigned)getpid() + tries;
         (void)!getrandom(&number, sizeof(number), GRND_NONBLOCK);
@@ -86,7 +86,7 @@ static int create_part(struct output_file *file, mode_t mode)
     return -1;
 }
 
-static bool take_owner(int descriptor, const struct stat *earlier)
+static bool copy_owner(int descriptor, const struct stat *earlier)
 {
     struct stat own;
     if (fstat(descriptor, &own) == 0 && own.st_uid == earlier->st_uid && own.st_gid == earlier->st_gid)
@@ -106,7 +106,7 @@ static int open_part(struct output_file *file, bool inherits)
     int descriptor = create_part(file, is_private ? S_IRUSR | S_IWUSR : DEFFILEMODE);
     /* Copy the old permissions only if the old owner and group could be set. Otherwise the file stays
      * private. */
-    if (descriptor >= 0 && inherits && take_owner(descriptor, earlier))
+    if (descriptor >= 0 && inherits && copy_owner(descriptor, earlier))
         (void)OPTIONAL_CALL(OPTIONAL_FCHMOD, fchmod(descriptor, earlier->st_mode & ACCESSPERMS));
     return descriptor;
 }
@@ -131,7 +131,7 @@ static int open_directly(struct output_file *file)
     return file->is_output ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0) : open_occupant(place, O_TRUNC);
 }
 
-static bool is_direct(const struct destination *place)
+static bool is_written_directly(const struct destination *place)
 {
     return place->occupant == OCCUPANT_TRUSTED && !S_ISREG(place->status.st_mode);
 }
@@ -157,14 +157,14 @@ static struct error *open_file(struct output_file *file, const char *path)
 
     named = *place;
     struct error *error = destination_find(place, path, true);
-    bool is_of_name = (file->flags & OUTPUT_FILE_OF_NAME) != 0 && !is_direct(place);
+    bool is_of_name = (file->flags & OUTPUT_FILE_OF_NAME) != 0 && !is_written_directly(place);
     destination_deinit(is_of_name ? place : &named);
     if (is_of_name) {
         *place = named;
         error_free(error);
     } else if (error != NULL) {
         return error;
-    } else if (is_direct(place)) {
+    } else if (is_written_directly(place)) {
         return open_stream(open_directly(file), path, "w", &file->stream);
     }
     return open_stream(open_part(file, !is_of_name && place->occupant == OCCUPANT_TRUSTED), path, "w",

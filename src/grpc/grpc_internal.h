@@ -58,8 +58,8 @@ struct method_slot {
 struct grpc_server {
     struct loop *loop;
     struct grpc_server_config config;
-    int64_t warned_of_full;    /* when the server last logged that a connection is at its stream limit */
-    struct method_slot *slots; /* hash table with slot_mask + 1 slots, keyed by "/service/method" */
+    int64_t stream_limit_warned_at; /* when the server last logged that a connection is at its stream limit */
+    struct method_slot *slots;      /* hash table with slot_mask + 1 slots, keyed by "/service/method" */
     uint32_t slot_mask;
     struct grpc_server_metrics *metrics;
     LIST_HEAD(, grpc_connection) connections;
@@ -134,13 +134,13 @@ struct grpc_connection {
         goaway; /* limits the wait for the client: between the two GOAWAY frames, and after them */
     struct loop_timer full; /* runs while the client may open no further stream */
     int64_t opened_at, last_read;
-    int64_t round_trip;    /* ns until the client acknowledged our first SETTINGS; 0: not acknowledged yet */
-    int64_t preface_limit; /* deadline for the client's SETTINGS */
-    int64_t ping_sent;     /* when we sent the keepalive ping that is unanswered; 0: no ping is pending */
-    int64_t client_ping;   /* time of the last ping from the client; 0: none yet */
-    int64_t ping_acknowledged;  /* when we last acknowledged a ping from the client */
-    struct loop_timer ping_ack; /* set while the acknowledgement of a ping is being delayed */
-    uint8_t ping_data[8];       /* the payload of that acknowledgement */
+    int64_t round_trip; /* ns until the client acknowledged our first SETTINGS; 0: not acknowledged yet */
+    int64_t preface_deadline; /* deadline for the client's SETTINGS */
+    int64_t ping_sent;        /* when we sent the keepalive ping that is unanswered; 0: no ping is pending */
+    int64_t client_ping;      /* time of the last ping from the client; 0: none yet */
+    int64_t ping_acknowledged_at; /* when we last acknowledged a ping from the client */
+    struct loop_timer ping_ack;   /* set while the acknowledgement of a ping is being delayed */
+    uint8_t ping_data[8];         /* the payload of that acknowledgement */
     unsigned ping_strikes;
     bool answered; /* we have sent HEADERS or DATA since the client's last ping */
     bool settings_sent, settings_received;

@@ -114,7 +114,7 @@ static void on_granted(struct inflight_request *request)
 }
 
 /* Estimates the memory of a call whose request has this size, before the request is decoded. */
-static size_t estimate(size_t size)
+static size_t estimate_call_memory(size_t size)
 {
     return CALL_BYTES + size + MIN(2 * size, DECODED_MAX);
 }
@@ -127,7 +127,8 @@ static bool claim(struct grpc_call *call, const uint8_t prefix[GRPC_PREFIX_SIZE]
     if (prefix[0] != 0) size = MIN(size * GZIP_RATIO_MAX, limit);
     call->memory.on_granted = on_granted;
     call->intake = INTAKE_WAITING;
-    return inflight_claim(call->inflight, &call->memory, estimate((size_t)size), call->method_index);
+    return inflight_claim(call->inflight, &call->memory, estimate_call_memory((size_t)size),
+                          call->method_index);
 }
 
 bool call_holds_back(struct grpc_call *call, struct bytes data)
@@ -159,7 +160,8 @@ void call_memory_begin(struct grpc_call *call)
 void call_memory_received(struct grpc_call *call, size_t size)
 {
     size_t decoded = arena_footprint(grpc_call_arena(call)) + call->kept.capacity;
-    inflight_settle(&call->memory, call->method->waits_for_others ? 0 : MAX(estimate(size), decoded));
+    inflight_settle(&call->memory,
+                    call->method->waits_for_others ? 0 : MAX(estimate_call_memory(size), decoded));
 }
 
 /* Counts a response against the memory budget. Streams of small messages are exempt, because GRPC_SEND_HIGH

@@ -20,13 +20,13 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define FULL_WAIT    (2 * SECOND)
-#define GOAWAY_WAIT  SECOND
-#define CLOSE_WAIT   (30 * SECOND) /* how long to wait for the client to close a drained connection */
-#define PING_PACE    (10 * MILLISECOND)
-#define PING_WAIT    (50 * MILLISECOND)
-#define SPEED_SAMPLE SECOND
-#define TWO_HOURS    (7200 * SECOND)
+#define STREAM_LIMIT_WARNING_INTERVAL (2 * SECOND)
+#define GOAWAY_WAIT                   SECOND
+#define CLOSE_WAIT                    (30 * SECOND) /* how long to wait for the client to close a drained connection */
+#define PING_PACE                     (10 * MILLISECOND)
+#define PING_WAIT                     (50 * MILLISECOND)
+#define SPEED_SAMPLE_TIME             SECOND
+#define TWO_HOURS                     (7200 * SECOND)
 
 enum { PING_STRIKES_MAX = 2 };
 /* A connection writes about OUTPUT_HIGH bytes in one turn of the loop. Of the connections that have more than
@@ -83,7 +83,7 @@ static void submit_ping_ack(struct grpc_connection *connection)
 {
     struct loop *loop = connection->server->loop;
     loop_timer_clear(loop, &connection->ping_ack);
-    connection->ping_acknowledged = loop_now(loop);
+    connection->ping_acknowledged_at = loop_now(loop);
     if (nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_ACK, connection->ping_data) != 0)
         reject_excess(connection, allowances[ABUSE_PING].what);
 }
@@ -98,7 +98,7 @@ static void send_ping_ack(struct loop *loop, struct loop_timer *timer)
 
 static bool is_ping_ack_due(const struct grpc_connection *connection)
 {
-    return loop_now(connection->server->loop) >= connection->ping_acknowledged + PING_PACE;
+    return loop_now(connection->server->loop) >= connection->ping_acknowledged_at + PING_PACE;
 }
 
 /* A busy Go client sends a ping after each response, as soon as its previous one is answered. That would double the
@@ -111,7 +111,7 @@ static void acknowledge_ping(struct grpc_connection *connection, const uint8_t *
 
     memcpy(connection->ping_data, data, sizeof(connection->ping_data));
     if (connection->answered && !is_ping_ack_due(connection))
-        loop_timer_set(loop, &connection->ping_ack, connection->ping_acknowledged + PING_WAIT);
+        loop_timer_set(loop, &connection->ping_ack, connection->ping_acknowledged_at + PING_WAIT);
     else
         send_ping_ack(loop, &connection->ping_ack);
 }
@@ -271,7 +271,7 @@ static void do_work(struct grpc_connection *connection)
     http2_exchange_do_work(connection);
 }
 
-static void on_client_stays(struct loop *loop, struct loop_timer *timer)
+static void on_close_wait_expired(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
     connection_close(CONTAINER(timer, struct grpc_connection, goaway), NULL);
@@ -284,7 +284,7 @@ static bool await_client(struct grpc_connection *connection)
 {
     if (connection->closing || !connection->final_goaway || connection->server->closing) return false;
     if (!loop_timer_is_set(&connection->goaway)) {
-        connection->goaway.run = on_client_stays;
+        connection->goaway.run = on_close_wait_expired;
         loop_timer_set(connection->server->loop, &connection->goaway, clock_monotonic() + CLOSE_WAIT);
     }
     return true;
@@ -406,7 +406,7 @@ static double deliverable_bytes(const struct grpc_connection *connection)
 {
     enum { RAMP_UP_ROUND_TRIPS = 20 }; /* until the windows of TCP and HTTP/2 have grown */
     int64_t now = clock_monotonic(), elapsed = now - connection->transfer.since;
-    if (elapsed < MAX(SPEED_SAMPLE, RAMP_UP_ROUND_TRIPS * connection->round_trip)) return INFINITY;
+    if (elapsed < MAX(SPEED_SAMPLE_TIME, RAMP_UP_ROUND_TRIPS * connection->round_trip)) return INFINITY;
     int64_t delivered = transport_delivered(connection->transport) - connection->transfer.delivered;
     return (double)MAX(delivered, 0) / (double)elapsed * (double)(connection->server->cut_at - now);
 }
@@ -512,10 +512,11 @@ static void on_transport_close(void *context, const struct error *error)
 
 /* ---- keepalive pings of the server ---- */
 
-static int64_t next_look(const struct grpc_connection *connection)
+static int64_t next_keepalive_check(const struct grpc_connection *connection)
 {
     int64_t at = connection->last_read + connection->server->config.keepalive_interval;
-    return connection->settings_received || at < connection->preface_limit ? at : connection->preface_limit;
+    return connection->settings_received || at < connection->preface_deadline ? at
+                                                                              : connection->preface_deadline;
 }
 
 static void on_keepalive(struct loop *loop, struct loop_timer *timer)
@@ -523,7 +524,7 @@ static void on_keepalive(struct loop *loop, struct loop_timer *timer)
     struct grpc_connection *connection = CONTAINER(timer, struct grpc_connection, keepalive);
     const struct grpc_server_config *config = &connection->server->config;
     int64_t now = loop_now(loop);
-    if (!connection->settings_received && now >= connection->preface_limit) {
+    if (!connection->settings_received && now >= connection->preface_deadline) {
         log_info(config->logger, "closing a connection that sent no HTTP/2 SETTINGS",
                  LOG_STRING("remote-addr", transport_peer_address(connection->transport)));
         connection_close(connection, error_new(ERROR_TIMEOUT, "no SETTINGS within the time limit"));
@@ -542,7 +543,7 @@ static void on_keepalive(struct loop *loop, struct loop_timer *timer)
         connection->ping_sent = now;
         loop_timer_set(loop, timer, now + config->keepalive_timeout);
     } else {
-        loop_timer_set(loop, timer, next_look(connection));
+        loop_timer_set(loop, timer, next_keepalive_check(connection));
     }
 }
 
@@ -550,13 +551,13 @@ static void on_keepalive(struct loop *loop, struct loop_timer *timer)
 
 /* Warns that a connection has stayed at its stream limit. Clients then queue further calls on their side, so
  * this is the only sign of the problem that the server sees. */
-static void on_still_full(struct loop *loop, struct loop_timer *timer)
+static void warn_of_stream_limit(struct loop *loop, struct loop_timer *timer)
 {
     struct grpc_connection *connection = CONTAINER(timer, struct grpc_connection, full);
     struct grpc_server *server = connection->server;
-    loop_timer_set(loop, timer, loop_now(loop) + FULL_WAIT);
-    if (loop_now(loop) - server->warned_of_full < FULL_WAIT) return;
-    server->warned_of_full = loop_now(loop);
+    loop_timer_set(loop, timer, loop_now(loop) + STREAM_LIMIT_WARNING_INTERVAL);
+    if (loop_now(loop) - server->stream_limit_warned_at < STREAM_LIMIT_WARNING_INTERVAL) return;
+    server->stream_limit_warned_at = loop_now(loop);
     log_warn(server->config.logger,
              "a connection holds all of its --max-concurrent-streams; further calls on it wait",
              LOG_STRING("remote-addr", transport_peer_address(connection->transport)));
@@ -585,8 +586,9 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     call->stream_id = frame->hd.stream_id;
     LIST_INSERT_HEAD(&connection->calls, call, link);
     if (++connection->stream_count == server->config.max_concurrent_streams) {
-        connection->full.run = on_still_full;
-        loop_timer_set(server->loop, &connection->full, loop_now(server->loop) + FULL_WAIT);
+        connection->full.run = warn_of_stream_limit;
+        loop_timer_set(server->loop, &connection->full,
+                       loop_now(server->loop) + STREAM_LIMIT_WARNING_INTERVAL);
     }
     nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, call);
     return 0;
@@ -892,8 +894,8 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
     nghttp2_session_set_local_window_size(connection->session, NGHTTP2_FLAG_NONE, 0, CONNECTION_WINDOW);
     connection->last_read = connection->upload.since = loop_now(server->loop);
     connection->opened_at = connection->last_read;
-    connection->preface_limit = connection->last_read + server->config.preface_timeout;
-    loop_timer_set(server->loop, &connection->keepalive, next_look(connection));
+    connection->preface_deadline = connection->last_read + server->config.preface_timeout;
+    loop_timer_set(server->loop, &connection->keepalive, next_keepalive_check(connection));
     transport_set_handler(transport, &connection_transport_handler, connection);
     if (transport->state == TRANSPORT_NEW) transport_start(transport);
     connection_flush_later(connection);

@@ -14,7 +14,7 @@ static bool is_padded_data(const uint8_t *frame)
 }
 
 /* Returns how many leading bytes of a frame begin_frame needs, given the frame's first `size` bytes. */
-static size_t needed(const uint8_t *frame, size_t size)
+static size_t head_bytes_needed(const uint8_t *frame, size_t size)
 {
     if (size < HTTP2_HEAD_SIZE) return HTTP2_HEAD_SIZE;
     if (frame[3] == NGHTTP2_RST_STREAM) return HTTP2_RESET_SIZE;
@@ -54,7 +54,7 @@ static bool begin_frame(struct http2_input *state, const uint8_t *frame, size_t 
 /* Continues a frame whose first bytes arrived earlier and are buffered in state->held. */
 static struct bytes next_held(struct http2_input *state, struct bytes *input)
 {
-    while (state->held_size < needed(state->held, state->held_size)) {
+    while (state->held_size < head_bytes_needed(state->held, state->held_size)) {
         if (input->size == 0) return BYTES_EMPTY;
         state->held[state->held_size++] = input->data[0];
         bytes_take(input, 1);
@@ -80,7 +80,7 @@ struct bytes http2_input_next(struct http2_input *state, struct bytes *input)
             return bytes_of(data, at);
         }
         state->frames_left--;
-        size_t there = size - at, head = needed(data + at, there);
+        size_t there = size - at, head = head_bytes_needed(data + at, there);
         if (there < head) {
             memcpy(state->held, data + at, there);
             state->held_size = there;

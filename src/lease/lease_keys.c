@@ -5,14 +5,14 @@ static bool precedes(const struct lease_key *one, const struct lease_key *other)
     return bytes_compare(lease_key_bytes(one), lease_key_bytes(other)) < 0;
 }
 
-static struct lease_key **towards(struct lease_key *parent, const struct lease_key *key)
+static struct lease_key **child_towards(struct lease_key *parent, const struct lease_key *key)
 {
     return precedes(key, parent) ? &parent->before : &parent->after;
 }
 
 void lease_keys_insert(struct lease_key **tree, struct lease_key *key)
 {
-    while (*tree != NULL && (*tree)->hh.hashv >= key->hh.hashv) tree = towards(*tree, key);
+    while (*tree != NULL && (*tree)->hh.hashv >= key->hh.hashv) tree = child_towards(*tree, key);
     /* The new key becomes the root of this subtree, whose keys are split into its two children. */
     struct lease_key *rest = *tree, **before = &key->before, **after = &key->after;
     *tree = key;
@@ -32,7 +32,7 @@ void lease_keys_insert(struct lease_key **tree, struct lease_key *key)
 
 void lease_keys_remove(struct lease_key **tree, struct lease_key *key)
 {
-    while (*tree != key) tree = towards(*tree, key);
+    while (*tree != key) tree = child_towards(*tree, key);
     /* Merge the removed key's two subtrees into its place. */
     struct lease_key *before = key->before, *after = key->after;
     while (before != NULL && after != NULL) {

@@ -21,12 +21,12 @@
 #define PART        ".part"
 #define HEIR        ".heir"
 
-enum { NAMES_TRIED = 60, HEIR_SIZE_MAX = 32, SECONDS_PER_DAY = 24 * 60 * 60 };
+enum { NAME_ATTEMPTS_MAX = 60, HEIR_SIZE_MAX = 32, SECONDS_PER_DAY = 24 * 60 * 60 };
 
 /* ---- names ---- */
 
 /* Parses the time in a backup's file name; 0: not such a name. `rest` receives the text after the name. */
-static int64_t time_of(const char *name, const char **rest)
+static int64_t parse_name_time(const char *name, const char **rest)
 {
     struct tm parts = {0};
     char again[BACKUP_NAME_SIZE];
@@ -41,7 +41,7 @@ static int64_t time_of(const char *name, const char **rest)
 int64_t backup_time(const char *name)
 {
     const char *rest = NULL;
-    int64_t seconds = time_of(name, &rest);
+    int64_t seconds = parse_name_time(name, &rest);
     return seconds > 0 && *rest == '\0' ? seconds : 0;
 }
 
@@ -67,7 +67,7 @@ struct error *backup_list(struct fs *fs, const char *directory, struct arena *ar
 static bool is_part(const char *name)
 {
     const char *rest = NULL;
-    return time_of(name, &rest) > 0 && strcmp(rest, PART) == 0;
+    return parse_name_time(name, &rest) > 0 && strcmp(rest, PART) == 0;
 }
 
 /* ---- origins ---- */
@@ -200,7 +200,7 @@ void backup_hand_over(struct fs *fs, const char *directory, uint64_t member, uin
 /* Whether the cluster was restored between two backups. Within one raft log, each revision takes at least one
  * entry, so the index grows at least as fast as the revision. A restore resets the index, which breaks that
  * rule. */
-static bool is_former(const struct backup_origin *older, const struct backup_origin *newer)
+static bool is_before_restore(const struct backup_origin *older, const struct backup_origin *newer)
 {
     int64_t first = older->revision > 1 ? older->revision : 1;
     return older->index > newer->index || newer->revision - first > (int64_t)(newer->index - older->index);
@@ -212,8 +212,8 @@ enum worth {
     IRREPLACEABLE, /* anything else, also a file that cannot be read at present */
 };
 
-static enum worth worth_beside(const struct backup_place *place, const char *path,
-                               const struct backup_origin *newer)
+static enum worth worth_compared_to(const struct backup_place *place, const char *path,
+                                    const struct backup_origin *newer)
 {
     if (backup_time(path_base_name(path)) <= place->former_until) return IRREPLACEABLE;
 
@@ -225,7 +225,7 @@ static enum worth worth_beside(const struct backup_place *place, const char *pat
     if (error_is(error, ERROR_CORRUPT) || (error == NULL && origin.members.size == 0 && origin.revision == 0))
         worth = WORTHLESS;
     else if (error == NULL && origin.revision <= newer->revision &&
-             !(place->spares_former_history && is_former(&origin, newer)) &&
+             !(place->spares_former_history && is_before_restore(&origin, newer)) &&
              have_common_member(&origin.members, &newer->members))
         worth = SUPERSEDED;
     error_free(error);
@@ -236,7 +236,7 @@ static enum worth worth_beside(const struct backup_place *place, const char *pat
 /* ---- old backups ---- */
 
 /* The state of one call of backup_make. */
-struct making {
+struct backup_job {
     const struct backup_place *place;
     const struct snapshot_source *source;
     struct backup_made *made;
@@ -245,42 +245,42 @@ struct making {
     struct fs_file *file; /* the locked file at `part`; NULL after an error */
 };
 
-static bool goes_on(const struct making *making)
+static bool goes_on(const struct backup_job *backup_job)
 {
-    return making->source == NULL || making->source->goes_on(making->source->context);
+    return backup_job->source == NULL || backup_job->source->goes_on(backup_job->source->context);
 }
 
 /* Records the first failure to remove an old file. It does not make the backup fail. */
-static void note_cleanup_error(const struct making *making, struct error *error)
+static void note_cleanup_error(const struct backup_job *backup_job, struct error *error)
 {
-    if (making->made->cleanup_error == NULL && !error_is(error, ERROR_NOT_FOUND))
-        making->made->cleanup_error = error;
+    if (backup_job->made->cleanup_error == NULL && !error_is(error, ERROR_NOT_FOUND))
+        backup_job->made->cleanup_error = error;
     else
         error_free(error);
 }
 
-static void remove_file(const struct making *making, const char *stem, const char *suffix)
+static void remove_file(const struct backup_job *backup_job, const char *stem, const char *suffix)
 {
-    struct fs *fs = making->place->fs;
+    struct fs *fs = backup_job->place->fs;
     char *path = mem_printf("%s%s", stem, suffix);
     struct fs_file *file;
     error_free(fs_open(fs, path, FS_WRITE, &file));
     if (file == NULL)
-        note_cleanup_error(making, fs_remove(fs, path));
+        note_cleanup_error(backup_job, fs_remove(fs, path));
     else if (is_part(path_base_name(path)) && !fs_file_try_lock(file, FS_LOCK_EXCLUSIVE))
         error_free(fs_file_close(file));
     else
-        note_cleanup_error(making, fs_remove_large(fs, path, file));
+        note_cleanup_error(backup_job, fs_remove_large(fs, path, file));
     free(path);
 }
 
-static void remove_parts(const struct making *making)
+static void remove_parts(const struct backup_job *backup_job)
 {
     struct fs_listing files;
-    note_cleanup_error(making,
-                       fs_list_in(making->place->fs, making->place->directory, making->arena, &files));
+    note_cleanup_error(backup_job, fs_list_in(backup_job->place->fs, backup_job->place->directory,
+                                              backup_job->arena, &files));
     for (size_t i = 0; i < files.count; i++)
-        if (is_part(files.names[i]) && goes_on(making)) remove_file(making, files.paths[i], "");
+        if (is_part(files.names[i]) && goes_on(backup_job)) remove_file(backup_job, files.paths[i], "");
 }
 
 /* State for keeping daily or weekly backups: counts the days or weeks that have a backup, from the newest
@@ -318,11 +318,11 @@ static bool is_in_rotation(struct rotation *days, struct rotation *weeks, const 
 /* Returns a flag for each file: whether the backup at the path `newest` makes it unnecessary. Backups with a later
  * time are neither counted nor removed: one of the two clocks was wrong, and it is unknown which. An unusable file
  * expires like a backup, but does not count as one to keep. */
-static const bool *find_expired(const struct making *making, const char *newest,
+static const bool *find_expired(const struct backup_job *backup_job, const char *newest,
                                 const struct fs_listing *files)
 {
-    bool *has_expired = arena_zalloc(making->arena, files->count + 1);
-    const struct backup_place *place = making->place;
+    bool *has_expired = arena_zalloc(backup_job->arena, files->count + 1);
+    const struct backup_place *place = backup_job->place;
     struct backup_origin origin = {0};
     struct rotation days = {.wanted = place->daily}, weeks = {.wanted = place->weekly};
     size_t good = 1, all = 1;
@@ -330,9 +330,9 @@ static const bool *find_expired(const struct making *making, const char *newest,
         place->keep == 0 ? NULL : buckets_read_file(place->fs, newest, read_origin, &origin);
     is_in_rotation(&days, &weeks, path_base_name(newest));
 
-    for (size_t i = files->count; place->keep != 0 && error == NULL && i-- > 0 && goes_on(making);) {
+    for (size_t i = files->count; place->keep != 0 && error == NULL && i-- > 0 && goes_on(backup_job);) {
         if (!is_backup(files->names[i]) || strcmp(files->paths[i], newest) >= 0) continue;
-        enum worth worth = worth_beside(place, files->paths[i], &origin);
+        enum worth worth = worth_compared_to(place, files->paths[i], &origin);
         if (worth == IRREPLACEABLE) continue;
         all++;
         good += worth == SUPERSEDED;
@@ -340,56 +340,57 @@ static const bool *find_expired(const struct making *making, const char *newest,
                              ? !is_in_rotation(&days, &weeks, files->names[i]) && good > place->keep
                              : all > place->keep;
     }
-    note_cleanup_error(making, error);
+    note_cleanup_error(backup_job, error);
     backup_origin_deinit(&origin);
     return has_expired;
 }
 
 /* Removes the backup before its digest file. A stray digest does less harm than a backup without one. */
-static void remove_backup(const struct making *making, const char *path)
+static void remove_backup(const struct backup_job *backup_job, const char *path)
 {
-    remove_file(making, path, "");
-    remove_file(making, path, BACKUP_DIGEST);
-    remove_file(making, path, HEIR);
+    remove_file(backup_job, path, "");
+    remove_file(backup_job, path, BACKUP_DIGEST);
+    remove_file(backup_job, path, HEIR);
 }
 
 void backup_remove(struct fs *fs, const char *path)
 {
     const struct backup_place place = {.fs = fs};
     struct backup_made made = {0};
-    remove_backup(&(const struct making){.place = &place, .made = &made}, path);
+    remove_backup(&(const struct backup_job){.place = &place, .made = &made}, path);
     error_free(made.cleanup_error);
 }
 
-static void remove_old(const struct making *making)
+static void remove_old(const struct backup_job *backup_job)
 {
-    const struct backup_place *place = making->place;
+    const struct backup_place *place = backup_job->place;
     struct fs_listing files;
-    note_cleanup_error(making, fs_list_in(place->fs, place->directory, making->arena, &files));
+    note_cleanup_error(backup_job, fs_list_in(place->fs, place->directory, backup_job->arena, &files));
 
-    const bool *has_expired = find_expired(making, making->path, &files);
-    for (size_t i = files.count; i-- > 0 && goes_on(making);)
+    const bool *has_expired = find_expired(backup_job, backup_job->path, &files);
+    for (size_t i = files.count; i-- > 0 && goes_on(backup_job);)
         if (has_expired[i] && (place->stays == NULL || !place->stays(place, files.paths[i])))
-            remove_backup(making, files.paths[i]);
+            remove_backup(backup_job, files.paths[i]);
 }
 
 size_t backup_remove_staying(const struct backup_place *place, uint64_t bytes)
 {
     struct backup_made made = {0};
-    const struct making making = {.place = place, .made = &made, .arena = arena_new()};
+    const struct backup_job backup_job = {.place = place, .made = &made, .arena = arena_new()};
     struct fs_listing backups;
-    error_free(backup_list(place->fs, place->directory, making.arena, &backups));
+    error_free(backup_list(place->fs, place->directory, backup_job.arena, &backups));
 
     size_t count = backups.count, removed = 0;
-    const bool *has_expired = count == 0 ? NULL : find_expired(&making, backups.paths[count - 1], &backups);
+    const bool *has_expired =
+        count == 0 ? NULL : find_expired(&backup_job, backups.paths[count - 1], &backups);
     for (size_t i = 0; i < count; i++) {
         if (!has_expired[i] || call_succeeds(space_require(place->fs, place->directory, bytes, 0))) continue;
-        remove_backup(&making, backups.paths[i]);
+        remove_backup(&backup_job, backups.paths[i]);
         removed++;
     }
 
     error_free(made.cleanup_error);
-    arena_free(making.arena);
+    arena_free(backup_job.arena);
     return removed;
 }
 
@@ -407,16 +408,17 @@ uint64_t backup_unfinished_bytes(struct fs *fs, const char *directory)
 
 /* ---- new backups ---- */
 
-static struct error *write_digest(const struct making *making, const uint8_t digest[SNAPSHOT_DIGEST_SIZE])
+static struct error *write_digest(const struct backup_job *backup_job,
+                                  const uint8_t digest[SNAPSHOT_DIGEST_SIZE])
 {
     struct buf hex = {0};
     text_hex(&hex, bytes_of(digest, SNAPSHOT_DIGEST_SIZE));
-    const char *line =
-        arena_printf(making->arena, "%s  %s\n", arena_take_text(making->arena, &hex), making->made->name);
-    const char *path = arena_printf(making->arena, "%s" BACKUP_DIGEST, making->path);
+    const char *line = arena_printf(backup_job->arena, "%s  %s\n", arena_take_text(backup_job->arena, &hex),
+                                    backup_job->made->name);
+    const char *path = arena_printf(backup_job->arena, "%s" BACKUP_DIGEST, backup_job->path);
 
     struct fs_file *file;
-    TRY(fs_open(making->place->fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file));
+    TRY(fs_open(backup_job->place->fs, path, FS_WRITE | FS_CREATE | FS_TRUNCATE, &file));
     struct error *error = fs_file_pwrite(file, line, strlen(line), 0);
     if (error == NULL) error = fs_file_sync(file);
     return error_first(error, fs_file_close(file));
@@ -424,81 +426,82 @@ static struct error *write_digest(const struct making *making, const uint8_t dig
 
 /* Creates and locks the .part file of a backup named after `seconds`. Returns ERROR_EXISTS if a finished or
  * unfinished backup has that name. */
-static struct error *reserve_name(struct making *making, time_t seconds)
+static struct error *reserve_name(struct backup_job *backup_job, time_t seconds)
 {
-    struct fs *fs = making->place->fs;
+    struct fs *fs = backup_job->place->fs;
     bool exists = false;
-    snprintf(making->made->name, sizeof(making->made->name), "etcd-%.16s.db",
+    snprintf(backup_job->made->name, sizeof(backup_job->made->name), "etcd-%.16s.db",
              iso_time_of_seconds(seconds, 0, ISO_BASIC).text);
-    making->path = arena_printf(making->arena, "%s/%s", making->place->directory, making->made->name);
-    making->part = arena_printf(making->arena, "%s" PART, making->path);
-    TRY(fs_open(fs, making->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, &making->file));
-    bool is_ours = fs_file_try_lock(making->file, FS_LOCK_EXCLUSIVE);
-    struct error *error = fs_exists(fs, making->path, &exists);
+    backup_job->path =
+        arena_printf(backup_job->arena, "%s/%s", backup_job->place->directory, backup_job->made->name);
+    backup_job->part = arena_printf(backup_job->arena, "%s" PART, backup_job->path);
+    TRY(fs_open(fs, backup_job->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, &backup_job->file));
+    bool is_ours = fs_file_try_lock(backup_job->file, FS_LOCK_EXCLUSIVE);
+    struct error *error = fs_exists(fs, backup_job->path, &exists);
     if (error == NULL && is_ours && !exists) return NULL;
-    if (is_ours) error_free(fs_remove(fs, making->part));
-    error_free(fs_file_close(making->file));
-    making->file = NULL;
-    return error != NULL ? error : error_new(ERROR_EXISTS, "%s exists", making->path);
+    if (is_ours) error_free(fs_remove(fs, backup_job->part));
+    error_free(fs_file_close(backup_job->file));
+    backup_job->file = NULL;
+    return error != NULL ? error : error_new(ERROR_EXISTS, "%s exists", backup_job->path);
 }
 
 /* Reopens the file with a shared lock. On SMB, the exclusive lock would block the verification. */
-static struct error *reopen_for_reading(struct making *making)
+static struct error *reopen_for_reading(struct backup_job *backup_job)
 {
-    struct fs_file *written = making->file;
-    making->file = NULL;
+    struct fs_file *written = backup_job->file;
+    backup_job->file = NULL;
     TRY(fs_file_close(written));
-    TRY(fs_open(making->place->fs, making->part, FS_READ, &making->file));
-    if (fs_file_try_lock(making->file, FS_LOCK_SHARED)) return NULL;
-    return error_new(ERROR_LOCKED, "another process is removing %s", making->part);
+    TRY(fs_open(backup_job->place->fs, backup_job->part, FS_READ, &backup_job->file));
+    if (fs_file_try_lock(backup_job->file, FS_LOCK_SHARED)) return NULL;
+    return error_new(ERROR_LOCKED, "another process is removing %s", backup_job->part);
 }
 
-static struct error *fill_and_rename(struct making *making)
+static struct error *fill_and_rename(struct backup_job *backup_job)
 {
-    struct fs *fs = making->place->fs;
+    struct fs *fs = backup_job->place->fs;
     uint8_t digest[SNAPSHOT_DIGEST_SIZE];
-    TRY(snapshot_file_save(making->file, making->source, digest));
-    TRY(reopen_for_reading(making));
-    if (goes_on(making)) TRY(snapshot_file_verify_uncached(fs, making->part));
-    if (!goes_on(making)) return error_new(ERROR_CANCELED, "it was canceled");
-    TRY(write_digest(making, digest));
-    return fs_rename(fs, making->part, making->path);
+    TRY(snapshot_file_save(backup_job->file, backup_job->source, digest));
+    TRY(reopen_for_reading(backup_job));
+    if (goes_on(backup_job)) TRY(snapshot_file_verify_uncached(fs, backup_job->part));
+    if (!goes_on(backup_job)) return error_new(ERROR_CANCELED, "it was canceled");
+    TRY(write_digest(backup_job, digest));
+    return fs_rename(fs, backup_job->part, backup_job->path);
 }
 
-static struct error *make(struct making *making, int64_t now)
+static struct error *make(struct backup_job *backup_job, int64_t now)
 {
-    const struct backup_place *place = making->place;
-    remove_parts(making); /* the new backup may need their space */
-    TRY(space_require(place->fs, place->directory, making->made->size, place->reserve));
+    const struct backup_place *place = backup_job->place;
+    remove_parts(backup_job); /* the new backup may need their space */
+    TRY(space_require(place->fs, place->directory, backup_job->made->size, place->reserve));
     int64_t at = now;
-    struct error *error = reserve_name(making, (time_t)at);
-    while (error_is(error, ERROR_EXISTS) && ++at < now + NAMES_TRIED) {
+    struct error *error = reserve_name(backup_job, (time_t)at);
+    while (error_is(error, ERROR_EXISTS) && ++at < now + NAME_ATTEMPTS_MAX) {
         error_free(error);
-        error = reserve_name(making, (time_t)at);
+        error = reserve_name(backup_job, (time_t)at);
     }
     if (error != NULL) return error;
-    error = fill_and_rename(making);
-    if (error != NULL) error_free(fs_remove(place->fs, making->part));
-    if (making->file != NULL) error_free(fs_file_close(making->file));
+    error = fill_and_rename(backup_job);
+    if (error != NULL) error_free(fs_remove(place->fs, backup_job->part));
+    if (backup_job->file != NULL) error_free(fs_file_close(backup_job->file));
     if (error != NULL) return error;
     TRY(fs_sync_directory(place->fs, place->directory));
-    making->made->at = at;
+    backup_job->made->at = at;
     return NULL;
 }
 
 struct error *backup_make(const struct backup_place *place, const struct snapshot_source *source, int64_t now,
                           struct backup_made *made)
 {
-    struct making making = {.place = place, .source = source, .made = made, .arena = arena_new()};
+    struct backup_job backup_job = {.place = place, .source = source, .made = made, .arena = arena_new()};
     *made = (struct backup_made){.size = source->size + SNAPSHOT_DIGEST_SIZE};
-    struct error *error = make(&making, now);
-    if (error == NULL) remove_old(&making);
-    arena_free(making.arena);
+    struct error *error = make(&backup_job, now);
+    if (error == NULL) remove_old(&backup_job);
+    arena_free(backup_job.arena);
     return error == NULL ? NULL : error_wrap(error, "backup in %s", place->directory);
 }
 
-struct error *backup_look(const struct backup_place *place, const struct backup_origin *origin,
-                          int64_t *newest)
+struct error *backup_find_newest(const struct backup_place *place, const struct backup_origin *origin,
+                                 int64_t *newest)
 {
     bool exists;
     *newest = 0;
@@ -511,7 +514,7 @@ struct error *backup_look(const struct backup_place *place, const struct backup_
     struct fs_listing backups;
     struct error *error = backup_list(place->fs, place->directory, arena, &backups);
     for (size_t i = backups.count; i-- > 0 && *newest == 0;)
-        if (worth_beside(place, backups.paths[i], origin) == SUPERSEDED)
+        if (worth_compared_to(place, backups.paths[i], origin) == SUPERSEDED)
             *newest = backup_time(backups.names[i]);
     arena_free(arena);
     return error;

@@ -40,7 +40,7 @@ struct backup_place {
 #define BACKUP_DIGEST ".sha256"
 
 /* Returns the disk space needed to back up a database of this many bytes. */
-static inline uint64_t backup_room(uint64_t database)
+static inline uint64_t backup_space_needed(uint64_t database)
 {
     return database + 2 * 4096;
 }
@@ -94,7 +94,7 @@ void backup_origin_deinit(struct backup_origin *origin);
 
 /* Creates the directory if it is missing. Sets *newest to the time of the newest backup that `origin`
  * supersedes, in seconds since 1970; 0: none. */
-struct error *backup_look(const struct backup_place *place, const struct backup_origin *origin,
-                          int64_t *newest) __attribute__((warn_unused_result));
+struct error *backup_find_newest(const struct backup_place *place, const struct backup_origin *origin,
+                                 int64_t *newest) __attribute__((warn_unused_result));
 
 #endif

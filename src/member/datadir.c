@@ -30,7 +30,7 @@ void datadir_init(struct datadir *datadir, const char *root, const char *wal)
     set_paths(datadir, mem_strdup(root), mem_printf("%s/member", root), wal);
 }
 
-static bool has(struct fs *fs, const char *folder, const char *name)
+static bool folder_contains(struct fs *fs, const char *folder, const char *name)
 {
     char *path = mem_printf("%s/%s", folder, name);
     bool exists = false;
@@ -46,7 +46,7 @@ static bool is_named(const char *path, const char *name)
 
 bool datadir_find(struct datadir *datadir, struct fs *fs, const char *path, const char *wal)
 {
-    if (has(fs, path, "member")) {
+    if (folder_contains(fs, path, "member")) {
         datadir_init(datadir, path, wal);
         return true;
     }
@@ -55,7 +55,8 @@ bool datadir_find(struct datadir *datadir, struct fs *fs, const char *path, cons
     char *member =
         is_named(folder, "snap") || is_named(folder, "wal") ? fs_parent(folder) : mem_strdup(folder);
     free(folder);
-    bool is_found = has(fs, member, "snap/db") || has(fs, member, "wal") || is_named(member, "member");
+    bool is_found = folder_contains(fs, member, "snap/db") || folder_contains(fs, member, "wal") ||
+                    is_named(member, "member");
     if (is_found)
         set_paths(datadir, is_named(member, "member") ? fs_parent(member) : mem_strdup(member), member, wal);
     else
@@ -74,7 +75,7 @@ void datadir_deinit(struct datadir *datadir)
 }
 
 /* Checks that the folder is writable by creating and removing a file ".touch". */
-static struct error *probe(struct fs *fs, const char *directory)
+static struct error *check_writable(struct fs *fs, const char *directory)
 {
     char *path = mem_printf("%s/.touch", directory);
     struct fs_file *file = NULL;
@@ -135,7 +136,7 @@ static struct error *touch_directory(struct fs *fs, const char *directory, const
     } else {
         TRY(datadir_make_folder(fs, directory));
     }
-    return probe(fs, directory);
+    return check_writable(fs, directory);
 }
 
 /* Checks the WAL folder if it exists, or else the parent in which it will be created. Once the WAL folder
@@ -181,7 +182,7 @@ struct error *datadir_mark_restoring(const struct datadir *datadir, struct fs *f
 
 struct error *datadir_check_not_restoring(const struct datadir *datadir, struct fs *fs)
 {
-    if (!has(fs, datadir->member, RESTORING)) return NULL;
+    if (!folder_contains(fs, datadir->member, RESTORING)) return NULL;
     return error_new(ERROR_INVALID,
                      "a restore or rescue into %s has not finished: if it is no longer running, remove %s "
                      "and run it again",

@@ -87,7 +87,7 @@ static void add_key(struct buf *list, struct bytes row)
 
 /* Steps over a row of `own` that `other` lacks, and lists its key as a difference, unless the row may be
  * missing only because `other` has been compacted further. */
-static struct error *pass_lone_row(struct history *own, const struct history *other, struct buf *list)
+static struct error *skip_unmatched_row(struct history *own, const struct history *other, struct buf *list)
 {
     if (revision_of(own->row.key) > other->scheduled || own->finished >= other->scheduled)
         add_key(list, own->row.value);
@@ -101,7 +101,7 @@ static struct error *list_differences(struct history *old, struct history *new, 
     while (old->row.valid && list->size < LIST_BYTES) {
         int order = new->row.valid ? bytes_compare(old->row.key, new->row.key) : -1;
         if (order != 0) {
-            TRY(order < 0 ? pass_lone_row(old, new, list) : pass_lone_row(new, old, list));
+            TRY(order < 0 ? skip_unmatched_row(old, new, list) : skip_unmatched_row(new, old, list));
             continue;
         }
         if (!bytes_equal(old->row.value, new->row.value)) {

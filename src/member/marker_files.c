@@ -49,7 +49,7 @@ static struct error *save(const struct member *member, const char *name, char *t
     return error;
 }
 
-static struct error *forget(const struct member *member, const char *name)
+static struct error *remove_marker(const struct member *member, const char *name)
 {
     struct fs *fs = member->wal_options.fs;
     char *path = path_of(member, name);
@@ -148,7 +148,7 @@ struct error *marker_load_origin(struct member *member)
 
 /* ---- fence ---- */
 
-static struct error *refusal(const struct member *member, const char *reason)
+static struct error *fenced_error(const struct member *member, const char *reason)
 {
     return error_new(
         ERROR_FENCED,
@@ -175,12 +175,12 @@ struct error *marker_raise_fence(const struct member *member)
 
 struct error *marker_lift_fence(const struct member *member)
 {
-    return forget(member, "fenced");
+    return remove_marker(member, "fenced");
 }
 
 struct error *marker_fence(const struct member *member, const char *reason)
 {
-    struct error *result = refusal(member, reason);
+    struct error *result = fenced_error(member, reason);
     struct error *error = save_fence(member, UNTIL_REPLACED, reason);
     if (error != NULL)
         result =
@@ -239,7 +239,7 @@ struct error *marker_load_fence(struct member *member, uint64_t last_term)
     if (fence.kind == FENCE_UNTIL_REPLACED) {
         char *text = mem_printf("%.*s (noted in %s/fenced)", (int)strcspn(fence.reason, "\n"), fence.reason,
                                 member->directory.member);
-        error = refusal(member, text);
+        error = fenced_error(member, text);
         free(text);
     }
     buf_deinit(&content);
@@ -256,7 +256,7 @@ static const char *const mark_names[NODE_MARKS] = {[NODE_MARK_DIVERGED] = "diver
 struct error *marker_set(const struct member *member, enum node_mark mark, bool is_set)
 {
     const char *name = mark_names[mark];
-    return is_set ? save(member, name, mem_printf("%s 1\n", name)) : forget(member, name);
+    return is_set ? save(member, name, mem_printf("%s 1\n", name)) : remove_marker(member, name);
 }
 
 struct error *marker_load_marks(struct member *member)

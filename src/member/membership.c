@@ -9,7 +9,7 @@
 
 /* How far before the snapshot, in entries, to search the log for earlier snapshots. More would take too
  * long. */
-enum { LOOKED_BACK = 200000 };
+enum { LOOK_BACK_ENTRIES = 200000 };
 /* How many of the newest revisions are compared with the log. Damage may alter some of them, but not all. */
 enum { REVISIONS_COMPARED = 16 };
 
@@ -44,7 +44,8 @@ static bool are_same(const struct cluster *a, const struct cluster *b)
 static void restore_votes(const struct membership_sources *sources, struct cluster *logged)
 {
     struct wal_snapshots past = {0};
-    uint64_t index = sources->snapshot->index, since = index > LOOKED_BACK ? index - LOOKED_BACK : 0;
+    uint64_t index = sources->snapshot->index,
+             since = index > LOOK_BACK_ENTRIES ? index - LOOK_BACK_ENTRIES : 0;
     if (sources->wal == NULL || cluster_voter_count(logged) == cluster_member_count(logged)) return;
     /* The older segments are not needed otherwise, so errors in them are ignored. */
     error_free(wal_valid_snapshots(sources->wal, sources->wal_directory, since, &past));
@@ -108,7 +109,7 @@ static struct error *store(struct backend *backend, const struct cluster *rows, 
 
 /* Reads the snapshot's members into `logged`. Returns false if it has none; the database's members are then
  * used. */
-static bool begin(const struct membership_sources *sources, struct cluster *logged)
+static bool read_snapshot_members(const struct membership_sources *sources, struct cluster *logged)
 {
     bool found = false;
     struct error *error = cluster_snapshot_read(logged, sources->snapshot, &found);
@@ -124,7 +125,7 @@ struct error *membership_correct(struct backend *backend, const struct membershi
     const struct cluster_options options = {.logger = NULL};
     struct cluster *rows = cluster_new(&options), *logged = cluster_new(&options);
     struct error *error = cluster_load(rows, backend);
-    if (error == NULL && begin(sources, logged)) {
+    if (error == NULL && read_snapshot_members(sources, logged)) {
         restore_votes(sources, logged);
         log_promoted(rows, logged, sources->logger);
         error = replay(sources, backend_consistent_index(backend), rows, logged);
@@ -202,7 +203,8 @@ static bool may_have_former_members(struct backend *backend, const struct member
                                     const struct cluster *rows)
 {
     struct cluster *logged = cluster_new(&(const struct cluster_options){.logger = NULL});
-    if (begin(sources, logged)) error_free(replay(sources, backend_consistent_index(backend), rows, logged));
+    if (read_snapshot_members(sources, logged))
+        error_free(replay(sources, backend_consistent_index(backend), rows, logged));
     bool is_early = !has_published(logged) && backend_consistent_term(backend) != CLUSTER_FIRST_TERM;
     cluster_free(logged);
     return is_early && may_begin_with_restore(sources);
@@ -245,7 +247,7 @@ static bool has_other_history(struct backend *backend, const struct membership_s
     uint64_t index = backend_consistent_index(backend);
     struct mvcc_revision compacted = {0};
     int64_t newest = 0;
-    size_t strange = 0;
+    size_t unexplained_rows = 0;
     if (sources->origin == 0 || index < snapshot->index || index - snapshot->index > entries->count)
         return false;
     /* member/origin is written at the first start. Until then, the file may be left from an earlier
@@ -264,13 +266,14 @@ static bool has_other_history(struct backend *backend, const struct membership_s
             row.key.size == 0)
             continue;
         if (may_have_put(entries, index - snapshot->index, &row)) return false;
-        strange++;
+        unexplained_rows++;
     }
-    return strange > 0;
+    return unexplained_rows > 0;
 }
 
-static bool is_pair(struct backend *backend, uint64_t id, const struct membership_sources *sources,
-                    const struct cluster *rows, const struct cluster *logged)
+static bool database_matches_log(struct backend *backend, uint64_t id,
+                                 const struct membership_sources *sources, const struct cluster *rows,
+                                 const struct cluster *logged)
 {
     if (are_disjoint(rows, logged) && !may_have_former_members(backend, sources, rows)) return false;
     if (has_other_history(backend, sources)) return false;
@@ -288,10 +291,10 @@ struct error *membership_check_pair(struct backend *backend, uint64_t id,
     struct cluster *rows = cluster_new(&options), *logged = cluster_new(&options);
     struct membership_sources quiet = *sources;
     quiet.logger = &log_discard;
-    bool has_members = begin(&quiet, logged);
+    bool has_members = read_snapshot_members(&quiet, logged);
     struct error *error = cluster_load(rows, backend);
     if (error == NULL && has_members) error = replay(&quiet, UINT64_MAX, rows, logged);
-    bool fits = error != NULL || !has_members || is_pair(backend, id, &quiet, rows, logged);
+    bool fits = error != NULL || !has_members || database_matches_log(backend, id, &quiet, rows, logged);
     error_free(error); /* damage is reported later, when the rows are used */
     cluster_free(rows);
     cluster_free(logged);

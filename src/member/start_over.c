@@ -18,7 +18,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-enum { SMALL_FILE = 1 << 20 }; /* bytes */
+enum { SMALL_FILE_BYTES = 1 << 20 }; /* bytes */
 
 /* The data directory, and what is known about its member. */
 struct site {
@@ -27,7 +27,7 @@ struct site {
     struct arena *arena;
     struct member member; /* holds the paths and ids, but is never opened */
     char *database;       /* the database's path, with links resolved */
-    const char *decision, *kept_data, *kept_log;
+    const char *decision_path, *kept_data, *kept_log;
     struct fs_file **locks;
     size_t lock_count;
     struct cluster *cluster;
@@ -44,7 +44,7 @@ static void site_init(struct site *site, const struct member_options *options)
                                                     .segment_size = options->wal_segment_size,
                                                     .no_direct_io = true};
     site->database = fs_follow_links(site->fs, directory->database);
-    site->decision = arena_printf(site->arena, "%s/starting-over", directory->member);
+    site->decision_path = arena_printf(site->arena, "%s/starting-over", directory->member);
     site->kept_data = arena_printf(site->arena, "%s.abandoned", site->database);
     site->kept_log = arena_printf(site->arena, "%s/abandoned.tmp", directory->wal);
 }
@@ -77,7 +77,7 @@ static struct error *lock_data(struct site *site)
     return NULL;
 }
 
-static struct error *sync_name(const struct site *site, const char *path)
+static struct error *sync_parent_folder(const struct site *site, const char *path)
 {
     char *folder = fs_parent(path);
     struct error *error = fs_sync_directory(site->fs, folder);
@@ -86,21 +86,21 @@ static struct error *sync_name(const struct site *site, const char *path)
 }
 
 /* Returns the temporary name that the file or folder `path` has until it is complete. */
-static const char *draft_of(const struct site *site, const char *path)
+static const char *temporary_path_of(const struct site *site, const char *path)
 {
     return arena_printf(site->arena, "%s.tmp", path);
 }
 
-static struct error *publish(const struct site *site, const char *path)
+static struct error *rename_into_place(const struct site *site, const char *path)
 {
-    TRY(fs_rename(site->fs, draft_of(site, path), path));
-    return sync_name(site, path);
+    TRY(fs_rename(site->fs, temporary_path_of(site, path), path));
+    return sync_parent_folder(site, path);
 }
 
 /* ---- replacing the files; each step can be repeated ---- */
 
 /* Moves the segments or snapshots in a folder. Snapshots are copied if the database is on another volume. */
-static struct error *move_numbered(const struct site *site, const char *from, const char *to)
+static struct error *move_numbered_files(const struct site *site, const char *from, const char *to)
 {
     struct fs_listing files;
     TRY(datadir_make_folder(site->fs, to));
@@ -115,9 +115,9 @@ static struct error *move_numbered(const struct site *site, const char *from, co
         struct buf content = {0};
         error_free(
             /* Ignore read errors, because this may be the damaged file. */
-            fs_read_file(site->fs, files.paths[i], SMALL_FILE, &content));
+            fs_read_file(site->fs, files.paths[i], SMALL_FILE_BYTES, &content));
         TRY(fs_write_file(site->fs, moved, FS_CREATE, arena_take_bytes(site->arena, &content)));
-        TRY(sync_name(site, moved));
+        TRY(sync_parent_folder(site, moved));
         TRY(fs_remove(site->fs, files.paths[i]));
     }
     TRY(fs_settle_directory(site->fs, to));
@@ -130,8 +130,8 @@ static struct error *replace_log(const struct site *site, struct bytes metadata)
     bool is_kept = false, is_made = false;
     TRY(fs_exists(site->fs, site->kept_log, &is_kept));
     if (!is_kept) {
-        TRY(move_numbered(site, folder, draft_of(site, site->kept_log)));
-        TRY(publish(site, site->kept_log));
+        TRY(move_numbered_files(site, folder, temporary_path_of(site, site->kept_log)));
+        TRY(rename_into_place(site, site->kept_log));
     }
 
     struct wal *wal = NULL;
@@ -146,22 +146,22 @@ static struct error *replace_database(const struct site *site)
     bool is_kept = false, is_made = false;
     TRY(fs_exists(site->fs, site->kept_data, &is_kept));
     if (!is_kept) {
-        const char *snap = arena_printf(site->arena, "%s/snap", draft_of(site, site->kept_data));
+        const char *snap = arena_printf(site->arena, "%s/snap", temporary_path_of(site, site->kept_data));
         const char *moved = arena_printf(site->arena, "%s/db", snap);
-        TRY(move_numbered(site, site->member.directory.snap, snap));
+        TRY(move_numbered_files(site, site->member.directory.snap, snap));
         TRY(error_ignore(ERROR_NOT_FOUND, fs_rename(site->fs, site->database, moved)));
-        TRY(sync_name(site, moved));
-        TRY(publish(site, site->kept_data));
+        TRY(sync_parent_folder(site, moved));
+        TRY(rename_into_place(site, site->kept_data));
     }
 
-    const struct backend_options options = {.initial_map_size = SMALL_FILE, .logger = &log_discard};
+    const struct backend_options options = {.initial_map_size = SMALL_FILE_BYTES, .logger = &log_discard};
     struct backend *backend = NULL;
     TRY(fs_exists(site->fs, site->database, &is_made));
-    if (is_made) return sync_name(site, site->database);
-    TRY(fs_remove_tree(site->fs, draft_of(site, site->database)));
-    TRY(backend_open(site->fs, draft_of(site, site->database), &options, &backend));
+    if (is_made) return sync_parent_folder(site, site->database);
+    TRY(fs_remove_tree(site->fs, temporary_path_of(site, site->database)));
+    TRY(backend_open(site->fs, temporary_path_of(site, site->database), &options, &backend));
     TRY(backend_close(backend));
-    return publish(site, site->database);
+    return rename_into_place(site, site->database);
 }
 
 /* Replaces the log and the database, as member/starting-over demands. The new log is created before the old
@@ -169,21 +169,21 @@ static struct error *replace_database(const struct site *site)
 static struct error *carry_out(struct site *site)
 {
     struct buf content = {0};
-    struct error *error = fs_read_file(site->fs, site->decision, SMALL_FILE, &content);
+    struct error *error = fs_read_file(site->fs, site->decision_path, SMALL_FILE_BYTES, &content);
     struct bytes metadata = arena_take_bytes(site->arena, &content);
     if (error != NULL) return error;
 
     assert(site->member.backend == NULL && site->member.wal == NULL);
     /* Lock member/starting-over too, because the other locked files are replaced along the way. */
-    TRY(lock(site, site->decision, FS_LOCK_EXCLUSIVE));
+    TRY(lock(site, site->decision_path, FS_LOCK_EXCLUSIVE));
     TRY(lock_data(site));
-    TRY(sync_name(site, site->decision));
+    TRY(sync_parent_folder(site, site->decision_path));
     TRY(replace_log(site, metadata));
     TRY(replace_database(site));
     TRY(marker_set(&site->member, NODE_MARK_DIVERGED, false));
     TRY(marker_set(&site->member, NODE_MARK_AGREED, false));
-    TRY(fs_remove(site->fs, site->decision));
-    return sync_name(site, site->decision);
+    TRY(fs_remove(site->fs, site->decision_path));
+    return sync_parent_folder(site, site->decision_path);
 }
 
 struct error *start_over_resume(const struct member_options *options)
@@ -192,7 +192,7 @@ struct error *start_over_resume(const struct member_options *options)
     bool is_decided = false;
     site_init(&site, options);
     error_free(
-        fs_exists(site.fs, site.decision, &is_decided)); /* member_open explains an unreadable folder */
+        fs_exists(site.fs, site.decision_path, &is_decided)); /* member_open explains an unreadable folder */
     struct error *error = is_decided ? carry_out(&site) : NULL;
     site_deinit(&site);
     return error == NULL ? NULL : error_wrap(error, "set the damaged data aside");
@@ -202,7 +202,7 @@ struct error *start_over_resume(const struct member_options *options)
 
 static void read_database(struct site *site)
 {
-    const struct backend_options options = {.initial_map_size = SMALL_FILE,
+    const struct backend_options options = {.initial_map_size = SMALL_FILE_BYTES,
                                             .read_only = true,
                                             .logger = &log_discard};
     struct backend *backend = NULL;
@@ -322,7 +322,7 @@ static struct error *check_may_start_over(struct site *site, start_over_ask *ask
     return error != NULL ? error : marker_load_fence(member, UINT64_MAX);
 }
 
-static struct error *decide(const struct site *site, const char *reason)
+static struct error *record_decision(const struct site *site, const char *reason)
 {
     log_warn(site->options->logger, "the WAL is damaged; starting over with a copy from the other members",
              LOG_STRING("error", reason), LOG_STRING("kept-data-dir", site->kept_data),
@@ -330,16 +330,16 @@ static struct error *decide(const struct site *site, const char *reason)
     const char *const former[] = {site->kept_data, site->kept_log};
     for (size_t i = 0; i < ARRAY_COUNT(former); i++) {
         TRY(fs_remove_tree(site->fs, former[i]));
-        TRY(sync_name(site, former[i]));
+        TRY(sync_parent_folder(site, former[i]));
     }
     TRY(marker_raise_fence(&site->member));
     TRY(marker_save_origin(&site->member));
 
     struct buf metadata = {0};
     member_encode_metadata(&metadata, site->member.id, site->member.cluster_id);
-    TRY(fs_write_file(site->fs, draft_of(site, site->decision), FS_CREATE | FS_TRUNCATE,
+    TRY(fs_write_file(site->fs, temporary_path_of(site, site->decision_path), FS_CREATE | FS_TRUNCATE,
                       arena_take_bytes(site->arena, &metadata)));
-    return publish(site, site->decision);
+    return rename_into_place(site, site->decision_path);
 }
 
 struct error *start_over(const struct member_options *options, start_over_ask *ask, void *context,
@@ -349,9 +349,9 @@ struct error *start_over(const struct member_options *options, start_over_ask *a
     site_init(&site, options);
     /* An earlier decision stands: deciding again would remove the files that it has just set aside. */
     bool is_decided = false;
-    struct error *error = fs_exists(site.fs, site.decision, &is_decided);
+    struct error *error = fs_exists(site.fs, site.decision_path, &is_decided);
     if (error == NULL && !is_decided) error = check_may_start_over(&site, ask, context);
-    if (error == NULL && !is_decided) error = decide(&site, reason);
+    if (error == NULL && !is_decided) error = record_decision(&site, reason);
     site_deinit(&site);
     if (error != NULL) return error_wrap(error, "this member cannot get its data from the other members");
     return start_over_resume(options);

@@ -65,7 +65,7 @@ static uint64_t digit_at(struct bytes key, size_t depth)
 }
 
 /* Sets each row's digit, skipping the bytes that all keys share from `depth` on. Returns the digits' offset. */
-static size_t take_digits(struct index_row *rows, size_t count, size_t depth)
+static size_t compute_digits(struct index_row *rows, size_t count, size_t depth)
 {
     struct bytes first = key_record_key(rows[0].record);
     size_t shared = first.size;
@@ -100,7 +100,7 @@ static void sort_rows(struct index_row *rows, size_t count, struct index_row *sp
     while (count > 1) {
         struct index_row *large = NULL;
         size_t large_count = 0, size;
-        depth = take_digits(rows, count, depth) + DIGIT_BYTES;
+        depth = compute_digits(rows, count, depth) + DIGIT_BYTES;
         sort_by_digit(rows, count, spare);
         for (size_t i = 0; i < count; i += size) {
             for (size = 1; i + size < count && rows[i + size].digit == rows[i].digit;) size++;

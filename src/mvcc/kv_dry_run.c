@@ -11,7 +11,7 @@ static void want_key(struct kv *kv, struct bytes key, int64_t at)
 /* Calls mvcc_want for the rows of the keys in a range: for all of them if `previous_filter` is NULL, or else
  * for those that its wants_previous callback selects. */
 static void want_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
-                       const struct kv_dry_run *choosy)
+                       const struct kv_dry_run *previous_filter)
 {
     struct buf single_end = {0};
     struct mvcc_span span = mvcc_span_of(key, range_end, &single_end);
@@ -20,7 +20,8 @@ static void want_range(struct kv *kv, struct bytes key, struct bytes range_end, 
     int alive;
     while ((alive = mvcc_index_next(&cursor, at, &entry)) >= 0 &&
            !mvcc_index_has_left(&cursor, &span, entry.key))
-        if (alive > 0 && (choosy == NULL || choosy->wants_previous(choosy->context, entry.key)))
+        if (alive > 0 &&
+            (previous_filter == NULL || previous_filter->wants_previous(previous_filter->context, entry.key)))
             mvcc_want(kv->store, &entry);
     buf_deinit(&single_end);
 }

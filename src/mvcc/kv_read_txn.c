@@ -12,7 +12,7 @@ struct kv_txn_job {
     int64_t revision; /* the store's revision when the compares were evaluated */
     int64_t pinned;   /* the lowest revision that a range reads */
     Etcdserverpb__RequestOp *const *operations;
-    size_t count, ended;
+    size_t count, finished_count;
     uint64_t *span_keys;        /* per operation: how many keys its range has at `revision` */
     struct kv_range_job *range; /* the job of the current operation; NULL: not begun yet */
     uint64_t work, keys;        /* totals of the finished ranges */
@@ -84,10 +84,10 @@ static void close_piece(struct kv_txn_job *job)
 
 static void begin_range(struct kv_txn_job *job)
 {
-    int64_t at = revision_of(job, job->ended);
-    job->range = kv_range_begin_at(job->kv, job->operations[job->ended]->request_range, at, job->revision,
-                                   &(const struct kv_header){0});
-    if (at == job->revision) kv_range_set_count(job->range, job->span_keys[job->ended]);
+    int64_t at = revision_of(job, job->finished_count);
+    job->range = kv_range_begin_at(job->kv, job->operations[job->finished_count]->request_range, at,
+                                   job->revision, &(const struct kv_header){0});
+    if (at == job->revision) kv_range_set_count(job->range, job->span_keys[job->finished_count]);
 }
 
 /* Appends the finished range to the response. A small result is copied; a large one keeps its own buffers. */
@@ -97,7 +97,7 @@ static void end_range(struct kv_txn_job *job)
     job->work += 1 + kv_range_progress(job->range).work;
     job->keys += kv_range_finish(job->range, &response);
     job->range = NULL;
-    job->ended++;
+    job->finished_count++;
 
     wire_tag(&job->out, TXN_RESPONSES, WIRE_LENGTH);
     wire_varint(&job->out, wire_bytes_field_size(RESPONSE_OP_RANGE, response.size));
@@ -117,19 +117,19 @@ struct error *kv_txn_step(struct kv_txn_job *job, size_t max_keys, bool *done)
     uint64_t before = kv_txn_progress(job).work;
     bool has_ended = true;
     *done = false;
-    for (uint64_t work = 0; has_ended && job->ended < job->count && work < max_keys;
+    for (uint64_t work = 0; has_ended && job->finished_count < job->count && work < max_keys;
          work = job->work - before) {
         if (job->range == NULL) begin_range(job);
         TRY(kv_range_step(job->range, max_keys - (size_t)work, &has_ended));
         if (has_ended) end_range(job);
     }
-    *done = job->ended == job->count;
+    *done = job->finished_count == job->count;
     return NULL;
 }
 
 size_t kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces)
 {
-    size_t ended = job->ended;
+    size_t finished_count = job->finished_count;
     close_piece(job);
     blob_list_move(pieces, &job->pieces);
     if (job->range != NULL) kv_range_cancel(job->range, pieces);
@@ -137,5 +137,5 @@ size_t kv_txn_finish(struct kv_txn_job *job, struct blob_list *pieces)
     buf_deinit(&job->out);
     free(job->span_keys);
     free(job);
-    return ended;
+    return finished_count;
 }

@@ -42,7 +42,7 @@ void row_sum_add(struct row_sum *sum, const struct mvcc_row *row, uint32_t check
 
 /* ---- chunks ---- */
 
-static struct mvcc_revision first_of(const struct row_chunk *chunk)
+static struct mvcc_revision first_revision_of(const struct row_chunk *chunk)
 {
     return (struct mvcc_revision){chunk->main, chunk->sub};
 }
@@ -182,7 +182,7 @@ static void *find(void *items, size_t count, size_t item_size, struct mvcc_revis
     while (count > 1) {
         size_t half = count / 2;
         void *middle = low + half * item_size;
-        if (mvcc_revision_compare(first_of(middle), revision) <= 0) low = middle;
+        if (mvcc_revision_compare(first_revision_of(middle), revision) <= 0) low = middle;
         count -= half;
     }
     return low;
@@ -239,7 +239,7 @@ struct row_step row_chunks_next(struct row_chunks *chunks, struct row_pass *pass
     if (pass->chunk < group->count) next = chunk + 1;
     if (is_kept(chunk, next, pass->at)) return (struct row_step){.kind = ROWS_KEPT, .sum = sum_of(chunk)};
     chunk->garbage_at = NO_GARBAGE;
-    return (struct row_step){.kind = ROWS_TO_READ, .sum = sum_of(chunk), .from = first_of(chunk)};
+    return (struct row_step){.kind = ROWS_TO_READ, .sum = sum_of(chunk), .from = first_revision_of(chunk)};
 }
 
 void row_chunks_replace(struct row_chunks *chunks, const struct row_pass *pass, struct row_sum left)

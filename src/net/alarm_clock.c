@@ -20,7 +20,7 @@ struct alarm_sleeper {
     pthread_mutex_t mutex;
     pthread_cond_t has_changed;
     int64_t at; /* when the alarm is due; 0: it is not set */
-    bool has_thread, ends;
+    bool has_thread, should_exit;
 };
 
 static void *sleeper_run(void *context)
@@ -28,7 +28,7 @@ static void *sleeper_run(void *context)
     const struct alarm_clock *alarm = context;
     struct alarm_sleeper *sleeper = alarm->sleeper;
     pthread_mutex_lock(&sleeper->mutex);
-    while (!sleeper->ends) {
+    while (!sleeper->should_exit) {
         int64_t at = sleeper->at;
         const struct timespec time = {.tv_sec = at / SECOND, .tv_nsec = at % SECOND};
         if (at == 0) {
@@ -62,7 +62,7 @@ static void sleeper_set(struct alarm_clock *alarm, int64_t at)
 static void sleeper_free(struct alarm_sleeper *sleeper)
 {
     pthread_mutex_lock(&sleeper->mutex);
-    sleeper->ends = true;
+    sleeper->should_exit = true;
     pthread_cond_signal(&sleeper->has_changed);
     pthread_mutex_unlock(&sleeper->mutex);
 

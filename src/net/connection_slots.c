@@ -87,14 +87,14 @@ static struct connection_slot *heaviest(const struct shares *shares)
     return CONTAINER(shares_heaviest(shares), struct connection_slot, place);
 }
 
-static size_t most_of_one_host(const struct shares *shares)
+static size_t largest_host_count(const struct shares *shares)
 {
     return shares->count == 0 ? 0 : shares_count(shares, heaviest(shares)->path[SLOT_HOST]);
 }
 
 static struct connection_slot *evict(struct connection_slots *slots)
 {
-    size_t of_peer = most_of_one_host(&slots->peers), of_client = most_of_one_host(&slots->clients);
+    size_t of_peer = largest_host_count(&slots->peers), of_client = largest_host_count(&slots->clients);
     bool is_peer_heavier = of_peer > of_client && competing_peers(slots) > of_client;
     struct shares *shares = is_peer_heavier ? &slots->peers : &slots->clients;
     if (shares->count == 0) return NULL;

@@ -114,7 +114,7 @@ static bool add_name(void *context, const ns_msg *message, const ns_rr *record)
 }
 
 /* Returns "4.3.2.1.in-addr.arpa", or 32 hexadecimal digits followed by ".ip6.arpa". */
-static const char *reverse(struct arena *arena, const struct sockaddr_storage *address)
+static const char *reverse_lookup_name(struct arena *arena, const struct sockaddr_storage *address)
 {
     if (address->ss_family == AF_INET) {
         const uint8_t *v4 = (const uint8_t *)&((const struct sockaddr_in *)address)->sin_addr;
@@ -132,7 +132,7 @@ struct error *dns_find_names(struct arena *arena, const struct sockaddr_storage 
 {
     struct name_list list = {arena, names};
     *names = (struct dns_names){.items = arena_alloc(arena, DNS_RECORDS_MAX * sizeof(*names->items))};
-    return look_up(arena, reverse(arena, address), ns_t_ptr, res_query, add_name, &list);
+    return look_up(arena, reverse_lookup_name(arena, address), ns_t_ptr, res_query, add_name, &list);
 }
 
 static bool is_address(const char *text, const struct sockaddr_storage *address)

@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define NAME_IT "it gets credentials only if --endpoints names it"
+#define ENDPOINTS_ADVICE "it gets credentials only if --endpoints names it"
 
 enum { WORD_DIGITS = 8, HEXADECIMAL = 16, DECIMAL = 10, LINE_SIZE = 256, ACCOUNT_SIZE = 4096 };
 
@@ -21,7 +21,7 @@ struct end {
     unsigned long port;
 };
 
-static struct in6_addr mapped(uint32_t address)
+static struct in6_addr map_ipv4(uint32_t address)
 {
     return address == INADDR_ANY ? in6addr_any
                                  : (struct in6_addr){.s6_addr32 = {0, 0, htonl(0xffff), address}};
@@ -31,7 +31,7 @@ static struct end end_of(const struct sockaddr_storage *address)
 {
     const struct sockaddr_in *v4 = (const void *)address;
     const struct sockaddr_in6 *v6 = (const void *)address;
-    return address->ss_family == AF_INET ? (struct end){mapped(v4->sin_addr.s_addr), ntohs(v4->sin_port)}
+    return address->ss_family == AF_INET ? (struct end){map_ipv4(v4->sin_addr.s_addr), ntohs(v4->sin_port)}
                                          : (struct end){v6->sin6_addr, ntohs(v6->sin6_port)};
 }
 
@@ -46,7 +46,7 @@ static struct end parse_end(const char *text)
         memcpy(word, text + i * WORD_DIGITS, WORD_DIGITS);
         end.address.s6_addr32[i] = (uint32_t)strtoul(word, NULL, HEXADECIMAL);
     }
-    if (words == 1) end.address = mapped(end.address.s6_addr32[0]);
+    if (words == 1) end.address = map_ipv4(end.address.s6_addr32[0]);
     if (text[words * WORD_DIGITS] == ':')
         end.port = strtoul(text + words * WORD_DIGITS + 1, NULL, HEXADECIMAL);
     return end;
@@ -69,7 +69,7 @@ struct search {
     bool lists_our_end, lists_their_end;
 };
 
-static void consider(struct search *search, char *line, bool is_v4)
+static void match_socket_line(struct search *search, char *line, bool is_v4)
 {
     enum { LOCAL = 1, REMOTE, STATE, USER = 7, INODE = 9, FIELDS };
     const char *fields[FIELDS];
@@ -102,7 +102,7 @@ static void search_table(struct search *search, const char *path, bool is_v4)
     FILE *table = fopen(path, "re");
     if (table == NULL) return;
     while (search->best != FIT_CONNECTION && fgets(line, sizeof(line), table) != NULL)
-        consider(search, line, is_v4);
+        match_socket_line(search, line, is_v4);
     fclose(table);
 }
 
@@ -199,8 +199,9 @@ struct error *peer_users_refuse(uid_t user)
     struct passwd account, *found = NULL;
     char space[ACCOUNT_SIZE];
     if (getpwuid_r(user, &account, space, sizeof(space), &found) != 0 || found == NULL)
-        return error_new(ERROR_UNAVAILABLE, "it belongs to user %u of this host; " NAME_IT, user);
-    return error_new(ERROR_UNAVAILABLE, "it belongs to the user %s of this host; " NAME_IT, found->pw_name);
+        return error_new(ERROR_UNAVAILABLE, "it belongs to user %u of this host; " ENDPOINTS_ADVICE, user);
+    return error_new(ERROR_UNAVAILABLE, "it belongs to the user %s of this host; " ENDPOINTS_ADVICE,
+                     found->pw_name);
 }
 
 struct error *peer_users_admit(const struct peer_users *users, int socket)
@@ -208,6 +209,6 @@ struct error *peer_users_admit(const struct peer_users *users, int socket)
     uid_t user = 0;
     enum peer_place place = users->count == 0 ? PEER_ELSEWHERE : peer_user_of(socket, &user);
     if (place == PEER_UNPROVED)
-        return error_new(ERROR_UNAVAILABLE, "the kernel does not report its owner; " NAME_IT);
+        return error_new(ERROR_UNAVAILABLE, "the kernel does not report its owner; " ENDPOINTS_ADVICE);
     return place == PEER_ELSEWHERE || peer_users_has(users, user) ? NULL : peer_users_refuse(user);
 }

@@ -50,7 +50,7 @@ static _Thread_local struct {
     unsigned overtakes;    /* jobs that have run while `last` has waited */
     struct pool_job *now;
     bool is_last_step; /* the running job `now` is in its last step, so the thread is about to be free */
-} own;
+} this_thread;
 
 /* ---- threads ---- */
 
@@ -65,24 +65,24 @@ static void watch(struct pool_job *job, int operation)
 
 static void take_on(struct pool_job *job)
 {
-    assert(!job->config.blocks || own.last == NULL);
+    assert(!job->config.blocks || this_thread.last == NULL);
     if (job->config.blocks)
-        own.last = job;
+        this_thread.last = job;
     else if (job->config.is_urgent)
-        STAILQ_INSERT_HEAD(&own.next, job, taken);
+        STAILQ_INSERT_HEAD(&this_thread.next, job, taken);
     else
-        STAILQ_INSERT_TAIL(&own.next, job, taken);
+        STAILQ_INSERT_TAIL(&this_thread.next, job, taken);
 }
 
 static struct pool_job *next_taken(void)
 {
-    struct pool_job *job = STAILQ_FIRST(&own.next);
+    struct pool_job *job = STAILQ_FIRST(&this_thread.next);
     if (job != NULL) {
-        STAILQ_REMOVE_HEAD(&own.next, taken);
+        STAILQ_REMOVE_HEAD(&this_thread.next, taken);
     } else {
-        job = own.last;
-        own.last = NULL;
-        own.overtakes = 0;
+        job = this_thread.last;
+        this_thread.last = NULL;
+        this_thread.overtakes = 0;
     }
     return job;
 }
@@ -116,8 +116,8 @@ static void pass_on(struct pool_job *job)
  * no other thread can take. */
 static struct pool_job *next_to_run(void)
 {
-    if (own.last != NULL && own.overtakes++ == OVERTAKES_MAX)
-        while (!STAILQ_EMPTY(&own.next)) pass_on(next_taken());
+    if (this_thread.last != NULL && this_thread.overtakes++ == OVERTAKES_MAX)
+        while (!STAILQ_EMPTY(&this_thread.next)) pass_on(next_taken());
     return next_taken();
 }
 
@@ -129,8 +129,8 @@ static void do_job(struct pool_job *job)
         sem_post(&job->removed); /* the claim is never returned, so the job cannot run again */
         return;
     }
-    own.now = job;
-    own.is_last_step = job->config.blocks;
+    this_thread.now = job;
+    this_thread.is_last_step = job->config.blocks;
     job->config.run(job->config.context);
     bool is_done = claim_return(&job->claim, seen);
     if (!is_done && (!thread_pool_has_next_job() || job->config.blocks)) {
@@ -160,8 +160,8 @@ static bool wait_for_job(struct thread_pool *pool)
 static void *thread_main(void *argument)
 {
     struct thread_pool *pool = argument;
-    own.pool = pool;
-    STAILQ_INIT(&own.next);
+    this_thread.pool = pool;
+    STAILQ_INIT(&this_thread.next);
     do {
         struct pool_job *job;
         while ((job = next_to_run()) != NULL) do_job(job);
@@ -174,7 +174,7 @@ static void *thread_main(void *argument)
 void thread_pool_offer(struct pool_job *job)
 {
     if (!claim_acquire(&job->claim)) return;
-    if (own.pool == job->pool && (!job->config.is_urgent || own.is_last_step))
+    if (this_thread.pool == job->pool && (!job->config.is_urgent || this_thread.is_last_step))
         take_on(job);
     else
         pass_on(job);
@@ -182,19 +182,19 @@ void thread_pool_offer(struct pool_job *job)
 
 bool thread_pool_job_is_readable(void)
 {
-    return atomic_load(&own.now->is_seen);
+    return atomic_load(&this_thread.now->is_seen);
 }
 
 void thread_pool_begin_step(bool is_last)
 {
-    const struct pool_job *first = STAILQ_FIRST(&own.next);
+    const struct pool_job *first = STAILQ_FIRST(&this_thread.next);
     if (first != NULL && first->config.is_urgent) pass_on(next_taken());
-    own.is_last_step = is_last;
+    this_thread.is_last_step = is_last;
 }
 
 bool thread_pool_has_next_job(void)
 {
-    return own.last != NULL || !STAILQ_EMPTY(&own.next);
+    return this_thread.last != NULL || !STAILQ_EMPTY(&this_thread.next);
 }
 
 void thread_pool_hand_off_jobs(void)

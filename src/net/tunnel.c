@@ -70,22 +70,22 @@ static void tunnel_free(struct tunnel *tunnel)
     free(tunnel);
 }
 
-static void refuse(struct tunnel *tunnel, const char *reason, size_t size)
+static void fail_with_bytes(struct tunnel *tunnel, const char *reason, size_t size)
 {
     transport_close(tunnel->transport,
                     error_new(ERROR_UNREACHABLE, "the proxy %s failed to connect to %s: %.*s",
                               tunnel->proxy.address, tunnel->target, (int)size, reason));
 }
 
-static void refuse_for(struct tunnel *tunnel, const char *reason)
+static void fail_with_text(struct tunnel *tunnel, const char *reason)
 {
-    refuse(tunnel, reason, strlen(reason));
+    fail_with_bytes(tunnel, reason, strlen(reason));
 }
 
 static void on_timeout(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    refuse_for(CONTAINER(timer, struct tunnel, timer), "i/o timeout");
+    fail_with_text(CONTAINER(timer, struct tunnel, timer), "i/o timeout");
 }
 
 static void connected(struct tunnel *tunnel)
@@ -138,10 +138,10 @@ static void send_connect(struct tunnel *tunnel)
 }
 
 /* Checks that nothing follows the proxy's response: in both tunnelled protocols, the client speaks first. */
-static bool is_over(struct tunnel *tunnel, size_t size)
+static bool check_no_trailing_data(struct tunnel *tunnel, size_t size)
 {
     if (tunnel->answer.size == size) return true;
-    refuse_for(tunnel, "it sent unexpected data after its response");
+    fail_with_text(tunnel, "it sent unexpected data after its response");
     return false;
 }
 
@@ -150,8 +150,8 @@ static void read_http(struct tunnel *tunnel)
     const char *text = buf_string(&tunnel->answer), *end = strstr(text, "\r\n\r\n");
     if (end == NULL) return;
     if (strncmp(text, "HTTP/1.", 7) != 0 || strncmp(text + 8, " 200", 4) != 0)
-        refuse(tunnel, text, strcspn(text, "\r\n"));
-    else if (is_over(tunnel, (size_t)(end + 4 - text)))
+        fail_with_bytes(tunnel, text, strcspn(text, "\r\n"));
+    else if (check_no_trailing_data(tunnel, (size_t)(end + 4 - text)))
         connected(tunnel);
 }
 
@@ -182,7 +182,7 @@ static void log_in(struct tunnel *tunnel)
 {
     struct buf request = {0};
     if (strlen(tunnel->proxy.user) > TEXT_MAX || strlen(tunnel->proxy.password) > TEXT_MAX) {
-        refuse_for(tunnel, "the user or the password is too long");
+        fail_with_text(tunnel, "the user or the password is too long");
         return;
     }
     buf_append_byte(&request, LOGIN_VERSION);
@@ -215,7 +215,7 @@ static void ask_to_connect(struct tunnel *tunnel)
     unsigned long number = error == NULL ? strtoul(port, NULL, 10) : 0;
 
     if (number == 0 || number > UINT16_MAX || strlen(host) > TEXT_MAX) {
-        refuse_for(tunnel, "this is not an address");
+        fail_with_text(tunnel, "this is not an address");
     } else {
         buf_append(&request, (const uint8_t[]){SOCKS_VERSION, CONNECT, 0}, 3);
         append_host(&request, host);
@@ -237,13 +237,13 @@ static void read_login(struct tunnel *tunnel)
     uint8_t found = tunnel->answer.data[1];
     buf_consume(&tunnel->answer, 2);
     if (tunnel->stage == LOGGING_IN && found != 0)
-        refuse_for(tunnel, "the login failed");
+        fail_with_text(tunnel, "the login failed");
     else if (tunnel->stage == LOGGING_IN || found == WITHOUT_LOGIN)
         ask_to_connect(tunnel);
     else if (found == WITH_LOGIN && tunnel->proxy.user != NULL)
         log_in(tunnel);
     else
-        refuse_for(tunnel, "it wants another login");
+        fail_with_text(tunnel, "it wants another login");
 }
 
 /* Returns the size of the SOCKS5 reply to CONNECT, which depends on its address type; 0 if too little has
@@ -274,8 +274,9 @@ static void read_result(struct tunnel *tunnel)
     uint8_t result = tunnel->answer.data[1];
     size_t size = result_size(&tunnel->answer);
     if (result != 0)
-        refuse_for(tunnel, result < sizeof(results) / sizeof(results[0]) ? results[result] : "unknown error");
-    else if (size > 0 && tunnel->answer.size >= size && is_over(tunnel, size))
+        fail_with_text(tunnel,
+                       result < sizeof(results) / sizeof(results[0]) ? results[result] : "unknown error");
+    else if (size > 0 && tunnel->answer.size >= size && check_no_trailing_data(tunnel, size))
         connected(tunnel);
 }
 
@@ -284,7 +285,7 @@ static void read_socks(struct tunnel *tunnel)
     if (tunnel->answer.size < 2) return;
     uint8_t version = tunnel->stage == LOGGING_IN ? LOGIN_VERSION : SOCKS_VERSION;
     if (tunnel->answer.data[0] != version)
-        refuse_for(tunnel, "it does not speak SOCKS5");
+        fail_with_text(tunnel, "it does not speak SOCKS5");
     else if (tunnel->stage == CONNECTING)
         read_result(tunnel);
     else
@@ -306,7 +307,7 @@ static void on_read(void *context, struct bytes bytes)
 {
     struct tunnel *tunnel = context;
     if (tunnel->answer.size + bytes.size > ANSWER_MAX) {
-        refuse_for(tunnel, "its answer is too long");
+        fail_with_text(tunnel, "its answer is too long");
         return;
     }
     buf_append_bytes(&tunnel->answer, bytes);

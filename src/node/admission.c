@@ -148,7 +148,7 @@ static struct admission_ticket *first_of(const struct fair_queue *queue)
 
 /* `queue` is `waiting` or `held_back`. Moves the writes at its front to the other of the two, for as long as
  * needs_commit says that they belong there. */
-static void sort_out(struct admission *admission, const struct fair_queue *queue)
+static void reclassify_front(struct admission *admission, const struct fair_queue *queue)
 {
     struct admission_ticket *ticket;
     while ((ticket = first_of(queue)) != NULL && ticket->is_held_back != needs_commit(admission, ticket))
@@ -171,7 +171,7 @@ bool admission_queue(struct admission *admission, struct admission_ticket *ticke
     ticket->flow = flow;
     put(admission, ticket, ticket->work);
     bool fits = !is_restricted(admission, ticket) && fits_narrow_lane(admission, LANE_EXPRESS, ticket->work);
-    if (is_of_flood || !fits || !fair_item_leads(&ticket->item)) return false;
+    if (is_of_flood || !fits || !fair_item_is_first_in_flow(&ticket->item)) return false;
 
     admission_withdraw(admission, ticket);
     ticket->lane = LANE_EXPRESS;
@@ -187,8 +187,8 @@ void admission_requeue(struct admission *admission, struct admission_ticket *tic
 
 struct admission_ticket *admission_first(struct admission *admission)
 {
-    sort_out(admission, &admission->held_back);
-    sort_out(admission, &admission->waiting);
+    reclassify_front(admission, &admission->held_back);
+    reclassify_front(admission, &admission->waiting);
     return first_of(&admission->waiting);
 }
 

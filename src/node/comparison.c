@@ -142,7 +142,7 @@ static bool is_majority(const struct node *node, size_t voters)
     return voters > cluster_voter_count(node->cluster) / 2;
 }
 
-static bool counts(const struct node *node, const struct node_peer *peer)
+static bool counts_toward_majority(const struct node *node, const struct node_peer *peer)
 {
     return node_is_other_voter(node, peer->id) && peer->report.has_agreed;
 }
@@ -152,7 +152,7 @@ static bool majority_has(const struct node *node, struct node_digest digest)
     size_t voters = 0;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         const struct node_digest *theirs = find(peer->report.digests, digest.index);
-        voters += counts(node, peer) && theirs != NULL && theirs->value == digest.value;
+        voters += counts_toward_majority(node, peer) && theirs != NULL && theirs->value == digest.value;
     }
     return is_majority(node, voters);
 }
@@ -188,25 +188,25 @@ struct tally {
     size_t equal, equal_and_counted, different;
 };
 
-static struct tally take_tally(const struct node *node)
+static struct tally tally_voters(const struct node *node)
 {
     bool is_voter = !raft_status(node->raft).is_learner;
     struct tally tally = {.equal = is_voter, .equal_and_counted = is_voter && node_has_agreed(node)};
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         if (!node_is_other_voter(node, peer->id)) continue;
         tally.equal += peer->data == NODE_DATA_EQUAL;
-        tally.equal_and_counted += peer->data == NODE_DATA_EQUAL && counts(node, peer);
+        tally.equal_and_counted += peer->data == NODE_DATA_EQUAL && counts_toward_majority(node, peer);
         /* Ignore peers that are disconnected or need a repair, so that an operator can end a dispute by
          * stopping the wrong member. */
-        bool insists = peer->active_since != 0 && !node_report_needs_repair(&peer->report);
-        tally.different += peer->data == NODE_DATA_DIFFERENT && insists;
+        bool is_active_and_intact = peer->active_since != 0 && !node_report_needs_repair(&peer->report);
+        tally.different += peer->data == NODE_DATA_DIFFERENT && is_active_and_intact;
     }
     return tally;
 }
 
 static bool is_confirmed(const struct node *node)
 {
-    struct tally tally = take_tally(node);
+    struct tally tally = tally_voters(node);
     return is_majority(node, tally.equal_and_counted) || tally.equal == cluster_voter_count(node->cluster);
 }
 
@@ -221,9 +221,9 @@ static void compare_with_all(struct node *node)
     if (is_confirmed(node)) {
         node_set_mark(node, NODE_MARK_COPIED, false);
         node_set_mark(node, NODE_MARK_DISPUTED, false);
-        if (take_tally(node).equal > 1) node_set_mark(node, NODE_MARK_AGREED, true);
+        if (tally_voters(node).equal > 1) node_set_mark(node, NODE_MARK_AGREED, true);
     }
-    comparison->is_disputed = take_tally(node).different > 0 && !is_confirmed(node);
+    comparison->is_disputed = tally_voters(node).different > 0 && !is_confirmed(node);
 
     if (comparison->has_warned && !comparison->is_disputed) {
         comparison->has_warned = false;

@@ -36,7 +36,7 @@ enum {
     PER_EVENT = 200,
 };
 
-enum { KIND_LEVELS = 2, KIND_BYTES = 64, UNKNOWN_ANSWER = BUDGET_ALLOWANCE / 2 };
+enum { KIND_LEVELS = 2, KIND_BYTES = 64, UNKNOWN_ANSWER_BYTES = BUDGET_ALLOWANCE / 2 };
 
 struct tally {
     const struct mvcc_index *index;
@@ -200,7 +200,7 @@ uint64_t node_expected_answer(const struct node *node, struct node_demand demand
 {
     uint64_t keys = demand.answer_keys,
              per_key = node->costs->kinds[demand.kind % NODE_COST_KINDS].bytes_per_key;
-    return keys == 0 || per_key != 0 ? keys * per_key : UNKNOWN_ANSWER + keys * MVCC_WORK_BYTES;
+    return keys == 0 || per_key != 0 ? keys * per_key : UNKNOWN_ANSWER_BYTES + keys * MVCC_WORK_BYTES;
 }
 
 uint32_t node_write_cost(const struct node *node, struct node_demand demand)

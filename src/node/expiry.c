@@ -15,19 +15,19 @@ void node_expiry_init(struct node *node)
     node->expiry = arena_zalloc(node->parts, sizeof(*node->expiry));
 }
 
-#define LEASE_LOOK_INTERVAL (SECOND / 2)
+#define LEASE_CHECK_INTERVAL (SECOND / 2)
 
 /* Whether the last batch of revocations has been applied. If many leases expire at once, they are revoked one batch
  * at a time, so that a client's request waits behind at most one batch. */
-static bool has_revoked_portion(const struct node *node)
+static bool has_applied_full_batch(const struct node *node)
 {
     return node->expiry->revoked_until > 0 && node->applied >= node->expiry->revoked_until;
 }
 
 void node_maintain_leases(struct node *node)
 {
-    if (node->now < node->expiry->next_at && !has_revoked_portion(node)) return;
-    node->expiry->next_at = node->now + LEASE_LOOK_INTERVAL;
+    if (node->now < node->expiry->next_at && !has_applied_full_batch(node)) return;
+    node->expiry->next_at = node->now + LEASE_CHECK_INTERVAL;
 
     int64_t expired[LESSOR_EXPIRED_MAX];
     size_t count = lessor_expired(node->lessor, node_renewed_until(node), expired);
@@ -40,15 +40,15 @@ void node_maintain_leases(struct node *node)
     }
     metric_add(&node->metrics.leases_expired, count);
 
-    bool is_portion = count == LESSOR_EXPIRED_MAX;
+    bool is_full_batch = count == LESSOR_EXPIRED_MAX;
     node->expiry->revoked_until =
-        is_portion ? raft_status(node->raft).last_index + node_proposal_count(node) : 0;
+        is_full_batch ? raft_status(node->raft).last_index + node_proposal_count(node) : 0;
     node_propose_due_checkpoints(node);
 }
 
 int64_t node_expiry_wake_at(const struct node *node)
 {
     int64_t expiry = lessor_wake_at(node->lessor);
-    if (has_revoked_portion(node)) return node->now;
+    if (has_applied_full_batch(node)) return node->now;
     return expiry > node->expiry->next_at ? expiry : node->expiry->next_at;
 }

@@ -221,7 +221,8 @@ static void handle_other_origin(struct node *node, const struct raft_message *me
 }
 
 /* Processes a message that has waited for its sender's view. `view` is NULL if the sender did not answer. */
-static void release(struct node *node, const struct raft_message *message, const struct node_peer_view *view)
+static void process_held_message(struct node *node, const struct raft_message *message,
+                                 const struct node_peer_view *view)
 {
     if (view == NULL || node->fence->reason != NULL) return;
     /* Test for a foreign cluster before handle_other_origin, which spares a member that has entries from a
@@ -270,7 +271,7 @@ void node_learn_peer_view(struct node *node, uint64_t id, const struct node_peer
 
     for (size_t i = 0; i < held.count; i++) {
         if (held.items[i].from == id)
-            release(node, &held.items[i], view);
+            process_held_message(node, &held.items[i], view);
         else
             raft_messages_append(&node->fence->held, raft_message_take(&held.items[i]));
     }

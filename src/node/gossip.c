@@ -23,44 +23,44 @@ void node_gossip_init(struct node *node)
     node->gossip = arena_zalloc(node->parts, sizeof(*node->gossip));
 }
 
-enum { USUAL_ELECTIONS = 5 }; /* election timeouts between reports */
+enum { REPORT_INTERVAL_ELECTIONS = 5 }; /* election timeouts between reports */
 
 /* Field numbers of the protobuf encoding. Each digest is a field of 16 bytes: index and value, big endian. */
 enum {
-    FITNESS = 1,
-    WANTS_DATABASE,
-    HAS_DATABASE,
-    WANTS_ANSWER,
-    INDEX,
-    DATABASE_TICKS,
-    IS_COPY,
-    DIGEST,
-    HAS_AGREED,
-    CANNOT_DONATE,
-    HOLDS_WRITES_BACK,
-    FIELDS
+    FITNESS_TAG = 1,
+    WANTS_DATABASE_TAG,
+    HAS_DATABASE_TAG,
+    WANTS_ANSWER_TAG,
+    INDEX_TAG,
+    DATABASE_TICKS_TAG,
+    IS_COPY_TAG,
+    DIGEST_TAG,
+    HAS_AGREED_TAG,
+    CANNOT_DONATE_TAG,
+    HOLDS_WRITES_BACK_TAG,
+    TAG_COUNT
 };
 enum { DIGEST_SIZE = 16 };
 
 void node_report_encode(const struct node_report *report, struct buf *out)
 {
-    wire_uint_field_nonzero(out, FITNESS, report->fitness);
-    wire_uint_field_nonzero(out, WANTS_DATABASE, report->wants_database);
-    wire_uint_field_nonzero(out, HAS_DATABASE, report->has_database);
-    wire_uint_field_nonzero(out, WANTS_ANSWER, report->wants_answer);
-    wire_uint_field_nonzero(out, HAS_AGREED, report->has_agreed);
-    wire_uint_field_nonzero(out, CANNOT_DONATE, report->cannot_donate);
-    wire_uint_field_nonzero(out, HOLDS_WRITES_BACK, report->holds_writes_back);
-    wire_uint_field_nonzero(out, INDEX, report->index);
+    wire_uint_field_nonzero(out, FITNESS_TAG, report->fitness);
+    wire_uint_field_nonzero(out, WANTS_DATABASE_TAG, report->wants_database);
+    wire_uint_field_nonzero(out, HAS_DATABASE_TAG, report->has_database);
+    wire_uint_field_nonzero(out, WANTS_ANSWER_TAG, report->wants_answer);
+    wire_uint_field_nonzero(out, HAS_AGREED_TAG, report->has_agreed);
+    wire_uint_field_nonzero(out, CANNOT_DONATE_TAG, report->cannot_donate);
+    wire_uint_field_nonzero(out, HOLDS_WRITES_BACK_TAG, report->holds_writes_back);
+    wire_uint_field_nonzero(out, INDEX_TAG, report->index);
     /* Only release 0.6.0 reads these two fields. Report the slowest possible database, because a 0.6.0 member
      * would stop serving, on account of its own slow database, if this member claimed to be faster. */
-    wire_uint_field_nonzero(out, IS_COPY, !report->has_agreed);
-    wire_uint_field_nonzero(out, DATABASE_TICKS, UINT32_MAX);
+    wire_uint_field_nonzero(out, IS_COPY_TAG, !report->has_agreed);
+    wire_uint_field_nonzero(out, DATABASE_TICKS_TAG, UINT32_MAX);
     for (size_t i = 0; i < NODE_DIGESTS && report->digests[i].index != 0; i++) {
         uint8_t digest[DIGEST_SIZE];
         be64_put(digest, report->digests[i].index);
         be64_put(digest + 8, report->digests[i].value);
-        wire_bytes_field(out, DIGEST, bytes_of(digest, sizeof(digest)));
+        wire_bytes_field(out, DIGEST_TAG, bytes_of(digest, sizeof(digest)));
     }
 }
 
@@ -68,26 +68,26 @@ bool node_report_decode(struct bytes encoded, struct node_report *report)
 {
     struct wire_reader reader = wire_reader_of(encoded);
     struct wire_field field;
-    uint64_t numbers[FIELDS] = {0};
+    uint64_t numbers[TAG_COUNT] = {0};
     size_t count = 0;
     *report = (struct node_report){0};
     while (wire_next(&reader, &field)) {
-        if (field.type == WIRE_VARINT && field.number < FIELDS) numbers[field.number] = field.value;
-        if (field.type != WIRE_LENGTH || field.number != DIGEST) continue;
+        if (field.type == WIRE_VARINT && field.number < TAG_COUNT) numbers[field.number] = field.value;
+        if (field.type != WIRE_LENGTH || field.number != DIGEST_TAG) continue;
         if (field.bytes.size == DIGEST_SIZE && count < NODE_DIGESTS)
             report->digests[count++] =
                 (struct node_digest){be64_get(field.bytes.data), be64_get(field.bytes.data + 8)};
     }
-    if (reader.failed || numbers[FITNESS] >= NODE_FITNESSES) return false;
+    if (reader.failed || numbers[FITNESS_TAG] >= NODE_FITNESSES) return false;
 
-    report->fitness = (enum node_fitness)numbers[FITNESS];
-    report->wants_database = numbers[WANTS_DATABASE] != 0;
-    report->has_database = numbers[HAS_DATABASE] != 0;
-    report->wants_answer = numbers[WANTS_ANSWER] != 0;
-    report->has_agreed = numbers[HAS_AGREED] != 0;
-    report->cannot_donate = numbers[CANNOT_DONATE] != 0;
-    report->holds_writes_back = numbers[HOLDS_WRITES_BACK] != 0;
-    report->index = numbers[INDEX];
+    report->fitness = (enum node_fitness)numbers[FITNESS_TAG];
+    report->wants_database = numbers[WANTS_DATABASE_TAG] != 0;
+    report->has_database = numbers[HAS_DATABASE_TAG] != 0;
+    report->wants_answer = numbers[WANTS_ANSWER_TAG] != 0;
+    report->has_agreed = numbers[HAS_AGREED_TAG] != 0;
+    report->cannot_donate = numbers[CANNOT_DONATE_TAG] != 0;
+    report->holds_writes_back = numbers[HOLDS_WRITES_BACK_TAG] != 0;
+    report->index = numbers[INDEX_TAG];
     return true;
 }
 
@@ -140,8 +140,8 @@ void node_report_when_due(struct node *node)
     struct node_gossip *gossip = node->gossip;
     bool is_due = node->now >= gossip->next_at, hurries = node->now < gossip->hurry_until;
     if (is_due)
-        gossip->next_at =
-            node->now + (hurries ? node->config.tick : USUAL_ELECTIONS * node_election_timeout(node));
+        gossip->next_at = node->now + (hurries ? node->config.tick
+                                               : REPORT_INTERVAL_ELECTIONS * node_election_timeout(node));
 
     for (struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         if (peer->reports != NODE_REPORTS_TAKEN || peer->active_since == 0) continue;
@@ -190,7 +190,7 @@ bool node_peer_serves(struct node *node, const struct node_peer *peer)
     if (!is_connected_voter(node, peer) || peer->report.fitness != NODE_FIT) return false;
     if (node_stands_in(node)) return peer->report.index > node->applied;
     return peer->reports == NODE_REPORTS_NOT_TAKEN ||
-           node_fresh_report(node, peer->id, USUAL_ELECTIONS + 1) != NULL;
+           node_fresh_report(node, peer->id, REPORT_INTERVAL_ELECTIONS + 1) != NULL;
 }
 
 size_t node_serving_peers(struct node *node)

@@ -473,8 +473,8 @@ static struct error *step_jobs(struct node *node)
 
 static void free_garbage(struct node *node)
 {
-    enum { PIECES_PER_RUN = 4, SCRATCH_KEPT = 8 * 1024 * 1024 };
-    if (node->scratch.capacity > SCRATCH_KEPT) buf_deinit(&node->scratch);
+    enum { PIECES_PER_RUN = 4, SCRATCH_BYTES_KEPT = 8 * 1024 * 1024 };
+    if (node->scratch.capacity > SCRATCH_BYTES_KEPT) buf_deinit(&node->scratch);
     for (int i = 0; i < PIECES_PER_RUN && node->garbage.count > 0; i++)
         blob_unref(blob_list_take_first(&node->garbage));
 }

@@ -56,7 +56,7 @@ void node_keep_log(struct node *node)
 }
 
 /* Returns the last log index of the slowest member that can still catch up from the log, or UINT64_MAX if none. */
-static uint64_t slowest_member_has(const struct node *node)
+static uint64_t slowest_member_index(const struct node *node)
 {
     uint64_t least = UINT64_MAX;
     if (node->soft.role != RAFT_LEADER) return least;
@@ -117,7 +117,7 @@ static void note_snapshot(struct node *node, uint64_t index)
 }
 
 /* Drops the oldest entries, up to the first that is retained. Returns true if more are left for the next run. */
-static bool drop_some(struct node *node, struct retention usual, struct retention for_members)
+static bool drop_oldest_entries(struct node *node, struct retention usual, struct retention for_members)
 {
     uint64_t first = raft_memory_storage_first_index(node->log);
     uint64_t durable = raft_memory_storage_last_index(node->log);
@@ -186,10 +186,10 @@ void node_compact_log(struct node *node)
                   node->log->payload > limits->replicated_log_bytes * 5 / 4;
     if (node_is_installing(node) || !is_due) return;
 
-    uint64_t slowest = slowest_member_has(node);
+    uint64_t slowest = slowest_member_index(node);
     node->log_memory->compacted_at = node->applied;
     node->log_memory->has_surplus =
-        drop_some(node, usual_retention(node), retention_for_members(node, slowest));
+        drop_oldest_entries(node, usual_retention(node), retention_for_members(node, slowest));
     node->more = node->more || node->log_memory->has_surplus;
     extend_for_progress(node, slowest);
 }

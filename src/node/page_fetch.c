@@ -20,11 +20,12 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* Indexes of the fetch slots: first those that requests share, then PASSING_FETCH, then one for each enum
+/* Indexes of the fetch slots: first those that requests share, then FULL_SCAN_FETCH, then one for each enum
  * node_scan. */
 enum {
     SHARED_FETCHES = NODE_FETCHES - NODE_SCANS - 1,
-    PASSING_FETCH = SHARED_FETCHES, /* shared by all requests that scan the whole database, such as hashes */
+    FULL_SCAN_FETCH =
+        SHARED_FETCHES, /* shared by all requests that scan the whole database, such as hashes */
     FIRST_SCAN_FETCH,
 };
 
@@ -58,7 +59,7 @@ void node_cache_init(struct node *node)
 {
     node->cache = arena_zalloc(node->parts, sizeof(*node->cache));
     for (size_t i = 0; i < NODE_FETCHES; i++) node->cache->slots[i].fetch.number = i;
-    node->cache->slots[PASSING_FETCH].fetch.pages.is_passing = true;
+    node->cache->slots[FULL_SCAN_FETCH].fetch.pages.is_passing = true;
 }
 
 void node_cache_deinit(struct node *node)
@@ -73,7 +74,7 @@ void node_cache_deinit(struct node *node)
 /* ---- choosing a fetch ---- */
 
 /* Marks the slot as running, and queues its fetch for the node's caller. The extents must be set. */
-static void begin(struct node *node, struct slot *slot)
+static void start_fetch(struct node *node, struct slot *slot)
 {
     const struct bolt_extents *extents = &slot->fetch.pages.extents;
     *slot = (struct slot){.fetch = slot->fetch,
@@ -110,7 +111,7 @@ static struct slot *choose_slot(struct node_cache *cache, const struct node_miss
 {
     for (enum node_scan i = 0; i < NODE_SCANS; i++)
         if (missed == &cache->scans[i]) return &cache->slots[FIRST_SCAN_FETCH + i];
-    if (missed != NULL && missed->is_passing) return &cache->slots[PASSING_FETCH];
+    if (missed != NULL && missed->is_passing) return &cache->slots[FULL_SCAN_FETCH];
 
     struct slot *slot = slot_with_same_pages(cache);
     return slot != NULL ? slot : idle_slot(cache, missed == NULL ? SHARED_FETCHES / 2 : 0);
@@ -133,7 +134,7 @@ static void fetch_misses(struct node *node, struct node_miss *missed)
     free(slot->fetch.pages.extents.items);
     slot->fetch.pages.extents = *extents;
     *extents = (struct bolt_extents){0};
-    begin(node, slot);
+    start_fetch(node, slot);
 }
 
 /* ---- reading without waiting for the disk ---- */
@@ -284,7 +285,7 @@ static void fetch_for_queued_requests(struct node *node, struct slot *slot)
         node_queue_remove(request);
         node_queue_put(&node->queues[QUEUE_PAGES_FETCHING], request);
     }
-    begin(node, slot);
+    start_fetch(node, slot);
 }
 
 struct mail *node_take_fetches(struct node *node)
@@ -320,7 +321,7 @@ void node_fetched(struct node *node, struct node_fetch *fetch)
 
 /* Starts counting how long clients wait for a running fetch. The count goes on after the client has given up,
  * because the next call would fare no better. */
-static void await(struct node_fetch *fetch)
+static void note_client_waiting(struct node_fetch *fetch)
 {
     struct slot *slot = CONTAINER(fetch, struct slot, fetch);
     if (slot->is_running && slot->awaited_ticks == 0) slot->awaited_ticks = 1;
@@ -339,14 +340,14 @@ struct node_fetch_times node_time_fetches(struct node *node)
 
     const struct node_request *request;
     TAILQ_FOREACH (request, &node->queues[QUEUE_PAGES_FETCHING], node.link)
-        if (!request->internal) await(request->node.missed.fetch);
-    await(&cache->slots[FIRST_SCAN_FETCH + NODE_SCAN_WATCHERS].fetch);
+        if (!request->internal) note_client_waiting(request->node.missed.fetch);
+    note_client_waiting(&cache->slots[FIRST_SCAN_FETCH + NODE_SCAN_WATCHERS].fetch);
 
-    /* If PASSING_FETCH has been idle for an election timeout, the scans of the whole database have probably
+    /* If FULL_SCAN_FETCH has been idle for an election timeout, the scans of the whole database have probably
      * ended. Run it without extents, which removes the last pages that they loaded from the page cache. */
-    struct slot *passing = &cache->slots[PASSING_FETCH];
+    struct slot *passing = &cache->slots[FULL_SCAN_FETCH];
     if (!passing->is_running && passing->fetch.pages.borrowed.count > 0 &&
         passing->ticks >= node->config.election_ticks)
-        begin(node, passing);
+        start_fetch(node, passing);
     return times;
 }

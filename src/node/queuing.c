@@ -40,7 +40,7 @@ void node_queuing_init(struct node *node)
 
 /* A response of up to this many bytes is built without claiming memory; it is counted only once it waits to
  * be sent. */
-enum { SMALL_ANSWER = 4096 };
+enum { SMALL_ANSWER_BYTES = 4096 };
 
 static bool is_of_client(const struct node_request *request)
 {
@@ -63,7 +63,7 @@ static struct admission_flow flow_of(struct node *node, const struct node_reques
 bool node_reserve_answer(struct node *node, struct node_request *request, uint64_t size)
 {
     struct budget_claim *claim = &request->memory;
-    if (size <= SMALL_ANSWER || claim->account == NULL || size / 2 <= claim->size) return true;
+    if (size <= SMALL_ANSWER_BYTES || claim->account == NULL || size / 2 <= claim->size) return true;
     budget_choose(claim, request->identity.origin.responses, (size_t)size);
     if (budget_claim(&node->queuing->claims, claim, (size_t)size, node_demand_of(node, request).kind))
         return true;
@@ -95,7 +95,7 @@ void node_queuing_end(struct node *node, struct node_request *request)
 
     size_t size = node_response_size(request);
     budget_choose(&request->memory, request->identity.origin.responses, size);
-    if (size > SMALL_ANSWER) budget_set(&request->memory, size);
+    if (size > SMALL_ANSWER_BYTES) budget_set(&request->memory, size);
 }
 
 /* ---- reads ---- */

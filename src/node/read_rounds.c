@@ -35,11 +35,11 @@ void node_rounds_init(struct node *node)
     node->rounds = arena_zalloc(node->parts, sizeof(*node->rounds));
 }
 
-#define READ_RETRY   (500 * MILLISECOND)
-#define LONG_ROUND   (700 * MICROSECOND)
-#define TIMED_PERIOD SECOND /* the round-trip time is the fastest round in the last two periods */
+#define READ_RETRY             (500 * MILLISECOND)
+#define OVERLAP_MIN_ROUND_TIME (700 * MICROSECOND)
+#define TIMED_PERIOD           SECOND /* the round-trip time is the fastest round in the last two periods */
 
-enum { OVERLAP = 10, UNDER_WAY_MAX = 3 * OVERLAP };
+enum { ROUNDS_PER_ROUND_TRIP = 10, ROUNDS_IN_FLIGHT_MAX = 3 * ROUNDS_PER_ROUND_TRIP };
 
 /* ---- sending ReadIndex requests ---- */
 
@@ -96,12 +96,13 @@ int64_t node_read_wake_at(const struct node *node)
 {
     int64_t time = node->rounds->shortest, before = node->rounds->shortest_before;
     if (before != 0 && before < time) time = before;
-    if (!node->config.shortcuts || time < LONG_ROUND || TAILQ_EMPTY(&node->queues[QUEUE_READS_WAITING]))
+    if (!node->config.shortcuts || time < OVERLAP_MIN_ROUND_TIME ||
+        TAILQ_EMPTY(&node->queues[QUEUE_READS_WAITING]))
         return INT64_MAX;
     if (node->soft.lead == RAFT_NONE || node->rounds->ask_count == 0 ||
-        node->rounds->ask_count >= UNDER_WAY_MAX)
+        node->rounds->ask_count >= ROUNDS_IN_FLIGHT_MAX)
         return INT64_MAX;
-    return node->rounds->asks[node->rounds->ask_count - 1].at + time / OVERLAP;
+    return node->rounds->asks[node->rounds->ask_count - 1].at + time / ROUNDS_PER_ROUND_TRIP;
 }
 
 /* ---- failures ---- */
@@ -209,7 +210,7 @@ void node_read_state(struct node *node, const struct raft_read_state *state)
 
 /* Requeues the confirmed reads whose read index is beyond the commit index, so that they get a new one. The former
  * leader may have given them an uncommitted index, which the log may never reach. */
-static void take_back_confirmed(struct node *node)
+static void requeue_confirmed(struct node *node)
 {
     struct node_request *request;
     while ((request = TAILQ_LAST(&node->queues[QUEUE_READS_CONFIRMED], node_request_queue)) != NULL &&
@@ -258,7 +259,7 @@ void node_read_leader_changed(struct node *node)
     resubmit_lease_calls(node, QUEUE_READS_CONFIRMED);
     resubmit_lease_calls(node, QUEUE_READS_ASKED);
     if (node->soft.role != RAFT_LEADER) resubmit_lease_calls(node, QUEUE_READS_WAITING);
-    if (node->config.shortcuts) take_back_confirmed(node);
+    if (node->config.shortcuts) requeue_confirmed(node);
     /* If no request was sent yet, the round has only waited for a leader, and can go on. */
     if (node->rounds->ask_count > 0) fail_for_new_leader(node);
     node->rounds->ask_count = 0;

@@ -32,7 +32,7 @@ static void log_leader(struct node *node, uint64_t lead, uint64_t term)
     log_info(&node->raft_logger, text, lead == RAFT_NONE ? LOG_CODE(NO_LEADER) : LOG_CODE(LEADER));
 }
 
-static void take_soft_state(struct node *node, const struct raft_soft_state *state, uint64_t term)
+static void apply_soft_state(struct node *node, const struct raft_soft_state *state, uint64_t term)
 {
     bool new_leader = state->lead != RAFT_NONE && state->lead != node->soft.lead;
     bool was_leader = node->soft.role == RAFT_LEADER;
@@ -61,8 +61,8 @@ static void hold_vote_requests(struct raft_messages *messages)
 void node_take_states(struct node *node, const struct raft_ready *ready)
 {
     if (ready->has_soft_state)
-        take_soft_state(node, &ready->soft_state,
-                        ready->has_hard_state ? ready->hard_state.term : node->term);
+        apply_soft_state(node, &ready->soft_state,
+                         ready->has_hard_state ? ready->hard_state.term : node->term);
     if (ready->has_hard_state) {
         bool is_elected_again = node->term != ready->hard_state.term && !ready->has_soft_state;
         node->term = ready->hard_state.term;

@@ -4,13 +4,13 @@
  * connect. */
 #define RESUME_TIME (3 * MINUTE)
 
-enum { TOLD_MAX = 1 << 16 };
+enum { CANCELED_WATCHES_MAX = 1 << 16 };
 
 struct node_relist {
     int64_t wrong_revision; /* the last revision at which a client may have seen wrong data */
     int64_t until;
     /* per canceled watch: its client in the high 32 bits, a checksum of its range in the low */
-    struct raft_ids told;
+    struct raft_ids canceled_watches;
 };
 
 void node_relist_init(struct node *node)
@@ -20,7 +20,7 @@ void node_relist_init(struct node *node)
 
 void node_relist_deinit(struct node *node)
 {
-    raft_ids_deinit(&node->relist->told);
+    raft_ids_deinit(&node->relist->canceled_watches);
 }
 
 void node_void_watches(struct node *node)
@@ -29,7 +29,7 @@ void node_void_watches(struct node *node)
     watch_hub_void(node->watches);
     node_take_watch_messages(node);
     node->relist->until = node->now + RESUME_TIME;
-    node->relist->told.count = 0;
+    node->relist->canceled_watches.count = 0;
 }
 
 bool node_is_void_watch(struct node *node, uint32_t client, const struct watch_create *watch)
@@ -44,7 +44,9 @@ bool node_is_void_watch(struct node *node, uint32_t client, const struct watch_c
      * same revision as one that has not. Therefore cancel each client's watch only once. */
     uint64_t id =
         (uint64_t)client << 32 | crc32c(backend_checksum(watch->range_end), watch->key.data, watch->key.size);
-    if (raft_ids_contain(&relist->told, id) || relist->told.count == TOLD_MAX) return false;
-    raft_ids_insert(&relist->told, id);
+    if (raft_ids_contain(&relist->canceled_watches, id) ||
+        relist->canceled_watches.count == CANCELED_WATCHES_MAX)
+        return false;
+    raft_ids_insert(&relist->canceled_watches, id);
     return true;
 }

@@ -193,7 +193,7 @@ static void feign_empty_log(struct node *node)
     node_demand_reelection(node, node->soft.lead, node->term);
 }
 
-static void take_entries(struct node *node, const struct raft_entries *entries)
+static void collect_entries(struct node *node, const struct raft_entries *entries)
 {
     struct node_repair *repair = node->repair;
     for (size_t i = 0; i < entries->count && repair->taken < repair->next.last; i++) {
@@ -217,7 +217,7 @@ bool node_repair_intercepts(struct node *node, const struct raft_message *messag
     struct raft_status status = raft_status(node->raft);
     if (message->term != status.hard_state.term || message->from != status.soft_state.lead) return true;
 
-    take_entries(node, &message->entries);
+    collect_entries(node, &message->entries);
     if (repair->rebuilt < repair->taken) return true; /* node_rebuilt acknowledges these entries later */
     if (message->index <= repair->rebuilt)
         raft_acknowledge_committed(node->raft, repair->rebuilt);

@@ -45,7 +45,7 @@ void node_stall_init(struct node *node)
     node->stall = arena_zalloc(node->parts, sizeof(*node->stall));
 }
 
-static void count(struct standstill *standstill, bool lasts)
+static void count_tick(struct standstill *standstill, bool lasts)
 {
     if (lasts)
         standstill->ticks++;
@@ -53,7 +53,7 @@ static void count(struct standstill *standstill, bool lasts)
         *standstill = (struct standstill){.previous = standstill->ticks};
 }
 
-static uint64_t longer(struct standstill standstill)
+static uint64_t recent_standstill_ticks(struct standstill standstill)
 {
     return MAX(standstill.ticks, standstill.previous);
 }
@@ -101,7 +101,8 @@ bool node_holds_writes_back(const struct node *node)
 static bool only_holds_writes_back(const struct node *node)
 {
     const struct node_stall *stall = node->stall;
-    uint64_t other_waits = MAX(longer(stall->apply), MAX(stall->read_ticks, stall->stand_in_ticks));
+    uint64_t other_waits =
+        MAX(recent_standstill_ticks(stall->apply), MAX(stall->read_ticks, stall->stand_in_ticks));
     return node_holds_writes_back(node) && node_may(node, MAY_APPLY) && !log_hangs(node) &&
            other_waits < stall_ticks(node);
 }
@@ -131,7 +132,8 @@ static bool another_serves(struct node *node)
 static bool disk_is_slow(const struct node *node)
 {
     const struct node_stall *stall = node->stall;
-    return MAX(MAX(longer(stall->log), longer(stall->commit)), longer(stall->fetch)) >= stall_ticks(node);
+    return MAX(MAX(recent_standstill_ticks(stall->log), recent_standstill_ticks(stall->commit)),
+               recent_standstill_ticks(stall->fetch)) >= stall_ticks(node);
 }
 
 /* A call whose client has given up counts, too. */
@@ -162,8 +164,8 @@ static void time_disks(struct node *node)
 {
     struct node_stall *stall = node->stall;
     bool is_committing = node->batches_committed < node->batches_sealed;
-    count(&stall->log, node_log_waits(node) >= node->config.tick);
-    count(&stall->commit, is_committing && stall->batches == node->batches_committed);
+    count_tick(&stall->log, node_log_waits(node) >= node->config.tick);
+    count_tick(&stall->commit, is_committing && stall->batches == node->batches_committed);
     stall->batches = node->batches_committed;
 }
 
@@ -191,7 +193,7 @@ static void time_applying(struct node *node)
     bool is_left_behind = stall->log.ticks > 0 && node_majority_serves(node);
     bool is_behind = lacks_entries(node) || is_left_behind;
     if (node->applied != stall->applied || !is_behind || node_needs_repair(node)) {
-        count(&stall->apply, false);
+        count_tick(&stall->apply, false);
         stall->applied = node->applied;
     } else if (!node_is_installing(node)) {
         bool waits_for_log =
@@ -223,7 +225,7 @@ static void time_holding_back(struct node *node)
     struct node_stall *stall = node->stall;
     uint64_t margin = node->config.election_ticks;
     uint64_t enough = node_database_lags(node) ? stall_ticks(node) : long_commit_ticks(node);
-    if (node->config.repairs && longer(stall->commit) + margin >= enough)
+    if (node->config.repairs && recent_standstill_ticks(stall->commit) + margin >= enough)
         stall->held_back_ticks = margin;
     else if (stall->held_back_ticks > 0)
         stall->held_back_ticks--;
@@ -277,19 +279,19 @@ static void judge(struct node *node, uint64_t ticks, const char *evidence)
 
 /* ---- turning calls away ---- */
 
-static bool is_hopeless(const struct node *node, uint64_t ticks)
+static bool calls_would_time_out(const struct node *node, uint64_t ticks)
 {
     return node_is(node, FITNESS_DISK_HUNG) && ticks >= hang_ticks(node);
 }
 
 bool node_stall_blocks_writes(const struct node *node)
 {
-    return is_hopeless(node, node->stall->apply.ticks);
+    return calls_would_time_out(node, node->stall->apply.ticks);
 }
 
 bool node_stall_blocks_node(const struct node *node)
 {
-    return is_hopeless(node, node->stall->stand_in_ticks);
+    return calls_would_time_out(node, node->stall->stand_in_ticks);
 }
 
 static void turn_away_from(struct node *node, enum node_queue queue)
@@ -313,7 +315,7 @@ static void turn_away_held_back(struct node *node)
 void node_stall_turn_away(struct node *node)
 {
     const struct node_stall *stall = node->stall;
-    if (is_hopeless(node, stall->write_ticks)) turn_away_held_back(node);
+    if (calls_would_time_out(node, stall->write_ticks)) turn_away_held_back(node);
     if (node_stall_blocks_writes(node)) {
         turn_away_from(node, QUEUE_FAIR_WRITES);
         turn_away_from(node, QUEUE_WRITES_WITHOUT_MEMORY);
@@ -323,7 +325,7 @@ void node_stall_turn_away(struct node *node)
         turn_away_from(node, QUEUE_READS_CONFIRMED);
         turn_away_from(node, QUEUE_UNIDENTIFIED);
     }
-    if (is_hopeless(node, stall->read_ticks)) {
+    if (calls_would_time_out(node, stall->read_ticks)) {
         turn_away_from(node, QUEUE_PAGES_MISSED);
         turn_away_from(node, QUEUE_PAGES_FETCHING);
     }
@@ -335,7 +337,7 @@ static void turn_away_watchers(struct node *node)
 {
     if (node_stall_blocks_writes(node) && node_scan_waits(node, NODE_SCAN_ENTRY))
         watch_hub_abort_streams(node->watches);
-    else if (is_hopeless(node, node->stall->read_ticks))
+    else if (calls_would_time_out(node, node->stall->read_ticks))
         watch_hub_abort_fetching(node->watches);
 }
 
@@ -353,7 +355,7 @@ void node_stall_tick(struct node *node)
     warn_of_long_commit(node);
     if (log_hangs(node) || node_holds_writes_back(node)) node_hurry_reports(node);
 
-    uint64_t ticks = MAX(longer(stall->apply), MAX(stall->write_ticks, stall->read_ticks));
+    uint64_t ticks = MAX(recent_standstill_ticks(stall->apply), MAX(stall->write_ticks, stall->read_ticks));
     judge(node, ticks,
           "requests time out, because the disk of the WAL or the database does not finish its work");
     turn_away_watchers(node);

@@ -43,7 +43,7 @@ void node_status(const struct node *node, struct node_status *status)
     };
 }
 
-static void take_counts(struct node_metrics *metrics, struct kv_counts *counts)
+static void flush_kv_counts(struct node_metrics *metrics, struct kv_counts *counts)
 {
     if (counts->puts > 0) {
         metric_add(&metrics->puts, counts->puts);
@@ -58,7 +58,7 @@ void node_update_gauges(struct node *node)
     struct node_status status;
     struct node_metrics *metrics = &node->metrics;
     node_status(node, &status);
-    take_counts(metrics, &node->kv.counts);
+    flush_kv_counts(metrics, &node->kv.counts);
 
     metric_set(&metrics->has_leader, status.leader != 0);
     metric_set(&metrics->expects_leader, node_expects_leader(node));

@@ -97,7 +97,7 @@ struct version node_first_release(uint32_t field, struct bytes message)
 
 /* ---- which releases may have to read the log ---- */
 
-static struct version older(struct version one, struct version other)
+static struct version older_version(struct version one, struct version other)
 {
     return version_compare(one, other) < 0 ? one : other;
 }
@@ -139,15 +139,16 @@ struct version node_oldest_member(const struct node *node)
 {
     struct version oldest = node_release_of(node, node->config.member_id), cluster;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++)
-        if (!version_is_zero(release_of(node, peer))) oldest = older(oldest, release_of(node, peer));
+        if (!version_is_zero(release_of(node, peer))) oldest = older_version(oldest, release_of(node, peer));
 
-    return has_unknown_member(node) && node_settled_version(node, &cluster) ? older(oldest, cluster) : oldest;
+    return has_unknown_member(node) && node_settled_version(node, &cluster) ? older_version(oldest, cluster)
+                                                                            : oldest;
 }
 
 struct version node_oldest_reader(const struct node *node)
 {
     struct version oldest = node_oldest_member(node), cluster;
-    return node_settled_version(node, &cluster) ? older(oldest, cluster) : oldest;
+    return node_settled_version(node, &cluster) ? older_version(oldest, cluster) : oldest;
 }
 
 bool node_logs_for_3_4(const struct node *node)
@@ -171,7 +172,7 @@ bool node_logs_v2_requests(const struct node *node)
 
 /* ---- refusing entries that some member could not apply ---- */
 
-static bool all_apply(const struct node *node, const struct node_entry_view *view)
+static bool all_members_can_apply(const struct node *node, const struct node_entry_view *view)
 {
     if (view->field == NODE_FIELD_NONE) return all_read_v2_requests(node);
     struct version first = node_first_release(view->field, view->message);
@@ -193,7 +194,7 @@ static void log_refusal(const struct node *node, uint32_t field)
 bool node_gate_admits(const struct node *node, struct bytes entry)
 {
     struct node_entry_view view;
-    if (entry.size == 0 || !node_view_entry(entry, &view) || all_apply(node, &view)) return true;
+    if (entry.size == 0 || !node_view_entry(entry, &view) || all_members_can_apply(node, &view)) return true;
     log_refusal(node, view.field);
     return false;
 }

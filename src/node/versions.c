@@ -36,7 +36,7 @@ struct node_versions {
     /* if not 0: a lowered schema version is stored, and takes effect once this batch is committed */
     uint64_t schema_batch;
     /* A snapshot must cover this index, because an etcd of the cluster's version may fail to replay up to it. */
-    uint64_t newer_index;
+    uint64_t must_cover_index;
     uint64_t v2_index;         /* last entry with a request of the v2 API that was applied or skipped */
     uint64_t bare_v2_index;    /* last v2 request that is not inside an InternalRaftRequest */
     uint64_t after_3_4_index;  /* last entry that etcd 3.4 cannot apply */
@@ -47,7 +47,7 @@ void node_versions_init(struct node *node)
 {
     node->versions = arena_zalloc(node->parts, sizeof(*node->versions));
     /* Entries that were not loaded may be of any version. */
-    node->versions->newer_index = node->log->compacted_index;
+    node->versions->must_cover_index = node->log->compacted_index;
 }
 
 #define VERSION_INTERVAL (4 * SECOND)
@@ -55,11 +55,11 @@ void node_versions_init(struct node *node)
 #define RELEASE_PATIENCE (5 * SECOND) /* how long to wait for a connected member to report its release */
 
 static const struct {
-    struct version unsettled; /* version of a cluster in which some members have not reported theirs */
-    struct version unnamed;   /* last version that stores no storageVersion in the database */
-} versions = {.unsettled = {.major = 3}, .unnamed = {.major = 3, .minor = 5}};
+    struct version unsettled;     /* version of a cluster in which some members have not reported theirs */
+    struct version last_unstored; /* last version that stores no storageVersion in the database */
+} versions = {.unsettled = {.major = 3}, .last_unstored = {.major = 3, .minor = 5}};
 
-static bool is_oldest(struct version version)
+static bool is_oldest_supported(struct version version)
 {
     return version_compare_minor(version, CLUSTER_OLDEST_VERSION) == 0;
 }
@@ -106,7 +106,9 @@ char *node_storage_version(struct node *node, char text[NODE_VERSION_SIZE])
     node_stored_version(node, text);
     if (text[0] != '\0' || !node_settled_version(node, &cluster)) return text;
     /* Schema versions up to 3.5 are not stored. An offline node derives one without examining the log. */
-    node_format_version(text, node->config.is_offline && is_oldest(cluster) ? cluster : versions.unnamed);
+    node_format_version(text, node->config.is_offline && is_oldest_supported(cluster)
+                                  ? cluster
+                                  : versions.last_unstored);
     return text;
 }
 
@@ -114,10 +116,10 @@ char *node_storage_version(struct node *node, char text[NODE_VERSION_SIZE])
 static bool store_version(struct node *node, struct version version)
 {
     char stored[NODE_VERSION_SIZE], text[NODE_VERSION_SIZE];
-    bool is_named = version_compare_minor(version, versions.unnamed) > 0;
+    bool is_stored_version = version_compare_minor(version, versions.last_unstored) > 0;
     node_format_version(text, version_of(version.major, version.minor));
-    if (strcmp(node_stored_version(node, stored), is_named ? text : "") == 0) return false;
-    if (is_named)
+    if (strcmp(node_stored_version(node, stored), is_stored_version ? text : "") == 0) return false;
+    if (is_stored_version)
         backend_put(node->backend, BUCKET_META, BYTES_LITERAL("storageVersion"), bytes_from_string(text));
     else
         backend_delete(node->backend, BUCKET_META, BYTES_LITERAL("storageVersion"));
@@ -135,7 +137,7 @@ void node_note_v2_entry(struct node *node, const struct raft_entry *entry)
 /* Requests a snapshot that covers `index`, so that an etcd which takes over this directory does not replay it. */
 static void cover_by_snapshot(struct node *node, uint64_t index)
 {
-    if (index > node->versions->newer_index) node->versions->newer_index = index;
+    if (index > node->versions->must_cover_index) node->versions->must_cover_index = index;
 }
 
 /* Drops the entries up to `index` from memory, so that a member that lacks them gets a snapshot instead. */
@@ -199,17 +201,17 @@ void node_follow_cluster_version(struct node *node)
     }
 
     leave_v2_entries_behind(node, cluster);
-    if (is_oldest(cluster)) {
+    if (is_oldest_supported(cluster)) {
         cover_by_snapshot(node, node->versions->after_3_4_index);
         stop_sending(node, node->versions->after_3_4_index);
     }
 
     if (version_is_zero(node->versions->schema) &&
         !version_parse(bytes_from_string(node_storage_version(node, text)), &node->versions->schema))
-        node->versions->schema = versions.unnamed;
+        node->versions->schema = versions.last_unstored;
     int order = version_compare_minor(cluster, node->versions->schema);
     if ((order == 0 && node->versions->schema_batch == 0) ||
-        node->versions->newer_index > node->snapshot_index)
+        node->versions->must_cover_index > node->snapshot_index)
         return;
     if (order < 0 && node->applied < backend_consistent_index(node->backend))
         return; /* the replay has not yet seen all entries that may need a snapshot */
@@ -285,7 +287,7 @@ struct error *node_set_cluster_version(struct node *node, struct version version
     if (!had || version_compare_minor(version, before) >= 0) return NULL;
     cover_by_snapshot(node, index);
     stop_sending(node, index - 1);
-    if (is_oldest(version))
+    if (is_oldest_supported(version))
         cluster_set_downgrade(node->cluster, node->backend, (struct cluster_downgrade){0});
     node_format_version(former, before);
     node_format_version(text, version);
@@ -339,7 +341,7 @@ static bool hears_unknown_release(const struct node *node)
 bool node_awaits_releases(const struct node *node)
 {
     struct version cluster;
-    if (node_settled_version(node, &cluster) && version_compare_minor(cluster, versions.unnamed) > 0)
+    if (node_settled_version(node, &cluster) && version_compare_minor(cluster, versions.last_unstored) > 0)
         return false;
     return node->now < node->leader_since + RELEASE_PATIENCE && hears_unknown_release(node);
 }
@@ -397,12 +399,12 @@ static enum api_error check_stays_at_oldest(struct node *node, uint64_t id)
     struct version limit = id == node->config.member_id ? node_version_limit(node->config.max_cluster_version)
                                                         : node_find_peer(node, id)->version_limit;
     if (version_is_zero(limit)) return API_ERROR_DOWNGRADE_MEMBER_RELEASE;
-    return is_oldest(limit) ? API_OK : API_ERROR_DOWNGRADE_MEMBER_RAISES;
+    return is_oldest_supported(limit) ? API_OK : API_ERROR_DOWNGRADE_MEMBER_RAISES;
 }
 
 enum api_error node_check_downgrade_members(struct node *node, struct version target)
 {
-    if (!is_oldest(target)) {
+    if (!is_oldest_supported(target)) {
         /* As in etcd, a downgrade goes one release down, and waits for members that are away. */
         struct version lowest = lowest_version(node);
         bool fits = lowest.minor <= target.minor + 1;
@@ -430,13 +432,13 @@ static int64_t version_interval(const struct node *node)
 
 void node_check_version_soon(struct node *node)
 {
-    bool at_once = is_oldest(cluster_downgrade(node->cluster).target);
+    bool at_once = is_oldest_supported(cluster_downgrade(node->cluster).target);
     int64_t due = node->now + (at_once ? 0 : version_interval(node));
     if (due < node->versions->check_at) node->versions->check_at = due;
 }
 
 /* Whether every member is known to run a release with this major and minor version. */
-static bool all_run(struct node *node, struct version version)
+static bool all_members_run(struct node *node, struct version version)
 {
     for (size_t i = 0; i < cluster_member_count(node->cluster); i++)
         if (version_compare_minor(node_release_of(node, cluster_member_at(node->cluster, i)->id), version) !=
@@ -451,7 +453,7 @@ static void end_downgrade(struct node *node)
 {
     struct cluster_downgrade downgrade = cluster_downgrade(node->cluster);
     if (!downgrade.enabled || node->config.downgrade_check_interval == 0) return;
-    if (!all_run(node, downgrade.target)) return;
+    if (!all_members_run(node, downgrade.target)) return;
     char text[NODE_VERSION_SIZE];
     node_format_version(text, downgrade.target);
     log_info(node->logger, "the cluster has been downgraded", LOG_STRING("cluster-version", text));
@@ -505,7 +507,7 @@ void node_check_version_now(struct node *node)
 
 bool node_must_snapshot(const struct node *node)
 {
-    return node->versions->newer_index > node->snapshot_index;
+    return node->versions->must_cover_index > node->snapshot_index;
 }
 
 void node_forget_schema(struct node *node)

@@ -36,7 +36,7 @@ static bool waits_for_log(const struct node *node, const struct node_request *re
 
 /* Counts the time spent waiting for the quorum, the log and the apply queue. Returns when the node began to work on
  * the request, or `until`. */
-static int64_t account_agreement(struct node *node, const struct node_request *request, int64_t from,
+static int64_t account_consensus(struct node *node, const struct node_request *request, int64_t from,
                                  int64_t until)
 {
     metric_counter *waited = node->metrics.waited;
@@ -76,7 +76,7 @@ static void account(struct node *node, struct node_request *request, int64_t unt
 
     request->accounted_until = until;
     if (waits_for_log(node, request) || request->node.wait == WAIT_QUORUM || request->node.wait == WAIT_APPLY)
-        from = account_agreement(node, request, from, until);
+        from = account_consensus(node, request, from, until);
     if (request->node.wait == WAIT_PAGES) request->node.page_time += until - from;
     if (until > from)
         add(&node->metrics.waited[request->node.wait == WAIT_PAGES ? WAIT_PAGES : WAIT_PROCESSOR],

@@ -153,7 +153,8 @@ static uint64_t find_contradiction(const struct raft *raft, const struct raft_me
     return 0;
 }
 
-static enum raft_result diverged(const struct raft *raft, const struct raft_message *message, uint64_t index)
+static enum raft_result report_divergence(const struct raft *raft, const struct raft_message *message,
+                                          uint64_t index)
 {
     note_error(raft->logger,
                HEX " entry " DEC " of " HEX " conflict with committed entry [committed(" DEC ")]", raft->id,
@@ -168,7 +169,7 @@ static enum raft_result check_append(const struct raft *raft, const struct raft_
     uint64_t index = find_contradiction(raft, message, claimed > committed ? claimed : committed);
     if (index == 0) return RAFT_OK;
     if (index > committed) return RAFT_LOG_LOST;
-    if (index <= message->commit) return diverged(raft, message, index);
+    if (index <= message->commit) return report_divergence(raft, message, index);
     /* Only refuse the message. The conflict does not prove that the logs diverged: after a crash, a member may know
      * of entries that were committed in a term that it has not stored, and so take a deposed leader for the current
      * one. */
@@ -180,7 +181,7 @@ static enum raft_result check_snapshot(const struct raft *raft, const struct raf
     const struct raft_snapshot *snapshot = message->snapshot;
     if (snapshot->index > raft->log.committed || !has_other_term(raft, snapshot->index, snapshot->term))
         return RAFT_OK;
-    return diverged(raft, message, snapshot->index);
+    return report_divergence(raft, message, snapshot->index);
 }
 
 static void veto(struct raft *raft, const struct raft_message *request)

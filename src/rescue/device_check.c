@@ -7,18 +7,19 @@
 #include <errno.h>
 #include <stdlib.h>
 
-enum { STEP = 1 << 20 };
+enum { READ_STEP_BYTES = 1 << 20 };
 
 static bool handles_differ(struct fs_file *cache, struct fs_file *device)
 {
-    uint8_t *memory = mem_alloc(2 * STEP + FS_BLOCK);
-    uint8_t *stored = memory + FS_BLOCK - (uintptr_t)memory % FS_BLOCK, *cached = stored + STEP;
-    size_t size = STEP, stored_size = 0;
+    uint8_t *memory = mem_alloc(2 * READ_STEP_BYTES + FS_BLOCK);
+    uint8_t *stored = memory + FS_BLOCK - (uintptr_t)memory % FS_BLOCK, *cached = stored + READ_STEP_BYTES;
+    size_t size = READ_STEP_BYTES, stored_size = 0;
     bool differ = false;
     fs_file_bypass_cache(device);
-    for (uint64_t offset = 0; !differ && size == STEP && fs_file_is_direct(device); offset += STEP) {
-        struct error *error = fs_file_pread(cache, cached, STEP, offset, &size);
-        if (error == NULL) error = fs_file_pread(device, stored, STEP, offset, &stored_size);
+    for (uint64_t offset = 0; !differ && size == READ_STEP_BYTES && fs_file_is_direct(device);
+         offset += READ_STEP_BYTES) {
+        struct error *error = fs_file_pread(cache, cached, READ_STEP_BYTES, offset, &size);
+        if (error == NULL) error = fs_file_pread(device, stored, READ_STEP_BYTES, offset, &stored_size);
         differ = error != NULL ? error->system == EIO
                                : !bytes_equal(bytes_of(cached, size), bytes_of(stored, stored_size));
         error_free(error);

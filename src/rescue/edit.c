@@ -108,9 +108,9 @@ struct error *edit_root_password(struct edit *edit, struct bytes hash)
 {
     struct fs *fs = edit->member.wal_options.fs;
     TRY(password_resets_add(fs, edit->member.directory.member, edit->member.backend, hash));
-    char *memory = mem_printf("%s/" MEMBER_ARCHIVE_SERIES_FILE, edit->member.directory.member);
-    struct error *error = fs_remove_tree(fs, memory);
-    free(memory);
+    char *series_file_path = mem_printf("%s/" MEMBER_ARCHIVE_SERIES_FILE, edit->member.directory.member);
+    struct error *error = fs_remove_tree(fs, series_file_path);
+    free(series_file_path);
     return error != NULL ? error : fs_sync_directory(fs, edit->member.directory.member);
 }
 

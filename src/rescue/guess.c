@@ -63,7 +63,7 @@ static struct state_change newest_of(const struct key *key)
     return key->newest == NULL ? (struct state_change){.is_deletion = true} : state_row_change(key->newest);
 }
 
-static struct write_span span_of(const struct guessing *guessing, const struct state_row *row)
+static struct write_span logged_puts_of(const struct guessing *guessing, const struct state_row *row)
 {
     const struct state_change change = state_row_change(row);
     if (change.is_deletion) return (struct write_span){0};
@@ -85,14 +85,14 @@ static void read_keys(struct guessing *guessing)
         struct bytes name = state_row_change(&rows->items[i]).key_value.key;
         if (name.size > 0) key_of(guessing, name)->newest = &rows->items[i];
         if (guessing->logged_after == 0 &&
-            span_of(guessing, &rows->items[i]).first >= guessing->mending->unbroken_from)
+            logged_puts_of(guessing, &rows->items[i]).first >= guessing->mending->unbroken_from)
             guessing->logged_after = state_row_change(&rows->items[i]).revision.main;
     }
     for (struct key *key = guessing->keys; key != NULL; key = key->hh.next) {
         if (key->newest->donor == 0) continue;
         loss_tracker_mark(guessing->mending->tracker, key->key, RESCUE_KEY_GUESSED);
         if (newest_of(key).revision.main <= guessing->state->compacted)
-            watch(guessing, key, span_of(guessing, key->newest).last);
+            watch(guessing, key, logged_puts_of(guessing, key->newest).last);
     }
 }
 
@@ -103,10 +103,10 @@ static struct stretch find_stretch(struct guessing *guessing, struct state_hole 
     for (; guessing->next_row < rows->count; guessing->next_row++) {
         const struct state_row *row = &rows->items[guessing->next_row];
         if (mvcc_revision_compare(state_row_change(row).revision, hole.after) > 0) break;
-        uint64_t first = span_of(guessing, row).first;
+        uint64_t first = logged_puts_of(guessing, row).first;
         /* `first` is the earliest entry that put this row's value, but the row may be from a later put of the
          * same value. So move passed_index back only if there is just one such entry. */
-        if (first > guessing->passed_index || (first != 0 && span_of(guessing, row).last == first))
+        if (first > guessing->passed_index || (first != 0 && logged_puts_of(guessing, row).last == first))
             guessing->passed_index = first;
     }
 
@@ -120,7 +120,7 @@ static struct stretch find_stretch(struct guessing *guessing, struct state_hole 
         after++;
 
     for (size_t i = after, found = 0, tried = 0; i < rows->count && found < NEIGHBOURS; i++) {
-        struct write_span span = span_of(guessing, &rows->items[i]);
+        struct write_span span = logged_puts_of(guessing, &rows->items[i]);
         found += span.last != 0;
         if (span.last != 0 && span.last < stretch.last) stretch.last = span.last;
         if (found == 0 && rows->items[i].key_size == MVCC_REVISION_SIZE && ++tried == NEIGHBOURS)
@@ -149,15 +149,15 @@ static bool lacks_lease(const struct guessing *guessing, const struct write *wri
            writes_find_revocation(guessing->mending->writes, write->lease) < write->index;
 }
 
-static bool is_believed(const struct guessing *guessing, const struct write *write)
+static bool is_assumed_applied(const struct guessing *guessing, const struct write *write)
 {
     struct key *guarded = NULL;
     if (write->guard != 0)
         HASH_FIND(hh, guessing->keys, write->guard_key.data, write->guard_key.size, guarded);
     if (guarded != NULL && guarded->newest != NULL) {
         const struct state_change newest = newest_of(guarded);
-        if (newest.revision.main > write->guard && span_of(guessing, guarded->newest).last < write->index &&
-            !newest.is_deletion)
+        if (newest.revision.main > write->guard &&
+            logged_puts_of(guessing, guarded->newest).last < write->index && !newest.is_deletion)
             return false;
     }
 
@@ -171,7 +171,8 @@ static bool is_altered(const struct guessing *guessing, const struct key *key, c
     const struct state_change newest = newest_of(key);
     return guessing->logged_after != 0 && newest.revision.main > guessing->logged_after &&
            !newest.is_deletion && key->newest->donor == 0 && write->condition != WRITE_UNLIKELY &&
-           newest.key_value.value.size == write->value.size && span_of(guessing, key->newest).last == 0;
+           newest.key_value.value.size == write->value.size &&
+           logged_puts_of(guessing, key->newest).last == 0;
 }
 
 static void consider_put(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
@@ -183,7 +184,7 @@ static void consider_put(struct guessing *guessing, const struct write *write, c
         key->guess = NULL;
     } else if (!lacks_lease(guessing, write) &&
                (is_altered(guessing, key, write) ||
-                (may_be_lost(key, stretch) && is_believed(guessing, write)))) {
+                (may_be_lost(key, stretch) && is_assumed_applied(guessing, write)))) {
         key->guess = write;
         watch(guessing, key, write->index - 1);
     } else if (may_be_lost(key, stretch) && guessing->is_located) {
@@ -191,8 +192,8 @@ static void consider_put(struct guessing *guessing, const struct write *write, c
     }
 }
 
-static void end_key(struct guessing *guessing, struct key *key, const struct write *write,
-                    const struct stretch *stretch)
+static void consider_key_deletion(struct guessing *guessing, struct key *key, const struct write *write,
+                                  const struct stretch *stretch)
 {
     if (write->kind == WRITE_DELETE && !key_in_range(key->key, write->key, write->range_end)) return;
     if (write->kind == WRITE_REVOKE &&
@@ -200,24 +201,26 @@ static void end_key(struct guessing *guessing, struct key *key, const struct wri
         return;
     bool is_watched = key->watched_from != 0 && write->index >= key->watched_from &&
                       (key->guess != NULL || key->newest == NULL || key->newest->donor != 0);
-    if (is_believed(guessing, write)) {
+    if (is_assumed_applied(guessing, write)) {
         if (is_watched || may_be_lost(key, stretch)) key->guess = write;
     } else if (may_be_lost(key, stretch) && guessing->is_located && !newest_of(key).is_deletion) {
         loss_tracker_mark(guessing->mending->tracker, key->key, RESCUE_KEY_OUTDATED);
     }
 }
 
-static void consider_end(struct guessing *guessing, const struct write *write, const struct stretch *stretch)
+static void consider_deletion(struct guessing *guessing, const struct write *write,
+                              const struct stretch *stretch)
 {
     if (write->kind == WRITE_DELETE && write->range_end.size == 0) {
-        if (write->key.size > 0) end_key(guessing, key_of(guessing, write->key), write, stretch);
+        if (write->key.size > 0)
+            consider_key_deletion(guessing, key_of(guessing, write->key), write, stretch);
     } else if (stretch != NULL && guessing->is_located) {
         for (struct key *key = guessing->keys; key != NULL && guessing->visits++ < VISITS_MAX;
              key = key->hh.next)
-            end_key(guessing, key, write, stretch);
+            consider_key_deletion(guessing, key, write, stretch);
     } else {
         for (size_t i = 0; i < guessing->watched.count && guessing->visits++ < VISITS_MAX; i++)
-            end_key(guessing, guessing->watched.items[i], write, NULL);
+            consider_key_deletion(guessing, guessing->watched.items[i], write, NULL);
     }
 }
 
@@ -234,7 +237,7 @@ static void consider_writes(struct guessing *guessing, const struct stretch *str
         if (!guessing->is_located && write->index < guessing->mending->unbroken_from) continue;
         if (write->kind == WRITE_PUT) consider_put(guessing, write, stretch);
         if (write->kind == WRITE_DELETE || write->kind == WRITE_REVOKE)
-            consider_end(guessing, write, stretch);
+            consider_deletion(guessing, write, stretch);
     }
 }
 

@@ -29,7 +29,7 @@ static int compare_rows(const void *a, const void *b)
 
 /* Sorts the rows and removes duplicates, keeping the most trusted donor's row. Compares only the first
  * `significant` bytes of the keys; 0: all. */
-static void settle_rows(struct state_rows *rows, size_t significant)
+static void sort_and_deduplicate(struct state_rows *rows, size_t significant)
 {
     size_t kept = 0;
     if (rows->count == 0) return;
@@ -73,7 +73,7 @@ static void borrow_keys(const struct mending *mending, const struct state_holes 
                 ARRAY_ADD(rows->items, rows->count, row);
         }
     }
-    settle_rows(rows, MVCC_REVISION_SIZE);
+    sort_and_deduplicate(rows, MVCC_REVISION_SIZE);
 }
 
 static void borrow_bucket(const struct mending *mending, enum backend_bucket bucket, struct state_rows *rows)
@@ -86,7 +86,7 @@ static void borrow_bucket(const struct mending *mending, enum backend_bucket buc
             row.donor = rank_of(i);
             ARRAY_ADD(rows->items, rows->count, row);
         }
-        settle_rows(rows, 0);
+        sort_and_deduplicate(rows, 0);
         return;
     }
 }
@@ -138,37 +138,39 @@ static uint32_t checksum_of(const struct state_row *row)
 struct proof {
     const struct mending *mending;
     struct state *state;
-    uint32_t lacking; /* the checksum minus the sum of the rows; 0: they match */
+    uint32_t checksum_difference; /* the checksum minus the sum of the rows; 0: they match */
     size_t trials;
 };
 
 static void add_up(struct proof *proof)
 {
-    proof->lacking = proof->state->checksum;
+    proof->checksum_difference = proof->state->checksum;
     for (enum backend_bucket bucket = 0; bucket < BUCKET_COUNT; bucket++) {
         const struct state_rows *rows = &proof->state->buckets[bucket];
-        proof->lacking -= bolt_salvage_bucket_checksum(bytes_from_string(backend_bucket_name(bucket)));
-        for (size_t i = 0; i < rows->count; i++) proof->lacking -= checksum_of(&rows->items[i]);
+        proof->checksum_difference -=
+            bolt_salvage_bucket_checksum(bytes_from_string(backend_bucket_name(bucket)));
+        for (size_t i = 0; i < rows->count; i++) proof->checksum_difference -= checksum_of(&rows->items[i]);
     }
 }
 
 /* Tries to match the checksum by dropping donated rows from the end. Free pages may hold rows of an
  * unfinished commit. */
-static void try_shorter(struct proof *proof)
+static void try_dropping_last_rows(struct proof *proof)
 {
     struct state_rows *rows = &proof->state->buckets[BUCKET_KEY];
-    uint32_t lacking = proof->lacking;
+    uint32_t checksum_difference = proof->checksum_difference;
     size_t count = rows->count;
-    while (lacking != 0 && count > 0 && rows->items[count - 1].donor != 0 && proof->trials++ < TRIALS_MAX)
-        lacking += checksum_of(&rows->items[--count]);
-    if (lacking != 0) return;
+    while (checksum_difference != 0 && count > 0 && rows->items[count - 1].donor != 0 &&
+           proof->trials++ < TRIALS_MAX)
+        checksum_difference += checksum_of(&rows->items[--count]);
+    if (checksum_difference != 0) return;
     rows->count = count;
-    proof->lacking = 0;
+    proof->checksum_difference = 0;
 }
 
 static bool may_try(const struct proof *proof)
 {
-    return proof->lacking != 0 && proof->trials < TRIALS_MAX;
+    return proof->checksum_difference != 0 && proof->trials < TRIALS_MAX;
 }
 
 /* Replaces a row by `copy` if that makes the checksum match. */
@@ -177,9 +179,9 @@ static void try_copy(struct proof *proof, struct state_rows *rows, const struct 
     const struct state_row *own = state_find(rows, state_row_key(copy));
     if (own == NULL || bytes_equal(state_row_value(own), state_row_value(copy))) return;
     proof->trials++;
-    if (checksum_of(copy) - checksum_of(own) != proof->lacking) return;
+    if (checksum_of(copy) - checksum_of(own) != proof->checksum_difference) return;
     rows->items[own - rows->items] = *copy;
-    proof->lacking = 0;
+    proof->checksum_difference = 0;
 }
 
 static void try_copies(struct proof *proof, const struct mend_donor *donor)
@@ -237,11 +239,11 @@ static bool prove(const struct mending *mending, struct state *state)
     struct proof proof = {.mending = mending, .state = state};
     if (!state->has_checksum) return false;
     add_up(&proof);
-    try_shorter(&proof);
+    try_dropping_last_rows(&proof);
     proof.trials = 0;
     for (size_t i = 0; i < mending->donor_count; i++) try_copies(&proof, &mending->donors[i]);
     try_logged_values(&proof);
-    return proof.lacking == 0;
+    return proof.checksum_difference == 0;
 }
 
 /* ---- recording the losses if the checksum does not match ---- */
@@ -301,7 +303,7 @@ static void drop_cluster_rows(struct state *state)
     keep_only_version(&state->buckets[BUCKET_META], BYTES_LITERAL("storageVersion"));
 }
 
-static void account_for(const struct mending *mending, bool is_located, struct state *mended)
+static void guess_and_record_losses(const struct mending *mending, bool is_located, struct state *mended)
 {
     const struct state *damaged = mending->damaged;
     const bool *is_incomplete = damaged->is_incomplete;
@@ -354,5 +356,5 @@ void mend_state(const struct mending *mending, struct state *mended)
     int64_t last = rows->count == 0 ? 0 : revision_of(&rows->items[rows->count - 1]).main;
     if (last > mended->revision) mended->revision = last;
     assert(mended->index == damaged->index && mended->revision >= damaged->revision);
-    if (mended->proof != STATE_PROVEN) account_for(mending, is_located, mended);
+    if (mended->proof != STATE_PROVEN) guess_and_record_losses(mending, is_located, mended);
 }

@@ -7,8 +7,8 @@
 
 #include <stdlib.h>
 
-#define NAME "/password-resets"
-#define ROOT BYTES_LITERAL("root")
+#define FILE_NAME "/password-resets"
+#define ROOT      BYTES_LITERAL("root")
 
 enum { FILE_SIZE_MAX = 1 << 20 };
 /* The fields of authpb.User. */
@@ -42,7 +42,7 @@ static void put_hash(struct backend *backend, const struct auth_store *auth, str
 /* Appends a reset to the file. A line that a crash has cut short is dropped, since its reset was never applied. */
 static struct error *append_line(struct fs *fs, const char *folder, struct bytes former, struct bytes hash)
 {
-    char *path = mem_printf("%s" NAME, folder);
+    char *path = mem_printf("%s" FILE_NAME, folder);
     struct buf lines = {0};
     struct fs_file *file;
     struct error *error = fs_open(fs, path, FS_WRITE | FS_CREATE, &file);
@@ -98,7 +98,7 @@ static struct error *repeat(struct backend *backend, struct bytes lines)
 
 struct error *password_resets_repeat(struct fs *fs, const char *folder, const char *path, uint64_t map_size)
 {
-    char *record = mem_printf("%s" NAME, folder);
+    char *record = mem_printf("%s" FILE_NAME, folder);
     struct buf lines = {0};
     struct backend *backend = NULL;
     struct error *error = error_ignore(ERROR_NOT_FOUND, fs_read_file(fs, record, FILE_SIZE_MAX, &lines));

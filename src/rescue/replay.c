@@ -130,7 +130,7 @@ struct run {
     size_t granted;
 };
 
-static struct error *keep_up(struct run *run)
+static struct error *commit_and_compact(struct run *run)
 {
     struct mvcc_store *store = node_store(run->node);
     int64_t finished = 0;
@@ -212,7 +212,7 @@ static struct error *apply(struct run *run, const struct salvaged_entry *entry)
     replay->index = entry->index;
     replay->applied++;
     if (entry->index == replay->noted_index) replay->noted_revision = mvcc_revision(node_store(run->node));
-    return keep_up(run);
+    return commit_and_compact(run);
 }
 
 static struct error *apply_all(struct run *run, struct lease_ids *attached)

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 /* If a replay differs from a damaged state in more rows than this, they have different histories. */
-enum { DIFFERENCES_OF_DAMAGE = 8 };
+enum { DAMAGED_ROWS_MAX = 8 };
 
 static const struct state empty_state = {.proof = STATE_PROVEN, .revision = 1};
 
@@ -127,7 +127,7 @@ static bool fits_newest(struct rebuild *rebuild, const struct replay *replay)
 {
     const struct state *newest = rebuild->newest;
     const struct state_difference difference = state_compare(&rebuild->reference.states[0], newest);
-    if (difference.altered + difference.foreign > DIFFERENCES_OF_DAMAGE) return false;
+    if (difference.altered + difference.foreign > DAMAGED_ROWS_MAX) return false;
     if (replay->index < newest->index) return true;
     if (newest->proof != STATE_DISPROVEN && replay->revision < last_put_revision(newest)) return false;
     if (!state_is_whole(newest)) return true;
@@ -181,7 +181,7 @@ static bool reaches_newest(const struct rebuild *rebuild, const struct replay *r
 
 /* Finds a revision and an index to rewind to: the log must be complete after it, and the state must have all earlier rows
  * that later entries can have seen. Returns false if there is none. */
-static bool find_moment(struct rebuild *rebuild, const struct state *state, struct state *moment)
+static bool find_rewind_point(struct rebuild *rebuild, const struct state *state, struct state *moment)
 {
     const struct selection *selection = &rebuild->selection;
     const struct state_rows *rows = &state->buckets[BUCKET_KEY];
@@ -210,7 +210,7 @@ static bool find_moment(struct rebuild *rebuild, const struct state *state, stru
 static struct error *build_rewound(struct rebuild *rebuild, const struct state *damaged)
 {
     struct state moment = {0};
-    if (damaged->caveat != NULL || !find_moment(rebuild, damaged, &moment)) return NULL;
+    if (damaged->caveat != NULL || !find_rewind_point(rebuild, damaged, &moment)) return NULL;
     struct state_rows *rows = &moment.buckets[BUCKET_KEY];
     *rows = damaged->buckets[BUCKET_KEY];
     while (rows->count > 0 && state_row_change(&rows->items[rows->count - 1]).revision.main > moment.revision)

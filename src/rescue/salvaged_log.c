@@ -173,12 +173,14 @@ static void on_record(void *context, const struct wal_salvaged *record)
     if (reading->snapshot_index <= entries->commit) entries->snapshot_index = reading->snapshot_index;
 }
 
-static struct error *read_segment(struct reading *reading, struct fs *fs, const char *path, bool *has_room)
+static struct error *read_segment(struct reading *reading, struct fs *fs, const char *path,
+                                  bool *ends_with_free_space)
 {
     struct fs_content content;
     TRY(fs_content_open(fs, path, false, &content));
     ARRAY_ADD(reading->log->segments.items, reading->log->segments.count, content);
-    *has_room = wal_salvage(content.bytes, &(const struct wal_salvage_visitor){on_record, on_fault, reading});
+    *ends_with_free_space =
+        wal_salvage(content.bytes, &(const struct wal_salvage_visitor){on_record, on_fault, reading});
     return NULL;
 }
 
@@ -186,7 +188,7 @@ static struct error *read_segments(struct reading *reading, struct fs *fs, const
 {
     struct salvaged_log *log = reading->log;
     uint64_t expected = 0;
-    bool has_room = false;
+    bool ends_with_free_space = false;
     for (size_t i = 0; i < files->count; i++) {
         uint64_t sequence, index;
         if (!names_parse_pair(files->names[i], ".wal", &sequence, &index)) continue;
@@ -199,9 +201,10 @@ static struct error *read_segments(struct reading *reading, struct fs *fs, const
         log->has_segments = true;
         expected = sequence + 1;
         reading->name = files->names[i];
-        TRY(read_segment(reading, fs, files->paths[i], &has_room));
+        TRY(read_segment(reading, fs, files->paths[i], &ends_with_free_space));
     }
-    if (!has_room || log->entries.commit > salvaged_last_index(&log->entries)) log->has_sound_end = false;
+    if (!ends_with_free_space || log->entries.commit > salvaged_last_index(&log->entries))
+        log->has_sound_end = false;
     return NULL;
 }
 
@@ -227,7 +230,7 @@ void salvaged_log_deinit(struct salvaged_log *log)
 
 /* ---- merging the logs of several members ---- */
 
-static bool have_parted(const struct salvaged_entries *entries, const struct salvaged_entries *other)
+static bool have_diverged(const struct salvaged_entries *entries, const struct salvaged_entries *other)
 {
     for (size_t i = 0; i < other->count && other->items[i].index <= other->commit; i++) {
         const struct salvaged_entry *own = salvaged_find(entries, other->items[i].index);
@@ -240,7 +243,7 @@ static bool have_parted(const struct salvaged_entries *entries, const struct sal
 /* An entry of `other` is accepted if it is committed, or has the same term as the next entry of `entries`. */
 bool salvaged_merge(struct salvaged_entries *entries, const struct salvaged_entries *other)
 {
-    if (have_parted(entries, other)) return false;
+    if (have_diverged(entries, other)) return false;
     struct salvaged_entries merged = *entries;
     size_t own = 0;
     merged.items = NULL;

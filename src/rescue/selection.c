@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* A damaged region alters the rows at its two ends. More differences than this mean another history. */
-enum { DIFFERENCES_OF_DAMAGE = 4 };
+enum { DAMAGED_ROWS_MAX = 4 };
 
 const struct writes *selection_writes(struct selection *selection)
 {
@@ -30,9 +30,9 @@ static const struct rescue_source *find_leading(struct rescue_source *const *sou
 {
     const struct rescue_source *leading = sources[0];
     for (size_t i = 1; i < count; i++) {
-        bool is_level = !rescue_source_is_further(leading, sources[i]);
+        bool is_not_behind = !rescue_source_is_further(leading, sources[i]);
         if (rescue_source_is_further(sources[i], leading) ||
-            (is_level && revision_of(sources[i]) > revision_of(leading)))
+            (is_not_behind && revision_of(sources[i]) > revision_of(leading)))
             leading = sources[i];
     }
     return leading;
@@ -101,7 +101,7 @@ static bool has_other_rows(const struct selection *selection, const struct state
         const struct state *own = &selection->states.items[i];
         struct state_difference difference = state_compare(own, state);
         bool are_proven = own->proof == STATE_PROVEN && state->proof == STATE_PROVEN;
-        if (difference.altered + difference.foreign > (are_proven ? 0 : DIFFERENCES_OF_DAMAGE)) return true;
+        if (difference.altered + difference.foreign > (are_proven ? 0 : DAMAGED_ROWS_MAX)) return true;
     }
     return false;
 }
@@ -168,7 +168,7 @@ static struct write_span find_newest_put(struct selection *selection, const stru
 }
 
 /* Whether the state's first put after the cluster's beginning is missing in a log that must have it. */
-static bool begins_otherwise(struct selection *selection, const struct state *state)
+static bool first_put_is_not_logged(struct selection *selection, const struct state *state)
 {
     const struct salvaged_entries *entries = &selection->entries;
     const struct state_rows *rows = &state->buckets[BUCKET_KEY];
@@ -203,7 +203,7 @@ static const char *find_misfit(struct selection *selection, const struct state *
     /* A restore resets the raft index, so a backup from before the restore only seems to be ahead of the
      * log. */
     if (state->index > salvaged_last_index(entries) && state_is_whole(state) &&
-        begins_otherwise(selection, state))
+        first_put_is_not_logged(selection, state))
         return "the log has different entries";
     return is_logged || shares_member(selection, state) ? NULL : "it is from another cluster";
 }
@@ -276,14 +276,14 @@ struct error *selection_init(struct selection *selection, struct rescue_source *
                              struct loss_tracker *tracker)
 {
     const struct rescue_source *leading = find_leading(sources, count);
-    bool *has_parted = arena_zalloc(tracker->outcome->arena, count * sizeof(bool));
+    bool *has_diverged_log = arena_zalloc(tracker->outcome->arena, count * sizeof(bool));
     *selection = (struct selection){.leading = leading};
     (void)salvaged_merge(&selection->entries, &leading->log.entries);
     for (size_t i = 0; i < count; i++) {
         TRY(check_cluster(leading, sources[i]));
-        has_parted[i] =
+        has_diverged_log[i] =
             sources[i] != leading && !salvaged_merge(&selection->entries, &sources[i]->log.entries);
-        if (has_parted[i])
+        if (has_diverged_log[i])
             loss_tracker_note(
                 tracker,
                 "%s was left out, because it has committed different entries from %s. Keep it: it "
@@ -294,10 +294,11 @@ struct error *selection_init(struct selection *selection, struct rescue_source *
     selection->has_last_entry = has_enough_logs(sources, count);
     add_files(selection, leading, tracker);
     for (size_t i = 0; i < count; i++)
-        if (sources[i] != leading && !has_parted[i]) add_files(selection, sources[i], tracker);
+        if (sources[i] != leading && !has_diverged_log[i]) add_files(selection, sources[i], tracker);
 
     for (size_t i = 0; i < count; i++)
-        if (sources[i]->passed_doubt != NULL) loss_tracker_note(tracker, "%s.", sources[i]->passed_doubt);
+        if (sources[i]->skipped_snapshot_warning != NULL)
+            loss_tracker_note(tracker, "%s.", sources[i]->skipped_snapshot_warning);
     if (leading->has_rivals)
         loss_tracker_note(
             tracker,

@@ -132,7 +132,7 @@ static struct error *read_loose(struct examination *examination, const struct in
     struct archive_restored newest;
     error_free(archive_locate(&examination->backups->place, (struct archive_target){.stops_at_damage = true},
                               source->arena, &newest));
-    source->passed_doubt = archive_find_note(&newest.notes, ARCHIVE_DOUBT_PASSED_OVER);
+    source->skipped_snapshot_warning = archive_find_note(&newest.notes, ARCHIVE_DOUBT_PASSED_OVER);
 
     for (size_t i = 0, intact = 0; i < inventory->loose_count; i++) {
         const struct archive_loose *loose = &inventory->loose[i].found;
@@ -140,14 +140,14 @@ static struct error *read_loose(struct examination *examination, const struct in
                          inventory->loose[i].file.position.revision == 0;
         struct state_file *file;
         if (loose->member != NULL) {
-            archive_describe_passed(&source->passed, loose->member,
-                                    "it is a data directory; name it to have it read");
+            archive_describe_passed_over(&source->passed, loose->member,
+                                         "it is a data directory; name it to have it read");
         } else if (loose->problem != NULL || !is_wanted) {
-            archive_describe_passed(&source->passed, loose->path,
-                                    loose->problem != NULL
-                                        ? loose->problem
-                                        : "two snapshots with higher revisions are intact");
-            if (source->passed_doubt == NULL) source->passed_doubt = loose->problem;
+            archive_describe_passed_over(&source->passed, loose->path,
+                                         loose->problem != NULL
+                                             ? loose->problem
+                                             : "two snapshots with higher revisions are intact");
+            if (source->skipped_snapshot_warning == NULL) source->skipped_snapshot_warning = loose->problem;
         } else {
             TRY(read_snapshot(examination, loose->path, &file));
             intact += file->fault == NULL;

@@ -50,7 +50,7 @@ struct rescue_source {
     bool has_diverged; /* the member has found that its data differs from the majority's */
     struct buf passed; /* a line for each snapshot in the folder that was skipped, and why */
     /* a warning that a skipped snapshot may be the one that the operator means, or NULL */
-    const char *passed_doubt;
+    const char *skipped_snapshot_warning;
 
     /* The remaining fields are private to src/rescue. */
     const char *member_folder;

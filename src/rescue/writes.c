@@ -151,7 +151,7 @@ static void add_txn(struct writes *writes, struct write write, const Etcdserverp
 
 /* Finishes decoding the entry whose writes begin at `first`, and records which guards it makes out of date.
  * If one put uses a revoked lease, all the entry's writes become WRITE_UNLIKELY. */
-static void conclude(struct writes *writes, size_t first)
+static void finish_entry(struct writes *writes, size_t first)
 {
     bool is_refused = false, makes_revision = false;
     for (const struct write *write = writes->items + first; write < writes->items + writes->count; write++)
@@ -181,7 +181,7 @@ static void add_entry(struct writes *writes, const struct salvaged_entry *entry)
     if (request->put != NULL) add_put(writes, write, request->put);
     if (request->delete_range != NULL) add_delete(writes, write, request->delete_range);
     if (request->txn != NULL) add_txn(writes, write, request->txn);
-    if (writes->count > first) conclude(writes, first);
+    if (writes->count > first) finish_entry(writes, first);
     if (request->lease_grant == NULL && request->lease_revoke == NULL) return;
     write.kind = request->lease_grant != NULL ? WRITE_GRANT : WRITE_REVOKE;
     write.lease = request->lease_grant != NULL ? request->lease_grant->id : request->lease_revoke->id;

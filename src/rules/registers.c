@@ -13,7 +13,7 @@
 #define LIFETIME_MAX (36500 * DAY)
 #define FILE_VERSION "1\n"
 
-enum { CHECKSUM_AT = 2, WALL_AT = 10, MESSAGE_AT = 18 };
+enum { CHECKSUM_OFFSET = 2, WALL_CLOCK_OFFSET = 10, MESSAGE_OFFSET = 18 };
 
 /* ---- edits ---- */
 
@@ -42,7 +42,7 @@ static bool has_seen(const struct registers *registers, struct register_edit edi
     return writer != NULL && writer->last.number >= edit.number;
 }
 
-static void see(struct registers *registers, struct register_edit edit, uint64_t rank)
+static void mark_seen(struct registers *registers, struct register_edit edit, uint64_t rank)
 {
     struct register_writer *writer = find_writer(registers, edit.writer);
     registers->version += !has_seen(registers, edit);
@@ -119,7 +119,7 @@ static void drop(struct registers *registers, size_t at)
 {
     struct register_value *value = &registers->values[at];
     assert(has_seen(registers, value->edit)); /* otherwise a merge would bring the value back */
-    see(registers, value->edit, next_number(registers));
+    mark_seen(registers, value->edit, next_number(registers));
     free(value->name);
     buf_deinit(&value->value);
     registers->count--;
@@ -149,7 +149,7 @@ void registers_set(struct registers *registers, const char *name, struct bytes v
     registers_remove(registers, name);
     const struct register_edit edit = {registers->writer, next_number(registers)};
     insert(registers, name, value, edit, expiry_after(milliseconds, now));
-    see(registers, edit, edit.number);
+    mark_seen(registers, edit, edit.number);
     forget_early_writers(registers);
 }
 
@@ -278,7 +278,7 @@ struct error *registers_merge(struct registers *registers, const Cetcdpb__Regist
     }
 
     for (size_t i = 0; i < other->n_seen; i++)
-        see(registers, edit_of(other->seen[i]->last), other->seen[i]->rank);
+        mark_seen(registers, edit_of(other->seen[i]->last), other->seen[i]->rank);
     forget_early_writers(registers);
     return NULL;
 }
@@ -313,7 +313,7 @@ static void merge_writer(struct registers *registers, const Cetcdpb__Registers *
         insert(registers, one->name, message_bytes(one->value), edit_of(one->edit),
                expiry_after(one->milliseconds_left, now));
     }
-    see(registers, edit_of(writer->last), writer->rank);
+    mark_seen(registers, edit_of(writer->last), writer->rank);
 }
 
 void registers_merge_change(struct registers *registers, const Cetcdpb__Registers *before,
@@ -336,21 +336,21 @@ void registers_merge_change(struct registers *registers, const Cetcdpb__Register
 
 static uint64_t checksum_of(struct bytes file)
 {
-    return crc32c(0, file.data + WALL_AT, file.size - WALL_AT);
+    return crc32c(0, file.data + WALL_CLOCK_OFFSET, file.size - WALL_CLOCK_OFFSET);
 }
 
 void registers_encode_file(const struct registers *registers, int64_t now, int64_t wall, struct buf *out)
 {
     struct arena *arena = arena_new();
-    uint8_t header[MESSAGE_AT] = FILE_VERSION;
-    be64_put(header + WALL_AT, (uint64_t)wall);
+    uint8_t header[MESSAGE_OFFSET] = FILE_VERSION;
+    be64_put(header + WALL_CLOCK_OFFSET, (uint64_t)wall);
     buf_clear(out);
     buf_append(out, header, sizeof(header));
     Cetcdpb__Registers *message = registers_to_message(registers, now, arena);
     message->note = arena_string(arena, buf_bytes(&registers->note));
     message->annex = message_binary(buf_bytes(&registers->annex));
     message_pack(out, &message->base);
-    be64_put(out->data + CHECKSUM_AT, checksum_of(buf_bytes(out)));
+    be64_put(out->data + CHECKSUM_OFFSET, checksum_of(buf_bytes(out)));
     arena_free(arena);
 }
 
@@ -358,13 +358,13 @@ struct error *registers_merge_file(struct registers *registers, struct bytes fil
 {
     if (!bytes_starts_with(file, BYTES_LITERAL(FILE_VERSION)))
         return error_new(ERROR_CORRUPT, "it is damaged, or in the format of a later release");
-    if (file.size < MESSAGE_AT || be64_get(file.data + CHECKSUM_AT) != checksum_of(file))
+    if (file.size < MESSAGE_OFFSET || be64_get(file.data + CHECKSUM_OFFSET) != checksum_of(file))
         return error_new(ERROR_CORRUPT, "it is damaged: its checksum is wrong");
 
     struct arena *arena = arena_new();
-    int64_t saved_at = clamp_int64((int64_t)be64_get(file.data + WALL_AT), 0, wall);
-    const Cetcdpb__Registers *other =
-        (void *)message_unpack(&cetcdpb__registers__descriptor, bytes_skip(file, MESSAGE_AT), arena, NULL);
+    int64_t saved_at = clamp_int64((int64_t)be64_get(file.data + WALL_CLOCK_OFFSET), 0, wall);
+    const Cetcdpb__Registers *other = (void *)message_unpack(&cetcdpb__registers__descriptor,
+                                                             bytes_skip(file, MESSAGE_OFFSET), arena, NULL);
     /* Do not refuse a file without values or writers for being from another cluster: it holds at most a
      * note. */
     bool is_empty = other != NULL && other->n_seen + other->n_registers == 0;

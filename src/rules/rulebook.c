@@ -42,7 +42,7 @@ static bool merge(struct registers *into, const struct registers *from, int64_t 
     return is_merged;
 }
 
-static bool has_more(const struct registers *one, const struct registers *other)
+static bool has_changes_beyond(const struct registers *one, const struct registers *other)
 {
     struct arena *arena = arena_new();
     bool would_change = registers_would_change(other, registers_to_message(one, 0, arena));
@@ -76,7 +76,7 @@ uint64_t rulebook_version(const struct rulebook *book)
 
 bool rulebook_has_inherited(const struct rulebook *book)
 {
-    return has_more(&book->shared, &book->checked);
+    return has_changes_beyond(&book->shared, &book->checked);
 }
 
 bool rulebook_withholds(const struct rulebook *book)
@@ -118,7 +118,7 @@ void rulebook_update(struct rulebook *book, int64_t now)
 
     registers_expire(&book->provisional, now);
     bool follows = merge(&book->provisional, &book->shared, now);
-    if (!follows || !has_more(&book->provisional, &book->shared)) end_provisional(book);
+    if (!follows || !has_changes_beyond(&book->provisional, &book->shared)) end_provisional(book);
 }
 
 bool rulebook_settle(struct rulebook *book, struct auth_state current, int64_t now)

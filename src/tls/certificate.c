@@ -71,7 +71,7 @@ static bool add_hosts(X509 *certificate, const char *const *hosts, size_t count)
     return ok;
 }
 
-static bool set_end(X509 *certificate, const struct certificate_order *order)
+static bool set_expiry(X509 *certificate, const struct certificate_order *order)
 {
     const ASN1_TIME *end = ASN1_TIME_adj(X509_getm_notAfter(certificate), order->since, order->days, 0);
     if (end == NULL || order->issuer == NULL) return end != NULL;
@@ -96,7 +96,7 @@ static bool fill(X509 *certificate, const struct certificate_order *order)
     X509 *issuer = order->issuer != NULL ? order->issuer : certificate;
     return X509_set_version(certificate, X509_VERSION_3) == 1 && set_serial(certificate) &&
            ASN1_TIME_set(X509_getm_notBefore(certificate), order->since) != NULL &&
-           set_end(certificate, order) && set_subject(certificate, profile->field, order->name) &&
+           set_expiry(certificate, order) && set_subject(certificate, profile->field, order->name) &&
            X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
            X509_set_pubkey(certificate, order->key) == 1 &&
            add_extension(certificate, issuer, NID_key_usage, profile->usage) &&

@@ -120,7 +120,7 @@ static int check_names(const struct search *search, size_t authority)
     return status;
 }
 
-static int check_member(const struct search *search, size_t at)
+static int check_chain_certificate(const struct search *search, size_t at)
 {
     X509 *certificate = search->chain[at];
     uint32_t flags = X509_get_extension_flags(certificate);
@@ -138,7 +138,8 @@ static int check_member(const struct search *search, size_t at)
 static bool accept_chain(struct search *search)
 {
     int status = X509_V_OK;
-    for (size_t i = 0; i < search->length && status == X509_V_OK; i++) status = check_member(search, i);
+    for (size_t i = 0; i < search->length && status == X509_V_OK; i++)
+        status = check_chain_certificate(search, i);
     ERR_clear_error();
     if (status != X509_V_OK && search->refusal == X509_V_OK) search->refusal = status;
     return status == X509_V_OK;
@@ -227,7 +228,7 @@ int tls_chain_verify(X509_STORE_CTX *verification, STACK_OF(X509) * trusted, enu
     return status;
 }
 
-static int compare_ends(const X509 *const *a, const X509 *const *b)
+static int compare_expiries(const X509 *const *a, const X509 *const *b)
 {
     return ASN1_TIME_compare(X509_get0_notAfter(*b), X509_get0_notAfter(*a));
 }
@@ -235,7 +236,7 @@ static int compare_ends(const X509 *const *a, const X509 *const *b)
 static STACK_OF(X509) * longest_lived_first(const STACK_OF(X509) * list)
 {
     STACK_OF(X509) *sorted = sk_X509_dup(list);
-    (void)sk_X509_set_cmp_func(sorted, compare_ends);
+    (void)sk_X509_set_cmp_func(sorted, compare_expiries);
     sk_X509_sort(sorted);
     return sorted;
 }

@@ -46,7 +46,7 @@ static void follow_own_chain(struct trusted_set *set, const STACK_OF(X509) * own
     sk_X509_free(chain);
 }
 
-static bool is_awaited(const struct trusted_set *set, const X509 *certificate)
+static bool is_of_absent_peer(const struct trusted_set *set, const X509 *certificate)
 {
     for (int i = 0; i < sk_X509_num(set->awaited); i++)
         if (X509_cmp(sk_X509_value(set->awaited, i), certificate) == 0) return true;
@@ -60,7 +60,7 @@ static bool has_shrunk(const struct trusted_set *set, const struct trusted_set *
         if (reason >= TRUST_FOR_ABSENT_PEER && reason > before->entries[i].reason) return true;
     }
     for (int i = 0; i < sk_X509_num(before->awaited); i++)
-        if (!is_awaited(set, sk_X509_value(before->awaited, i))) return true;
+        if (!is_of_absent_peer(set, sk_X509_value(before->awaited, i))) return true;
     return false;
 }
 
@@ -96,7 +96,7 @@ bool trusted_set_update(struct trusted_set *set, const struct trusted_inputs *in
 STACK_OF(X509) * trusted_set_for(const struct trusted_set *set, const X509 *certificate)
 {
     STACK_OF(X509) *list = sk_X509_new_null();
-    enum trust_reason weakest = is_awaited(set, certificate) ? TRUST_FOR_ABSENT_PEER : TRUST_FOR_PEER;
+    enum trust_reason weakest = is_of_absent_peer(set, certificate) ? TRUST_FOR_ABSENT_PEER : TRUST_FOR_PEER;
     for (int i = 0; i < sk_X509_num(set->all) && set->entries[i].reason <= weakest; i++)
         X509_add_cert(list, sk_X509_value(set->all, i), X509_ADD_FLAG_UP_REF);
     return list;

@@ -23,7 +23,7 @@ enum {
     RECORD_EXTRA = 64,   /* bytes; enough for the frame around any data, or for the record of a hard state */
     /* bytes per sync from which zero-filling does not pay: the file system's journal commit then costs little
      * in comparison */
-    LARGE_SYNC = 256 << 10,
+    LARGE_SYNC_BYTES = 256 << 10,
 };
 
 /* Warn if a sync takes longer. */
@@ -33,10 +33,10 @@ struct wal {
     struct wal_options options;
     char *directory;              /* the log's folder; before wal_publish, the folder that it will move to */
     char *build;                  /* temporary folder of a new log; NULL after wal_publish */
-    bool fills;                   /* `directory` already exists and is kept: `build` is inside it */
+    bool keeps_directory;         /* `directory` already exists and is kept: `build` is inside it */
     struct wal_segments segments; /* the open segments; the last one is written to */
     struct wal_writer writer;     /* appends to the last segment */
-    bool is_unchanged;            /* the log was opened, and wal_resume has not been called yet */
+    bool needs_resume;            /* the log was opened, and wal_resume has not been called yet */
     bool unsynced;                /* something was written after the last sync */
     uint64_t unsynced_time;       /* nanoseconds spent in writes since the last sync */
     uint32_t chain;
@@ -45,13 +45,13 @@ struct wal {
     uint64_t last_index;          /* index of the last entry, or of a later snapshot */
     uint64_t written;             /* bytes written since the log was opened */
     uint64_t synced;              /* `written` at the last sync */
-    uint64_t usual_sync;          /* moving average of the bytes in a sync */
+    uint64_t average_sync_bytes;  /* moving average of the bytes in a sync */
     struct wal_spare *next;       /* the next segment; NULL: not prepared */
     unsigned next_count;          /* number of segments prepared so far; selects "0.tmp" or "1.tmp" */
     bool is_next_begun; /* a spare from wal_begin_next has not yet come back through wal_take_next */
     /* preparing the next segment failed; wal_begin_next does not retry until the log moves to a new
      * segment */
-    bool is_next_missed;
+    bool next_has_failed;
     bool is_filled;        /* the current segment was filled with zeros before use */
     bool is_copy_on_write; /* the current segment is on a copy-on-write file system */
     uint64_t allocated;    /* the current segment's file size when writing to it began */
@@ -94,7 +94,7 @@ struct wal_inventory *wal_inventory_of(struct wal *wal)
 
 static struct error *check_usable(const struct wal *wal)
 {
-    assert(!wal->is_unchanged);
+    assert(!wal->needs_resume);
     if (wal->failure == NULL) return NULL;
     return error_new(wal->failure_kind, "wal: closed for writing after an earlier failure: %s", wal->failure);
 }
@@ -192,7 +192,7 @@ static struct error *write_and_sync(struct wal *wal)
                  LOG_DURATION("expected-duration", SLOW_SYNC_NANOSECONDS), LOG_CODE(SLOW_SYNC));
     if (wal->options.metrics != NULL) observe(wal, &wal->options.metrics->fsync_duration, took);
     wal->unsynced = false;
-    wal->usual_sync += (wal->written - wal->synced) / 8 - wal->usual_sync / 8;
+    wal->average_sync_bytes += (wal->written - wal->synced) / 8 - wal->average_sync_bytes / 8;
     wal->synced = wal->written;
     return NULL;
 }
@@ -261,7 +261,7 @@ static struct wal_spare *new_spare(struct wal *wal)
  * syncs are small and the segment is likely to be used. */
 static bool is_worth_filling(const struct wal *wal)
 {
-    return may_fill(wal) && wal->usual_sync < LARGE_SYNC &&
+    return may_fill(wal) && wal->average_sync_bytes < LARGE_SYNC_BYTES &&
            (!wal->is_filled || wal->writer.offset >= segment_size(wal) / FILLED_FRACTION);
 }
 
@@ -274,7 +274,7 @@ static bool has_filled_next(const struct wal *wal)
 struct wal_spare *wal_begin_next(struct wal *wal)
 {
     bool is_idle = wal->written < segment_size(wal) / IDLE_FRACTION;
-    if (is_idle || wal->is_next_begun || wal->is_next_missed || wal->failure != NULL) return NULL;
+    if (is_idle || wal->is_next_begun || wal->next_has_failed || wal->failure != NULL) return NULL;
     if (has_filled_next(wal) || (wal->next != NULL && !is_worth_filling(wal))) return NULL;
     struct wal_spare *spare = wal->next != NULL ? wal->next : new_spare(wal);
     spare->has_zeros = is_worth_filling(wal);
@@ -290,7 +290,7 @@ void wal_take_next(struct wal *wal, struct wal_spare *spare)
         wal->next = spare;
         return;
     }
-    wal->is_next_missed = true; /* wal_save tries again when it needs the segment */
+    wal->next_has_failed = true; /* wal_save tries again when it needs the segment */
     if (!error_is(spare->error, ERROR_CANCELED))
         log_warn(wal->options.logger, "failed to prepare the next WAL segment",
                  LOG_STRING("path", spare->path), LOG_STRING("error", spare->error->text));
@@ -343,20 +343,20 @@ static struct error *publish_segment(struct wal *wal, const char *path)
     return fs_sync_directory(wal->options.fs, folder_of(wal));
 }
 
-static void offer_purge(const struct wal *wal)
+static void notify_purgeable(const struct wal *wal)
 {
     if (wal->options.on_purgeable != NULL) wal->options.on_purgeable(wal->options.purge_context);
 }
 
 /* Syncs and truncates the current segment, and starts the next one. The truncation needs no sync of its own,
  * because a reader accepts zeros after the last record. */
-static struct error *cut(struct wal *wal)
+static struct error *start_next_segment(struct wal *wal)
 {
     TRY(write_and_sync(wal));
     wal_inventory_note(&wal->inventory, tail_of(wal));
     TRY(fs_file_truncate(tail_of(wal)->file, wal->writer.offset));
     wal->is_filled = has_filled_next(wal);
-    wal->is_next_missed = false;
+    wal->next_has_failed = false;
     if (wal->next == NULL) TRY(make_next(wal));
     struct wal_segment next = {.sequence = tail_of(wal)->sequence + 1,
                                .index = wal->last_index + 1,
@@ -372,7 +372,7 @@ static struct error *cut(struct wal *wal)
     if (error != NULL) return error;
     wal_inventory_note(&wal->inventory, tail_of(wal));
     log_info(wal->options.logger, "created a new WAL segment", LOG_STRING("path", tail_of(wal)->path));
-    offer_purge(wal);
+    notify_purgeable(wal);
     return NULL;
 }
 
@@ -384,22 +384,22 @@ static struct error *cut(struct wal *wal)
 static struct error *make_room(struct wal *wal, uint64_t size)
 {
     if (wal->inventory.renewal_index == WAL_RENEWAL_UNKNOWN) {
-        TRY(cut(wal));
+        TRY(start_next_segment(wal));
         wal->renewed_from = tail_of(wal)->sequence;
         wal->inventory.renewal_index = tail_of(wal)->index;
     }
 
     bool fits_here = wal_offset(wal) + size <= wal->allocated;
     bool fits_next = wal->next != NULL && size < wal->next->size;
-    return !fits_here && fits_next ? cut(wal) : NULL;
+    return !fits_here && fits_next ? start_next_segment(wal) : NULL;
 }
 
-static struct error *write_if_large(struct wal *wal)
+static struct error *finish_save(struct wal *wal)
 {
     /* Syncs are slower in a segment that was not filled, so switch to a filled one as soon as there is
      * one. */
     bool is_better = !wal->is_filled && has_filled_next(wal);
-    if (is_better || wal_offset(wal) >= segment_size(wal)) return cut(wal);
+    if (is_better || wal_offset(wal) >= segment_size(wal)) return start_next_segment(wal);
     return wal_writer_pending(&wal->writer) >= WAL_PENDING_MAX ? write_pending(wal) : NULL;
 }
 
@@ -419,7 +419,7 @@ static struct error *save(struct wal *wal, const struct raft_hard_state *state,
         wal->state = *state;
         append_state(wal);
     }
-    return write_if_large(wal);
+    return finish_save(wal);
 }
 
 struct error *wal_save(struct wal *wal, const struct raft_hard_state *state, const struct raft_entry *entries,
@@ -515,8 +515,8 @@ struct error *wal_begin(const struct wal_options *options, const char *directory
                         struct wal **wal)
 {
     struct wal *created = wal_new(options, directory);
-    struct error *error = fs_exists(options->fs, directory, &created->fills);
-    created->build = mem_printf(created->fills ? "%s/" WAL_BUILD_INSIDE : "%s.tmp", directory);
+    struct error *error = fs_exists(options->fs, directory, &created->keeps_directory);
+    created->build = mem_printf(created->keeps_directory ? "%s/" WAL_BUILD_INSIDE : "%s.tmp", directory);
     if (error == NULL) error = begin(created, metadata);
     if (error != NULL) {
         wal_free(created);
@@ -587,7 +587,7 @@ static struct error *move_segments(struct wal *wal)
     return NULL;
 }
 
-static struct error *fill(struct wal *wal)
+static struct error *publish_into_existing(struct wal *wal)
 {
     struct fs *fs = wal->options.fs;
     struct error *error = move_segments(wal);
@@ -611,7 +611,7 @@ static struct error *publish(struct wal *wal)
     struct fs *fs = wal->options.fs;
     TRY(write_and_sync(wal));
     TRY(fs_sync_directory(fs, wal->build));
-    if (wal->fills) return fill(wal);
+    if (wal->keeps_directory) return publish_into_existing(wal);
     TRY(fs_remove_tree(fs, wal->directory));
     TRY(fs_rename(fs, wal->build, wal->directory));
     free(wal->build);
@@ -682,7 +682,7 @@ static struct error *open_at(struct wal *wal, uint64_t index, uint64_t term, str
     TRY(wal_segments_open(fs, &wal->segments, true));
     struct wal_tail tail = {0};
     TRY(wal_read_segments(&wal->segments, index, term, content, &tail));
-    wal->is_unchanged = true;
+    wal->needs_resume = true;
     wal->snapshot = wal->inventory.snapshot = (struct wal_position){index, term};
     wal->writer.offset = tail.offset;
     wal->chain = tail.chain;
@@ -726,8 +726,8 @@ static struct error *resume(struct wal *wal)
 struct error *wal_resume(struct wal *wal)
 {
     wal->logged_mode = MODE_UNKNOWN;
-    if (!wal->is_unchanged) return NULL;
-    wal->is_unchanged = false;
+    if (!wal->needs_resume) return NULL;
+    wal->needs_resume = false;
     return note_failure(wal, resume(wal));
 }
 
@@ -785,7 +785,7 @@ struct error *wal_release(struct wal *wal, uint64_t index)
 
     if (keep_from == 0) return NULL;
     TRY(wal_segments_drop_front(&wal->segments, keep_from));
-    offer_purge(wal);
+    notify_purgeable(wal);
     return NULL;
 }
 

@@ -43,7 +43,7 @@ static bool parse_frame(struct bytes segment, size_t offset, struct frame *frame
 }
 
 /* Whether the CRC of the frame at `offset` follows from the running CRC `chain`. */
-static bool continues(struct bytes segment, size_t offset, uint32_t chain)
+static bool continues_crc_chain(struct bytes segment, size_t offset, uint32_t chain)
 {
     struct frame frame;
     return parse_frame(segment, offset, &frame) &&
@@ -107,7 +107,7 @@ static void note_fault(struct salvage *salvage, size_t offset)
     salvage->is_in_fault = true;
 }
 
-static void pass_on(struct salvage *salvage, const struct frame *frame, size_t offset, bool is_checked)
+static void report_record(struct salvage *salvage, const struct frame *frame, size_t offset, bool is_checked)
 {
     struct wal_salvaged record = {.is_checked = is_checked};
     if (!decode(frame, offset == salvage->second, &record)) {
@@ -126,14 +126,14 @@ static bool salvage_frame(struct salvage *salvage, size_t offset, size_t *next)
 
     uint32_t computed = crc32c(salvage->chain, frame.data.data, frame.data.size);
     bool is_right = salvage->has_chain && frame.data.size > 0 &&
-                    (computed == frame.crc || continues(salvage->segment, frame.end, computed));
+                    (computed == frame.crc || continues_crc_chain(salvage->segment, frame.end, computed));
     if (!is_right && !frame.size_agrees) return false;
 
-    bool is_continued = is_right || continues(salvage->segment, frame.end, frame.crc);
+    bool is_continued = is_right || continues_crc_chain(salvage->segment, frame.end, frame.crc);
     if (offset == 0)
         salvage->second = frame.end;
     else if (is_right || (!salvage->has_chain && (is_continued || frame.end >= salvage->used)))
-        pass_on(salvage, &frame, offset, is_right);
+        report_record(salvage, &frame, offset, is_right);
     else
         note_fault(salvage, offset);
 

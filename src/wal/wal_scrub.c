@@ -69,8 +69,8 @@ static struct error *read_device(struct fs *fs, const char *path, uint64_t offse
 }
 
 /* Begins a renewal if the error means damage. If the whole folder is gone, nothing can be renewed there. */
-static struct error *judge(struct wal_inventory *inventory, const char *folder, uint64_t sequence,
-                           struct error *error)
+static struct error *renew_if_damaged(struct wal_inventory *inventory, const char *folder, uint64_t sequence,
+                                      struct error *error)
 {
     if (error == NULL) return NULL;
     bool is_damage = error->kind == ERROR_CORRUPT || error->system == EIO || error->system == EBADMSG;
@@ -102,7 +102,7 @@ static struct error *check_segment(struct wal_scrub *scrub, uint64_t bytes, stru
     /* Ask after reading: a segment that is still needed now cannot have been purged meanwhile. */
     bool is_needed = wal_inventory_segment(inventory, sequence).sequence == sequence;
     if (error != NULL || !is_needed) scrub->read = synced;
-    if (is_needed) return judge(inventory, inventory->directory, sequence, error);
+    if (is_needed) return renew_if_damaged(inventory, inventory->directory, sequence, error);
     error_free(error);
     return NULL;
 }
@@ -121,7 +121,7 @@ static struct error *check_snapshot(const struct wal_scrub *scrub, struct buf *m
     free(path);
 
     if (wal_inventory_snapshot(scrub->inventory).index == needed.index)
-        return judge(scrub->inventory, scrub->snap_directory, WAL_NO_SEGMENT, error);
+        return renew_if_damaged(scrub->inventory, scrub->snap_directory, WAL_NO_SEGMENT, error);
     error_free(error);
     return NULL;
 }

@@ -7,7 +7,7 @@
 
 enum {
     CHUNK = 256 << 10,
-    LEAST_SPACE = 3, /* the free space that a spare requires, in segments */
+    FREE_SEGMENTS_MIN = 3, /* the free space that a spare requires, in segments */
 };
 
 /* Fails if the disk is nearly full, so that the remaining space is left to the database. */
@@ -17,7 +17,7 @@ static struct error *check_space(const struct wal_spare *spare)
     uint64_t space;
     struct error *error = fs_space(spare->fs, directory, &space);
     free(directory);
-    if (error != NULL || space >= LEAST_SPACE * spare->size) return error;
+    if (error != NULL || space >= FREE_SEGMENTS_MIN * spare->size) return error;
     return error_new(ERROR_NO_SPACE, "the disk is nearly full: %" PRIu64 " bytes are left", space);
 }
 

@@ -11,9 +11,9 @@ struct slice {
     struct watch_hub *hub;
     size_t max_rows;
     size_t rows;
-    int64_t scanned_to; /* last revision visited */
-    bool stopped;       /* the scan ended before it reached the newest row */
-    size_t hungry;      /* number of watchers that can still take events */
+    int64_t scanned_to;     /* last revision visited */
+    bool stopped;           /* the scan ended before it reached the newest row */
+    size_t receptive_count; /* number of watchers that can still take events */
     struct watcher_list watchers;
     struct watcher_list batches;
     struct watch_event event;
@@ -43,7 +43,7 @@ static int64_t choose_watchers(struct slice *slice)
             if (from == 0) from = watcher->min_revision;
             watcher_set_state(watcher, WATCHER_CATCHING);
             TAILQ_INSERT_TAIL(&slice->watchers, watcher, queue_link);
-            slice->hungry++;
+            slice->receptive_count++;
         }
     }
     return from;
@@ -58,7 +58,7 @@ static void feed_group(void *context, struct watch_group *group)
         enum watch_added added = WATCH_FILTERED;
         slice->error = watch_batch_add(watcher, &slice->event, &slice->batches, &added);
         if (slice->error != NULL) return;
-        if (added == WATCH_FULL) slice->hungry--;
+        if (added == WATCH_FULL) slice->receptive_count--;
     }
 }
 
@@ -66,7 +66,7 @@ static bool feed_row(void *context, const struct mvcc_row *row)
 {
     struct slice *slice = context;
     bool next_revision = row->revision.main != slice->scanned_to;
-    if (next_revision && (slice->rows >= slice->max_rows || slice->hungry == 0)) {
+    if (next_revision && (slice->rows >= slice->max_rows || slice->receptive_count == 0)) {
         slice->stopped = true;
         return false;
     }
@@ -118,7 +118,7 @@ static void plan_slice(struct watch_hub *hub, size_t max_rows)
     TAILQ_INIT(&slice.watchers);
     plan->from = choose_watchers(&slice);
     plan->to = hub->revision;
-    plan->count = slice.hungry;
+    plan->count = slice.receptive_count;
     TAILQ_CONCAT(&plan->watchers, &slice.watchers, queue_link);
 }
 
@@ -131,7 +131,7 @@ struct error *watch_catch_up(struct watch_hub *hub, size_t max_rows)
     struct slice slice = {.hub = hub,
                           .max_rows = max_rows,
                           .scanned_to = plan->from - 1,
-                          .hungry = plan->count};
+                          .receptive_count = plan->count};
     TAILQ_INIT(&slice.batches);
     struct error *error =
         mvcc_scan(hub->store, (struct mvcc_revision){plan->from, 0}, plan->to, feed_row, &slice);
@@ -203,7 +203,7 @@ static bool dry_run_row(void *context, const struct mvcc_row *row)
 }
 
 /* Returns the last revision of the plan that can be fed from the page cache. */
-static int64_t last_cached(struct watch_hub *hub, size_t max_rows)
+static int64_t last_cached_revision(struct watch_hub *hub, size_t max_rows)
 {
     const struct watch_plan *plan = &hub->next_slice;
     struct dry_run dry_run = {.hub = hub, .max_rows = max_rows, .scanned_to = plan->from};
@@ -219,7 +219,7 @@ enum watch_dry_run watch_hub_dry_run(struct watch_hub *hub, size_t max_rows, uns
     struct watch_plan *plan = &hub->next_slice;
     plan_slice(hub, max_rows);
     if (plan->from == 0) return WATCH_NO_SLICE;
-    plan->to = last_cached(hub, max_rows);
+    plan->to = last_cached_revision(hub, max_rows);
     if (plan->to >= plan->from) return WATCH_SLICE_CACHED;
 
     struct watcher *watcher = TAILQ_FIRST(&plan->watchers);

@@ -13,10 +13,10 @@ static uint64_t revisions_behind(const struct watcher *watcher)
  * from such a revision only to learn when the leader is lost. */
 static uint64_t revision_awaited(const struct watch_stream *stream)
 {
-    enum { LOOKED_AT = 64 };
+    enum { WATCHERS_CHECKED_MAX = 64 };
     const int64_t next = stream->hub->revision + 1;
     const struct watcher *watcher = stream->latest_start > next ? stream->watchers : NULL;
-    for (size_t i = 0; watcher != NULL && i < LOOKED_AT; watcher = watcher->hh.next, i++)
+    for (size_t i = 0; watcher != NULL && i < WATCHERS_CHECKED_MAX; watcher = watcher->hh.next, i++)
         if (watcher->start > next && watcher->start < INT64_MAX / 2) return (uint64_t)watcher->start;
     return 0;
 }

@@ -102,7 +102,7 @@ static void row_changed(void *context, enum backend_bucket bucket, struct bytes 
 {
     struct archive_model *model = context;
     take_row(&model->content, bucket, key, value);
-    if (changes_records(bucket, key, value == NULL))
+    if (changes_is_row_recorded(bucket, key, value == NULL))
         changes_add_operation(&model->operations,
                               &(const struct changes_operation){value == NULL ? CHANGES_DELETE : CHANGES_PUT,
                                                                 bucket, key,

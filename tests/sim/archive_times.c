@@ -129,7 +129,8 @@ static void have_outage(struct run *run, size_t first, int64_t skew, bool must_b
     world->now +=
         6 * SECOND + (int64_t)rng_below(&run->rng, rng_chance(&run->rng, 1, 2) ? MINUTE : 20 * MINUTE);
     /* A wrong clock must not hide the outage, or it would cast doubt on all that came before. */
-    if (skew < 0 && llabs(world->now + skew - from) < 2 * TIME_BREAK) world->now += 4 * TIME_BREAK;
+    if (skew < 0 && llabs(world->now + skew - from) < 2 * TIME_READING_GAP_MAX)
+        world->now += 4 * TIME_READING_GAP_MAX;
     add_phase(run, from, false);
     if (known_from < world->now) add_phase(run, known_from, must_be_exact && !world->setup.follows);
     set_clocks(run, first, skew);
@@ -366,7 +367,7 @@ static void check_revision(struct run *run)
     if (made->time < run->phases[1].from) return;
 
     struct time_period period;
-    archive_date(&run->place, &revision, &(uint32_t){0}, 1, &period);
+    archive_date_revisions(&run->place, &revision, &(uint32_t){0}, 1, &period);
     check_period(run, made, period, ask_archive);
     if (!run->world->setup.follows)
         check_period(run, made, time_message_period(ask_member(run, 0, 0, revision), 0), ask_members);

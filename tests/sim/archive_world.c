@@ -39,7 +39,7 @@ static bool look(void *context, struct backlog *backlog, struct member_archive_v
         .is_current = !writer->is_starting,
         .is_stopping = writer->is_stopping,
         .database = size,
-        .reserve = backup_room(size),
+        .reserve = backup_space_needed(size),
     };
     return true;
 }
@@ -146,12 +146,12 @@ void archive_writer_apply(struct archive_writer *writer)
     if (writer->is_starting) writer->log.date = view.now; /* an election writes to the log */
     writer->is_starting = false;
     if (writer->applied + 1 == model->count && archive_model_last(model)->time == writer->world->now)
-        revision_dater_has_read(&writer->dater, view, view.now);
+        revision_dater_on_read(&writer->dater, view, view.now);
     else if (writer->applied < model->count)
         revision_dater_fall_behind(&writer->dater);
 
     while (writer->applied < model->count) apply_next(writer);
-    revision_dater_has_read(&writer->dater, view, view.now);
+    revision_dater_on_read(&writer->dater, view, view.now);
 }
 
 /* The member's times go through their file, and get one period for a snapshot from the others. */

@@ -56,7 +56,7 @@ static void on_text(void *context, const char *text)
         if (is_member && size + 1 < sizeof(told)) told[size++] = (char)(*++at + 1);
     }
     told[size] = 0;
-    stage_tell(show->stage, told);
+    stage_note_text(show->stage, told);
 }
 
 static void *run(void *context)

@@ -114,7 +114,8 @@ static struct maintainer_view view_of(const struct sim_maintainer *maintainer, s
         .is_behind = metric_gauge_read(&node_metrics(node)->published) == 0 ||
                      metric_gauge_read(&node_metrics(node)->applying_snapshot) != 0,
         .is_corrupt = status.alarm_corrupt,
-        .backup_moved_at = process->backup == COPYING ? clock_of(maintainer, member) : process->hangs_since,
+        .backup_progressed_at =
+            process->backup == COPYING ? clock_of(maintainer, member) : process->hangs_since,
     };
 }
 
@@ -130,7 +131,7 @@ static void start(struct sim_maintainer *maintainer, size_t member)
     struct error *error = backend_read_begin(sim_member_backend(member_at(maintainer, member)), &reader);
     if (error == NULL) error = backup_origin_read(&reader, &origin);
     backend_read_end(&reader);
-    error_free(error != NULL ? error : backup_look(&place, &origin, &newest));
+    error_free(error != NULL ? error : backup_find_newest(&place, &origin, &newest));
     backup_origin_deinit(&origin);
 
     *process = (struct process){
@@ -216,7 +217,7 @@ bool sim_maintainer_reply(struct sim_maintainer *maintainer, size_t member, stru
 static const char *obstacle(struct sim_maintainer *maintainer, size_t member)
 {
     struct maintainer_view view = view_of(maintainer, member);
-    return maintainer_backup_obstacle(&maintainer->processes[member].maintainer, &view);
+    return maintainer_backup_abandon_reason(&maintainer->processes[member].maintainer, &view);
 }
 
 /* Starts the copying stage of a backup. Returns false if the backup must be given up. */
@@ -301,7 +302,8 @@ static bool hear(struct sim_maintainer *maintainer, size_t member, const struct 
 {
     struct maintainer_view view = view_of(maintainer, member);
     struct maintainer_work work;
-    if (!maintainer_hear(&maintainer->processes[member].maintainer, &view, question, answer, &work))
+    if (!maintainer_handle_question(&maintainer->processes[member].maintainer, &view, question, answer,
+                                    &work))
         return false;
     if (work.defragment) begin(maintainer, member, SIM_DEFRAGMENT);
     if (work.back_up) begin(maintainer, member, SIM_BACK_UP);

@@ -249,8 +249,8 @@ static bool doubts(const struct archive_result *result, unsigned kinds)
 /* A client learns of users and compactions late, and says so unless it has only its base. */
 static bool fits(const struct archive_result *result, const struct model_state *state)
 {
-    return doubts(result, ARCHIVE_DOUBT_REST) ? model_has_same_keys(&result->content, &state->content)
-                                              : model_is_same(&result->content, &state->content);
+    return doubts(result, ARCHIVE_DOUBT_NON_KEY_DATA) ? model_has_same_keys(&result->content, &state->content)
+                                                      : model_is_same(&result->content, &state->content);
 }
 
 static bool was_between(const struct run *run, const struct archive_result *result, int64_t from,
@@ -444,7 +444,7 @@ static void add_own_size(struct run *run, const char *path, const char *name)
 static void back_up(struct run *run)
 {
     struct archive_world *world = run->world;
-    bool is_second_try = world->now < run->restored_at + RETENTION_SECOND_TRY;
+    bool is_second_try = world->now < run->restored_at + RETENTION_GRACE_PERIOD;
     const struct full_backup backup = {{world->fs, "/dir0", .keep = 1,
                                         .spares_former_history = is_second_try},
                                        world->cluster,
@@ -467,7 +467,7 @@ static void back_up(struct run *run)
     archive_world_tell(world, "a full backup: %s; the archive gave %" PRIu64 " bytes",
                        error != NULL ? error->text : made.name, loss.bytes);
     if (error != NULL && fs_sim_used(world->volume) <= world->capacity &&
-        room + archive_bytes >= backup_room(source.size))
+        room + archive_bytes >= backup_space_needed(source.size))
         archive_fail("a full backup fails, but would fit without the archive: %s", error->text);
     totals.backups += error == NULL;
     totals.yields += loss.bytes > 0;
@@ -696,7 +696,7 @@ static void check_filled(struct run *run, struct archive_writer *writer)
         if (!restore(run, writer->directory, (struct archive_target){.revision = revision}, &result, NULL))
             archive_fail("%s has a gap at revision %" PRId64 ", which the cluster still has",
                          writer->directory, revision);
-        if (is_exact && doubts(&result, ARCHIVE_DOUBT_REST))
+        if (is_exact && doubts(&result, ARCHIVE_DOUBT_NON_KEY_DATA))
             archive_fail("%s has only the keys of revision %" PRId64, writer->directory, revision);
     }
     totals.fills++;
@@ -835,8 +835,8 @@ static void calm_down(struct run *run)
         archive_model_commit(&world->model);
         archive_bytes = 0;
         if ((run->faults & RESTORES) == 0) walk_archive(run, "/dir0", add_size);
-        uint64_t needed =
-            fs_sim_used(world->volume) - archive_bytes + 3 * backup_room(backend_size(world->model.backend));
+        uint64_t needed = fs_sim_used(world->volume) - archive_bytes +
+                          3 * backup_space_needed(backend_size(world->model.backend));
         if (needed > world->capacity || rng_chance(&run->rng, 1, 2))
             archive_world_set_capacity(world, needed);
     }

@@ -284,7 +284,7 @@ static void the_slow_log_keeps_the_cause_among_its_victims_for_15_minutes(void *
     request.ended = START + MINUTE;
     request.took = 5 * MILLISECOND;
     slow_log_add(log, &request);
-    request.took = SLOW_LOG_FASTEST - 1;
+    request.took = SLOW_LOG_MIN_DURATION - 1;
     slow_log_add(log, &request);
     Cetcdpb__SlowLogResponse response = list_slow(log, START + MINUTE, 0, arena);
     assert_int_equal(response.n_requests, SLOW_LOG_PER_PERIOD + 1);

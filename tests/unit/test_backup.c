@@ -19,7 +19,7 @@ struct past {
 static int set_up(void **state)
 {
     *state = fs_sim_new(
-        &(const struct fs_sim_options){.seed = 1, .file_size = FILE_SIZE, .locks_bar_reads = true});
+        &(const struct fs_sim_options){.seed = 1, .file_size = FILE_SIZE, .locks_block_reads = true});
     must(fs_make_directory(fs_sim_fs(*state), DIRECTORY));
     return 0;
 }
@@ -162,7 +162,7 @@ static void only_own_backups_count_as_the_newest(void **state)
     back_up(*state, 0, (struct past){2, "a1", NULL, 10, 0});
     back_up(*state, 0, (struct past){3, "b2", NULL, 10, 0});
     buf_append_string(&origin.members, "\na1\n");
-    must(backup_look(&place, &origin, &newest));
+    must(backup_find_newest(&place, &origin, &newest));
     assert_int_equal(newest, DAY);
     backup_origin_deinit(&origin);
 }

@@ -41,7 +41,7 @@ static void a_namespace_reaches_into_nested_transactions(void **state)
     compare.key = KEY("c");
     outer.compare = compares;
     outer.n_compare = 1;
-    keyspace_enter(BYTES_LITERAL("ns/"), &outer.base, arena);
+    keyspace_add_prefix(BYTES_LITERAL("ns/"), &outer.base, arena);
     expect_key(compare.key, "ns/c");
     expect_key(deletion.key, "ns/a");
     expect_key(deletion.range_end, "ns0"); /* the end of the prefix */

@@ -95,7 +95,7 @@ static void countless_prefixes_count_under_a_shorter_one(void **state)
         snprintf(key, sizeof(key), "/jobs/%d/state", job);
         holdings_add(holdings, &holder, bytes_from_string(key), 10);
     }
-    assert_in_range(HASH_COUNT(holder.holdings), 1, ROWS_OF_ONE);
+    assert_in_range(HASH_COUNT(holder.holdings), 1, KIND_ROWS_PER_CLIENT);
     assert_int_equal(holdings_sum(&holder, BYTES_LITERAL("/jobs/")).of[LOAD_KEYS], JOBS);
     holdings_free(holdings);
 }

@@ -270,7 +270,7 @@ static void playing_pauses_at_the_mistake_and_then_goes_on_to_the_damage(void **
     must(controller_do(controller, "to 0"));
     must(controller_do(controller, "play"));
     controller_advance(controller, 100 * SECOND);
-    assert_true(!controller_plays(controller) && frame->event == frame->mistake.event &&
+    assert_true(!controller_is_playing(controller) && frame->event == frame->mistake.event &&
                 holds(session, "not broken"));
 
     must(controller_do(controller, "play"));

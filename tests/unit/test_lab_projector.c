@@ -214,7 +214,7 @@ static void present(struct lecture *lecture, const char *path)
         if (asks) check_right_choice(lecture);
         check_moment(lecture);
         while (controller_lesson(controller) == CONTROLLER_PLAYS_SCENE) {
-            assert_true(controller_plays(controller));
+            assert_true(controller_is_playing(controller));
             controller_advance(controller, 100 * MILLISECOND);
             check_moment(lecture);
         }

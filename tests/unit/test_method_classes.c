@@ -141,8 +141,9 @@ static const char *check_waits(const struct api_method *method, struct arena *ar
         waits_between(&scrape_of(method, 1, arena)->waits, &scrape_of(method, 2, arena)->waits, SECOND, 0);
     bool counts = method->class_id == API_CLASS_READ || api_method_has(method, API_IS_WRITE);
     if (waits.calls != (counts ? ENDED : 0)) return "the rate of calls is wrong";
-    return is_streamed_list(method) && waits_service(&waits) > 0 ? "a slow reader looks like a slow member"
-                                                                 : NULL;
+    return is_streamed_list(method) && waits_service_time(&waits) > 0
+               ? "a slow reader looks like a slow member"
+               : NULL;
 }
 
 static const char *check_recorder(const struct api_method *method, struct arena *arena)

@@ -58,7 +58,7 @@ static void expect_prefixed_keys(const ProtobufCMessageDescriptor *type, int dep
 
         ProtobufCMessage *message = message_new(type, arena);
         const ProtobufCBinaryData *key = set_key(message, field);
-        keyspace_enter(BYTES_LITERAL("tenant/"), message, arena);
+        keyspace_add_prefix(BYTES_LITERAL("tenant/"), message, arena);
         if (!bytes_equal(message_bytes(*key), BYTES_LITERAL("tenant/a")))
             fail_msg("%s.%s is missing in server/proxy/keyspace.c", type->name, field->name);
     }

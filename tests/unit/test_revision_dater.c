@@ -91,7 +91,7 @@ static void run_for(struct life *life, int64_t length, bool has_writes)
         life->now += TICK;
         if (has_writes && rng_chance(&life->rng, 1, life->pace)) commit(life);
         apply(life);
-        revision_dater_has_read(&life->dater, view_of(life, true), life->now + life->error);
+        revision_dater_on_read(&life->dater, view_of(life, true), life->now + life->error);
         if (life->now - life->saved_at >= SAVE_INTERVAL) save(life);
         if (life->now - life->synced_at < SYNC_INTERVAL) continue;
         copy_files(&life->durable, &life->cached);
@@ -179,7 +179,8 @@ static void have_wrong_clock(struct life *life)
         save(life);
         /* The pause must not look like none. */
         int64_t error = draw_error(life), length = draw(life, 6 * SECOND, 3 * MINUTE);
-        life->now += llabs(length + error) <= TIME_BREAK ? length + 3 * TIME_BREAK : length;
+        life->now +=
+            llabs(length + error) <= TIME_READING_GAP_MAX ? length + 3 * TIME_READING_GAP_MAX : length;
         life->error = error;
         start(life, 0);
     } else {

@@ -137,7 +137,7 @@ static struct maintainer_work told(struct maintainer *maintainer, int64_t clock,
     struct schedule_answer answer;
     struct maintainer_work work;
     struct maintainer_view view = at(clock);
-    assert_true(maintainer_hear(maintainer, &view, &question, &answer, &work));
+    assert_true(maintainer_handle_question(maintainer, &view, &question, &answer, &work));
     return work;
 }
 
@@ -183,9 +183,9 @@ static int keeps_slot(int moves_for, int most)
                     .back_up);
     for (int second = 1; second < most; second++) {
         view.clock += SECOND;
-        if (second <= moves_for) view.backup_moved_at = view.clock;
+        if (second <= moves_for) view.backup_progressed_at = view.clock;
         const struct schedule_question question = {.term = 1, .round = 2 + (uint64_t)second, .backup = 1};
-        assert_true(maintainer_hear(&maintainer, &view, &question, &answer, &work));
+        assert_true(maintainer_handle_question(&maintainer, &view, &question, &answer, &work));
         assert_false(work.back_up);
         if (answer.is_backing_up) continue;
         assert_int_equal(answer.backup_interval, 0);
@@ -214,12 +214,12 @@ static void members_with_doubtful_data_make_no_backups(void **state)
     views[1].is_behind = views[2].is_corrupt = true;
     for (size_t i = 0; i < 4; i++) {
         order.round++;
-        maintainer_hear(&maintainer, &views[i], &order, &answer, &work);
+        maintainer_handle_question(&maintainer, &views[i], &order, &answer, &work);
         assert_int_equal(work.back_up, i == 3);
     }
-    assert_null(maintainer_backup_obstacle(&maintainer, &views[3]));
-    assert_non_null(maintainer_backup_obstacle(&maintainer, &views[2]));
-    assert_non_null(maintainer_backup_obstacle(&maintainer, &views[3]));
+    assert_null(maintainer_backup_abandon_reason(&maintainer, &views[3]));
+    assert_non_null(maintainer_backup_abandon_reason(&maintainer, &views[2]));
+    assert_non_null(maintainer_backup_abandon_reason(&maintainer, &views[3]));
 }
 
 static void late_answers_do_not_count(void **state)
@@ -247,10 +247,12 @@ static void a_backup_from_the_future_does_not_prevent_others(void **state)
     struct schedule_answer answer;
     struct maintainer_work work;
     maintainer.last_backup = view.time + INTERVAL;
-    maintainer_hear(&maintainer, &view, &(struct schedule_question){.term = 1, .round = 1}, &answer, &work);
+    maintainer_handle_question(&maintainer, &view, &(struct schedule_question){.term = 1, .round = 1},
+                               &answer, &work);
     assert_int_equal(answer.backup_age, 0); /* the clock was set back a little */
     maintainer.last_backup++;
-    maintainer_hear(&maintainer, &view, &(struct schedule_question){.term = 1, .round = 2}, &answer, &work);
+    maintainer_handle_question(&maintainer, &view, &(struct schedule_question){.term = 1, .round = 2},
+                               &answer, &work);
     assert_int_equal(answer.backup_age, -1);
 }
 
@@ -312,7 +314,7 @@ static bool hear(struct world *world, int me, const struct schedule_question *qu
     struct process *process = &world->processes[me];
     struct maintainer_view view = look(world, process);
     struct maintainer_work work;
-    if (!maintainer_hear(&process->maintainer, &view, question, answer, &work)) return false;
+    if (!maintainer_handle_question(&process->maintainer, &view, question, answer, &work)) return false;
     if (work.defragment) process->defragments_until = world->now + 1 + (int)rng_below(&world->rng, 10 * STEP);
     if (work.back_up) process->backs_up_until = world->now + 1 + (int)rng_below(&world->rng, 10 * STEP);
     world->defragmentations += work.defragment;

@@ -116,7 +116,7 @@ static void ordinary_lines_are_kept(void **state)
                                         "x=1"};
     (void)state;
     for (size_t i = 0; i < COUNT(lines); i++)
-        if (repl_is_secret(lines[i]) || repl_is_stray(lines[i])) fail_msg("dropped: %s", lines[i]);
+        if (repl_is_secret(lines[i]) || repl_is_stray_text(lines[i])) fail_msg("dropped: %s", lines[i]);
 }
 
 static void a_password_alone_is_no_command(void **state)
@@ -128,7 +128,7 @@ static void a_password_alone_is_no_command(void **state)
                                         "123456",       "pässwört"};
     (void)state;
     for (size_t i = 0; i < COUNT(lines); i++)
-        if (!repl_is_stray(lines[i])) fail_msg("kept: %s", lines[i]);
+        if (!repl_is_stray_text(lines[i])) fail_msg("kept: %s", lines[i]);
 }
 
 static void a_password_is_followed_through_variables(void **state)

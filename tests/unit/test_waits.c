@@ -44,7 +44,7 @@ static void our_members_tell_their_waits(void **state)
     assert_int_equal(waits.source, WAITS_MEASURED);
     assert_float_equal(waits.calls, 10, 0);
     assert_float_equal(waits.of[WAIT_LOCK], 500, 0);
-    assert_float_equal(waits_service(&waits), 1.5, 0);
+    assert_float_equal(waits_service_time(&waits), 1.5, 0);
     assert_int_equal(waits_largest(&waits), WAIT_LOG);
 }
 
@@ -79,7 +79,7 @@ static void the_waits_of_etcd_are_estimated(void **state)
         struct waits waits = between(cases[i].before, cases[i].after, 2);
         assert_int_equal(waits.source, WAITS_ESTIMATED);
         assert_int_equal(waits_largest(&waits), cases[i].largest);
-        assert_float_equal(waits_service(&waits), cases[i].waiting, 1e-6);
+        assert_float_equal(waits_service_time(&waits), cases[i].waiting, 1e-6);
     }
     struct waits waits = between(SYNCS(0, 0) BEGUN("Lock", 9) ENDED("Lock", 2) BEGUN("Snapshot", 1),
                                  SYNCS(0, 0) BEGUN("Lock", 9) ENDED("Lock", 2) BEGUN("Snapshot", 1), 0);
@@ -165,8 +165,8 @@ static void a_client_that_compacts_is_named_among_busier_ones(void **state)
     assert_string_equal(user.kind->method, "Compact");
     assert_float_equal(user.amount, 1, 1e-6);
     assert_float_equal(user.share, 1, 0);
-    assert_null(waits_user(sum, WAIT_ADMISSION).client);
-    assert_null(waits_user(NULL, WAIT_LOG).client);
+    assert_null(waits_top_client(sum, WAIT_ADMISSION).client);
+    assert_null(waits_top_client(NULL, WAIT_LOG).client);
     for (int i = 0; i < BUSY + 2; i++) ledger_disconnect(ledger, connections[i]);
     ledger_free(ledger);
     arena_free(arena);
@@ -191,11 +191,11 @@ static void the_heaviest_kind_is_what_a_client_does_and_not_what_it_was_granted(
 static void a_key_of_a_lock_ends_with_its_lease(void **state)
 {
     (void)state;
-    assert_true(locks_key_is_of(BYTES_LITERAL("/jobs/a/1f"), 31));
-    assert_true(locks_key_is_of(BYTES_LITERAL("/-8000000000000000"), INT64_MIN));
-    assert_false(locks_key_is_of(BYTES_LITERAL("/jobs/a/11f"), 31));
-    assert_false(locks_key_is_of(BYTES_LITERAL("1f"), 31));
-    assert_false(locks_key_is_of(BYTES_LITERAL("/jobs/0"), 0));
+    assert_true(locks_key_matches_lease(BYTES_LITERAL("/jobs/a/1f"), 31));
+    assert_true(locks_key_matches_lease(BYTES_LITERAL("/-8000000000000000"), INT64_MIN));
+    assert_false(locks_key_matches_lease(BYTES_LITERAL("/jobs/a/11f"), 31));
+    assert_false(locks_key_matches_lease(BYTES_LITERAL("1f"), 31));
+    assert_false(locks_key_matches_lease(BYTES_LITERAL("/jobs/0"), 0));
 }
 
 /* Leases with even ids are of this member's client. */

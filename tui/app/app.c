@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NOTE_TIME (8 * SECOND)
+#define NOTE_DISPLAY_TIME (8 * SECOND)
 
 /* ---- For views ---- */
 
@@ -91,7 +91,7 @@ bool app_accepts_commands(const struct app *app)
     return !app_is_past(app) && app->stored == NULL;
 }
 
-void app_remember(struct app *app, const char *name, const char *value)
+void app_save_setting(struct app *app, const char *name, const char *value)
 {
     settings_set(app->settings, name, value);
     app->edges.keep_settings(app->edges.context);
@@ -210,7 +210,7 @@ static void drop_answer(struct view *view, struct app *app, const char *const *a
 
 /* Reopens a prompt after a reset, so that the rest of what the user is typing is not taken for a view's
  * shortcuts. A command line stays usable; any other input is dropped. */
-static void go_on_typing(struct app *app, bool is_command, struct bytes text)
+static void reopen_prompt(struct app *app, bool is_command, struct bytes text)
 {
     const struct app_field field = {.label = "the cluster or user has changed, so this is dropped",
                                     .text = text,
@@ -224,7 +224,7 @@ static void go_on_typing(struct app *app, bool is_command, struct bytes text)
 
 void app_reset(struct app *app, const struct model *model, bool read_only)
 {
-    const struct view_type *tab = app_marked_view(app);
+    const struct view_type *tab = app_highlighted_view(app);
     bool shows_page = app_shows(app, &view_pager);
     bool is_typing = app->mode != MODE_VIEW || app_current(app)->type->on_typed_key != NULL;
     bool is_command = app->mode == MODE_PROMPT && app->prompt_use == USE_COMMAND;
@@ -260,7 +260,7 @@ void app_reset(struct app *app, const struct model *model, bool read_only)
     make_views(app);
     app_open(app, tab);
     if (shows_page) app_open(app, &view_pager);
-    if (is_typing) go_on_typing(app, is_command, buf_bytes(&typed));
+    if (is_typing) reopen_prompt(app, is_command, buf_bytes(&typed));
     buf_deinit(&typed);
 }
 
@@ -268,7 +268,7 @@ void app_reset(struct app *app, const struct model *model, bool read_only)
 
 void app_tick(struct app *app)
 {
-    if (app->message_severity == MODEL_NOTE && app->message_age >= NOTE_TIME) app->message[0] = 0;
+    if (app->message_severity == MODEL_NOTE && app->message_age >= NOTE_DISPLAY_TIME) app->message[0] = 0;
     app->message_age += app->present->interval;
     app->refreshed = true;
     double seconds = (double)(app->present->now - app->ticked) / 1e9;

@@ -282,7 +282,7 @@ bool app_succeeds(struct app *app, enum model_severity severity, struct error *e
 void app_copy(struct app *app, struct bytes text, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Stores a setting for the next run. NULL restores the default. */
-void app_remember(struct app *app, const char *name, const char *value);
+void app_save_setting(struct app *app, const char *name, const char *value);
 /* Asks for the fields, one after the other. `done` gets an answer for each, and is not called if the user cancels. */
 void app_prompt(struct app *app, const struct app_field *fields, size_t count,
                 void (*done)(struct view *view, struct app *app, const char *const *answers));

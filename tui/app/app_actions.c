@@ -64,7 +64,7 @@ static void run_copy_line(struct view *view, struct app *app)
 }
 
 /* These bindings take precedence over all others while the pane has the focus. */
-static const struct binding in_pane[] = {
+static const struct binding pane_bindings[] = {
     BINDING_FOLLOW,
     {{'y'}, "y", "copy", "copy the selected line", BINDING_BOTTOM, .run = run_copy_line},
     {{INPUT_TAB, INPUT_BACK_TAB},
@@ -93,7 +93,7 @@ static size_t tables_of(const struct app *app, struct table tables[TABLES_MAX])
 {
     const struct view *view = app_current(app);
     size_t count = 0, size;
-    if (is_in_pane(view)) tables[count++] = (struct table){in_pane, ARRAY_COUNT(in_pane)};
+    if (is_in_pane(view)) tables[count++] = (struct table){pane_bindings, ARRAY_COUNT(pane_bindings)};
     tables[count++] = (struct table){view->type->bindings, view->type->binding_count};
     if (view->type->list != NULL) {
         const struct binding *of_lists = list_bindings(&size);
@@ -165,7 +165,7 @@ bool app_is_common(const struct binding *binding)
     return false;
 }
 
-bool app_only_moves(const struct binding *binding)
+bool app_is_cursor_binding(const struct binding *binding)
 {
     return binding->run == view_up || binding->run == view_down || binding->run == view_page_up ||
            binding->run == view_page_down || binding->run == view_first || binding->run == view_last;
@@ -173,7 +173,7 @@ bool app_only_moves(const struct binding *binding)
 
 /* ---- Whether a binding can run ---- */
 
-struct obstacle app_prohibition_of(const struct app *app, const struct binding *binding)
+struct obstacle app_global_obstacle(const struct app *app, const struct binding *binding)
 {
     if (app->model->access.is_limited && (binding->flags & BINDING_ROOT) != 0)
         return (struct obstacle){"needs root", " needs a user with the root role", MODEL_NOTE};
@@ -191,7 +191,7 @@ struct obstacle app_prohibition_of(const struct app *app, const struct binding *
 struct obstacle app_obstacle(const struct app *app, const struct binding *binding)
 {
     const struct view *view = app_current(app);
-    struct obstacle ban = app_prohibition_of(app, binding);
+    struct obstacle ban = app_global_obstacle(app, binding);
     if (ban.brief != NULL) return ban;
     if ((binding->flags & BINDING_ROW) != 0 && list_selected(view) == NULL)
         return (struct obstacle){.brief = "no row is selected"};

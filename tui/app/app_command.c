@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 /* A command that ends within this time gets no panel. */
-#define MOMENT (300 * MILLISECOND)
+#define PANEL_DELAY (300 * MILLISECOND)
 
 enum { RESULT_LINES = 3 }; /* a job's result with more lines is shown in the pager */
 
@@ -154,7 +154,7 @@ int64_t app_time_runs(struct app *app, int64_t now, int64_t wall)
         run->elapsed = now - run->started;
         if (run == app->asking_run) continue;
 
-        if (run->slow_at == 0) run->slow_at = now + MOMENT;
+        if (run->slow_at == 0) run->slow_at = now + PANEL_DELAY;
         run->is_slow = now >= run->slow_at;
         int64_t due = run->is_slow ? now + SECOND - run->elapsed % SECOND : run->slow_at;
         if (next == 0 || due < next) next = due;
@@ -254,7 +254,7 @@ static void start_typed(struct app *app, const char *line)
     app_run(app, &(struct app_job){.line = line,
                                    .is_typed = true,
                                    .has_page = runner_wants_page(line),
-                                   .shows_secret = repl_is_stray(line)});
+                                   .shows_secret = repl_is_stray_text(line)});
 }
 
 static void enter_picture(struct app *app, const char *path)
@@ -315,7 +315,7 @@ static void open_form(struct app *app, const char *line)
 
 bool app_command_watches(struct app *app, const struct words *words)
 {
-    if (!script_is_own(words)) return app_watch_line(app, runner_quote(words, app->scratch)) != NULL;
+    if (!script_is_builtin(words)) return app_watch_line(app, runner_quote(words, app->scratch)) != NULL;
 
     uint64_t number = 0;
     if (words->count > 1 &&
@@ -420,7 +420,7 @@ void app_run_asks_secret(struct app *app, struct run *run, const char *prompt)
     app_process_held_input(app);
 }
 
-static void give_value(struct view *view, struct app *app, const char *const *answers)
+static void send_entered_value(struct view *view, struct app *app, const char *const *answers)
 {
     struct buf value = {0};
     (void)view;
@@ -441,7 +441,7 @@ void app_run_asks_value(struct app *app, struct run *run, const char *prompt, st
         .style = FIELD_TEXT,
         .takes_lines = true,
         .check = value_check_line};
-    app_prompt(app, &field, 1, give_value);
+    app_prompt(app, &field, 1, send_entered_value);
     app->form.is_for_command = true;
 }
 
@@ -495,7 +495,7 @@ static bool join_lines(struct bytes text, struct buf *out)
 
 /* Reports in the status line that a run has ended whose output is not on the screen. Does not open the
  * pager. */
-static void mention_end(struct app *app, const struct run *run)
+static void report_end_in_status(struct app *app, const struct run *run)
 {
     /* While other commands run, Ctrl-O shows their output instead, so point the user to :commands. */
     const char *where = run_log_count_active(&app->runs) == 0 ? "Ctrl-O" : ":commands";
@@ -538,7 +538,7 @@ static void end_job(struct app *app, struct run *run, const struct app_outcome *
                                   : "done",
                     undo);
     else if (run->is_apart && run->is_slow) /* the user may have turned to something else */
-        mention_end(app, run);
+        report_end_in_status(app, run);
     else
         open_page(app, run, run->answered_at);
     buf_deinit(&text);
@@ -581,7 +581,7 @@ void app_run_ends(struct app *app, struct run *run, struct app_outcome outcome)
         end_job(app, run, &outcome);
     else
         end_page(app, run, &outcome);
-    if (run->job.has_page && paged_run(app) != run && run->is_slow) mention_end(app, run);
+    if (run->job.has_page && paged_run(app) != run && run->is_slow) report_end_in_status(app, run);
     if (run->job.shows_secret) run_conceal(run);
 
     for (size_t i = 0; i < VIEW_COUNT; i++)

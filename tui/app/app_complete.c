@@ -37,7 +37,7 @@ static struct bytes before_cursor(const struct app *app, struct bytes *partial)
     return before;
 }
 
-static void finish(struct app *app, struct candidates *candidates, bool is_open)
+static void apply_candidates(struct app *app, struct candidates *candidates, bool is_open)
 {
     struct buf addition = {0};
     candidates_finish(candidates, &addition);
@@ -143,7 +143,7 @@ static void offer(struct app *app, struct candidates *candidates, const struct w
     if (words->count == 1 && strcmp(word_string(words, 0), "theme") == 0)
         for (const struct theme *theme = themes; theme->name != NULL; theme++)
             candidates_offer(candidates, theme->name);
-    if (words->count == 1 && script_is_own(words)) {
+    if (words->count == 1 && script_is_builtin(words)) {
         offer_choices(app, candidates, repl_meta_choices(word_string(words, 0)));
         offer_kind(app, candidates, repl_meta_argument_kind(word_string(words, 0)));
     }
@@ -173,7 +173,7 @@ void app_complete(struct app *app)
                                &words, &in_file) &&
              !in_file)
         offer(app, &candidates, &words);
-    finish(app, &candidates, false);
+    apply_candidates(app, &candidates, false);
 }
 
 /* ---- Fetching names from the cluster ---- */
@@ -245,7 +245,7 @@ void app_complete_answer(struct app *app, const struct key_answer *answer)
         app->completion.completeness = answer->is_refused
                                            ? completeness_refused("%s", answer->error)
                                            : completeness_stopped("Tab tries again", "%s", answer->error);
-        finish(app, &candidates, false);
+        apply_candidates(app, &candidates, false);
         return;
     }
     const Etcdserverpb__AuthUserListResponse *users = (const void *)answer->message;
@@ -257,5 +257,5 @@ void app_complete_answer(struct app *app, const struct key_answer *answer)
     app->completion.completeness = is_of_keys
                                        ? completeness_of_prefix(&app->model->access, candidates.partial)
                                        : completeness_complete();
-    finish(app, &candidates, is_of_keys && offer_keys(app, &candidates, app->completion.keys));
+    apply_candidates(app, &candidates, is_of_keys && offer_keys(app, &candidates, app->completion.keys));
 }

@@ -21,7 +21,7 @@ static void append_bindings(struct app *app, bool are_common, struct buf *out)
     const struct binding *bindings[APP_BINDINGS_MAX];
     for (size_t i = 0, count = app_bindings(app, bindings); i < count; i++) {
         const struct binding *binding = bindings[i];
-        if (app_is_common(binding) != are_common || app_only_moves(binding) || binding->help == NULL)
+        if (app_is_common(binding) != are_common || app_is_cursor_binding(binding) || binding->help == NULL)
             continue;
         const char *why_not = app_obstacle(app, binding).brief;
         append_entry(out, binding->shown != NULL ? binding->shown : app_format(app, ":%s", binding->label),

@@ -141,13 +141,13 @@ static void enter_secret(struct app *app)
 
 /* Whether neither the menu nor the shell recognizes the typed line, as when a password is typed at the wrong
  * prompt. */
-static bool is_stray(struct app *app)
+static bool is_unrecognized_line(struct app *app)
 {
     const struct menu *menu = &app->menu;
     const char *typed = buf_string(&app->prompt.text);
     const char *chosen =
         menu->has_selection && menu->rows.count > 0 ? menu->items[menu->rows.selected].line : typed;
-    return chosen != NULL && repl_is_stray(chosen) &&
+    return chosen != NULL && repl_is_stray_text(chosen) &&
            !app_is_builtin_command(app_format(app, "%.*s", (int)strcspn(chosen, " "), chosen));
 }
 
@@ -157,7 +157,7 @@ static void prompt_entered(struct app *app)
     app->mode = MODE_VIEW;
     switch (app->prompt_use) {
     case USE_COMMAND:
-        if (!is_stray(app)) app_remember_command(app, buf_string(&app->prompt.text));
+        if (!is_unrecognized_line(app)) app_remember_command(app, buf_string(&app->prompt.text));
         app_menu_choose(app);
         break;
     case USE_FILTER:
@@ -178,7 +178,7 @@ static void prompt_entered(struct app *app)
     }
 }
 
-static void prompt_left(struct app *app)
+static void prompt_cancelled(struct app *app)
 {
     app->mode = MODE_VIEW;
     if (app->prompt_use == USE_FILTER) app->asking_view->type->filter(app->asking_view, app->filter_before);
@@ -212,7 +212,7 @@ static void handle_prompt(struct app *app, uint32_t key)
     enum prompt_outcome outcome = prompt_key(&app->prompt, key);
     if (outcome == PROMPT_CHANGED) app_prompt_changed(app);
     if (outcome == PROMPT_DONE) prompt_entered(app);
-    if (outcome == PROMPT_LEFT) prompt_left(app);
+    if (outcome == PROMPT_LEFT) prompt_cancelled(app);
 }
 
 /* Handles a key in the edit menu. An item is chosen by Enter or by its own shortcut. */
@@ -236,7 +236,7 @@ static void handle_question(struct app *app, uint32_t key)
               key == INPUT_CONTROL('C');
     if (!yes && !no) { /* allow scrolling: the changes to confirm may be long */
         const struct binding *binding = app_find_binding(view_pager.bindings, view_pager.binding_count, key);
-        if (app_shows(app, &view_pager) && binding != NULL && app_only_moves(binding))
+        if (app_shows(app, &view_pager) && binding != NULL && app_is_cursor_binding(binding))
             app_run_binding(app, binding);
         return;
     }

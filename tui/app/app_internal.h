@@ -165,7 +165,7 @@ void app_prune_trail(struct app *app);
 void app_draw_trail(const struct app *app, struct canvas *canvas);
 
 /* The view that the bar highlights: the visible one, or the one that it was opened from. */
-const struct view_type *app_marked_view(const struct app *app);
+const struct view_type *app_highlighted_view(const struct app *app);
 /* The view that a tab's digit opens: the tab's first view or, if that tab is already shown, its next view.
  * NULL for other keys. */
 const struct view_type *app_view_of_digit(const struct app *app, uint32_t key);
@@ -191,7 +191,7 @@ enum { APP_BINDINGS_MAX = 128 };
 size_t app_bindings(const struct app *app, const struct binding *bindings[APP_BINDINGS_MAX]);
 /* The name of a key that runs the binding in the visible view; may be empty. */
 struct bytes app_shown_key(const struct app *app, const struct binding *binding);
-bool app_only_moves(const struct binding *binding);
+bool app_is_cursor_binding(const struct binding *binding);
 
 /* Why an action cannot run. */
 struct obstacle {
@@ -201,8 +201,8 @@ struct obstacle {
 };
 
 /* What forbids an action in any view and on any row: the user's role, the past, stored data or --read-only. */
-struct obstacle app_prohibition_of(const struct app *app, const struct binding *binding);
-/* Like app_prohibition_of, but also asks the visible view. */
+struct obstacle app_global_obstacle(const struct app *app, const struct binding *binding);
+/* Like app_global_obstacle, but also asks the visible view. */
 struct obstacle app_obstacle(const struct app *app, const struct binding *binding);
 bool app_can_run(const struct app *app, const struct binding *binding);
 /* The current label of a binding of the visible view. */

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { LEAP = 30 }; /* steps per jump in the past or in a recording */
+enum { STEPS_PER_LEAP = 30 }; /* steps per jump in the past or in a recording */
 
 static void run_command(struct view *view, struct app *app)
 {
@@ -36,14 +36,14 @@ static void run_filter(struct view *view, struct app *app)
     app_start_prompt(app, USE_FILTER, "/", bytes_from_string(app->filter_before));
 }
 
-static bool closes_something(struct view *view)
+static bool close_innermost(struct view *view)
 {
     return app_leave_pane(view) || (view->type->back != NULL && view->type->back(view));
 }
 
 static void run_back(struct view *view, struct app *app)
 {
-    if (closes_something(view)) return;
+    if (close_innermost(view)) return;
     if (view->type->filter != NULL && view->type->filter_text(view)[0] != 0)
         view->type->filter(view, "");
     else
@@ -73,7 +73,7 @@ static const char *quit_label(const struct view *view)
 
 static void run_quit(struct view *view, struct app *app)
 {
-    if (closes_something(view)) return;
+    if (close_innermost(view)) return;
     if (app->depth > 1)
         app_leave(app);
     else
@@ -185,13 +185,13 @@ static void run_step_on(struct view *view, struct app *app)
 static void run_leap_back(struct view *view, struct app *app)
 {
     (void)view;
-    step(app, -LEAP);
+    step(app, -STEPS_PER_LEAP);
 }
 
 static void run_leap_on(struct view *view, struct app *app)
 {
     (void)view;
-    step(app, LEAP);
+    step(app, STEPS_PER_LEAP);
 }
 
 static void set_typed_interval(struct view *view, struct app *app, const char *const *answers)
@@ -206,7 +206,7 @@ static void set_typed_interval(struct view *view, struct app *app, const char *c
         app_go_back(app, app->model->wall);
     } else {
         app->edges.set_interval(app->edges.context, interval);
-        app_remember(app, "interval", answers[0]);
+        app_save_setting(app, "interval", answers[0]);
     }
 }
 
@@ -239,7 +239,7 @@ void app_change_theme(struct app *app, const char *name)
         return;
     }
     app->edges.set_theme(theme);
-    app_remember(app, "theme", theme->name);
+    app_save_setting(app, "theme", theme->name);
     app_message(app, MODEL_NOTE, "theme %s: %s", theme->name, theme->description);
 }
 

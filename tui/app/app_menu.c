@@ -86,7 +86,8 @@ static void add_action(struct app *app, const struct view_type *type, const stru
 {
     struct menu *menu = &app->menu;
     bool is_here = type == NULL || type == app_current(app)->type;
-    if (binding->help == NULL || app_only_moves(binding) || app_prohibition_of(app, binding).brief != NULL)
+    if (binding->help == NULL || app_is_cursor_binding(binding) ||
+        app_global_obstacle(app, binding).brief != NULL)
         return;
     const char *why_not = is_here ? app_obstacle(app, binding).brief : NULL;
     /* Leave out the navigation keys of other views. */

@@ -51,7 +51,7 @@ static const struct view_type *view_from(const struct app *app, size_t tab, size
     return type;
 }
 
-const struct view_type *app_marked_view(const struct app *app)
+const struct view_type *app_highlighted_view(const struct app *app)
 {
     size_t at = app->depth - 1;
     while (at > 0 && slot_of(app->trail[at].view->type) == SLOTS && app->trail[at].view->type->parent == NULL)
@@ -77,7 +77,7 @@ const char *app_digit_of(struct app *app, const struct view_type *type)
 
 void app_step_in_bar(struct app *app, bool goes_back)
 {
-    size_t slot = slot_of(app_marked_view(app));
+    size_t slot = slot_of(app_highlighted_view(app));
     do slot = (slot + (goes_back ? SLOTS - 1 : 1)) % SLOTS;
     while (view_in(app, slot) == NULL);
     app_switch(app, view_in(app, slot));
@@ -119,7 +119,7 @@ static void draw_siblings(struct app *app, struct canvas *canvas, size_t tab)
 
 void app_draw_tabs(struct app *app, struct canvas *canvas)
 {
-    size_t current = slot_of(app_marked_view(app)) / TAB_VIEWS;
+    size_t current = slot_of(app_highlighted_view(app)) / TAB_VIEWS;
     int x = 1;
     app->tab_count = 0;
     canvas_fill(canvas, 0, BAR_ROW, canvas->width, STYLE_NORMAL, " ");

@@ -58,7 +58,7 @@ static void save_place(struct step *step)
     if (view->pane != NULL) step->pane = view->pane->at;
 }
 
-static void send_view(struct app *app, struct view *view, struct place place, const char *filter)
+static void move_view_to(struct app *app, struct view *view, struct place place, const char *filter)
 {
     if (view->type->filter != NULL) view->type->filter(view, filter);
     view->type->go(view, app, place);
@@ -70,7 +70,7 @@ static void return_to_top(struct app *app)
     struct step *step = &app->trail[app->depth - 1];
     struct view *view = step->view;
     if (step->place.view != NULL) {
-        send_view(app, view, step->place, step->filter);
+        move_view_to(app, view, step->place, step->filter);
         if (view->pane != NULL) view->pane->at = step->pane;
         if (view->type->enter != NULL) view->type->enter(view, app);
     }
@@ -122,7 +122,7 @@ void app_follow(struct app *app, struct place place)
 
     place = place_copy(place, app->scratch); /* `place` may point into the view that is about to change */
     add_step(app, view, true);
-    if (view->type->go != NULL) send_view(app, view, place, "");
+    if (view->type->go != NULL) move_view_to(app, view, place, "");
     if (view->pane != NULL) view->pane->at.has_focus = false;
     if (view->type->enter != NULL) view->type->enter(view, app);
 }

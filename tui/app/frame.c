@@ -3,16 +3,16 @@
 #include <sys/param.h>
 
 enum {
-    BESIDE_LEAST = 120, /* columns that the body needs to put the pane beside the table */
+    SIDE_BY_SIDE_WIDTH_MIN = 120, /* columns that the body needs to put the pane beside the table */
     PANE_WIDTH_LEAST = 44,
-    BELOW_LEAST = 10, /* rows that the body needs to put the pane below the table */
+    STACKED_HEIGHT_MIN = 10, /* rows that the body needs to put the pane below the table */
     CHART_HEIGHT_LEAST = 6,
     TABLE_HEIGHT_LEAST = 6,
 };
 
 int frame_table_width(struct panel body, int wish, const struct pane *pane)
 {
-    bool is_beside = body.width >= BESIDE_LEAST && wish + PANE_WIDTH_LEAST <= body.width &&
+    bool is_beside = body.width >= SIDE_BY_SIDE_WIDTH_MIN && wish + PANE_WIDTH_LEAST <= body.width &&
                      pane_height(pane, body.width) > 0;
     return is_beside ? MAX(wish, body.width / 2) : body.width;
 }
@@ -21,7 +21,7 @@ int frame_table_width(struct panel body, int wish, const struct pane *pane)
  * the body, or all that the pane leaves if that is more. */
 static int table_height_above(int body, struct frame_request wish, int pane)
 {
-    if (body < BELOW_LEAST) return body;
+    if (body < STACKED_HEIGHT_MIN) return body;
     int share = wish.favours_pane ? MAX(body / 3, TABLE_HEIGHT_LEAST) : body * 3 / 5;
     return MIN(wish.table_height, MAX(share, body - pane));
 }

@@ -276,7 +276,7 @@ const struct row *list_visible(const struct view *view, size_t nth)
     return nth < list->window.height && index < list->row_count ? &list->rows[index] : NULL;
 }
 
-static void await(struct list *list, struct bytes id)
+static void select_when_listed(struct list *list, struct bytes id)
 {
     set_bytes(&list->selected, id);
     list->is_awaited = list->has_moved = id.size > 0;
@@ -284,7 +284,7 @@ static void await(struct list *list, struct bytes id)
 
 void list_select(struct view *view, struct bytes id)
 {
-    await(list_of(view), id);
+    select_when_listed(list_of(view), id);
     view_set_filter(view, "");
 }
 
@@ -341,7 +341,7 @@ void list_go(struct view *view, struct app *app, struct place place)
     struct list *list = list_of(view);
     (void)app;
     set_bytes(&list->scope, place.scope);
-    await(list, place.id);
+    select_when_listed(list, place.id);
     list->window.selected = list->window.top = place.top;
 }
 

@@ -12,9 +12,9 @@
 #include <sys/param.h>
 
 enum {
-    TEXT_LEAST = 20, /* the width that a text column keeps before other columns are left out */
-    BAR_LEAST = 5,
-    BAR_MOST = 11,
+    TEXT_WIDTH_MIN = 20, /* the width that a text column keeps before other columns are left out */
+    BAR_WIDTH_MIN = 5,
+    BAR_WIDTH_MAX = 11,
     MARGINS = 4, /* columns taken by the frame and the blanks inside it */
 };
 
@@ -52,7 +52,7 @@ static void measure_columns(struct list *list)
 
         int title = canvas_measure(bytes_from_string(spec->title)) + (list->sort == column + 1);
         int whole = short_names_width(&names);
-        int least = spec->kind == COLUMN_TEXT ? MIN(whole, TEXT_LEAST) : short_names_least_width(&names);
+        int least = spec->kind == COLUMN_TEXT ? MIN(whole, TEXT_WIDTH_MIN) : short_names_least_width(&names);
         width->whole = MAX(width->whole, MAX(whole, title));
         width->least = MAX(width->least, MAX(least, title));
         width->has_content |= whole > 0;
@@ -66,8 +66,8 @@ static int whole_width(const struct list *list)
     int width = MARGINS - 2;
     for (size_t column = 0; column < list->column_count; column++)
         if (!is_hidden(list, column))
-            width +=
-                list->widths[column].whole + 2 + (list->columns[column].kind == COLUMN_GAUGE ? BAR_MOST : 0);
+            width += list->widths[column].whole + 2 +
+                     (list->columns[column].kind == COLUMN_GAUGE ? BAR_WIDTH_MAX : 0);
     return width;
 }
 
@@ -79,7 +79,7 @@ static int widen(struct list *list, unsigned kinds, int room)
         for (size_t i = 0; i < list->table.count && room > 0; i++) {
             struct table_slot *slot = &list->table.shown[i];
             enum column_kind kind = list->columns[slot->column].kind;
-            int most = list->widths[slot->column].whole + (kind == COLUMN_GAUGE ? BAR_MOST : 0);
+            int most = list->widths[slot->column].whole + (kind == COLUMN_GAUGE ? BAR_WIDTH_MAX : 0);
             if ((kinds >> kind & 1) == 0 || slot->width >= most) continue;
             slot->width++;
             room--;
@@ -103,7 +103,7 @@ static void choose_columns(struct list *list, struct panel inside)
                                                is_out ? INT_MAX : spec->rank};
         /* Reserve room for the bar of an optional gauge: the bar matters more than the columns that rank
          * after it. */
-        if (spec->kind == COLUMN_GAUGE && spec->rank > 0) fitted[column].width += BAR_LEAST + 1;
+        if (spec->kind == COLUMN_GAUGE && spec->rank > 0) fitted[column].width += BAR_WIDTH_MIN + 1;
         if (fitted[column].rank > 0) continue;
         room -= fitted[column].width + 1;
         names += spec->kind < COLUMN_NUMBER;
@@ -131,7 +131,7 @@ static void place_columns(struct list *list, struct panel inside)
     int gap = room >= gaps ? 2 : 1;
     room = widen(list, 1U << COLUMN_NAME | 1U << COLUMN_KEY, room - (gap - 1) * gaps);
     room = widen(list, 1U << COLUMN_TEXT, room);
-    if (room >= BAR_LEAST) widen(list, 1U << COLUMN_GAUGE, room);
+    if (room >= BAR_WIDTH_MIN) widen(list, 1U << COLUMN_GAUGE, room);
 
     int x = inside.x;
     for (size_t i = 0; i < table->count; i++) {
@@ -192,14 +192,14 @@ static int figure_height_most(const struct list *list, int width)
 /* A page has no table, so its pane always has the focus. On a wide screen, charts stand beside a long page. */
 static void layout_page(struct list *list, struct panel body)
 {
-    enum { CHARTS_LEAST = 6, PAGE_WIDTH = 72, CHARTS_WIDTH_LEAST = 38 };
+    enum { CHARTS_HEIGHT_LEAST = 6, PAGE_WIDTH = 72, CHARTS_WIDTH_LEAST = 38 };
     int needed = pane_height(&list->pane, body.width);
     bool has_charts = list->view.type->list->draw_figure != NULL && list->figure_height == 0;
     list->pane.at.has_focus = true;
     list->pane.is_page = true;
     if (has_charts && needed > body.height / 2 && body.width >= PAGE_WIDTH + CHARTS_WIDTH_LEAST)
         pane_layout(&list->pane, panel_cut_columns(&body, PAGE_WIDTH));
-    else if (has_charts && body.height - needed >= CHARTS_LEAST)
+    else if (has_charts && body.height - needed >= CHARTS_HEIGHT_LEAST)
         pane_layout(&list->pane,
                     panel_cut_rows(&body, MAX(needed, body.height - figure_height_most(list, body.width))));
     else

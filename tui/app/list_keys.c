@@ -108,7 +108,7 @@ void list_command(struct view *view, const char *command)
 static void remember(const struct list *list, const char *what, const char *value)
 {
     struct app *app = list->view.app;
-    app_remember(app, app_format(app, "%s.%s", view_saved_name(list->view.type), what), value);
+    app_save_setting(app, app_format(app, "%s.%s", view_saved_name(list->view.type), what), value);
 }
 
 static void remember_sort(struct list *list, struct app *app)

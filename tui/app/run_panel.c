@@ -8,8 +8,8 @@
 enum {
     ROWS_MAX = 40,
     OUTPUT_ROWS = 3,
-    OTHER_RUNS = 2, /* how many other running commands get a row; further ones are only counted */
-    MARK_WIDTH = 2, /* columns for the mark in front of a step */
+    OTHER_RUN_ROWS_MAX = 2, /* how many other running commands get a row; further ones are only counted */
+    MARK_WIDTH = 2,         /* columns for the mark in front of a step */
     SETTINGS_INDENT = 4,
     MARGINS = 4, /* the frame, and a blank inside it at each side */
 };
@@ -128,7 +128,7 @@ static int choose_rows(const struct run_panel *panel, struct rows *rows)
 {
     const struct run *run = panel->run;
     int room = MIN(panel->height_most - PANEL_FRAME, ROWS_MAX);
-    struct rows others = {.room = MIN(room / 4, OTHER_RUNS)};
+    struct rows others = {.room = MIN(room / 4, OTHER_RUN_ROWS_MAX)};
     int unnamed = add_others(panel, &others);
 
     *rows = (struct rows){.room = room - others.count - (run->progress.size > 0)};

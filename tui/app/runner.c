@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { OUTPUT_HIGH = 1024 * 1024 }; /* the command waits while more than this is unread */
+enum { UNREAD_OUTPUT_MAX = 1024 * 1024 }; /* the command waits while more than this is unread */
 
 /* A request from the session's thread to the loop's thread. The session waits at least until the handler has
  * returned. */
@@ -37,7 +37,7 @@ struct request {
 };
 
 /* Output that a session has produced, and the loop's thread has not yet taken. */
-struct news {
+struct pending_output {
     struct buf output, bash, progress;
     bool has_progress; /* `progress` was updated, possibly to an empty line */
 };
@@ -52,7 +52,7 @@ struct session {
     struct shell origin; /* the settings to connect with; only the fields that shell_inherit reads are set */
     struct flag_set origin_flags;
     struct shell shell;
-    struct repl_frontend face;
+    struct repl_frontend frontend;
     struct repl *repl; /* NULL: there were no descriptors left */
     struct repl_line line;
     struct arena *arena; /* holds the strings of `line` */
@@ -60,7 +60,7 @@ struct session {
 
     pthread_mutex_t mutex; /* protects the fields below */
     pthread_cond_t changed;
-    struct news news;
+    struct pending_output pending_output;
     struct request *request; /* the request that the session's thread is waiting on, or NULL */
     bool stopping, closing, ended;
 };
@@ -80,9 +80,10 @@ static void write_output(void *context, struct bytes text)
 {
     struct session *session = context;
     pthread_mutex_lock(&session->mutex);
-    while (session->news.output.size > OUTPUT_HIGH && !session->stopping)
+    while (session->pending_output.output.size > UNREAD_OUTPUT_MAX && !session->stopping)
         pthread_cond_wait(&session->changed, &session->mutex);
-    if (session->news.output.size <= OUTPUT_HIGH) buf_append_bytes(&session->news.output, text);
+    if (session->pending_output.output.size <= UNREAD_OUTPUT_MAX)
+        buf_append_bytes(&session->pending_output.output, text);
     pthread_mutex_unlock(&session->mutex);
     uv_async_send(&session->wake);
 }
@@ -91,9 +92,9 @@ static void show_progress(void *context, struct bytes line)
 {
     struct session *session = context;
     pthread_mutex_lock(&session->mutex);
-    buf_clear(&session->news.progress);
-    buf_append_bytes(&session->news.progress, line);
-    session->news.has_progress = true;
+    buf_clear(&session->pending_output.progress);
+    buf_append_bytes(&session->pending_output.progress, line);
+    session->pending_output.has_progress = true;
     pthread_mutex_unlock(&session->mutex);
     uv_async_send(&session->wake);
 }
@@ -102,12 +103,12 @@ static void log_statement(void *context, struct bytes text)
 {
     struct session *session = context;
     pthread_mutex_lock(&session->mutex);
-    buf_append_bytes(&session->news.bash, text);
+    buf_append_bytes(&session->pending_output.bash, text);
     pthread_mutex_unlock(&session->mutex);
     uv_async_send(&session->wake);
 }
 
-static bool is_granted(struct session *session, struct request request)
+static bool ask_loop_thread(struct session *session, struct request request)
 {
     pthread_mutex_lock(&session->mutex);
     session->request = &request;
@@ -123,28 +124,28 @@ static bool confirm(void *context, const char *question)
 {
     struct session *session = context;
     return session->shell.dry_run != NULL ||
-           is_granted(session, (struct request){REQUEST_CONFIRM, .text = question});
+           ask_loop_thread(session, (struct request){REQUEST_CONFIRM, .text = question});
 }
 
 static bool ask(void *context, enum shell_question kind, const char *prompt, struct buf *answer)
 {
-    return is_granted(context,
-                      (struct request){REQUEST_TEXT, .text = prompt, .question = kind, .answer = answer});
+    return ask_loop_thread(context, (struct request){REQUEST_TEXT, .text = prompt, .question = kind,
+                                                     .answer = answer});
 }
 
 static bool run_editor(void *context, const char *line)
 {
-    return is_granted(context, (struct request){REQUEST_EDITOR, .text = line});
+    return ask_loop_thread(context, (struct request){REQUEST_EDITOR, .text = line});
 }
 
 static void on_switch(void *context)
 {
-    (void)is_granted(context, (struct request){.kind = REQUEST_SWITCH});
+    (void)ask_loop_thread(context, (struct request){.kind = REQUEST_SWITCH});
 }
 
 static void show_steps(void *context, const struct shell_steps *steps)
 {
-    (void)is_granted(context, (struct request){REQUEST_STEPS, .steps = steps, .is_answered = true});
+    (void)ask_loop_thread(context, (struct request){REQUEST_STEPS, .steps = steps, .is_answered = true});
 }
 
 static bool is_one_of(const struct line_statement *statement, const char *own_names)
@@ -162,7 +163,8 @@ static enum app_place place_of(const struct line_statement *statement, struct ar
 {
     struct invocation line;
     if (is_one_of(statement, "\\watches \\unwatch")) return APP_WATCH;
-    if (script_is_own(&statement->words) || !command_parse(&statement->words, arena, &line)) return APP_HERE;
+    if (script_is_builtin(&statement->words) || !command_parse(&statement->words, arena, &line))
+        return APP_HERE;
     if ((invocation_traits(&line).properties & COMMAND_NEEDS_TERMINAL) != 0) {
         bool only_prints = line.command != &command_watch && line.command->takes[1] != WORD_PROGRAM;
         return only_prints && is_redirected(statement) ? APP_HERE : APP_TERMINAL;
@@ -202,7 +204,7 @@ static bool take_over(void *context, const struct line_statement *statement, int
             &session->shell, SHELL_FAILED,
             "this command takes over the screen, so it cannot be redirected here; ! opens the shell");
     else
-        *status = is_granted(session, request) ? SHELL_OK : SHELL_FAILED;
+        *status = ask_loop_thread(session, request) ? SHELL_OK : SHELL_FAILED;
     return true;
 }
 
@@ -286,20 +288,21 @@ static void pass_request(struct session *session, const struct request *request)
     }
 }
 
-static void news_deinit(struct news *news)
+static void pending_output_deinit(struct pending_output *pending_output)
 {
-    buf_deinit(&news->output);
-    buf_deinit(&news->bash);
-    buf_deinit(&news->progress);
+    buf_deinit(&pending_output->output);
+    buf_deinit(&pending_output->bash);
+    buf_deinit(&pending_output->progress);
 }
 
-static void pass_news(struct session *session, const struct news *news)
+static void deliver_output(struct session *session, const struct pending_output *pending_output)
 {
     struct run *run = session->run;
-    buf_append_bytes(&run->bash, buf_bytes(&news->bash));
-    if (news->has_progress) buf_clear(&run->progress);
-    buf_append_bytes(&run->progress, buf_bytes(&news->progress));
-    if (news->output.size > 0) app_run_prints(session->runner->handler.app, run, buf_bytes(&news->output));
+    buf_append_bytes(&run->bash, buf_bytes(&pending_output->bash));
+    if (pending_output->has_progress) buf_clear(&run->progress);
+    buf_append_bytes(&run->progress, buf_bytes(&pending_output->progress));
+    if (pending_output->output.size > 0)
+        app_run_prints(session->runner->handler.app, run, buf_bytes(&pending_output->output));
 }
 
 static void set_and_wake(struct session *session, bool *flag)
@@ -333,7 +336,7 @@ static void session_free(struct session *session)
     shell_deinit(&session->shell);
     pthread_mutex_destroy(&session->mutex);
     pthread_cond_destroy(&session->changed);
-    news_deinit(&session->news);
+    pending_output_deinit(&session->pending_output);
     arena_free(session->arena);
     uv_close((uv_handle_t *)&session->wake, on_wake_closed);
 }
@@ -359,15 +362,15 @@ static void on_wake(uv_async_t *wake)
     if (session->run == NULL) return;
 
     pthread_mutex_lock(&session->mutex);
-    struct news news = session->news;
-    session->news = (struct news){0};
+    struct pending_output pending_output = session->pending_output;
+    session->pending_output = (struct pending_output){0};
     struct request *request =
         session->request != NULL && !session->request->is_passed ? session->request : NULL;
     bool ended = session->ended;
     pthread_mutex_unlock(&session->mutex);
 
-    pass_news(session, &news);
-    news_deinit(&news);
+    deliver_output(session, &pending_output);
+    pending_output_deinit(&pending_output);
     if (request != NULL) pass_request(session, request);
     handler->on_change(handler->context);
 
@@ -391,18 +394,18 @@ static struct session *session_new(struct runner *runner, bool is_main)
     uv_async_init(loop_uv(runner->loop), &session->wake, on_wake);
     session->wake.data = session;
 
-    session->face = (struct repl_frontend){.context = session,
-                                           .write = write_output,
-                                           .show_progress = show_progress,
-                                           .show_steps = show_steps,
-                                           .log_statement = log_statement,
-                                           .confirm = confirm,
-                                           .ask = ask,
-                                           .run_editor = run_editor,
-                                           .take_over = take_over,
-                                           .on_switch = is_main ? on_switch : NULL};
+    session->frontend = (struct repl_frontend){.context = session,
+                                               .write = write_output,
+                                               .show_progress = show_progress,
+                                               .show_steps = show_steps,
+                                               .log_statement = log_statement,
+                                               .confirm = confirm,
+                                               .ask = ask,
+                                               .run_editor = run_editor,
+                                               .take_over = take_over,
+                                               .on_switch = is_main ? on_switch : NULL};
     shell_init(&session->shell, (struct shell_streams){0}, environ);
-    session->repl = repl_new(&session->shell, &session->face, runner->utf8);
+    session->repl = repl_new(&session->shell, &session->frontend, runner->utf8);
     return session;
 }
 
@@ -545,7 +548,7 @@ enum app_place runner_place(const char *line)
     return place;
 }
 
-static bool prints(const struct line_statement *statement, struct arena *arena)
+static bool is_run_for_output(const struct line_statement *statement, struct arena *arena)
 {
     struct command_path path;
     struct words rest;
@@ -553,7 +556,7 @@ static bool prints(const struct line_statement *statement, struct arena *arena)
     if (place_of(statement, arena) != APP_HERE) return false;
     if (is_redirected(statement)) return statement->program != NULL;
     if (is_one_of(statement, "\\set")) return statement->words.count == 1;
-    if (script_is_own(&statement->words)) return is_one_of(statement, "\\? \\ls \\history \\watch \\i");
+    if (script_is_builtin(&statement->words)) return is_one_of(statement, "\\? \\ls \\history \\watch \\i");
     return command_find(&command_root, &statement->words, arena, &path, &rest, &unknown) &&
            (command_of(&path)->properties & COMMAND_CHANGES_CLUSTER) == 0 &&
            !repl_may_write(statement, arena);
@@ -562,7 +565,7 @@ static bool prints(const struct line_statement *statement, struct arena *arena)
 static bool is_complete(const struct line_statement *statement, struct arena *arena)
 {
     struct invocation line;
-    if (script_is_own(&statement->words)) return true;
+    if (script_is_builtin(&statement->words)) return true;
     return command_parse(&statement->words, arena, &line) &&
            line.words.count >= command_words_least(line.command) &&
            line.words.count <= command_words_most(line.command);
@@ -582,7 +585,7 @@ static bool has_statement(const char *line,
 
 bool runner_wants_page(const char *line)
 {
-    return has_statement(line, prints);
+    return has_statement(line, is_run_for_output);
 }
 
 bool runner_writes(const char *line)

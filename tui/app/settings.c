@@ -97,7 +97,7 @@ void settings_read(struct settings *settings, struct bytes text)
     while (text.size > 0) read_line(settings, bytes_split(&text, '\n'));
 }
 
-static char *find_place(void)
+static char *settings_file_path(void)
 {
     const char *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
     if (config != NULL && config[0] == '/') return mem_printf("%s/etcdtop/settings", config);
@@ -106,7 +106,7 @@ static char *find_place(void)
 
 void settings_load(struct settings *settings)
 {
-    settings->path = find_place();
+    settings->path = settings_file_path();
     if (settings->path == NULL) return;
     struct buf text = {0};
     struct error *error = access(settings->path, F_OK) == 0 ? plain_text_read(settings->path, &text) : NULL;

@@ -13,9 +13,9 @@
 #include <string.h>
 
 enum {
-    FAR = 1 << 24,    /* more rows than any view has */
-    TITLE_LEAST = 24, /* columns of the top line that a long verdict leaves to the view */
-    GAP = 2,          /* blank columns between the view's title and the verdict */
+    ALL_ROWS = 1 << 24,   /* more rows than any view has */
+    TITLE_WIDTH_MIN = 24, /* columns of the top line that a long verdict leaves to the view */
+    GAP = 2,              /* blank columns between the view's title and the verdict */
 };
 
 const struct view_type *const view_types[VIEW_COUNT] = {
@@ -203,13 +203,13 @@ void view_page_down(struct view *view, struct app *app)
 void view_first(struct view *view, struct app *app)
 {
     (void)app;
-    view_move(view, -FAR);
+    view_move(view, -ALL_ROWS);
 }
 
 void view_last(struct view *view, struct app *app)
 {
     (void)app;
-    view_move(view, FAR);
+    view_move(view, ALL_ROWS);
 }
 
 void selection_fit(struct selection *selection, size_t count, size_t height)
@@ -240,7 +240,7 @@ static const char *answer_name(enum model_answer answer)
 
 /* Whether both reads and writes work, outside a report. The verdict then stresses the failure tolerance, and
  * is shortened rather than cut into the view's title. */
-static bool serves(const struct model_verdict *verdict, bool is_report)
+static bool reads_and_writes_work(const struct model_verdict *verdict, bool is_report)
 {
     return !is_report && verdict->writes == MODEL_YES && verdict->reads == MODEL_YES;
 }
@@ -255,7 +255,7 @@ static void say_verdict(const struct model_verdict *verdict, const struct glyphs
         if (words > 0) buf_printf(out, "  %s", verdict->why);
         return;
     }
-    bool works = serves(verdict, is_report);
+    bool works = reads_and_writes_work(verdict, is_report);
     if (works ? words == 2 && verdict->health != MODEL_HEALTHY : words > 0)
         buf_printf(out, "  write %s  read %s", answer_name(verdict->writes), answer_name(verdict->reads));
     if (words < (works ? 1 : 2) || verdict->spare < 0) return;
@@ -285,13 +285,14 @@ void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is
 {
     static const enum style styles[] = {STYLE_DIM, STYLE_GOOD, STYLE_WARNING, STYLE_BAD};
     int title = title_end(canvas), width = 0;
-    int least = title < TITLE_LEAST ? title : TITLE_LEAST;
+    int least = title < TITLE_WIDTH_MIN ? title : TITLE_WIDTH_MIN;
     struct buf text = {0};
     for (int words = 2; words >= 0; words--) {
         buf_clear(&text);
         say_verdict(&model->verdict, canvas->glyphs, words, is_report, &text);
         width = canvas_text_width(canvas, buf_bytes(&text)) + 1;
-        if ((words == 2 && serves(&model->verdict, is_report) ? title : least) + GAP + width <= canvas->width)
+        if ((words == 2 && reads_and_writes_work(&model->verdict, is_report) ? title : least) + GAP + width <=
+            canvas->width)
             break;
     }
     int x = width < canvas->width ? canvas->width - width : 0;

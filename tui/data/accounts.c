@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { TICKS_BETWEEN = 10 };
+enum { TICKS_PER_RELOAD = 10 };
 
 static struct account *find(const struct account_list *list, struct bytes name)
 {
@@ -57,7 +57,7 @@ void accounts_reload(struct accounts *accounts, const struct model *model)
 
 void accounts_tick(struct accounts *accounts, const struct model *model)
 {
-    if (++accounts->ticks >= TICKS_BETWEEN || accounts->access_generation != model->access.generation)
+    if (++accounts->ticks >= TICKS_PER_RELOAD || accounts->access_generation != model->access.generation)
         accounts_reload(accounts, model);
 }
 

@@ -66,13 +66,13 @@ struct completeness completeness_of_prefix(const struct access *access, struct b
 
 struct completeness completeness_worse(struct completeness a, struct completeness b)
 {
-    static const int doubt[] = {[COMPLETENESS_COMPLETE] = 0,
-                                [COMPLETENESS_STALE] = 1,
-                                [COMPLETENESS_READING] = 2,
-                                [COMPLETENESS_STOPPED] = 3,
-                                [COMPLETENESS_REFUSED] = 4};
+    static const int severity[] = {[COMPLETENESS_COMPLETE] = 0,
+                                   [COMPLETENESS_STALE] = 1,
+                                   [COMPLETENESS_READING] = 2,
+                                   [COMPLETENESS_STOPPED] = 3,
+                                   [COMPLETENESS_REFUSED] = 4};
     if (a.state == b.state) return a.text[0] != 0 ? a : b;
-    return doubt[a.state] > doubt[b.state] ? a : b;
+    return severity[a.state] > severity[b.state] ? a : b;
 }
 
 void completeness_write(const struct completeness *completeness, struct buf *out)

@@ -7,18 +7,18 @@
 
 #include <stdlib.h>
 
-/* Handling events may take BUDGET out of each PERIOD. The remaining time is for the keyboard and the screen. */
-#define BUDGET (8 * MILLISECOND)
-#define PERIOD (25 * MILLISECOND)
+/* Handling events may take EVENT_TIME_BUDGET out of each PERIOD. The remaining time is for the keyboard and the screen. */
+#define EVENT_TIME_BUDGET (8 * MILLISECOND)
+#define PERIOD            (25 * MILLISECOND)
 /* The delay before a broken watch is opened again. */
 #define RETRY_DELAY     (500 * MILLISECOND)
 #define REQUEST_TIMEOUT (5 * SECOND)
 /* A feed that is catching up counts as unconfirmed after this long without a response. */
-#define SILENCE (10 * SECOND)
+#define SILENCE_TIMEOUT (10 * SECOND)
 
 /* After this many watches in a row report an older revision than the feed has seen, the cluster is assumed to have
  * been restored. A single such watch may only mean that its member lags. */
-enum { LAGS_MAX = 6 };
+enum { LAGGING_WATCHES_MAX = 6 };
 
 /* The watch of one feed. After the feed is dropped, this lives on until the client has released the watch. */
 struct subscription {
@@ -79,7 +79,7 @@ static void charge_budget(struct subscription *subscription, int64_t began)
     int64_t now = clock_monotonic();
     feeds->spent += now - began;
     if (!loop_timer_is_set(&feeds->period)) loop_timer_set(feeds->loop, &feeds->period, now + PERIOD);
-    if (feeds->spent >= BUDGET) client_watch_pause(subscription->watch);
+    if (feeds->spent >= EVENT_TIME_BUDGET) client_watch_pause(subscription->watch);
 }
 
 /* ---- Watching ---- */
@@ -108,7 +108,7 @@ static void handle_end(struct subscription *subscription, const struct client_er
     if (subscription->compacted > feed->next.revision) {
         start_after(subscription, 0);
         watch_feed_skip(feed, subscription->compacted);
-    } else if (subscription->lags == LAGS_MAX) {
+    } else if (subscription->lags == LAGGING_WATCHES_MAX) {
         watch_feed_end(feed, FEED_REWOUND, "the revision has gone back, as after a restore");
     } else if (is_transient(subscription, error)) {
         start_after(subscription, RETRY_DELAY);
@@ -144,7 +144,7 @@ static void on_event(void *context, struct client_event *event)
     } else {
         int64_t began = clock_monotonic();
         subscription->lags = 0;
-        loop_timer_set(feeds->loop, &subscription->silence, began + SILENCE);
+        loop_timer_set(feeds->loop, &subscription->silence, began + SILENCE_TIMEOUT);
         watch_feed_handle_response(subscription->feed, response, clock_wall());
         charge_budget(subscription, began);
     }

@@ -8,9 +8,9 @@
 #include <wctype.h>
 
 enum {
-    LONG_TEXT = 1024,       /* a text with more bytes is bisected before regexec locates a match */
-    NEAR = LONG_TEXT / 4,   /* bytes by which each half of a bisected text overlaps the other */
-    REPETITIONS_MAX = 1000, /* limits {n}, because regcomp makes n copies of the repeated part */
+    LONG_TEXT = 1024,              /* a text with more bytes is bisected before regexec locates a match */
+    OVERLAP_BYTES = LONG_TEXT / 4, /* bytes by which each half of a bisected text overlaps the other */
+    REPETITIONS_MAX = 1000,        /* limits {n}, because regcomp makes n copies of the repeated part */
 };
 
 struct word {
@@ -195,12 +195,12 @@ static size_t character_start(const struct buf *text, size_t at)
 
 /* Bisects a span that contains a match, down to LONG_TEXT bytes. Returns false if the match fits into neither half;
  * *span is then a part of the match. */
-static bool narrow(const struct word *word, const struct buf *text, struct filter_match *span)
+static bool narrow_span(const struct word *word, const struct buf *text, struct filter_match *span)
 {
     while (span->end - span->start > LONG_TEXT) {
         size_t middle = (span->start + span->end) / 2;
-        struct filter_match overlap = {character_start(text, middle - NEAR),
-                                       character_start(text, middle + NEAR)};
+        struct filter_match overlap = {character_start(text, middle - OVERLAP_BYTES),
+                                       character_start(text, middle + OVERLAP_BYTES)};
         if (matches_between(word, text, span->start, overlap.end)) {
             span->end = overlap.end;
         } else if (matches_between(word, text, overlap.start, span->end)) {
@@ -224,8 +224,10 @@ static bool find_regex(const struct word *word, struct bytes text, size_t from, 
     /* Bisect only valid UTF-8 without zero bytes, because the dot in `anywhere` matches nothing else. */
     bool is_long = text.size - from > LONG_TEXT && strlen(string) == text.size && text_is_utf8(text);
     bool is_found = !is_long || matches_between(word, &copy, from, text.size);
-    if (is_found && (!is_long || narrow(word, &copy, match))) {
-        size_t end = text.size - match->end > NEAR ? character_start(&copy, match->end + NEAR) : text.size;
+    if (is_found && (!is_long || narrow_span(word, &copy, match))) {
+        size_t end = text.size - match->end > OVERLAP_BYTES
+                         ? character_start(&copy, match->end + OVERLAP_BYTES)
+                         : text.size;
         regmatch_t span = {(regoff_t)match->start, (regoff_t)end};
         is_found =
             regexec(&word->regex, string, 1, &span, REG_STARTEND | (end < text.size ? REG_NOTEOL : 0)) == 0;
@@ -289,7 +291,7 @@ bool filter_find(const struct filter *filter, struct bytes text, size_t from, st
     size_t start = from > 0 ? from - 1 : 0;
     while (start > 0 && (text.data[start] & 0xc0) == 0x80) start--;
 
-    for (size_t reach = NEAR;; reach *= 4) {
+    for (size_t reach = OVERLAP_BYTES;; reach *= 4) {
         size_t end = text.size - from > reach ? from + reach : text.size;
         while (end < text.size && (text.data[end] & 0xc0) == 0x80) end++;
         bool is_found = find_first(filter, bytes_of(text.data + start, end - start), from - start, match);

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 /* Counts the members whose hash equals hashes[with], including that member itself. */
-static size_t agreeing(const struct endpoint_hash *hashes, size_t count, size_t with)
+static size_t count_agreeing(const struct endpoint_hash *hashes, size_t count, size_t with)
 {
     size_t same = 0;
     for (size_t i = 0; i < count; i++) same += hashes[i].hash == hashes[with].hash;
@@ -25,14 +25,14 @@ void hash_verdict(const struct endpoint_hashes *members, struct buf *verdict)
         }
 
     for (size_t i = 1; i < count; i++)
-        if (agreeing(hashes, count, i) > agreeing(hashes, count, most)) most = i;
-    if (agreeing(hashes, count, most) == count) {
+        if (count_agreeing(hashes, count, i) > count_agreeing(hashes, count, most)) most = i;
+    if (count_agreeing(hashes, count, most) == count) {
         buf_printf(verdict, "All %zu members have the same data at revision %" PRId64 ".\n", count,
                    hashes[0].revision);
         return;
     }
 
-    bool has_majority = agreeing(hashes, count, most) * 2 > count;
+    bool has_majority = count_agreeing(hashes, count, most) * 2 > count;
     for (size_t i = 0; i < count; i++)
         if (!has_majority || hashes[i].hash != hashes[most].hash)
             buf_printf(verdict, "%s %s\n", hashes[i].endpoint,

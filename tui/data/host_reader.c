@@ -14,9 +14,9 @@
 #define DOWN_PERIOD (4 * SECOND)
 /* How often the host is scanned while all members are up. A member that was started by hand must be found while it
  * runs, because it leaves no trace once it has died. */
-#define SCAN_PERIOD   MINUTE
-#define SURVEY_PERIOD (10 * SECOND)
-#define RESCAN_LEAST  (10 * SECOND)
+#define SCAN_PERIOD         MINUTE
+#define SURVEY_PERIOD       (10 * SECOND)
+#define RESCAN_INTERVAL_MIN (10 * SECOND)
 
 struct host_reader {
     struct host_reader_handler handler;
@@ -74,7 +74,8 @@ static void read_host(void *context)
 {
     struct host_reader *reader = context;
     /* While all members are up, scan for them only now and then, and not each time that a log is read. */
-    if (reader->scanned == 0 || reader->down != 0 || clock_monotonic() - reader->scanned >= RESCAN_LEAST) {
+    if (reader->scanned == 0 || reader->down != 0 ||
+        clock_monotonic() - reader->scanned >= RESCAN_INTERVAL_MIN) {
         host_scan(&reader->host);
         reader->scanned = clock_monotonic();
     }

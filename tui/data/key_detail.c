@@ -62,7 +62,7 @@ const struct key_version *key_detail_version(const struct key_detail *detail, si
     return age == 0 ? &detail->now : &detail->history[age - 1];
 }
 
-static void find_end(struct key_detail *detail)
+static void check_history_end(struct key_detail *detail)
 {
     const struct key_version *oldest = key_detail_version(detail, detail->history_count);
     if (oldest == NULL || !detail->with_history) return;
@@ -90,7 +90,7 @@ void key_detail_want_history(struct key_detail *detail, bool wanted)
 {
     detail->with_history = wanted;
     if (!wanted) clear_history(detail);
-    find_end(detail);
+    check_history_end(detail);
 }
 
 /* Asks for the version before the oldest known one, back to the creation of the key. */
@@ -125,7 +125,7 @@ static bool next_times(struct key_detail *detail, struct key_request *request)
     return true;
 }
 
-static void take_times(struct key_detail *detail, const Cetcdpb__RevisionTimesResponse *response)
+static void handle_times(struct key_detail *detail, const Cetcdpb__RevisionTimesResponse *response)
 {
     for (size_t i = 0; i <= detail->history_count; i++)
         version_at(detail, i)->made = time_message_period(response, i);
@@ -145,7 +145,7 @@ bool key_detail_next(struct key_detail *detail, struct key_request *request)
     return true;
 }
 
-static void take_value(struct key_detail *detail, const struct key_answer *answer)
+static void handle_value(struct key_detail *detail, const struct key_answer *answer)
 {
     detail->value_id = 0;
     free(detail->failure);
@@ -163,10 +163,10 @@ static void take_value(struct key_detail *detail, const struct key_answer *answe
     if (!changed) return;
     clear_history(detail);
     key_version_set(&detail->now, answer->kvs[0], SIZE_MAX);
-    find_end(detail);
+    check_history_end(detail);
 }
 
-static void take_history(struct key_detail *detail, const struct key_answer *answer)
+static void handle_history(struct key_detail *detail, const struct key_answer *answer)
 {
     detail->history_id = 0;
     if (answer->error != NULL && !answer->is_compacted) {
@@ -180,7 +180,7 @@ static void take_history(struct key_detail *detail, const struct key_answer *ans
         version->held_at = key_detail_version(detail, detail->history_count)->mod_revision - 1;
         detail->history_count++;
         detail->history_bytes += version->value.size;
-        find_end(detail);
+        check_history_end(detail);
     }
 }
 
@@ -188,9 +188,9 @@ void key_detail_answer(struct key_detail *detail, const struct key_answer *answe
 {
     if (answer->id == 0) return;
     if (answer->id == detail->value_id)
-        take_value(detail, answer);
+        handle_value(detail, answer);
     else if (answer->id == detail->history_id)
-        take_history(detail, answer);
+        handle_history(detail, answer);
     else if (answer->id == detail->times_id && answer->message != NULL)
-        take_times(detail, (const Cetcdpb__RevisionTimesResponse *)answer->message);
+        handle_times(detail, (const Cetcdpb__RevisionTimesResponse *)answer->message);
 }

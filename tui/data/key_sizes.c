@@ -9,7 +9,7 @@
 
 #define READING_PER_REFRESH (250 * MILLISECOND)
 
-static void end_work(struct key_sizes *sizes, const char *failure)
+static void end_request(struct key_sizes *sizes, const char *failure)
 {
     usage_pages_free(sizes->pages);
     sizes->pages = NULL;
@@ -21,7 +21,7 @@ static void end_work(struct key_sizes *sizes, const char *failure)
 
 void key_sizes_deinit(struct key_sizes *sizes)
 {
-    end_work(sizes, NULL);
+    end_request(sizes, NULL);
     arena_free(sizes->arena);
     access_deinit(&sizes->access);
     buf_deinit(&sizes->prefix);
@@ -36,7 +36,7 @@ void key_sizes_want(struct key_sizes *sizes, struct bytes prefix, bool may_read_
         return;
 
     if (!sizes->is_wanted || !bytes_equal(prefix, buf_bytes(&sizes->prefix))) {
-        end_work(sizes, NULL);
+        end_request(sizes, NULL);
         buf_clear(&sizes->prefix);
         buf_append_bytes(&sizes->prefix, prefix);
         cetcdpb__usage_request__init(&sizes->request);
@@ -55,7 +55,7 @@ void key_sizes_tick(struct key_sizes *sizes, const struct access *access, int64_
 {
     bool was_limited = sizes->access.is_limited;
     if (access_update(&sizes->access, access) && (was_limited || access->is_limited)) {
-        end_work(sizes, NULL);
+        end_request(sizes, NULL);
         sizes->count = 0;
     }
     sizes->now = sizes->refreshed = now;
@@ -107,7 +107,7 @@ static void store_result(struct key_sizes *sizes, const Cetcdpb__UsageResponse *
     sizes->since = response->since;
     sizes->answered = sizes->now;
     sizes->took = sizes->now - sizes->began;
-    end_work(sizes, NULL);
+    end_request(sizes, NULL);
 }
 
 static void handle_page(struct key_sizes *sizes, const Etcdserverpb__RangeResponse *page)
@@ -133,9 +133,9 @@ void key_sizes_answer(struct key_sizes *sizes, const struct key_answer *answer)
     if (sizes->pages == NULL && sizes->is_upstream && sizes->may_read_pages)
         sizes->pages = usage_pages_new(&sizes->request, &sizes->access);
     else if (sizes->pages == NULL && sizes->is_upstream)
-        end_work(sizes, NULL);
+        end_request(sizes, NULL);
     else if (answer->error != NULL)
-        end_work(sizes, answer->error);
+        end_request(sizes, answer->error);
     else if (sizes->pages != NULL)
         handle_page(sizes, (const Etcdserverpb__RangeResponse *)answer->message);
     else

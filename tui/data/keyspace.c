@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 /* For this long, a listing still counts as complete although the cluster has changed. */
-#define FRESH (10 * SECOND)
+#define LISTING_FRESH_TIME (10 * SECOND)
 
 /* A search in values fetches VALUES_FETCH_FIRST keys at first, and then adapts the number, up to
  * VALUES_FETCH_MAX, so that an answer has about VALUES_FETCH_BYTES. */
@@ -35,7 +35,7 @@ struct keyspace {
     bool is_dirty;
     size_t visible_first, visible_count;
     size_t node_count;
-    size_t under_way;
+    size_t in_flight;
     uint64_t next_id;
     int64_t revision;
     char *filter;
@@ -74,8 +74,8 @@ static struct key_node *node_new(struct keyspace *keyspace, struct key_node *par
 static void node_free(struct keyspace *keyspace, struct key_node *node)
 {
     for (size_t i = 0; i < node->child_count; i++) node_free(keyspace, node->children[i]);
-    if (node->count_id != 0) keyspace->under_way--;
-    if (node->list_id != 0) keyspace->under_way--;
+    if (node->count_id != 0) keyspace->in_flight--;
+    if (node->list_id != 0) keyspace->in_flight--;
     if (node->is_marked) keyspace->marked--;
     free(node->children);
     free(node->path);
@@ -213,7 +213,7 @@ const char *keyspace_filter(const struct keyspace *keyspace)
 
 bool keyspace_is_busy(const struct keyspace *keyspace)
 {
-    return keyspace->under_way > 0;
+    return keyspace->in_flight > 0;
 }
 
 size_t keyspace_searched(const struct keyspace *keyspace)
@@ -424,9 +424,9 @@ static void reload_node(struct keyspace *keyspace, struct key_node *node)
     free(node->failure);
     node->failure = NULL;
     /* The answer to a listing that is under way would be outdated, so it is not awaited. */
-    if (node->list_id != 0) keyspace->under_way--;
+    if (node->list_id != 0) keyspace->in_flight--;
     node->list_id = 0;
-    if (node->count_id != 0) keyspace->under_way--;
+    if (node->count_id != 0) keyspace->in_flight--;
     node->count_id = 0;
     buf_clear(&node->count_resume);
     node->was_complete |= node->is_complete;
@@ -584,13 +584,13 @@ static bool ask_for_count(struct keyspace *keyspace, struct key_node *node, stru
 
 bool keyspace_next(struct keyspace *keyspace, struct key_request *request)
 {
-    if (keyspace->under_way >= KEYSPACE_REQUESTS_MAX) return false;
+    if (keyspace->in_flight >= KEYSPACE_REQUESTS_MAX) return false;
     bool asks = false;
     for (struct key_node *node; !asks && (node = find_listing(top(keyspace))) != NULL;)
         asks = ask_for_listing(keyspace, node, request);
     for (struct key_node *node; !asks && (node = find_count(keyspace)) != NULL;)
         asks = ask_for_count(keyspace, node, request);
-    keyspace->under_way += asks;
+    keyspace->in_flight += asks;
     return asks;
 }
 
@@ -654,8 +654,8 @@ static bool passes_as_seen(const struct keyspace *keyspace, struct bytes path, b
 
 /* The length of the part of the key that names a child of `directory`, and whether the child is a directory.
  * 0: a search skips this key. A leading '/' belongs to the name, so that "/a/b" is in "/a/". */
-static size_t child_size(const struct keyspace *keyspace, const struct key_node *directory,
-                         const Mvccpb__KeyValue *kv, bool *is_directory)
+static size_t child_path_size(const struct keyspace *keyspace, const struct key_node *directory,
+                              const Mvccpb__KeyValue *kv, bool *is_directory)
 {
     struct bytes key = message_bytes(kv->key);
     size_t start = directory->path_size;
@@ -690,7 +690,7 @@ static void remove_children(struct keyspace *keyspace, struct key_node *node, si
     node->child_count -= to - from;
 }
 
-static void resume_behind(struct key_node *node, struct bytes key)
+static void resume_after(struct key_node *node, struct bytes key)
 {
     buf_clear(&node->resume);
     buf_append_bytes(&node->resume, key);
@@ -718,7 +718,7 @@ static struct key_node *confirm_child(struct keyspace *keyspace, struct key_node
 
 /* Adds to the search's results those parent directories of `key` whose rows matched by their other text, such
  * as their size. The search still goes through the keys in them. */
-static void take_seen_directories(struct keyspace *keyspace, struct bytes key, size_t *place)
+static void add_seen_directories(struct keyspace *keyspace, struct bytes key, size_t *place)
 {
     struct key_node *node = keyspace->found;
     for (size_t end = node->path_size + 2; end <= key.size; end++) {
@@ -729,22 +729,22 @@ static void take_seen_directories(struct keyspace *keyspace, struct bytes key, s
 }
 
 /* Adds one listed key to the directory, and moves node->resume past it. */
-static void take_key(struct keyspace *keyspace, struct key_node *node, const Mvccpb__KeyValue *kv,
-                     size_t *place)
+static void add_listed_key(struct keyspace *keyspace, struct key_node *node, const Mvccpb__KeyValue *kv,
+                           size_t *place)
 {
     struct bytes key = message_bytes(kv->key);
     if (bytes_compare(key, buf_bytes(&node->resume)) < 0)
         return; /* inside the last child, or not requested */
     if (!bytes_starts_with(key, key_node_path(node))) return;
     bool is_directory;
-    struct bytes path = bytes_of(key.data, child_size(keyspace, node, kv, &is_directory));
-    if (node == keyspace->found) take_seen_directories(keyspace, path.size > 0 ? path : key, place);
+    struct bytes path = bytes_of(key.data, child_path_size(keyspace, node, kv, &is_directory));
+    if (node == keyspace->found) add_seen_directories(keyspace, path.size > 0 ? path : key, place);
     if (path.size > 0)
         confirm_child(keyspace, node, path, is_directory, place)->lease = is_directory ? 0 : kv->lease;
     if (is_directory)
         key_request_prefix_end(path, &node->resume);
     else
-        resume_behind(node, key);
+        resume_after(node, key);
 }
 
 static void set_failure(struct key_node *node, struct completeness failure)
@@ -769,7 +769,7 @@ static void note_search(struct keyspace *keyspace, const struct key_answer *answ
     keyspace->searched += answer->kv_count;
 }
 
-static void take_listing(struct keyspace *keyspace, struct key_node *node, const struct key_answer *answer)
+static void handle_listing(struct keyspace *keyspace, struct key_node *node, const struct key_answer *answer)
 {
     if (answer->error != NULL) {
         set_failure(node, key_answer_failure(answer));
@@ -781,7 +781,7 @@ static void take_listing(struct keyspace *keyspace, struct key_node *node, const
     struct buf next_range = {0};
     buf_append_bytes(&next_range, buf_bytes(&node->resume));
     size_t place = children_before(node, buf_bytes(&node->resume));
-    for (size_t i = 0; i < answer->kv_count; i++) take_key(keyspace, node, answer->kvs[i], &place);
+    for (size_t i = 0; i < answer->kv_count; i++) add_listed_key(keyspace, node, answer->kvs[i], &place);
     bool goes_on = (answer->more && answer->kv_count > 0) || move_to_next_range(keyspace, node, &next_range);
     if (bytes_compare(buf_bytes(&next_range), buf_bytes(&node->resume)) > 0) {
         buf_clear(&node->resume);
@@ -798,7 +798,7 @@ static void take_listing(struct keyspace *keyspace, struct key_node *node, const
         set_failure(node, completeness_stopped("o opens a narrower prefix", "too many rows"));
 }
 
-static void take_count(struct keyspace *keyspace, struct key_node *node, const struct key_answer *answer)
+static void handle_count(struct keyspace *keyspace, struct key_node *node, const struct key_answer *answer)
 {
     node->counted += answer->count;
     if (answer->error == NULL && move_to_next_range(keyspace, node, &node->count_resume)) return;
@@ -813,18 +813,18 @@ void keyspace_answer(struct keyspace *keyspace, const struct key_answer *answer)
     struct key_node *node = find_request(keyspace->root, answer->id);
     if (node == NULL && keyspace->found != NULL) node = find_request(keyspace->found, answer->id);
     if (node == NULL) return;
-    assert(keyspace->under_way > 0);
-    keyspace->under_way--;
+    assert(keyspace->in_flight > 0);
+    keyspace->in_flight--;
     if (answer->error == NULL && answer->revision > keyspace->revision) keyspace->revision = answer->revision;
     keyspace->is_dirty = true;
     if (node->list_id == answer->id) {
         node->list_id = 0;
         if (node == keyspace->found) note_search(keyspace, answer);
-        take_listing(keyspace, node, answer);
+        handle_listing(keyspace, node, answer);
         return;
     }
     node->count_id = 0;
-    take_count(keyspace, node, answer);
+    handle_count(keyspace, node, answer);
 }
 
 /* ---- Completeness ---- */
@@ -832,7 +832,7 @@ void keyspace_answer(struct keyspace *keyspace, const struct key_answer *answer)
 static struct completeness own_completeness(const struct keyspace *keyspace, const struct key_node *node,
                                             int64_t revision, int64_t now)
 {
-    bool searches = node == keyspace->found, is_fresh = now - node->listed_at < FRESH;
+    bool searches = node == keyspace->found, is_fresh = now - node->listed_at < LISTING_FRESH_TIME;
     if (node->failure != NULL) return *node->failure;
     if (key_node_is_listing(node) && searches)
         return completeness_reading(keyspace->root->count > 0

@@ -9,7 +9,7 @@ static void stop(struct latest_changes *changes)
     while (changes->feed_count > 0) watch_feed_stop(&changes->feeds[--changes->feed_count].feed);
 }
 
-static void rest(struct latest_changes *changes)
+static void suspend(struct latest_changes *changes)
 {
     stop(changes);
     changes->is_busy = true;
@@ -32,7 +32,7 @@ static void on_event(struct feed *feed, struct position at, const Mvccpb__Event 
     }
 
     watch_budget_charge(&changes->budget, event);
-    if (watch_budget_is_spent(&changes->budget)) rest(changes);
+    if (watch_budget_is_spent(&changes->budget)) suspend(changes);
 }
 
 static void start(struct latest_changes *changes, const struct model *model, const struct feed_source *source)
@@ -64,7 +64,7 @@ void latest_changes_tick(struct latest_changes *changes, const struct model *mod
                          const struct feed_source *source)
 {
     watch_budget_tick(&changes->budget, model);
-    if (watch_budget_is_spent(&changes->budget)) rest(changes);
+    if (watch_budget_is_spent(&changes->budget)) suspend(changes);
     if (changes->feeds[0].feed.state == FEED_REWOUND)
         changes->generation--; /* force a restart, as if the permissions had changed */
     if (source == NULL || changes->generation != model->access.generation) stop(changes);

@@ -70,7 +70,7 @@ void lease_table_follow(struct lease_table *table, const struct model *model, in
     table->count = count;
 }
 
-static int64_t pause_of(const struct lease *lease)
+static int64_t poll_interval_of(const struct lease *lease)
 {
     return lease->answered && !lease_has_ended(lease) ? lease_times_pause(lease->left, MODEL_LEASES_SECONDS)
                                                       : MODEL_LEASES_SECONDS * SECOND;
@@ -79,7 +79,7 @@ static int64_t pause_of(const struct lease *lease)
 void lease_table_refresh(struct lease_table *table, const struct model *model)
 {
     for (struct lease *lease = table->leases; lease < table->leases + table->count; lease++)
-        lease->is_due |= lease->id == table->chosen || model->now - lease->at >= pause_of(lease);
+        lease->is_due |= lease->id == table->chosen || model->now - lease->at >= poll_interval_of(lease);
 }
 
 void lease_table_reload(struct lease_table *table)

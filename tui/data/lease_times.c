@@ -7,7 +7,7 @@
 enum { PAUSE_SECONDS_MOST = 10 }; /* the longest wait between two requests for one lease */
 
 /* Returns the lease's index in times->leases, or LEASE_TIMES_MAX if it is not there. */
-static size_t place_of(const struct lease_times *times, int64_t lease)
+static size_t index_of(const struct lease_times *times, int64_t lease)
 {
     size_t place = 0;
     while (place < LEASE_TIMES_MAX && times->leases[place].lease != lease) place++;
@@ -21,7 +21,7 @@ void lease_times_begin(struct lease_times *times)
 
 void lease_times_want(struct lease_times *times, int64_t lease)
 {
-    size_t place = place_of(times, lease);
+    size_t place = index_of(times, lease);
     if (place < LEASE_TIMES_MAX) {
         times->leases[place].is_wanted = true;
         return;
@@ -36,7 +36,7 @@ void lease_times_want(struct lease_times *times, int64_t lease)
 
 struct lease_time lease_times_get(const struct lease_times *times, int64_t lease, int64_t now)
 {
-    size_t place = place_of(times, lease);
+    size_t place = index_of(times, lease);
     if (place == LEASE_TIMES_MAX) return (struct lease_time){.state = LEASE_TIME_UNKNOWN};
 
     struct lease_time time = times->leases[place].time;
@@ -78,7 +78,7 @@ bool lease_times_next(struct lease_times *times, int64_t now, struct key_request
     return false;
 }
 
-static struct lease_time time_in(const struct key_answer *answer)
+static struct lease_time lease_time_from_answer(const struct key_answer *answer)
 {
     const Etcdserverpb__LeaseTimeToLiveResponse *response = (const void *)answer->message;
     if (response == NULL)
@@ -93,6 +93,6 @@ void lease_times_answer(struct lease_times *times, const struct key_answer *answ
         if (timed->request != answer->id) continue;
         timed->request = 0;
         timed->answered = answer->now;
-        timed->time = time_in(answer);
+        timed->time = lease_time_from_answer(answer);
     }
 }

@@ -89,7 +89,7 @@ static bool next_scan(struct lock_search *search, struct key_request *request)
 
 /* Requests the next lease to be reread, in round-robin order. Skips leases with very many keys, which are
  * costly to read and do not belong to a lock's session. */
-static bool next_turn(struct lock_search *search, struct key_request *request)
+static bool next_reread(struct lock_search *search, struct key_request *request)
 {
     struct lease_table *table = &search->leases;
     while (search->turns_left > 0) {
@@ -107,7 +107,7 @@ bool lock_search_next(struct lock_search *search, struct key_request *request)
     if (lock_table_next(&search->locks, request)) return true;
     if (search->access != NULL) return next_scan(search, request);
     if (search->reads_left == 0 || !lease_table_search(&search->leases, request))
-        return next_turn(search, request);
+        return next_reread(search, request);
     search->reads_left--;
     return true;
 }

@@ -22,7 +22,7 @@ void lock_table_deinit(struct lock_table *table)
 
 bool lock_name_of(struct bytes key, int64_t lease, struct bytes *name)
 {
-    if (!locks_key_is_of(key, lease)) return false;
+    if (!locks_key_matches_lease(key, lease)) return false;
     *name = bytes_between(key.data, memrchr(key.data, '/', key.size));
     return name->size > 0;
 }

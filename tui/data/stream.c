@@ -99,7 +99,7 @@ static void add(struct stream *stream, struct stream_event *event, const Mvccpb_
     stream_window_update(&stream->window);
 }
 
-static void rest_if_spent(struct stream *stream)
+static void suspend_if_spent(struct stream *stream)
 {
     if (!watch_budget_is_spent(stream->budget) || watch_feed_has_failed(&stream->feed)) return;
     watch_feed_stop(&stream->feed);
@@ -114,7 +114,7 @@ static void on_event(struct feed *feed, struct position at, const Mvccpb__Event 
     add(stream, stream_event_new(at, from, at.revision > feed->present ? wall : 0), from);
     if (stream->budget == NULL) return;
     watch_budget_charge(stream->budget, from);
-    rest_if_spent(stream);
+    suspend_if_spent(stream);
 }
 
 static void on_gap(struct feed *feed, struct position from)
@@ -161,7 +161,7 @@ void stream_pace(struct stream *stream, const struct model *model, bool is_seen)
 {
     if (stream->budget == NULL || watch_feed_has_failed(&stream->feed)) return;
     if (watch_budget_is_spent(stream->budget))
-        rest_if_spent(stream);
+        suspend_if_spent(stream);
     else if (!is_seen)
         watch_feed_stop(&stream->feed);
     else if (stream->feed.state == FEED_IDLE)

@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { RING = 2 * STREAM_EVENTS_MAX };
+enum { RING_SLOTS = 2 * STREAM_EVENTS_MAX };
 
 static size_t store_version(struct key_version *to, const Mvccpb__KeyValue *kv)
 {
@@ -202,7 +202,7 @@ bool event_queue_is_full(const struct event_queue *queue)
 struct stream_event *event_queue_at(const struct event_queue *queue, size_t index)
 {
     assert(index < queue->count);
-    return queue->ring[(queue->first + index) % RING];
+    return queue->ring[(queue->first + index) % RING_SLOTS];
 }
 
 size_t event_queue_find(const struct event_queue *queue, struct position at)
@@ -220,8 +220,8 @@ size_t event_queue_find(const struct event_queue *queue, struct position at)
 
 static void fill_slot(struct event_queue *queue, size_t index, struct stream_event *event)
 {
-    assert(queue->count < RING);
-    queue->ring[(queue->first + index) % RING] = event;
+    assert(queue->count < RING_SLOTS);
+    queue->ring[(queue->first + index) % RING_SLOTS] = event;
     queue->count++;
     queue->bytes += size_of(event);
     event->references++;
@@ -235,7 +235,7 @@ void event_queue_append(struct event_queue *queue, struct stream_event *event)
 
 void event_queue_prepend(struct event_queue *queue, struct stream_event *event)
 {
-    queue->first = (queue->first + RING - 1) % RING;
+    queue->first = (queue->first + RING_SLOTS - 1) % RING_SLOTS;
     fill_slot(queue, 0, event);
     queue->begin = event->at;
 }
@@ -251,7 +251,7 @@ void event_queue_drop_first(struct event_queue *queue)
 {
     struct stream_event *event = event_queue_at(queue, 0);
     queue->begin = event->end;
-    queue->first = (queue->first + 1) % RING;
+    queue->first = (queue->first + 1) % RING_SLOTS;
     release_slot(queue, event);
 }
 

@@ -461,7 +461,7 @@ void stream_window_show(struct stream_window *window, const char *filter, size_t
 
 /* Cancels the fetch of older events that scrolling up has started. If the screen is not full, the search for rows
  * to fill it continues. */
-static void stop_climbing(struct stream_window *window)
+static void cancel_scroll_up(struct stream_window *window)
 {
     if (!window->may_pass_origin) return;
     stop_older(window);
@@ -476,7 +476,7 @@ void stream_window_move(struct stream_window *window, long rows)
         window->may_pass_origin = true;
         window->selected = 0;
     } else {
-        stop_climbing(window);
+        cancel_scroll_up(window);
         window->selected = rows < 0 ? window->selected - distance : window->selected + distance;
     }
 
@@ -499,7 +499,7 @@ void stream_window_go_to_start(struct stream_window *window)
 
 void stream_window_go_to_end(struct stream_window *window)
 {
-    stop_climbing(window);
+    cancel_scroll_up(window);
     window->is_pinned = false;
     keep_selection_visible(window);
     stream_window_update(window);

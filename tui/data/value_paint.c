@@ -167,7 +167,7 @@ void value_paint_change(struct coloured *out, struct bytes key, struct bytes bef
 /* ---- Plain text ---- */
 
 /* Appends the readable parts of binary data, like strings(1). Other bytes become newlines. */
-static void append_text_in(struct bytes stored, struct buf *out)
+static void append_readable_parts(struct bytes stored, struct buf *out)
 {
     size_t at = out->size;
     buf_append_bytes(out, stored);
@@ -185,7 +185,7 @@ void value_searched_text(struct bytes key, struct bytes stored, int64_t revision
     struct value *value = value_decode(key, stored, revision, options);
     if (!value_is_as_stored(value) || value_form(value) == VALUE_JSON) value_write(value, COLUMNS, out);
     /* Leave out compressed and encrypted bytes, which could only match by chance. */
-    if (!value_is_unpacked(value) && value_form(value) != VALUE_ENCRYPTED) append_text_in(stored, out);
+    if (!value_is_unpacked(value) && value_form(value) != VALUE_ENCRYPTED) append_readable_parts(stored, out);
     value_free(value);
 }
 

@@ -59,7 +59,7 @@ bool version_cursor_is_newest(const struct version_cursor *cursor)
 
 /* Performs one queued step to the older version, if that is loaded. Discards steps past the oldest or newest
  * version. */
-static void settle(struct version_cursor *cursor)
+static void apply_pending_step(struct version_cursor *cursor)
 {
     if (cursor->shown_state == VERSION_WANTED) return;
     if (cursor->steps < 0 && cursor->before.version > 0) {
@@ -76,7 +76,7 @@ void version_cursor_step(struct version_cursor *cursor, long steps)
 {
     cursor->steps += steps;
     cursor->has_failed = false;
-    settle(cursor);
+    apply_pending_step(cursor);
 }
 
 void version_cursor_refresh(struct version_cursor *cursor)
@@ -202,5 +202,5 @@ void version_cursor_answer(struct version_cursor *cursor, const struct key_answe
         handle_version(cursor, answer);
     }
     cursor->asks = ASKS_NOTHING;
-    settle(cursor);
+    apply_pending_step(cursor);
 }

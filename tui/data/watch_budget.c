@@ -11,7 +11,7 @@ enum {
     EVENT_OVERHEAD = 256
 };
 
-#define REST (15 * SECOND)
+#define SUSPEND_TIME (15 * SECOND)
 
 static void note_size(struct watch_budget *budget, const struct model *model)
 {
@@ -31,7 +31,7 @@ void watch_budget_tick(struct watch_budget *budget, const struct model *model)
     note_size(budget, model);
     budget->credit = MIN(budget->credit + seconds * BYTES_PER_SECOND, BURST_BYTES);
     if (budget->knows_rate && revisions > REVISIONS_PER_SECOND * MAX(seconds, 1))
-        budget->rests_until = budget->ticked + REST;
+        budget->rests_until = budget->ticked + SUSPEND_TIME;
 }
 
 bool watch_budget_is_spent(const struct watch_budget *budget)
@@ -59,5 +59,5 @@ void watch_budget_charge(struct watch_budget *budget, const Mvccpb__Event *event
     size_t values = event->kv->value.len + (event->prev_kv != NULL ? event->prev_kv->value.len : 0);
     budget->credit -= (double)(EVENT_OVERHEAD + event->kv->key.len);
     if (event->kv->mod_revision > budget->started_at) budget->credit -= (double)values;
-    if (budget->credit < 0) budget->rests_until = budget->ticked + REST;
+    if (budget->credit < 0) budget->rests_until = budget->ticked + SUSPEND_TIME;
 }

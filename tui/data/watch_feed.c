@@ -52,7 +52,7 @@ struct completeness watch_feed_completeness(const struct feed *feed)
     }
 }
 
-static void pass_revision(struct feed *feed, int64_t revision)
+static void advance_past_revision(struct feed *feed, int64_t revision)
 {
     if (revision >= feed->next.revision) feed->next = (struct position){revision + 1, 0};
     feed->state = feed->next.revision > feed->present ? FEED_LIVE : FEED_CATCHING_UP;
@@ -86,10 +86,10 @@ void watch_feed_handle_response(struct feed *feed, const Etcdserverpb__WatchResp
     if (response->created) {
         feed->present = revision;
         feed->sent = (struct position){0, 0};
-        pass_revision(feed, feed->next.revision == 0 ? revision : 0);
+        advance_past_revision(feed, feed->next.revision == 0 ? revision : 0);
         feed->first = feed->next.revision;
     } else if (!response->fragment) {
-        pass_revision(feed, response->n_events > 0 ? feed->sent.revision : revision);
+        advance_past_revision(feed, response->n_events > 0 ? feed->sent.revision : revision);
     }
     if (feed->reader->on_progress != NULL) feed->reader->on_progress(feed);
 }

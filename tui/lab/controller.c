@@ -59,7 +59,7 @@ void controller_set_screen(struct controller *controller, void (*draw)(void *con
     controller->asks_before_showing = draw != NULL;
 }
 
-void controller_be_strict(struct controller *controller)
+void controller_set_strict(struct controller *controller)
 {
     controller->is_strict = true;
 }
@@ -85,7 +85,7 @@ bool controller_is_plain(const struct controller *controller)
     return controller->is_plain || controller->is_projected;
 }
 
-static struct lab_picture choice_of_messages(const struct controller *controller)
+static struct lab_picture message_selection_picture(const struct controller *controller)
 {
     return (struct lab_picture){.frame = session_frame(controller->session),
                                 .message = controller->message,
@@ -93,13 +93,13 @@ static struct lab_picture choice_of_messages(const struct controller *controller
                                 .shows_heartbeats = controller->shows_heartbeats};
 }
 
-const struct lab_message *controller_explained(const struct controller *controller)
+const struct lab_message *controller_explained_message(const struct controller *controller)
 {
-    const struct lab_picture picture = choice_of_messages(controller);
+    const struct lab_picture picture = message_selection_picture(controller);
     return lab_explained(&picture);
 }
 
-bool controller_plays(const struct controller *controller)
+bool controller_is_playing(const struct controller *controller)
 {
     return controller->plays;
 }
@@ -152,7 +152,7 @@ static struct error *run_select(struct controller *controller, const struct lab_
 
 static struct error *run_pick(struct controller *controller, const struct lab_words *words)
 {
-    const struct lab_picture picture = choice_of_messages(controller);
+    const struct lab_picture picture = message_selection_picture(controller);
     const struct lab_message *messages = picture.frame->messages, *explained = lab_explained(&picture);
     const char *name = words->count > 0 ? words->items[0] : "next";
     if (explained == NULL) return lab_error(ERROR_NOT_FOUND, SAY_NO_MESSAGE_UNDER_WAY);
@@ -379,7 +379,7 @@ static struct error *check_replacement(struct controller *controller, const char
     bool is_repeated = strcmp(path, controller->refused_path) == 0;
     controller->refused_path[0] = 0;
     bool is_run = unread == NULL && (bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("members ")) ||
-                                     history_start_in(buf_string(&text)) != NULL);
+                                     history_find_last_run(buf_string(&text)) != NULL);
     if (!is_free && !is_run) {
         error = lab_error(ERROR_EXISTS, SAY_NOT_A_SESSION, typed);
     } else if (!is_free && !is_repeated &&
@@ -486,7 +486,7 @@ static const struct {
 
 /* ---- running a command line ---- */
 
-static struct error *do_on_screen(struct controller *controller, const char *line)
+static struct error *run_screen_command(struct controller *controller, const char *line)
 {
     struct lab_words words;
     lab_words_split(line, &words);
@@ -585,7 +585,7 @@ static void tell_of_timeout(struct controller *controller)
 }
 
 /* Tells the user why a command that should move in time has not moved. */
-static void tell_standstill(struct controller *controller, const char *line, uint64_t before)
+static void explain_no_movement(struct controller *controller, const char *line, uint64_t before)
 {
     const struct lab_frame *frame = session_frame(controller->session);
     if (frame->event != before || frame->is_live) return;
@@ -640,7 +640,7 @@ static void finish_action(struct controller *controller, const char *line, uint3
 static struct error *do_line(struct controller *controller, char *line)
 {
     const struct lab_command *command = NULL;
-    grammar_narrow(line);
+    grammar_full_width_to_ascii(line);
     TRY(lab_command_find(line, &command));
 
     struct lab_modes modes;
@@ -659,7 +659,7 @@ static struct error *do_line(struct controller *controller, char *line)
     if (command->kind != LAB_SCREEN) grammar_strip_comment(line);
     TRY(check_line(controller, command, line));
     if (!lab_command_is(command, "save")) controller->refused_path[0] = 0;
-    if (command->kind == LAB_SCREEN) return do_on_screen(controller, line);
+    if (command->kind == LAB_SCREEN) return run_screen_command(controller, line);
 
     uint32_t deviation_checksum = controller_deviation_checksum(controller);
     enum controller_lesson state = controller_lesson(controller);
@@ -674,7 +674,7 @@ static struct error *do_line(struct controller *controller, char *line)
      * past. */
     if (command->kind == LAB_CHANGE) controller->solved.branch = session_history(controller->session)->branch;
     if (error == NULL && command->kind != LAB_TIME) finish_action(controller, line, deviation_checksum);
-    if (error == NULL) tell_standstill(controller, line, before);
+    if (error == NULL) explain_no_movement(controller, line, before);
 
     /* `run` and `until` stop at the goal, as playing does: the next page may rely on that moment. */
     bool runs = lab_command_is(command, "run,until");
@@ -717,7 +717,7 @@ static void pause_at_mistake(struct controller *controller, uint64_t before)
 void controller_advance(struct controller *controller, int64_t nanoseconds)
 {
     if (!controller->plays) return;
-    bool is_slow = controller_is_plain(controller) && controller_explained(controller) != NULL;
+    bool is_slow = controller_is_plain(controller) && controller_explained_message(controller) != NULL;
     int64_t clock =
         controller->clock + (int64_t)((double)nanoseconds * controller->speed * (is_slow ? SLOW_MOTION : 1));
     enum controller_lesson state = controller_lesson(controller);

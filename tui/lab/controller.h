@@ -20,7 +20,7 @@ void controller_free(struct controller *controller); /* Accepts NULL. */
 void controller_set_screen(struct controller *controller, void (*draw)(void *context), void *context);
 
 /* Turns on strict mode: a lesson's actions must pass the same checks as a user's (grammar.h). */
-void controller_be_strict(struct controller *controller);
+void controller_set_strict(struct controller *controller);
 
 /* Runs one line as if the user had entered it. An error is shown on the screen, too. */
 struct error *controller_do(struct controller *controller, const char *line)
@@ -42,7 +42,7 @@ void controller_warn(struct controller *controller, const char *text);
 /* The error of the last key; NULL: none. */
 const char *controller_error(const struct controller *controller);
 
-bool controller_plays(const struct controller *controller);
+bool controller_is_playing(const struct controller *controller);
 /* Writes the text of the current page, line by line. Writes nothing if no page is open. */
 void controller_page_text(struct controller *controller, struct buf *out);
 /* Appends a text of the lesson, with {leader} and {candidate} replaced by the names of those members. */
@@ -71,7 +71,7 @@ const struct lesson_page *controller_page_open(const struct controller *controll
  * time has made the text untrue. */
 const struct lab_frame *controller_page_frame(const struct controller *controller);
 /* Returns the condition that has put the lesson off track; NULL if there is none, or a command has failed. */
-const char *controller_unmet(const struct controller *controller);
+const char *controller_unmet_condition(const struct controller *controller);
 /* Returns the lesson's line, or the part of it, that has put the lesson off track; NULL: none. */
 const char *controller_failed_line(const struct controller *controller);
 /* Writes why the lesson's own commands have put the lesson off track, for its author. */

@@ -41,19 +41,20 @@ void controller_phrase(const struct controller *controller, const struct lab_phr
         {"candidate", candidate == LAB_NOBODY ? lab_text(SAY_CANDIDATE) : lab_name(candidate)}};
     for (enum lab_part i = 0; i < LAB_PARTS; i++) values[2 + i] = lab_part_value(i);
 
-    if (lesson_say(phrase) != NULL) lab_fill(out, lesson_say(phrase), values, ARRAY_COUNT(values));
+    if (lesson_phrase_text(phrase) != NULL)
+        lab_fill(out, lesson_phrase_text(phrase), values, ARRAY_COUNT(values));
 }
 
 static void say_phrase(const struct panel *panel, const struct lab_phrase *phrase, struct buf *out)
 {
-    panel->picture->pointed |= lab_parts_in(lesson_say(phrase));
+    panel->picture->pointed |= lab_parts_in(lesson_phrase_text(phrase));
     controller_phrase(panel->controller, phrase, out);
 }
 
 static void add_phrase(const struct panel *panel, enum style style, const char *mark,
                        const struct lab_phrase *phrase)
 {
-    if (lesson_say(phrase) == NULL) return;
+    if (lesson_phrase_text(phrase) == NULL) return;
     struct buf *out = add_paragraph(panel, style);
     buf_append_string(out, mark);
     say_phrase(panel, phrase, out);
@@ -157,7 +158,7 @@ static void describe_choices(const struct panel *panel)
     }
 }
 
-static const char *tick_of(const struct panel *panel)
+static const char *check_mark(const struct panel *panel)
 {
     return panel->controller->glyphs->ascii ? "+ " : "✓ ";
 }
@@ -178,7 +179,7 @@ static void describe_answer(const struct panel *panel)
     }
 
     if (page->choices.count > 0) {
-        add_phrase(panel, STYLE_GOOD, tick_of(panel), &page->choices.items[page->right - 1]);
+        add_phrase(panel, STYLE_GOOD, check_mark(panel), &page->choices.items[page->right - 1]);
     }
     add_phrase(panel, STYLE_NORMAL, "", &page->answer);
 }
@@ -188,8 +189,8 @@ static void describe_result(const struct panel *panel)
 {
     const struct lesson_page *page = panel->page;
     struct buf *out = add_paragraph(panel, STYLE_GOOD);
-    buf_append_string(out, tick_of(panel));
-    if (lesson_say(&page->done) != NULL && condition_holds(panel->frame, page->check) &&
+    buf_append_string(out, check_mark(panel));
+    if (lesson_phrase_text(&page->done) != NULL && condition_holds(panel->frame, page->check) &&
         controller_may_say(panel->controller, &page->done, &page->then))
         say_phrase(panel, &page->done, out);
     else
@@ -204,7 +205,7 @@ static void describe_page(const struct panel *panel)
     const struct lesson_page *page = panel->page;
     if (controller_may_say(controller, &page->text, &page->must))
         add_phrase(panel, STYLE_NORMAL, "", &page->text);
-    if (controller->state == PAGE_READ && lesson_say(&page->ask) != NULL) {
+    if (controller->state == PAGE_READ && lesson_phrase_text(&page->ask) != NULL) {
         add_phrase(panel, STYLE_ACCENT, "? ", &page->ask);
         if (page->choices.count > 0) describe_choices(panel);
         return;
@@ -475,7 +476,7 @@ static void write_title(const struct controller *controller, struct buf *title)
         lab_say(title, SAY_TITLE);
         return;
     }
-    buf_append_string(title, lesson_say(&controller->lesson->title));
+    buf_append_string(title, lesson_phrase_text(&controller->lesson->title));
     if (controller_page_open(controller) != NULL)
         buf_printf(title, " %zu/%zu", controller->page + 1, controller->lesson->page_count);
 }
@@ -501,7 +502,7 @@ static bool shows_properties(const struct controller *controller)
 
 /* Returns the latest event to highlight, or NULL. On a lesson's page, commands and events from before the
  * page opened are not highlighted. */
-static const struct lab_note *news_of(const struct controller *controller)
+static const struct lab_note *latest_event_to_show(const struct controller *controller)
 {
     const struct lab_frame *frame = session_frame(controller->session);
     const struct lab_note *last = &frame->notes[0];
@@ -538,7 +539,7 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
         .branch = history->branch,
         .branch_count = history->branch_count,
         .title = buf_string(&controller->title),
-        .news = news_of(controller),
+        .news = latest_event_to_show(controller),
         .plays = controller->plays,
         .speed = controller->speed,
     };

@@ -143,7 +143,7 @@ bool controller_is_in_effect(const struct controller *controller, const struct s
  * for messages. */
 bool controller_is_plain(const struct controller *controller);
 /* Returns the message whose explanation is on the screen, or NULL. */
-const struct lab_message *controller_explained(const struct controller *controller);
+const struct lab_message *controller_explained_message(const struct controller *controller);
 
 /* The questions that a user can ask about the cluster's state. */
 enum question { QUESTION_POSSIBLE, QUESTION_SAFE, QUESTION_WINNERS, QUESTIONS };

@@ -20,7 +20,7 @@ static void open_prompt(struct controller *controller, const char *initial)
 /* Enters the command line that a key stands for (command.h). */
 static void type_line(struct controller *controller, const char *typed)
 {
-    const struct lab_message *message = controller_explained(controller);
+    const struct lab_message *message = controller_explained_message(controller);
     bool folds = controller_is_plain(controller) && !controller->shows_heartbeats;
     if (message == NULL && strstr(typed, "{message}") != NULL) {
         controller_warn(controller, lab_text(SAY_NO_MESSAGE_UNDER_WAY));
@@ -158,7 +158,7 @@ void controller_handle(struct controller *controller, const struct input *input)
         handle_prompt(controller, input->key);
         return;
     }
-    uint32_t key = grammar_narrow_key(input->key);
+    uint32_t key = grammar_full_width_key_to_ascii(input->key);
     if (controller->overlay != OVERLAY_NONE) {
         handle_overlay(controller, key);
         return;

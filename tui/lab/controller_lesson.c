@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PAGE_RUN "# way to page "
+#define PAGE_RUN_PREFIX "# way to page "
 
 const struct lesson *controller_lesson_open(const struct controller *controller)
 {
@@ -54,9 +54,9 @@ int controller_candidate(const struct controller *controller)
 }
 
 /* Returns "leader" or "candidate" if the text has that placeholder but no such member exists; otherwise NULL. */
-static const char *unmet_by_names(const struct lab_frame *frame, const struct lab_phrase *phrase)
+static const char *missing_placeholder_member(const struct lab_frame *frame, const struct lab_phrase *phrase)
 {
-    const char *text = lesson_say(phrase);
+    const char *text = lesson_phrase_text(phrase);
     if (text == NULL) return NULL;
     if (strstr(text, "{leader}") != NULL && !condition_holds(frame, "leader")) return "leader";
     return strstr(text, "{candidate}") != NULL && !condition_holds(frame, "candidate") ? "candidate" : NULL;
@@ -67,7 +67,7 @@ static const char *unmet_premise(const struct lesson *lesson, const struct lab_f
 {
     const char *unmet = lesson_unmet(&lesson->must, frame);
     if (unmet == NULL) unmet = lesson_unmet(premises, frame);
-    return unmet != NULL ? unmet : unmet_by_names(frame, phrase);
+    return unmet != NULL ? unmet : missing_placeholder_member(frame, phrase);
 }
 
 bool controller_may_say(const struct controller *controller, const struct lab_phrase *phrase,
@@ -77,7 +77,7 @@ bool controller_may_say(const struct controller *controller, const struct lab_ph
 }
 
 /* Returns the journal's `begin` action, which ends the homework's setup, or NULL. */
-static const struct journal_action *beginning(const struct controller *controller)
+static const struct journal_action *find_begin_action(const struct controller *controller)
 {
     const struct journal *journal = session_journal(controller->session);
     for (size_t i = 0; i < journal->count; i++)
@@ -89,7 +89,7 @@ static const struct journal_action *beginning(const struct controller *controlle
 static bool is_before_start(const struct controller *controller)
 {
     return controller->lesson->is_homework && !session_frame(controller->session)->tally.has_begun &&
-           beginning(controller) != NULL;
+           find_begin_action(controller) != NULL;
 }
 
 /* Finds why the lesson is off track in this frame. A page's preconditions must hold as long as it is shown. For a
@@ -105,8 +105,9 @@ static struct deviation deviation_in(const struct controller *controller, const 
     const char *unmet = controller->state == PAGE_TASK
                             ? lesson_unmet(&controller->lesson->must, frame)
                             : unmet_premise(controller->lesson, frame, &page->text, &page->must);
-    if (unmet == NULL) unmet = unmet_by_names(frame, &page->ask);
-    if (unmet == NULL && controller->state == PAGE_ANSWERED) unmet = unmet_by_names(frame, &page->answer);
+    if (unmet == NULL) unmet = missing_placeholder_member(frame, &page->ask);
+    if (unmet == NULL && controller->state == PAGE_ANSWERED)
+        unmet = missing_placeholder_member(frame, &page->answer);
     if (unmet != NULL) return (struct deviation){SAY_DETOUR_PREMISE, unmet};
 
     /* Before `begin`, the limits would count the actions of the homework's setup. */
@@ -152,7 +153,7 @@ struct deviation controller_deviation(const struct controller *controller)
     return deviation_in(controller, controller_page_frame(controller));
 }
 
-const char *controller_unmet(const struct controller *controller)
+const char *controller_unmet_condition(const struct controller *controller)
 {
     return controller_deviation(controller).condition;
 }
@@ -160,7 +161,7 @@ const char *controller_unmet(const struct controller *controller)
 const char *controller_failed_line(const struct controller *controller)
 {
     return controller->dead_end.reason == SAY_DETOUR_COMMAND ? controller->failed_command
-                                                             : controller_unmet(controller);
+                                                             : controller_unmet_condition(controller);
 }
 
 enum controller_lesson controller_lesson(const struct controller *controller)
@@ -234,7 +235,7 @@ static void play_until(struct controller *controller, const char *condition)
         give_up(controller, SAY_DETOUR_SCENE, condition);
 }
 
-static void keep_limits(struct controller *controller)
+static void give_up_if_limit_broken(struct controller *controller)
 {
     const char *limit = lesson_broken_limit(controller->lesson, session_frame(controller->session));
     if (limit != NULL) give_up(controller, SAY_DETOUR_LIMIT, limit);
@@ -296,7 +297,7 @@ static void continue_solution(struct controller *controller)
         if (strncmp(line, until, sizeof(until) - 1) == 0)
             play_until(controller, line + sizeof(until) - 1);
         else if (run(controller, line) && controller->lesson->is_homework)
-            keep_limits(controller);
+            give_up_if_limit_broken(controller);
     }
     if (!controller->shows || controller->play_until != NULL) return;
     controller->shows = false;
@@ -305,7 +306,7 @@ static void continue_solution(struct controller *controller)
 }
 
 /* Shows the page's text once its scene has played, and checks the preconditions of its task. */
-static void present(struct controller *controller)
+static void present_page(struct controller *controller)
 {
     const struct lesson_page *page = controller_page_open(controller);
     const struct lab_frame *frame = session_frame(controller->session);
@@ -402,7 +403,7 @@ void controller_update_lesson(struct controller *controller, bool may_derail)
         if (controller->shows)
             continue_solution(controller);
         else
-            present(controller);
+            present_page(controller);
     } else if (scene != NULL && may_derail && !session_would_reach(controller->session, scene)) {
         give_up(controller, SAY_DETOUR_SCENE, scene);
     }
@@ -424,7 +425,7 @@ static bool is_task_open(const struct controller *controller)
 }
 
 /* Whether an action of the journal was replayed between the event `from` and the current event. */
-static bool has_repeated_action(const struct controller *controller, uint64_t from)
+static bool has_replayed_action(const struct controller *controller, uint64_t from)
 {
     const struct journal *journal = session_journal(controller->session);
     uint64_t now = session_frame(controller->session)->event;
@@ -437,7 +438,7 @@ void controller_return_to_hidden_goal(struct controller *controller, uint64_t fr
 {
     uint64_t event;
     if (!is_task_open(controller) || !controller->lesson->is_homework) return;
-    if (!has_repeated_action(controller, from) ||
+    if (!has_replayed_action(controller, from) ||
         !grade_passes(controller->lesson, controller->session, &event))
         return;
     if (run(controller, LAB_GO_TO(event))) end_task(controller);
@@ -446,7 +447,7 @@ void controller_return_to_hidden_goal(struct controller *controller, uint64_t fr
 void controller_return_to_goal(struct controller *controller, uint64_t from)
 {
     const struct lesson_page *page = controller_page_open(controller);
-    const struct journal_action *start = beginning(controller);
+    const struct journal_action *start = find_begin_action(controller);
     if (!is_task_open(controller) || (controller->lesson->is_homework && start == NULL)) return;
 
     uint64_t earliest = controller->lesson->is_homework ? start->event : controller->opened;
@@ -492,7 +493,7 @@ static const struct lesson_page *enter_page(struct controller *controller, size_
     end_scene(controller);
     const struct lesson_page *page = controller_page_open(controller);
     if (page == NULL) return NULL;
-    if (page->check != NULL && lesson_say(&page->ask) == NULL) controller->state = PAGE_TASK;
+    if (page->check != NULL && lesson_phrase_text(&page->ask) == NULL) controller->state = PAGE_TASK;
     set_picture(controller, page->picture);
     return page;
 }
@@ -513,7 +514,8 @@ static void open_page(struct controller *controller, size_t number)
     for (size_t i = 0; i < page->start.count; i++)
         if (!run(controller, page->start.lines[i])) return;
     if (page->play != NULL) play_until(controller, page->play);
-    if (controller->play_until == NULL && controller->dead_end.reason == SAY_NOTHING) present(controller);
+    if (controller->play_until == NULL && controller->dead_end.reason == SAY_NOTHING)
+        present_page(controller);
     controller_update_lesson(controller, false);
 }
 
@@ -780,7 +782,7 @@ void controller_write_page_runs(const struct controller *controller, struct buf 
     for (size_t i = 0; controller->lesson != NULL && i < controller->lesson->page_count; i++) {
         struct bytes rest = is_needed ? buf_bytes(&controller->page_runs[i]) : BYTES_EMPTY;
         for (size_t at = 0; at < rest.size; at++) {
-            if (at == 0 || rest.data[at - 1] == '\n') buf_printf(out, PAGE_RUN "%zu ", i + 1);
+            if (at == 0 || rest.data[at - 1] == '\n') buf_printf(out, PAGE_RUN_PREFIX "%zu ", i + 1);
             buf_append_byte(out, rest.data[at]);
         }
         const struct lesson_page *page = &controller->lesson->pages[i];
@@ -790,9 +792,10 @@ void controller_write_page_runs(const struct controller *controller, struct buf 
 
 void controller_read_page_runs(struct controller *controller, const char *text)
 {
-    for (const char *at = strstr(text, "\n" PAGE_RUN); at != NULL; at = strstr(at + 1, "\n" PAGE_RUN)) {
+    for (const char *at = strstr(text, "\n" PAGE_RUN_PREFIX); at != NULL;
+         at = strstr(at + 1, "\n" PAGE_RUN_PREFIX)) {
         char *line;
-        unsigned long page = strtoul(at + strlen("\n" PAGE_RUN), &line, 10);
+        unsigned long page = strtoul(at + strlen("\n" PAGE_RUN_PREFIX), &line, 10);
         if (page - 1 < LESSON_PAGES_MAX && *line++ == ' ')
             buf_printf(&controller->page_runs[page - 1], "%.*s\n", (int)strcspn(line, "\n"), line);
     }

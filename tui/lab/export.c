@@ -29,13 +29,13 @@ struct screencast {
     struct canvas canvas, before;
     int64_t time;    /* the current time within the screencast, in nanoseconds */
     unsigned starts; /* history.starts when the transcript was last extended */
-    uint64_t noted;
+    uint64_t notes_written;
     uint64_t end; /* the last event to show */
 };
 
 /* ---- pictures ---- */
 
-static void append_look(struct buf *out, const struct canvas_cell *cell)
+static void append_style_escape(struct buf *out, const struct canvas_cell *cell)
 {
     struct theme_look look = theme_look(screen_theme(), 256, cell->style, cell->ground);
     buf_append_string(out, "\033[0");
@@ -55,7 +55,7 @@ static void append_row(struct buf *out, const struct canvas *canvas, int y)
         const struct canvas_cell *cell = canvas_cell(canvas, x, y);
         int look = cell->style * 2 + cell->bold;
         if (cell->width == 0) continue;
-        if (look != style) append_look(out, cell);
+        if (look != style) append_style_escape(out, cell);
         style = look;
         canvas_cell_text(cell, out);
     }
@@ -69,7 +69,7 @@ static bool row_differs(const struct canvas *a, const struct canvas *b, int y)
 }
 
 /* Draws the screen, and appends the rows that have changed to the screencast. */
-static void take_picture(struct screencast *screencast)
+static void record_frame(struct screencast *screencast)
 {
     const struct canvas *canvas = &screencast->canvas;
     struct buf rows = {0};
@@ -94,19 +94,19 @@ static void write_new_events(struct screencast *screencast)
     if (starts != screencast->starts) {
         buf_printf(&screencast->transcript, "%9s  %s\n", "", lab_text(SAY_STARTS_AGAIN));
         screencast->starts = starts;
-        screencast->noted = 0;
+        screencast->notes_written = 0;
     }
-    if (frame->notes_in_all > screencast->noted + LAB_NOTES_KEPT) {
+    if (frame->notes_in_all > screencast->notes_written + LAB_NOTES_KEPT) {
         buf_printf(&screencast->transcript, "%9s  [...]\n", "");
-        screencast->noted = frame->notes_in_all - LAB_NOTES_KEPT;
+        screencast->notes_written = frame->notes_in_all - LAB_NOTES_KEPT;
     }
 
-    for (uint64_t i = screencast->noted; i < frame->notes_in_all; i++) {
+    for (uint64_t i = screencast->notes_written; i < frame->notes_in_all; i++) {
         struct lab_note note = session_note_at(screencast->session, i);
         buf_printf(&screencast->transcript, "%9.3f  %s\n", (double)note.at / 1e9,
                    lab_note_text(frame, &note).text);
     }
-    screencast->noted = frame->notes_in_all;
+    screencast->notes_written = frame->notes_in_all;
 }
 
 /* Adds the page's text to the transcript, and pauses the screencast long enough to read it. */
@@ -137,7 +137,7 @@ static void let_time_pass(struct screencast *screencast)
     if (session_frame(screencast->session)->event >= screencast->end)
         error_free(controller_do(screencast->controller, LAB_GO_TO(screencast->end)));
     write_new_events(screencast);
-    take_picture(screencast);
+    record_frame(screencast);
 }
 
 /* Plays the session from its beginning to its present event. */
@@ -151,11 +151,12 @@ static struct error *play_session(struct screencast *screencast)
     TRY(controller_do(screencast->controller, "to 0"));
     TRY(controller_do(screencast->controller, "play"));
     for (int i = 0;
-         i < FRAMES_MAX && frame->event < screencast->end && controller_plays(screencast->controller); i++)
+         i < FRAMES_MAX && frame->event < screencast->end && controller_is_playing(screencast->controller);
+         i++)
         let_time_pass(screencast);
-    if (controller_plays(screencast->controller)) TRY(controller_do(screencast->controller, "play"));
+    if (controller_is_playing(screencast->controller)) TRY(controller_do(screencast->controller, "play"));
     write_new_events(screencast);
-    take_picture(screencast);
+    record_frame(screencast);
     return NULL;
 }
 
@@ -163,7 +164,7 @@ static struct error *play_lesson(struct screencast *screencast)
 {
     for (int i = 0; i < FRAMES_MAX && controller_lesson(screencast->controller) != CONTROLLER_LESSON_OVER;
          i++) {
-        take_picture(screencast);
+        record_frame(screencast);
         write_new_events(screencast);
         write_page(screencast);
         const struct lesson_page *page = controller_page_open(screencast->controller);
@@ -174,12 +175,12 @@ static struct error *play_lesson(struct screencast *screencast)
         else
             TRY(controller_do(screencast->controller, has_task ? "show" : "go"));
         while (controller_lesson(screencast->controller) == CONTROLLER_PLAYS_SCENE &&
-               controller_plays(screencast->controller))
+               controller_is_playing(screencast->controller))
             let_time_pass(screencast);
     }
 
     write_new_events(screencast);
-    take_picture(screencast);
+    record_frame(screencast);
     return NULL;
 }
 

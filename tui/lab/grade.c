@@ -38,9 +38,10 @@ static struct error *read_text(const char *path, struct buf *text)
     struct error *error = plain_text_read(path, text);
     if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
     const char *lines = buf_string(text);
-    bool is_run = error == NULL &&
-                  (string_starts_with(lines, "members ") || string_starts_with(lines, "task ") ||
-                   history_start_in(lines) != NULL || (lines[0] != '<' && strstr(lines, "\ntask ") != NULL));
+    bool is_run =
+        error == NULL &&
+        (string_starts_with(lines, "members ") || string_starts_with(lines, "task ") ||
+         history_find_last_run(lines) != NULL || (lines[0] != '<' && strstr(lines, "\ntask ") != NULL));
     bool is_text = call_succeeds(error);
     if (is_run) return NULL;
     if (is_text && text->size == 0) return lab_error(ERROR_INVALID, SAY_EMPTY_FILE);
@@ -59,7 +60,8 @@ static struct error *read_run(struct session *session, const char *text, struct 
     return run->task[0] == 0 ? lab_error(ERROR_INVALID, SAY_GRADE_NO_TASK) : NULL;
 }
 
-static struct error *missing(enum lab_text why, const char *condition, const struct lab_frame *frame)
+static struct error *unmet_condition_error(enum lab_text why, const char *condition,
+                                           const struct lab_frame *frame)
 {
     if (condition == NULL) return NULL;
     struct buf wanted = {0};
@@ -73,8 +75,9 @@ static struct error *missing(enum lab_text why, const char *condition, const str
 static struct error *judge(const struct lesson *lesson, const struct lab_frame *frame)
 {
     const struct lesson_page *page = &lesson->pages[lesson->page_count - 1];
-    if (!condition_holds(frame, page->check)) return missing(SAY_GRADE_GOAL, page->check, frame);
-    TRY(missing(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame));
+    if (!condition_holds(frame, page->check))
+        return unmet_condition_error(SAY_GRADE_GOAL, page->check, frame);
+    TRY(unmet_condition_error(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame));
     if (lesson_lost(page, frame) == NULL) return NULL;
     struct buf reason = {0};
     condition_say(page->lost, frame, &reason);
@@ -92,7 +95,7 @@ static void write_effort(const struct lab_frame *frame, struct grade_row *row)
 }
 
 /* Runs to the event `end`, but stops early if the homework is passed on the way. */
-static struct error *go_on(struct session *session, const struct lesson *lesson, uint64_t end)
+static struct error *run_until_passed(struct session *session, const struct lesson *lesson, uint64_t end)
 {
     TRY(session_go_until(session, end, lesson->pages[lesson->page_count - 1].check));
     return call_succeeds(judge(lesson, session_frame(session))) ? NULL : session_do(session, LAB_GO_TO(end));
@@ -105,14 +108,14 @@ static struct error *replay(struct session *session, const struct lesson *lesson
     const struct lab_frame *frame = session_frame(session);
     for (size_t i = session_journal(session)->count;
          i < run->journal.count && run->journal.actions[i].event <= run->end; i++) {
-        TRY(go_on(session, lesson, run->journal.actions[i].event));
+        TRY(run_until_passed(session, lesson, run->journal.actions[i].event));
         if (call_succeeds(judge(lesson, frame))) return NULL;
         TRY(session_do(session, run->journal.actions[i].line));
-        TRY(missing(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame));
+        TRY(unmet_condition_error(SAY_GRADE_LIMIT, lesson_broken_limit(lesson, frame), frame));
         if (lesson_forbidden_rule(lesson, frame) < LAB_RULES)
             run->forbidden = lab_rule_name(lesson_forbidden_rule(lesson, frame));
     }
-    TRY(go_on(session, lesson, run->end));
+    TRY(run_until_passed(session, lesson, run->end));
     return judge(lesson, frame);
 }
 
@@ -259,7 +262,7 @@ void grade_file(const char *path, const char *name, const struct grade_lessons *
     if (error != NULL) grade_write_result(error, grade_add_row(table, name));
 
     while (rest != NULL) {
-        const char *next = history_second_in(rest);
+        const char *next = history_find_second_run(rest);
         struct bytes part = next != NULL ? bytes_of(rest, (size_t)(next - rest)) : bytes_from_string(rest);
         struct buf run = {0};
         /* Pad the run with empty lines, so that errors have the line numbers of the whole file. */

@@ -132,8 +132,8 @@ static struct error *add_rules(size_t *rules, const char *value)
     return NULL;
 }
 
-static struct error *take_value(enum line_kind kind, void *place, enum lab_language language,
-                                const char *value)
+static struct error *store_value(enum line_kind kind, void *place, enum lab_language language,
+                                 const char *value)
 {
     static const char *const pictures[] = {"same",  "detailed",  "plain", "heartbeats",
                                            "large", "variables", NULL},
@@ -323,7 +323,7 @@ static void add_to_checksum(struct lesson *lesson, const struct line_key *key, c
     lesson->checksum = crc32c(crc32c(lesson->checksum, key->name, strlen(key->name)), value, strlen(value));
 }
 
-static struct error *take_line(struct lesson *lesson, unsigned line, char *name, char *value)
+static struct error *apply_line(struct lesson *lesson, unsigned line, char *name, char *value)
 {
     enum lab_language language;
     /* A name with a space is a stray sentence, so a dot in it does not introduce a language. */
@@ -333,7 +333,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
     bool has_page = lesson->page_count > 0;
     const struct line_key *key = find_key(has_page ? page_keys : lesson_keys, name);
     if (!is_phrase(key)) {
-        grammar_narrow(value);
+        grammar_full_width_to_ascii(value);
         grammar_strip_comment(value);
     } else if (lesson->format > LESSON_OLD_FORMAT) {
         lab_choose_wording(value);
@@ -343,7 +343,7 @@ static struct error *take_line(struct lesson *lesson, unsigned line, char *name,
 
     char *owner = has_page ? (char *)&lesson->pages[lesson->page_count - 1] : (char *)lesson;
     note_warning(lesson, line, find_warning(lesson, key, owner + key->offset, language, value));
-    TRY(take_value(key->kind, owner + key->offset, language, value));
+    TRY(store_value(key->kind, owner + key->offset, language, value));
     add_to_checksum(lesson, key, value);
     ARRAY_ADD_IN(lesson->arena, lesson->sources, lesson->source_count, (struct lesson_source){value, line});
     return lesson->format <= LESSON_FORMAT ? NULL : lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, value);
@@ -419,7 +419,7 @@ static char *split_key(struct arena *arena, struct bytes line, const char **valu
 }
 
 /* Removes "[paper]" or "[etcd]" from the line. Returns whether the line belongs to the edition that is being read. */
-static bool take_edition(struct lesson *lesson, struct bytes *line)
+static bool strip_edition_mark(struct lesson *lesson, struct bytes *line)
 {
     static const char *const marks[] = {[LAB_ETCD] = "[etcd]", [LAB_PAPER] = "[paper]"};
     for (enum lab_behaviour i = LAB_ETCD; i <= LAB_PAPER; i++) {
@@ -438,7 +438,7 @@ static const char *indented_key(struct lesson *lesson, struct bytes line)
 {
     enum lab_language language;
     const char *value;
-    take_edition(lesson, &line);
+    strip_edition_mark(lesson, &line);
     char *name = split_key(lesson->arena, line, &value);
     if (name == NULL) return NULL;
     if (!call_succeeds(split_language(name, &language)) || !islower((unsigned char)*name)) return NULL;
@@ -498,7 +498,7 @@ static void continue_value(struct buf *value, const struct line_key *key, const 
     buf_append_bytes(value, reader->text);
 }
 
-static void hand_out(struct lesson *lesson, const struct reader *reader)
+static void add_to_handout(struct lesson *lesson, const struct reader *reader)
 {
     buf_printf(&lesson->handout, "%s%*s%.*s\n", reader->follows_empty_line ? "\n" : "", (int)reader->indent,
                "", (int)reader->text.size, (const char *)reader->text.data);
@@ -509,7 +509,7 @@ static void hand_out(struct lesson *lesson, const struct reader *reader)
 static struct error *read_line(struct lesson *lesson, struct reader *reader)
 {
     struct reader first = *reader;
-    bool counts = take_edition(lesson, &first.text);
+    bool counts = strip_edition_mark(lesson, &first.text);
     const char *start = NULL;
     char *name = split_key(lesson->arena, first.text, &start);
     if (name == NULL)
@@ -521,7 +521,7 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
     buf_append_string(&value, start);
     bool is_solution = strcasecmp(name, "show") == 0;
     for (;;) {
-        if (!is_solution) hand_out(lesson, reader);
+        if (!is_solution) add_to_handout(lesson, reader);
         next_line(reader);
         if (reader->comment_indent > first.indent && is_phrase(own_key))
             note_warning(lesson, reader->comment_line, lab_error(ERROR_INVALID, SAY_COMMENT_IN_TEXT));
@@ -533,7 +533,7 @@ static struct error *read_line(struct lesson *lesson, struct reader *reader)
     }
 
     char *text = arena_take_text(lesson->arena, &value);
-    return counts ? take_line(lesson, first.line, name, text) : NULL;
+    return counts ? apply_line(lesson, first.line, name, text) : NULL;
 }
 
 /* Whether a block of translations is incomplete, so that they cannot be matched to their originals. */
@@ -546,14 +546,15 @@ static bool lacks_translation(const struct lesson_phrases *phrases)
 
 static struct error *find_warning_of_page(const struct lesson *lesson, const struct lesson_page *page)
 {
-    bool has_task = lesson_say(&page->task) != NULL, has_question = lesson_say(&page->ask) != NULL;
+    bool has_task = lesson_phrase_text(&page->task) != NULL,
+         has_question = lesson_phrase_text(&page->ask) != NULL;
     if ((page->check != NULL) != has_task) return lab_error(ERROR_INVALID, SAY_TASK_NEEDS);
-    if (!has_task &&
-        (page->hints.count + page->show.count + page->then.count > 0 || lesson_say(&page->done) != NULL))
+    if (!has_task && (page->hints.count + page->show.count + page->then.count > 0 ||
+                      lesson_phrase_text(&page->done) != NULL))
         return lab_error(ERROR_INVALID, SAY_NEEDS_TASK);
-    if (lesson_say(&page->answer) != NULL && !has_question)
+    if (lesson_phrase_text(&page->answer) != NULL && !has_question)
         return lab_error(ERROR_INVALID, SAY_NEEDS_QUESTION);
-    if (!has_task && !has_question && lesson_say(&page->text) == NULL && page->play == NULL &&
+    if (!has_task && !has_question && lesson_phrase_text(&page->text) == NULL && page->play == NULL &&
         page->start.count == 0)
         return lab_error(ERROR_INVALID, SAY_EMPTY_PAGE);
     if (!has_task && lesson->is_homework &&
@@ -564,9 +565,9 @@ static struct error *find_warning_of_page(const struct lesson *lesson, const str
     if (lacks_translation(&page->choices) || lacks_translation(&page->hints))
         return lab_error(ERROR_INVALID, SAY_TRANSLATIONS_DIFFER);
     for (size_t i = 0; i < page->choices.count; i++) {
-        const char *choice = lesson_say(&page->choices.items[i]);
+        const char *choice = lesson_phrase_text(&page->choices.items[i]);
         for (size_t earlier = 0; earlier < i; earlier++)
-            if (strcmp(choice, lesson_say(&page->choices.items[earlier])) == 0)
+            if (strcmp(choice, lesson_phrase_text(&page->choices.items[earlier])) == 0)
                 return lab_error(ERROR_INVALID, SAY_CHOICE_REPEATED, choice);
     }
     return NULL;
@@ -576,7 +577,7 @@ static struct error *check_page(const struct lesson *lesson, const struct lesson
 {
     bool is_last = page == &lesson->pages[lesson->page_count - 1];
     if (page->choices.count > 0
-            ? page->right < 1 || page->right > page->choices.count || lesson_say(&page->ask) == NULL
+            ? page->right < 1 || page->right > page->choices.count || lesson_phrase_text(&page->ask) == NULL
             : page->right != 0)
         return lab_error(ERROR_INVALID, SAY_CHOICES_NEED);
     /* The pages of homework must not move the cluster, because a saved run does not record when they were turned. */
@@ -590,7 +591,7 @@ static struct error *check_whole(struct lesson *lesson)
 {
     if (lesson->source_count + lesson->page_count == 0)
         return error_at_line(lesson, 0, lab_error(ERROR_INVALID, SAY_EMPTY_FILE));
-    if (lesson_say(&lesson->title) == NULL)
+    if (lesson_phrase_text(&lesson->title) == NULL)
         return error_at_line(lesson, 0, lab_error(ERROR_INVALID, SAY_NO_TITLE));
     if (lesson->page_count == 0) return error_at_line(lesson, 0, lab_error(ERROR_INVALID, SAY_NO_PAGE));
     for (size_t i = 0; i < lesson->start.count && lesson->is_homework; i++)
@@ -607,7 +608,7 @@ static struct error *check_whole(struct lesson *lesson)
 }
 
 /* Whether one of the lines contains both `word` and `argument`. */
-static bool any_names(const struct lesson_lines *lines, const char *word, const char *argument)
+static bool any_line_contains(const struct lesson_lines *lines, const char *word, const char *argument)
 {
     for (size_t i = 0; i < lines->count; i++)
         if (strstr(lines->lines[i], word) != NULL && strstr(lines->lines[i], argument) != NULL) return true;
@@ -621,15 +622,15 @@ static void limit_rules(struct lesson *homework)
 {
     const struct lesson_page *page = &homework->pages[homework->page_count - 1];
     const struct lesson_lines goal = {.lines = {page->check}, .count = 1};
-    if (any_names(&page->limits, "actions", "rule")) return;
-    if (homework->format <= LESSON_OLD_FORMAT && any_names(&page->show, "rule ", "")) {
+    if (any_line_contains(&page->limits, "actions", "rule")) return;
+    if (homework->format <= LESSON_OLD_FORMAT && any_line_contains(&page->show, "rule ", "")) {
         buf_append_string(&homework->handout, "allow: all\n");
         return;
     }
     for (enum lab_rule i = 0; i < LAB_RULES; i++) {
         const char *name = lab_rule_name(i);
-        if ((page->allowed >> i & 1) == 0 && !any_names(&homework->start, "rule", name) &&
-            !any_names(&goal, "off", name))
+        if ((page->allowed >> i & 1) == 0 && !any_line_contains(&homework->start, "rule", name) &&
+            !any_line_contains(&goal, "off", name))
             homework->rule_limits[i] = arena_printf(homework->arena, "not off %s", name);
     }
 }
@@ -704,7 +705,8 @@ struct error *lesson_edition(const struct lesson *lesson, enum lab_behaviour edi
 
 bool lesson_has_answer(const struct lesson_page *page)
 {
-    return lesson_say(&page->ask) != NULL && (lesson_say(&page->answer) != NULL || page->choices.count > 0);
+    return lesson_phrase_text(&page->ask) != NULL &&
+           (lesson_phrase_text(&page->answer) != NULL || page->choices.count > 0);
 }
 
 bool lesson_sets_up(const struct lesson *lesson)
@@ -778,7 +780,7 @@ struct error *lesson_begin_run(const struct lesson *homework, struct session *se
     return lab_error(ERROR_INVALID, has_name ? SAY_GRADE_OTHER_START : SAY_GRADE_OTHER_TASK);
 }
 
-const char *lesson_say(const struct lab_phrase *phrase)
+const char *lesson_phrase_text(const struct lab_phrase *phrase)
 {
     const char *text = phrase->text[lab_current_language()];
     for (size_t i = 0; i < LAB_LANGUAGES && text == NULL; i++) text = phrase->text[i];
@@ -808,7 +810,7 @@ static struct error *open_file(const char *path, struct lesson **lesson)
 {
     struct buf text = {0};
     struct error *error = installed_read(path, &text);
-    if (error == NULL && history_start_in(buf_string(&text)) != NULL)
+    if (error == NULL && history_find_last_run(buf_string(&text)) != NULL)
         error = lab_error(ERROR_INVALID, SAY_IS_A_RUN, path);
     if (error == NULL) error = parse(buf_string(&text), path, LAB_PAPER, lesson);
     if (error == NULL) (*lesson)->name = arena_string((*lesson)->arena, name_of(path_base_name(path)));
@@ -862,7 +864,7 @@ void lesson_list(struct buf *out)
         struct error *error = open_file(path, &lesson);
         buf_printf(error == NULL && lesson->is_homework ? &homework : out, "  %2lu  %-17.*s %s\n",
                    strtoul(installed.files[i], NULL, 10), (int)name.size, (const char *)name.data,
-                   error != NULL ? error->text : lesson_say(&lesson->title));
+                   error != NULL ? error->text : lesson_phrase_text(&lesson->title));
         error_free(error);
         lesson_free(lesson);
         free(path);

@@ -140,7 +140,7 @@ struct error *lesson_begin_run(const struct lesson *homework, struct session *se
                                const struct journal *journal, uint64_t end)
     __attribute__((warn_unused_result));
 /* Returns the text in the current language, or in English if it is missing; NULL if both are. */
-const char *lesson_say(const struct lab_phrase *phrase);
+const char *lesson_phrase_text(const struct lab_phrase *phrase);
 
 /* ---- installed lessons ---- */
 

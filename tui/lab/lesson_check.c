@@ -21,7 +21,7 @@ struct trial {
     const char *culprit; /* the lesson's line to name in an error; NULL: name the whole page */
 };
 
-static struct error *blame(struct trial *trial, const char *line, struct error *error)
+static struct error *attribute_error_to_line(struct trial *trial, const char *line, struct error *error)
 {
     if (error != NULL) trial->culprit = line;
     return error;
@@ -65,8 +65,9 @@ static struct error *check_members(struct trial *trial, const struct lesson_page
         for (size_t k = 0; k < all[i]->count; k++) {
             const char *line = all[i]->lines[k];
             if (line != NULL)
-                TRY(blame(trial, line,
-                          grammar_check_condition(line, session_frame(trial->session)->members)));
+                TRY(attribute_error_to_line(trial, line,
+                                            grammar_check_condition(line,
+                                                                    session_frame(trial->session)->members)));
         }
     return NULL;
 }
@@ -75,7 +76,7 @@ static struct error *check_premises(struct trial *trial)
 {
     struct controller *controller = trial->controller;
     if (controller_lesson(controller) != CONTROLLER_OFF_TRACK) return NULL;
-    const char *unmet = controller_unmet(controller);
+    const char *unmet = controller_unmet_condition(controller);
     trial->culprit = controller_failed_line(controller);
     if (unmet != NULL) {
         TRY(grammar_check_condition(unmet, session_frame(trial->session)->members));
@@ -107,14 +108,15 @@ static struct error *solve(struct trial *trial, const struct lesson_page *page)
     while (controller_lesson(controller) == CONTROLLER_PLAYS_SCENE) TRY(press(controller, INPUT_ENTER));
     TRY(check_premises(trial));
     if (controller_lesson(controller) == CONTROLLER_WAITS_FOR_TASK)
-        return blame(trial, page->check, lab_error(ERROR_INVALID, SAY_SHOW_FAILS));
+        return attribute_error_to_line(trial, page->check, lab_error(ERROR_INVALID, SAY_SHOW_FAILS));
     if (!trial->is_strict) return NULL;
 
     const char *unmet = lesson_unmet(&page->then, session_frame(trial->session)),
-               *done = lesson_say(&page->done);
-    if (unmet != NULL) return blame(trial, unmet, lab_error(ERROR_OTHER, SAY_PREMISE_FAILS, unmet));
+               *done = lesson_phrase_text(&page->done);
+    if (unmet != NULL)
+        return attribute_error_to_line(trial, unmet, lab_error(ERROR_OTHER, SAY_PREMISE_FAILS, unmet));
     if (done == NULL || controller_may_say(controller, &page->done, &page->then)) return NULL;
-    return blame(trial, done, lab_error(ERROR_OTHER, SAY_DONE_NOT_SAID));
+    return attribute_error_to_line(trial, done, lab_error(ERROR_OTHER, SAY_DONE_NOT_SAID));
 }
 
 /* Acts as the student on this page until the next page opens. */
@@ -127,7 +129,7 @@ static struct error *play_page(struct trial *trial, const struct lesson_page *pa
         if (step == STEPS_MAX) return lab_error(ERROR_LIMIT, SAY_ENDLESS);
         TRY(check_premises(trial));
         if (trial->is_strict && step == 0 && page->play != NULL && state != CONTROLLER_PLAYS_SCENE)
-            return blame(trial, page->play, lab_error(ERROR_INVALID, SAY_NOTHING_PLAYED));
+            return attribute_error_to_line(trial, page->play, lab_error(ERROR_INVALID, SAY_NOTHING_PLAYED));
         TRY(check_screen(trial, trial->out));
         if (trial->is_strict && state == CONTROLLER_WAITS_FOR_ENTER && (has_waited || page->check == NULL))
             TRY(check_members(trial, page));
@@ -140,7 +142,7 @@ static struct error *play_page(struct trial *trial, const struct lesson_page *pa
     }
 
     if (page->check == NULL || has_waited) return NULL;
-    return blame(trial, page->check, lab_error(ERROR_INVALID, SAY_DONE_AT_ONCE));
+    return attribute_error_to_line(trial, page->check, lab_error(ERROR_INVALID, SAY_DONE_AT_ONCE));
 }
 
 static struct error *play_edition(struct trial *trial)
@@ -169,7 +171,7 @@ static struct error *play(struct trial *trial, const char *name)
 static struct error *try_lesson(struct trial trial, const char *name)
 {
     trial.controller = controller_new(trial.session, glyphs_get(false));
-    if (trial.is_strict) controller_be_strict(trial.controller);
+    if (trial.is_strict) controller_set_strict(trial.controller);
     struct error *error = play(&trial, name);
     controller_free(trial.controller);
     canvas_deinit(&trial.canvas);

@@ -4,7 +4,13 @@
 #include <math.h>
 #include <stdio.h>
 
-enum { VALUE_WIDTH = 5, TICK_DISTANCE = 11, NAME_USUAL = 4, NAME_SHOWN = 12, LEGEND_NAME = 11 };
+enum {
+    VALUE_WIDTH = 5,
+    TICK_DISTANCE = 11,
+    USUAL_NAME_WIDTH = 4,
+    MAX_NAME_WIDTH = 12,
+    LEGEND_NAME_WIDTH = 11
+};
 
 /* The area in which a chart's graphs are drawn, and the scales of both axes. */
 struct plot {
@@ -14,7 +20,7 @@ struct plot {
     size_t step; /* the number of values that one column stands for */
     /* How many more values the newest column needs before it holds `step`. This offset keeps the same values
      * together in a column, so that the graph keeps its shape as it scrolls. */
-    size_t ahead;
+    size_t missing_in_newest_column;
     double top; /* the value at the top of the vertical scale */
 };
 
@@ -29,7 +35,7 @@ struct lane {
 static size_t age_at(const struct plot *plot, int column)
 {
     size_t age = (size_t)(plot->area.width - 1 - column) * plot->step;
-    return age == 0 ? 0 : age - plot->ahead;
+    return age == 0 ? 0 : age - plot->missing_in_newest_column;
 }
 
 static double largest(const struct lane *lane, size_t from_age, size_t to_age)
@@ -177,16 +183,16 @@ static void draw_times(const struct plot *plot)
 static int names_width(const struct canvas *canvas, const struct lane *all, size_t lanes, int width)
 {
     int most = lanes < all->count ? (int)strlen(name_of(all)) : 0,
-        limit = width / 4 < NAME_SHOWN ? width / 4 : NAME_SHOWN;
+        limit = width / 4 < MAX_NAME_WIDTH ? width / 4 : MAX_NAME_WIDTH;
     for (size_t i = 0; lanes == all->count && i < lanes; i++) {
         int own = canvas_text_width(canvas, bytes_from_string(all->series[i].name));
         if (own > most) most = own;
     }
-    return most < NAME_USUAL ? NAME_USUAL : 1 + (most < limit ? most : limit);
+    return most < USUAL_NAME_WIDTH ? USUAL_NAME_WIDTH : 1 + (most < limit ? most : limit);
 }
 
 /* Draws the frame, and sets plot->step and plot->ahead. Returns false if there is nothing to plot. */
-static bool begin(struct plot *plot, struct panel panel, int *title_end)
+static bool begin_plot(struct plot *plot, struct panel panel, int *title_end)
 {
     const struct chart *chart = plot->chart;
     *title_end = panel_draw(plot->canvas, panel, STYLE_TITLE, chart->title);
@@ -199,10 +205,10 @@ static bool begin(struct plot *plot, struct panel panel, int *title_end)
     }
     /* Choose the number of values per column. Assume the usual name width, so that charts side by side get the same
      * step. The step must divide RING_SIZE, so that the ring's write position tells how full the last column is. */
-    size_t columns = (size_t)(rest.width - NAME_USUAL - VALUE_WIDTH - 2);
+    size_t columns = (size_t)(rest.width - USUAL_NAME_WIDTH - VALUE_WIDTH - 2);
     plot->step = 1;
     while (RING_SIZE % plot->step != 0 || plot->step * columns + 1 < chart->times->count) plot->step++;
-    plot->ahead = (RING_SIZE - chart->times->next) % plot->step;
+    plot->missing_in_newest_column = (RING_SIZE - chart->times->next) % plot->step;
     return true;
 }
 
@@ -220,7 +226,7 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
 {
     struct plot plot = {.chart = chart, .canvas = canvas};
     int title_end;
-    if (!begin(&plot, panel, &title_end)) return;
+    if (!begin_plot(&plot, panel, &title_end)) return;
     struct panel rest = panel_inside(panel);
     const struct lane all = {chart->series, chart->series_count, rest};
     size_t lanes = all.count <= (size_t)rest.height ? all.count : 1;
@@ -310,8 +316,8 @@ static void draw_legend(const struct plot *plot, const char *const *fills)
             larger += k < i ? areas[k] >= areas[i] : areas[k] > areas[i];
         if (areas[i] <= 0 || larger >= plot->area.height) continue;
         draw_fill(plot->canvas, x, y, series->colour, fills[i], 0.75);
-        canvas_left(plot->canvas, x + 2, y, LEGEND_NAME, STYLE_NORMAL, series->name);
-        canvas_right(plot->canvas, x + 2 + LEGEND_NAME, y--, VALUE_WIDTH + 1,
+        canvas_left(plot->canvas, x + 2, y, LEGEND_NAME_WIDTH, STYLE_NORMAL, series->name);
+        canvas_right(plot->canvas, x + 2 + LEGEND_NAME_WIDTH, y--, VALUE_WIDTH + 1,
                      value > 0 ? STYLE_NORMAL : STYLE_DIM,
                      value > 0 ? chart->format(value).text : plot->canvas->glyphs->none);
     }
@@ -324,8 +330,8 @@ void chart_draw_stacked(struct canvas *canvas, struct panel panel, const struct 
     int title_end;
     double peak = 0;
     assert(chart->series_count <= CHART_STACKED_MAX);
-    if (!begin(&plot, panel, &title_end)) return;
-    plot.area.width -= 4 + LEGEND_NAME + VALUE_WIDTH;
+    if (!begin_plot(&plot, panel, &title_end)) return;
+    plot.area.width -= 4 + LEGEND_NAME_WIDTH + VALUE_WIDTH;
     for (size_t age = 0; age < age_at(&plot, -1); age++) peak = fmax(peak, total_at(chart, age));
     draw_axes(&plot, panel, title_end, peak);
     for (int column = 0; column < plot.area.width; column++) draw_stack(&plot, column, fills);

@@ -27,7 +27,7 @@ enum input_key {
     INPUT_WHEEL_UP, /* at x, y */
     INPUT_WHEEL_DOWN,
     INPUT_CLICK,
-    INPUT_PASTE,    /* only after screen_mark_pastes */
+    INPUT_PASTE,    /* only after screen_enable_bracketed_paste */
     INPUT_REDRAW,   /* no key: the colours have changed */
     INPUT_NOT_UTF8, /* in place of bytes that cannot be decoded, or of a whole paste that is not all text */
 };

@@ -1,6 +1,6 @@
 #include "tui/screen/panel.h"
 
-static int within(int value, int most)
+static int clamp_to_range(int value, int most)
 {
     if (value > most) value = most;
     return value < 0 ? 0 : value;
@@ -8,14 +8,14 @@ static int within(int value, int most)
 
 struct panel panel_inside(struct panel panel)
 {
-    return (struct panel){panel.x + 2, panel.y + 1, within(panel.width - 4, panel.width),
-                          within(panel.height - PANEL_FRAME, panel.height)};
+    return (struct panel){panel.x + 2, panel.y + 1, clamp_to_range(panel.width - 4, panel.width),
+                          clamp_to_range(panel.height - PANEL_FRAME, panel.height)};
 }
 
 struct panel panel_cut_rows(struct panel *rest, int rows)
 {
     struct panel part = *rest;
-    part.height = within(rows, rest->height);
+    part.height = clamp_to_range(rows, rest->height);
     rest->y += part.height;
     rest->height -= part.height;
     return part;
@@ -24,7 +24,7 @@ struct panel panel_cut_rows(struct panel *rest, int rows)
 struct panel panel_cut_columns(struct panel *rest, int columns)
 {
     struct panel part = *rest;
-    part.width = within(columns, rest->width);
+    part.width = clamp_to_range(columns, rest->width);
     rest->x += part.width;
     rest->width -= part.width;
     if (part.width == 0) part.height = 0;

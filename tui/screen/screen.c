@@ -26,12 +26,12 @@ enum { PASTE_BEGINS = KEY_MAX + 1000, PASTE_ENDS, REPORT_BEGINS, REPORT_ENDS };
 static const struct theme *chosen_theme = &themes[0];
 static enum theme_background background;
 static SCREEN *screen;
-static bool is_open, has_colour, has_own_colours, shows_colour;
+static bool is_open, has_colour, has_default_colours, shows_colour;
 static struct sigaction stop_action; /* curses' SIGTSTP handler, saved while the terminal is lent */
 static char held[8];         /* an ESC and the bytes after it, while they may still become a key's sequence */
 static uint8_t character[4]; /* the bytes of an incomplete UTF-8 character */
 static size_t character_size;
-static bool marks_pastes, is_in_paste, is_paste_spoiled;
+static bool marks_pastes, is_in_paste, paste_has_invalid_input;
 static bool follows_return, ends_crlf; /* the last byte read was a CR; it was the LF of a CRLF */
 static struct buf pasted;
 static bool is_in_report;
@@ -63,7 +63,7 @@ static int pair_of(int style, int ground)
 
 static int colour_of(int colour, int otherwise)
 {
-    if (colour < 0) return has_own_colours ? -1 : otherwise;
+    if (colour < 0) return has_default_colours ? -1 : otherwise;
     /* A direct-colour terminal reads the number as 0xRRGGBB, not as a palette index. */
     return COLORS > 256 && colour >= 16 ? (int)theme_rgb(colour) : colour;
 }
@@ -83,8 +83,8 @@ static void use_theme(void)
  * 256 colours are not asked, because such older ones might print the query. */
 static void ask_for_background(void)
 {
-    background = has_own_colours ? theme_background_of_variable(getenv("COLORFGBG")) : THEME_DARK;
-    if (!has_own_colours || COLORS < 256) return;
+    background = has_default_colours ? theme_background_of_variable(getenv("COLORFGBG")) : THEME_DARK;
+    if (!has_default_colours || COLORS < 256) return;
     define_key("\033]11;", REPORT_BEGINS);
     define_key("\033\\", REPORT_ENDS);
     fputs("\033]11;?\033\\", stdout);
@@ -94,7 +94,7 @@ static void ask_for_background(void)
 static void start_colours(bool wanted)
 {
     has_colour = wanted && has_colors() && start_color() == OK && COLORS >= 8;
-    has_own_colours = has_colour && use_default_colors() == OK;
+    has_default_colours = has_colour && use_default_colors() == OK;
     ask_for_background();
     use_theme();
 }
@@ -161,26 +161,26 @@ struct error *screen_open(bool colour)
     return NULL;
 }
 
-static void ask_for_paste_marks(bool on)
+static void set_bracketed_paste(bool on)
 {
     if (!marks_pastes) return;
     fputs(on ? "\033[?2004h" : "\033[?2004l", stdout);
     fflush(stdout);
 }
 
-void screen_mark_pastes(void)
+void screen_enable_bracketed_paste(void)
 {
     define_key("\033[200~", PASTE_BEGINS);
     define_key("\033[201~", PASTE_ENDS);
     marks_pastes = true;
-    ask_for_paste_marks(true);
+    set_bracketed_paste(true);
 }
 
 /* Prepares the terminal for the shell. The bottom line is cleared for the shell's prompt, because terminals
  * without an alternate screen keep showing our picture. */
 static void leave_screen(void)
 {
-    ask_for_paste_marks(false);
+    set_bracketed_paste(false);
     mousemask(0, NULL);
     move(LINES - 1, 0);
     clrtoeol();
@@ -215,7 +215,7 @@ void screen_reclaim(void)
 {
     sigaction(SIGTSTP, &stop_action, NULL);
     reset_prog_mode();
-    ask_for_paste_marks(true);
+    set_bracketed_paste(true);
     mousemask(MOUSE_EVENTS, NULL);
     curs_set(0);
     screen_resized();
@@ -226,7 +226,7 @@ void screen_reclaim(void)
 void screen_resume(void)
 {
     reset_prog_mode();
-    ask_for_paste_marks(true);
+    set_bracketed_paste(true);
     screen_redraw();
 }
 
@@ -341,7 +341,7 @@ void screen_release_escape(struct input *input)
 /* Adds the character to the held escape sequence if that can still become a key. Returns what key_defined
  * does: the key's code if the sequence is complete, -1 if it is the beginning of a key, or 0 if no key
  * matches. */
-static int hold(wint_t code)
+static int extend_held_escape(wint_t code)
 {
     size_t size = strlen(held);
     if (code == 0 || code > 0x7f || size + 1 == sizeof(held)) return 0;
@@ -409,7 +409,7 @@ static bool read_key(struct input *input)
         follows_return = next == '\r';
         kind = next >= KEY_MIN ? KEY_CODE_YES : OK;
         code = (wint_t)next;
-        key = kind == OK && (code == INPUT_ESCAPE || screen_holds_escape()) ? hold(code) : 0;
+        key = kind == OK && (code == INPUT_ESCAPE || screen_holds_escape()) ? extend_held_escape(code) : 0;
     } while (key < 0);
     if (key > 0) {
         kind = KEY_CODE_YES;
@@ -446,15 +446,15 @@ bool screen_read(struct input *input)
         /* Let Control-C end a paste, in case the terminal never sends the end marker. */
         if (input->key == INPUT_CONTROL('C')) is_in_paste = false;
         if (!is_in_paste) {
-            if (input->key == INPUT_PASTE && is_paste_spoiled) input->key = INPUT_NOT_UTF8;
-            is_paste_spoiled = false;
+            if (input->key == INPUT_PASTE && paste_has_invalid_input) input->key = INPUT_NOT_UTF8;
+            paste_has_invalid_input = false;
             if (input->key == INPUT_PASTE) input->pasted = buf_string(&pasted);
             return true;
         }
         if (input->key == INPUT_PASTE)
             buf_clear(&pasted);
         else if (input->key == INPUT_NONE || input->key >= INPUT_UP) /* not representable as text */
-            is_paste_spoiled = true;
+            paste_has_invalid_input = true;
         else if (!ends_crlf)
             text_utf8_encode(&pasted, input->key);
     }

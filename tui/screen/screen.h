@@ -34,7 +34,7 @@ const struct theme *screen_theme(void);
 int screen_area_colours(void);
 /* Enables bracketed paste until the screen is closed. If the terminal supports it, a paste then arrives as
  * one input instead of single keys. */
-void screen_mark_pastes(void);
+void screen_enable_bracketed_paste(void);
 /* Reads the next key or mouse event without blocking. Returns false if there is none. */
 bool screen_read(struct input *input);
 /* On a slow line, a key such as Up arrives in pieces, the first of which is ESC. So screen_read holds an ESC

@@ -25,12 +25,12 @@ static struct completeness fill(struct list *list, const struct model *model)
 
 /* ---- The lists on the page. Each function adds the line for one entry. ---- */
 
-static void say_request(const struct list *list, size_t index, const char *label, struct pane *pane)
+static void add_request_line(const struct list *list, size_t index, const char *label, struct pane *pane)
 {
     pane_request_kind(pane, label, client_of(&list->view)->requests[index]);
 }
 
-static void say_connection(const struct list *list, size_t index, const char *label, struct pane *pane)
+static void add_connection_line(const struct list *list, size_t index, const char *label, struct pane *pane)
 {
     const Cetcdpb__Connection *connection = client_of(&list->view)->connections[index];
     pane_link(pane, label, client_place_of_member(list->model, connection->member_id, pane->arena),
@@ -39,7 +39,7 @@ static void say_connection(const struct list *list, size_t index, const char *la
               load_text_age(connection->age_seconds).text, client_load_text(connection->load, pane->arena));
 }
 
-static void say_watcher(const struct list *list, size_t index, const char *label, struct pane *pane)
+static void add_watcher_line(const struct list *list, size_t index, const char *label, struct pane *pane)
 {
     const Cetcdpb__Watcher *watcher = client_of(&list->view)->watchers[index];
     struct buf text = {0};
@@ -51,7 +51,7 @@ static void say_watcher(const struct list *list, size_t index, const char *label
     buf_deinit(&text);
 }
 
-static void say_lease(const struct list *list, size_t index, const char *label, struct pane *pane)
+static void add_lease_line(const struct list *list, size_t index, const char *label, struct pane *pane)
 {
     int64_t id = client_of(&list->view)->leases[index];
     pane_link(pane, label, place_of_lease(id, pane->arena), "%016" PRIx64, (uint64_t)id);
@@ -67,10 +67,10 @@ static void describe_lists(const struct list *list, const Cetcdpb__Client *clien
         uint64_t all;
         void (*say)(const struct list *list, size_t index, const char *label, struct pane *pane);
     } parts[] = {
-        {"requests", client->n_requests, client->n_requests, say_request},
-        {"connections", client->n_connections, client->connection_count, say_connection},
-        {"watchers", client->n_watchers, client->load->watchers, say_watcher},
-        {"leases", client->n_leases, client->load->leases, say_lease},
+        {"requests", client->n_requests, client->n_requests, add_request_line},
+        {"connections", client->n_connections, client->connection_count, add_connection_line},
+        {"watchers", client->n_watchers, client->load->watchers, add_watcher_line},
+        {"leases", client->n_leases, client->load->leases, add_lease_line},
     };
     for (const struct part *part = parts; part < parts + ARRAY_COUNT(parts); part++)
         for (size_t i = 0; i < part->listed && i < SHOWN_FIRST; i++)
@@ -155,5 +155,5 @@ const struct view_type view_client = {
               "leases\tthose that it was granted and that still exist, the newest first\n",
     VIEW_BINDINGS(bindings),
     CLIENT_LIST(client_page),
-    .next_request = client_list_ask,
+    .next_request = client_list_next_request,
 };

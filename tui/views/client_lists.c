@@ -39,7 +39,7 @@ void client_list_answer(struct view *view, const struct key_answer *answer)
     member_poll_answer(&client_list_of(view)->poll, answer);
 }
 
-bool client_list_ask(struct view *view, struct key_request *request)
+bool client_list_next_request(struct view *view, struct key_request *request)
 {
     struct client_list *own = client_list_of(view);
     cetcdpb__client_list_request__init(&own->list_request);
@@ -81,7 +81,7 @@ static struct cost cost_of_all(const Cetcdpb__ClientListResponse *sum)
 {
     struct cost all = load_of_message(sum->load).per_minute;
     for (size_t i = 0; i < sum->n_clients; i++) {
-        if (!panel_only_polls(sum->clients[i], sum)) continue;
+        if (!panel_client_only_polls(sum->clients[i], sum)) continue;
         struct cost polling = load_of_message(sum->clients[i]->load).per_minute;
         for (size_t k = 0; k < COST_MEASURES; k++) all.of[k] -= MIN(polling.of[k], all.of[k]);
     }
@@ -237,7 +237,7 @@ const char *client_why_no_rule(const struct view *view, const Cetcdpb__Client *c
 
 /* Whether a client-chosen name can go into a rule as it is. A name with a quote or an escape (see
  * caller_printable) would match something else there. */
-static bool is_plain(const char *printable)
+static bool is_safe_in_rule(const char *printable)
 {
     return strpbrk(printable, "'\\") == NULL;
 }
@@ -260,9 +260,9 @@ static void begin_throttle(struct app *app, Cetcdpb__Rule *rule, const Cetcdpb__
 void client_begin_rule(struct app *app, const Cetcdpb__Client *client)
 {
     Cetcdpb__Rule *rule = rule_new(RULE_THROTTLE, app_scratch(app));
-    if (is_plain(client->caller->user)) rule->user = client->caller->user;
-    if (is_plain(client->caller->certificate)) rule->certificate = client->caller->certificate;
-    if (is_plain(client->caller->address)) rule->address = client->caller->address;
+    if (is_safe_in_rule(client->caller->user)) rule->user = client->caller->user;
+    if (is_safe_in_rule(client->caller->certificate)) rule->certificate = client->caller->certificate;
+    if (is_safe_in_rule(client->caller->address)) rule->address = client->caller->address;
     begin_throttle(app, rule, client->load);
 }
 
@@ -275,7 +275,7 @@ void client_begin_prefix_rule(struct app *app, const Cetcdpb__RequestKind *kind)
 
 const char *client_why_no_prefix_rule(const struct view *view, const Cetcdpb__RequestKind *kind)
 {
-    if (*kind->prefix == '\0' || !is_plain(kind->prefix))
+    if (*kind->prefix == '\0' || !is_safe_in_rule(kind->prefix))
         return "these requests have no prefix that a rule could name";
     return client_why_no_rule(view, NULL);
 }

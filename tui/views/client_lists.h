@@ -27,7 +27,7 @@ static inline struct client_list *client_list_of(struct view *view)
 /* ---- Polling ---- */
 
 /* Initialises the common fields of such a view's struct view_type. The view must also set `next_request`, for
- * example to client_list_ask. */
+ * example to client_list_next_request. */
 #define CLIENT_LIST(type)                                                                                    \
     LIST(type), .size = sizeof(struct client_list), .deinit = client_list_deinit,                            \
                 .enter = client_list_enter, .tick = client_list_tick, .reload = client_list_tick,            \
@@ -38,11 +38,11 @@ void client_list_enter(struct view *view, struct app *app);
 void client_list_tick(struct view *view, struct app *app);
 void client_list_answer(struct view *view, const struct key_answer *answer);
 /* Asks for all clients or, if the list has a scope, for the details of the one with that id. */
-bool client_list_ask(struct view *view, struct key_request *request);
+bool client_list_next_request(struct view *view, struct key_request *request);
 
 /* ---- helpers for the `fill` callback of struct list_type ---- */
 
-/* Merges the responses to client_list_ask into own->sum, which stays valid as long as the rows. Returns how
+/* Merges the responses to client_list_next_request into own->sum, which stays valid as long as the rows. Returns how
  * complete the result is. */
 struct completeness client_list_merge(struct client_list *own);
 /* Returns how complete the polled data is; `what` names that data in messages. If no member tracks its

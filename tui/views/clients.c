@@ -69,7 +69,7 @@ static struct completeness fill(struct list *list, const struct model *model)
     (void)model;
     for (size_t i = 0; i < sum->n_clients; i++) {
         const Cetcdpb__Client *client = sum->clients[i];
-        if (list->view.matcher == NULL && panel_only_polls(client, sum)) {
+        if (list->view.matcher == NULL && panel_client_only_polls(client, sum)) {
             hides = true;
             continue;
         }
@@ -223,5 +223,5 @@ const struct view_type view_clients = {
               "yellow\tcalls fail, or a watcher is behind\n",
     VIEW_BINDINGS(bindings),
     CLIENT_LIST(clients_list),
-    .next_request = client_list_ask,
+    .next_request = client_list_next_request,
 };

@@ -61,7 +61,7 @@ static struct completeness fill(struct list *list, const struct model *model)
     return completeness_complete();
 }
 
-static bool is_present(const struct list *list, const struct context *context)
+static bool is_in_use(const struct list *list, const struct context *context)
 {
     struct app_identity identity = app_identity(list->view.app);
     const char *present = identity.context == NULL && identity.is_at_first ? AS_STARTED : identity.context;
@@ -71,7 +71,7 @@ static bool is_present(const struct list *list, const struct context *context)
 static const char *user_of(const struct list *list, const struct context *context)
 {
     const char *user =
-        is_present(list, context) ? app_identity(list->view.app).user : context->values[CONTEXT_USER];
+        is_in_use(list, context) ? app_identity(list->view.app).user : context->values[CONTEXT_USER];
     return user != NULL ? user : "";
 }
 
@@ -89,9 +89,9 @@ static const char *address_of(const struct context *context)
 
 static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    enum style style = is_present(list, item) ? STYLE_ACCENT : STYLE_NORMAL;
+    enum style style = is_in_use(list, item) ? STYLE_ACCENT : STYLE_NORMAL;
     if (column == CONTEXT)
-        cell_text(cell, style, "%s%s", is_present(list, item) ? "* " : "", name_of(item));
+        cell_text(cell, style, "%s%s", is_in_use(list, item) ? "* " : "", name_of(item));
     else
         cell_text(cell, style, "%s", column == USER ? user_of(list, item) : address_of(item));
 }
@@ -99,7 +99,7 @@ static void cell(const struct list *list, const void *item, size_t column, struc
 static void describe(const struct list *list, const void *item, struct pane *pane)
 {
     pane_title(pane, "context %s", name_of(item));
-    if (is_present(list, item)) pane_remark(pane, "in use");
+    if (is_in_use(list, item)) pane_remark(pane, "in use");
     pane_say(pane, "endpoints", STYLE_NORMAL, "%s", address_of(item));
     pane_say(pane, "user", STYLE_NORMAL, "%s", user_of(list, item));
 }

@@ -96,7 +96,7 @@ static bool next_request(struct view *view, struct key_request *request)
 }
 
 /* Writes the first lines of the decoded value, in which Secrets are masked. */
-static void write_start(const struct app *app, const Mvccpb__KeyValue *kv, struct buf *out)
+static void write_value_preview(const struct app *app, const Mvccpb__KeyValue *kv, struct buf *out)
 {
     enum { LINES = 6, COLUMNS = 60 };
     const struct value_options options = app_values(app);
@@ -124,7 +124,7 @@ static void answer(struct view *view, const struct key_answer *answer)
     if (answer->error != NULL)
         buf_append_string(&preview->text, answer->error);
     else if (answer->kv_count > 0)
-        write_start(view->app, answer->kvs[0], &preview->text);
+        write_value_preview(view->app, answer->kvs[0], &preview->text);
 }
 
 static void describe(const struct list *list, const void *item, struct pane *pane)

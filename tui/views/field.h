@@ -8,7 +8,7 @@
 #include "shell/present/value_text.h"
 #include "tui/app/app.h"
 
-#define FIELD_QUOTES "In \"quotes\", \\n starts a new line."
+#define FIELD_QUOTES_HINT "In \"quotes\", \\n starts a new line."
 
 /* Formats any bytes as the text of a field. */
 struct bytes field_text(struct app *app, struct bytes value);

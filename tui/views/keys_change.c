@@ -7,9 +7,9 @@
 
 #include <inttypes.h>
 
-enum { PATH_SHOWN = 120 };
+enum { SHOWN_KEY_BYTES_MAX = 120 };
 
-static void prepare(struct keys_view *keys, struct bytes key, bool is_prefix)
+static void begin_change(struct keys_view *keys, struct bytes key, bool is_prefix)
 {
     deletion_clear(&keys->deletion);
     buf_clear(&keys->unsaved_edit);
@@ -23,7 +23,8 @@ static void prepare(struct keys_view *keys, struct bytes key, bool is_prefix)
 static const char *shown_key(const struct keys_view *keys)
 {
     const char *key = value_line_text(buf_bytes(&keys->change_key), app_scratch(keys->view.app));
-    return app_format(keys->view.app, "%.*s%s", PATH_SHOWN, key, strlen(key) > PATH_SHOWN ? "..." : "");
+    return app_format(keys->view.app, "%.*s%s", SHOWN_KEY_BYTES_MAX, key,
+                      strlen(key) > SHOWN_KEY_BYTES_MAX ? "..." : "");
 }
 
 static void run_transaction(struct app *app, const char *text, struct app_job job)
@@ -77,7 +78,7 @@ const char *keys_why_not_delete(const struct view *view)
 
 /* ---- Adding ---- */
 
-static void added(struct view *view, struct app *app, const struct app_outcome *outcome)
+static void on_added(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     struct keys_view *keys = keys_of(view);
     for (size_t i = 0; i < 2 && outcome->status == 0; i++) buf_clear(&keys->unsaved[i]);
@@ -85,7 +86,7 @@ static void added(struct view *view, struct app *app, const struct app_outcome *
 }
 
 /* Whether a transaction can check that the new key does not exist. That needs the permission to read it. */
-static bool can_guard(const struct keys_view *keys)
+static bool can_check_absence(const struct keys_view *keys)
 {
     return access_covers(&app_model(keys->view.app)->access, buf_bytes(&keys->change_key), BYTES_EMPTY);
 }
@@ -94,7 +95,7 @@ static void store_new_key(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
     const char *key = field_quoted(app, buf_bytes(&keys->change_key)), *name = shown_key(keys);
-    const char *guard = can_guard(keys) ? app_format(app, "create(%s) = \"0\"\n", key) : "";
+    const char *guard = can_check_absence(keys) ? app_format(app, "create(%s) = \"0\"\n", key) : "";
     run_transaction(app,
                     app_format(app, "%s\nput -- %s %s\n\n\n", guard, key,
                                field_quoted(app, field_bytes(app, buf_string(&keys->unsaved[1])))),
@@ -102,15 +103,15 @@ static void store_new_key(struct view *view, struct app *app)
                                      .done = app_format(app, "added %s", name),
                                      .conflict = app_format(app, "%s already exists; e edits it", name),
                                      .retry = "a has your text",
-                                     .then = added});
+                                     .then = on_added});
 }
 
 static void add(struct view *view, struct app *app, const char *const *answers)
 {
     struct keys_view *keys = keys_of(view);
-    prepare(keys, field_bytes(app, answers[0]), false);
+    begin_change(keys, field_bytes(app, answers[0]), false);
     for (size_t i = 0; i < 2; i++) buf_append_string(&keys->unsaved[i], answers[i]);
-    if (can_guard(keys))
+    if (can_check_absence(keys))
         store_new_key(view, app);
     else
         app_ask(app, store_new_key, "you may not read %s, so it may exist. Write it anyway?",
@@ -131,7 +132,7 @@ void keys_add(struct view *view, struct app *app)
                                         .takes = WORD_KEY,
                                         .check = value_check_line},
                                        {.label = "value",
-                                        .hint = FIELD_QUOTES,
+                                        .hint = FIELD_QUOTES_HINT,
                                         .text = buf_bytes(&keys->unsaved[1]),
                                         .may_be_empty = true,
                                         .takes_lines = true,
@@ -144,7 +145,7 @@ void keys_add(struct view *view, struct app *app)
 
 /* Discards the typed value after the edit. If the edit failed, keeps it for a retry, because a command that could
  * not start has not saved the text. */
-static void edited(struct view *view, struct app *app, const struct app_outcome *outcome)
+static void on_edited(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     (void)app;
     if (outcome->status == 0 || outcome->is_declined) buf_clear(&keys_of(view)->unsaved_edit);
@@ -163,7 +164,7 @@ static void edit(struct keys_view *keys, struct app *app, const char *typed)
                                    .title = app_format(app, "edit %s", shown_key(keys)),
                                    .shows_secret = keys->revealed.size > 0,
                                    .retry = typed != NULL ? "e has your text" : NULL,
-                                   .then = edited});
+                                   .then = on_edited});
 }
 
 /* Refuses a value with a zero byte, because the value is passed as an option of the command. */
@@ -193,7 +194,7 @@ void keys_edit(struct view *view, struct app *app)
         bytes_equal(buf_bytes(&keys->change_key), buf_bytes(&keys->detail.key)))
         line = arena_take_bytes(app_scratch(app), &keys->unsaved_edit);
     else
-        prepare(keys, buf_bytes(&keys->detail.key), false);
+        begin_change(keys, buf_bytes(&keys->detail.key), false);
 
     /* A user without $EDITOR may not know vi, so a value of one line is edited in a prompt. */
     if (app_has_editor(app) || value.size > LINE_MOST || bytes_contains_byte(value, '\n') ||
@@ -248,7 +249,7 @@ void keys_revert(struct view *view, struct app *app)
                       : detail->history_count > 0 ? detail->history[0].mod_revision
                                                   : detail->now.mod_revision - 1);
     key_detail_want_history(detail, keys->with_history = true);
-    prepare(keys, buf_bytes(&detail->key), false);
+    begin_change(keys, buf_bytes(&detail->key), false);
     app_prompt(app,
                &(struct app_field){.label = "restore the value of revision",
                                    .text = bytes_from_string(before.text),
@@ -264,7 +265,7 @@ static void transfer(struct keys_view *keys, struct app *app, const char *comman
     struct bytes target = field_bytes(app, typed);
     const char *line = app_format(app, "%s%s -- %s %s", command, keys->changes_prefix ? " --prefix" : "",
                                   field_quoted(app, buf_bytes(&keys->change_key)), field_quoted(app, target));
-    prepare(keys, target, keys->changes_prefix);
+    begin_change(keys, target, keys->changes_prefix);
     app_run(app, &(struct app_job){.line = line, .then = keys->changes_prefix ? NULL : select_changed});
 }
 
@@ -282,7 +283,7 @@ static void ask_for_name(struct keys_view *keys, struct app *app, const char *la
                          void (*done)(struct view *view, struct app *app, const char *const *answers))
 {
     const struct key_node *node = keys_selected_node(keys);
-    prepare(keys, key_node_path(node), node->is_directory);
+    begin_change(keys, key_node_path(node), node->is_directory);
     app_prompt(app,
                &(struct app_field){.label = label,
                                    .text = field_text(app, key_node_path(node)),
@@ -367,7 +368,7 @@ static void count_to_delete(struct keys_view *keys, struct app *app)
     size_t count = keyspace_marked(keys->keyspace, nodes, KEYS_MARKED_MAX);
     keys->deletes_marked = count > 0;
     if (count == 0) nodes[count++] = keys_selected_node(keys);
-    prepare(keys, key_node_path(nodes[0]), nodes[0]->is_directory);
+    begin_change(keys, key_node_path(nodes[0]), nodes[0]->is_directory);
     for (size_t i = 0; i < count; i++)
         deletion_add(&keys->deletion, key_node_path(nodes[i]), nodes[i]->is_directory);
     app_message(app, MODEL_NOTE, "counting the keys");
@@ -379,7 +380,7 @@ void keys_delete(struct view *view, struct app *app)
     if (keyspace_marked(keys->keyspace, NULL, 0) > 0 || keys->detail.state == KEY_DETAIL_NONE) {
         count_to_delete(keys, app);
     } else if (!keys_defers(keys, 'x')) {
-        prepare(keys, buf_bytes(&keys->detail.key), false);
+        begin_change(keys, buf_bytes(&keys->detail.key), false);
         app_ask(app, delete_key, "delete %s?", shown_key(keys));
     }
 }

@@ -11,9 +11,9 @@
 
 enum {
     TITLE_MARGINS = 10, /* columns for the frame's corners, and the blanks around a title and a remark */
-    LARGEST_BESIDE = 8, /* how many of a directory's largest entries a pane beside the table lists */
-    LARGEST_BELOW = 3,
-    RULE_ROWS_LEAST = 8, /* a value area with more rows than this always gets a separator line */
+    LARGEST_ENTRIES_BESIDE = 8, /* how many of a directory's largest entries a pane beside the table lists */
+    LARGEST_ENTRIES_BELOW = 3,
+    SEPARATOR_MIN_ROWS = 8, /* a value area with more rows than this always gets a separator line */
 };
 
 int64_t keys_selected_lease(const struct keys_view *keys)
@@ -90,8 +90,8 @@ static void describe_directory(struct keys_view *keys, const struct key_node *no
              node->count < 0 ? "?" : units_grouped(node->count).text, node->count == 1 ? "key" : "keys",
              node->is_open ? "closes" : "opens");
     if (app_can_show(keys->view.app, &view_sizes))
-        view_sizes_describe(keys_sizes(keys), key_node_path(node), is_beside ? LARGEST_BESIDE : LARGEST_BELOW,
-                            &keys->pane);
+        view_sizes_describe(keys_sizes(keys), key_node_path(node),
+                            is_beside ? LARGEST_ENTRIES_BESIDE : LARGEST_ENTRIES_BELOW, &keys->pane);
 }
 
 /* Explains why the wanted row is not listed, when it cannot be read as a single key either. */
@@ -154,7 +154,7 @@ static void pass_focus(struct keys_view *keys)
 
 /* ---- Layout ---- */
 
-static void divide(struct keys_view *keys, struct panel body, int table_width)
+static void divide_body(struct keys_view *keys, struct panel body, int table_width)
 {
     int rows = (int)MIN(keys->rows.count, (size_t)CANVAS_SIZE_MAX);
     int value = (int)MIN(keys->lines.box.count, (size_t)body.height) + 1;
@@ -183,7 +183,7 @@ void keys_layout_frame(struct keys_view *keys, struct panel body, int table_widt
     keys->value_area.width = panel_inside((struct panel){.width = width}).width;
     keys_update_value(keys);
     describe(keys, width, is_beside);
-    divide(keys, body, table_width);
+    divide_body(keys, body, table_width);
     pass_focus(keys);
 
     /* While the value has the focus, give the pane the whole body if it shows a history, or if the value does
@@ -194,7 +194,7 @@ void keys_layout_frame(struct keys_view *keys, struct panel body, int table_widt
         pane_layout(pane, body);
     }
     struct panel area = pane_rest(pane);
-    if (area.height > RULE_ROWS_LEAST || (size_t)area.height > keys->lines.box.count)
+    if (area.height > SEPARATOR_MIN_ROWS || (size_t)area.height > keys->lines.box.count)
         panel_cut_rows(&area, 1);
     keys->value_area = (struct panel){area.x, area.y, keys->value_area.width, area.height};
     text_box_fit(&keys->lines.box, (size_t)area.height);

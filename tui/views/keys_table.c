@@ -13,7 +13,7 @@ enum {
     GAP = 2,
     SIGN_WIDTH = 2, /* columns before a name, for the open/closed sign and the mark */
     INDENT = 2,
-    DEPTH_MOST = 8, /* rows deeper than this are not indented further */
+    INDENT_DEPTH_MAX = 8, /* rows deeper than this are not indented further */
     NUMBER_WIDTH = 5,
 };
 
@@ -28,7 +28,7 @@ static struct bytes name_of(const struct key_node *node)
 
 static int indent_of(const struct key_row *row)
 {
-    return INDENT * (int)MIN(row->depth, DEPTH_MOST) + SIGN_WIDTH;
+    return INDENT * (int)MIN(row->depth, INDENT_DEPTH_MAX) + SIGN_WIDTH;
 }
 
 static void write_lease(const struct keys_view *keys, int64_t lease, struct cell *cell)
@@ -71,7 +71,7 @@ void keys_write_row(void *keys, const struct key_node *node, struct buf *out)
 
 /* ---- Columns ---- */
 
-static int width_with(const int widths[KEYS_COLUMNS])
+static int table_width_of(const int widths[KEYS_COLUMNS])
 {
     int width = MARGINS + widths[KEYS_NAME];
     for (enum keys_column column = KEYS_NAME + 1; column < KEYS_COLUMNS; column++)
@@ -99,7 +99,7 @@ int keys_measure_table(struct keys_view *keys, size_t height)
         }
     }
     buf_deinit(&cell.text);
-    return width_with(keys->widths);
+    return table_width_of(keys->widths);
 }
 
 /* Computes the column widths for the table's width. Drops columns for as long as the names would be cut even
@@ -109,13 +109,13 @@ static void fit_columns(const struct keys_view *keys, const struct short_names *
 {
     static const enum keys_column dispensable[] = {KEYS_SIZE, KEYS_COUNT, KEYS_LEASE};
     /* wider than most names, so that the other columns seldom move when a directory opens */
-    enum { NAME_WIDTH_WISHED = 32 };
+    enum { PREFERRED_NAME_WIDTH = 32 };
     int room = keys->frame.table.width, shared = short_names_width(names) - short_names_least_width(names);
     memcpy(widths, keys->widths, sizeof(keys->widths));
-    for (size_t i = 0; i < KEYS_COLUMNS - 1 && width_with(widths) - shared > room; i++)
+    for (size_t i = 0; i < KEYS_COLUMNS - 1 && table_width_of(widths) - shared > room; i++)
         widths[dispensable[i]] = 0;
     widths[KEYS_NAME] =
-        MIN(MAX(widths[KEYS_NAME], NAME_WIDTH_WISHED), widths[KEYS_NAME] + room - width_with(widths));
+        MIN(MAX(widths[KEYS_NAME], PREFERRED_NAME_WIDTH), widths[KEYS_NAME] + room - table_width_of(widths));
 }
 
 /* ---- Rows ---- */

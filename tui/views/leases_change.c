@@ -119,10 +119,10 @@ static void attach_new(struct view *view, struct app *app, const char *const *an
                                    .conflict = "the key was created in the meantime"});
 }
 
-static void go_on_attaching(struct view *view, struct app *app, const struct app_outcome *outcome)
+static void continue_attaching(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     static const struct app_field value = {.label = "value",
-                                           .hint = FIELD_QUOTES,
+                                           .hint = FIELD_QUOTES_HINT,
                                            .may_be_empty = true,
                                            .check = value_check_line};
     if (outcome->status != 0) return;
@@ -137,14 +137,14 @@ static void go_on_attaching(struct view *view, struct app *app, const struct app
 
 /* First step of attaching a key: finds out whether the key exists, with a transaction that has only a
  * comparison. */
-static void look_for_key(struct view *view, struct app *app, const char *const *answers)
+static void check_key_exists(struct view *view, struct app *app, const char *const *answers)
 {
     const char *key = field_quoted(app, field_bytes(app, answers[0]));
     const struct app_job job = {.line = "txn",
                                 .input =
                                     bytes_from_string(app_format(app, "create(%s) = \"0\"\n\n\n\n", key)),
                                 .is_for_programs = true,
-                                .then = go_on_attaching};
+                                .then = continue_attaching};
     struct leases *leases = leases_of(view);
     if (!app_run(app, &job)) return;
 
@@ -160,7 +160,7 @@ static void run_attach(struct view *view, struct app *app)
                                          .takes = WORD_KEY,
                                          .check = value_check_line};
     (void)view;
-    app_prompt(app, &key, 1, look_for_key);
+    app_prompt(app, &key, 1, check_key_exists);
 }
 
 static void detach(struct view *view, struct app *app, const char *const *answers)

@@ -18,7 +18,7 @@ struct log_row {
 
 struct log_view {
     struct list list;
-    enum { LOG_UNAVAILABLE, LOG_AWAITED, LOG_THERE } state;
+    enum { LOG_UNAVAILABLE, LOG_AWAITED, LOG_LOADED } state;
     size_t wanted;
     struct local_log source;
     bool is_unfolded, only_warnings;
@@ -58,7 +58,7 @@ void view_log_take(struct view *view, struct local_log *log)
     member_log_deinit(&own->source.log);
     own->source = *log;
     log->log = (struct member_log){0};
-    own->state = LOG_THERE;
+    own->state = LOG_LOADED;
     own->filter = NULL;
 }
 
@@ -81,9 +81,9 @@ static struct unit_text time_of(const struct model *model, int64_t wall)
 /* The member whose id begins the text, or NULL. Sets *size to the length of the hexadecimal number there. */
 static const struct model_member *member_at(const struct model *model, const char *text, size_t *size)
 {
-    enum { ID_LEAST = 12, ID_MOST = 16 };
+    enum { ID_DIGITS_MIN = 12, ID_DIGITS_MAX = 16 };
     *size = strspn(text, HEX_DIGITS);
-    if (*size < ID_LEAST || *size > ID_MOST) return NULL;
+    if (*size < ID_DIGITS_MIN || *size > ID_DIGITS_MAX) return NULL;
     const struct model_member *member = model_member_by_id(model, strtoull(text, NULL, 16));
     return member != NULL && member->name[0] != 0 ? member : NULL;
 }
@@ -142,7 +142,7 @@ static struct log_row row_of(const struct member_log_line *line, size_t number, 
                             bytes_from_string(arena_printf(arena, "%s  %s", line->message, line->details))};
 }
 
-static bool passes(const struct log_view *own, const struct log_row *row)
+static bool matches_filter(const struct log_view *own, const struct log_row *row)
 {
     const struct filter *filter = own->list.view.matcher;
     return filter == NULL || list_passes(&own->list, &(struct row){.item = row, .more = row->whole}, filter);
@@ -155,7 +155,7 @@ static void collect_lines(struct log_view *own, bool filters, struct member_log 
         if (own->only_warnings && log->lines[i].level < LOG_WARN) continue;
         if (filters) {
             const struct log_row row = row_of(&log->lines[i], i, own->list.arena);
-            if (!passes(own, &row)) continue;
+            if (!matches_filter(own, &row)) continue;
         }
         shown->lines[shown->count++] = log->lines[i];
     }
@@ -181,7 +181,7 @@ static void choose_rows(struct log_view *own)
     own->rows = arena_alloc(own->arena, shown.count * sizeof(*own->rows));
     for (size_t i = 0; i < shown.count; i++) {
         const struct log_row row = row_of(&shown.lines[i], i, own->arena);
-        if (has_matches || passes(own, &row)) own->rows[own->count++] = row;
+        if (has_matches || matches_filter(own, &row)) own->rows[own->count++] = row;
     }
 }
 
@@ -213,7 +213,7 @@ static struct completeness fill(struct list *list, const struct model *model)
     if (source->log.count > 0)
         list_remark(list, "%s%s", own->only_warnings ? "only warnings, " : "",
                     list->selects_last ? "following" : "paused: End follows");
-    if (own->state == LOG_THERE && source->members == 0)
+    if (own->state == LOG_LOADED && source->members == 0)
         list_note(list, STYLE_DIM, "Run etcdtop on a member's host to see its log.");
     if (source->log.count == 0 && source->log.problem != NULL)
         list_note(list, STYLE_WARNING, "%s", source->log.problem);

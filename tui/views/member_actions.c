@@ -17,21 +17,21 @@ static const char *subject_of(struct view *view)
     return buf_string(&((struct list *)view)->subject);
 }
 
-static void hold_text(struct view *view, const char *text)
+static void set_subject(struct view *view, const char *text)
 {
     struct buf *subject = &((struct list *)view)->subject;
     buf_clear(subject);
     buf_append_string(subject, text);
 }
 
-static void hold(struct view *view, const struct model_member *member)
+static void save_member_as_subject(struct view *view, const struct model_member *member)
 {
-    hold_text(view, app_format(view->app, "%" PRIx64, member->id));
+    set_subject(view, app_format(view->app, "%" PRIx64, member->id));
 }
 
 /* Returns the member whose id is saved in list.subject. Shows a message and returns NULL if that member has
  * left the cluster since the action began. */
-static const struct model_member *held(struct view *view, struct app *app)
+static const struct model_member *saved_member(struct view *view, struct app *app)
 {
     const struct model_member *member =
         model_member_by_id(app_model(app), strtoull(subject_of(view), NULL, 16));
@@ -49,7 +49,7 @@ static size_t count_named(const struct model *model, const char *name)
 
 /* Returns how to name the member in a command: by its name if that is unambiguous, and otherwise by its
  * id. */
-static const char *word_of(struct app *app, const struct model_member *member)
+static const char *member_argument(struct app *app, const struct model_member *member)
 {
     bool is_cut = strlen(member->name) == sizeof(member->name) - 1;
     if (isalnum((unsigned char)member->name[0]) && !is_cut && count_named(app_model(app), member->name) == 1)
@@ -57,8 +57,8 @@ static const char *word_of(struct app *app, const struct model_member *member)
     return app_format(app, "%" PRIx64, member->id);
 }
 
-static const struct model_member *first_that(const struct model *model,
-                                             bool (*is_wanted)(const struct model_member *member))
+static const struct model_member *find_first_member(const struct model *model,
+                                                    bool (*is_wanted)(const struct model_member *member))
 {
     for (size_t i = 0; i < model->member_count; i++)
         if (is_wanted(model->members[i])) return model->members[i];
@@ -88,7 +88,7 @@ static bool has_name(const struct model_member *member)
  * field suggests the first free one. */
 static struct app_field name_field(struct app *app)
 {
-    const struct model_member *first = first_that(app_model(app), has_name);
+    const struct model_member *first = find_first_member(app_model(app), has_name);
     struct app_field field = {.label = "name of the new member"};
     if (first == NULL) return field;
 
@@ -105,7 +105,7 @@ static struct app_field name_field(struct app *app)
  * member's as an example of the scheme and port. */
 static struct app_field new_url_field(struct app *app, const char *label)
 {
-    const struct model_member *example = first_that(app_model(app), has_name);
+    const struct model_member *example = find_first_member(app_model(app), has_name);
     struct app_field field = {.label = label, .check = check_urls};
     if (example != NULL)
         field.hint =
@@ -162,7 +162,7 @@ static void grow(struct view *view, struct app *app, const char *const *answers)
                                 name_argument(app, answers[0])));
 }
 
-static bool is_awaited(const struct model_member *member)
+static bool is_unstarted_learner(const struct model_member *member)
 {
     return member->is_learner && member_is_unstarted(member);
 }
@@ -173,7 +173,8 @@ static void run_grow(struct view *view, struct app *app)
 {
     const struct model_member *awaited = member_rows_selected(view);
     struct app_field fields[] = {name_field(app), new_url_field(app, "its peer URL")};
-    if (awaited == NULL || !is_awaited(awaited)) awaited = first_that(app_model(app), is_awaited);
+    if (awaited == NULL || !is_unstarted_learner(awaited))
+        awaited = find_first_member(app_model(app), is_unstarted_learner);
     if (awaited != NULL) {
         fields[1].text = bytes_from_string(awaited->peer_url);
         fields[1].hint = "A learner at this URL has not started yet.";
@@ -185,31 +186,31 @@ static void run_grow(struct view *view, struct app *app)
 
 /* Returns the member to replace: the selected one if it seems lost. Otherwise, in the list of members, the
  * first member that seems lost. NULL if there is none. */
-static const struct model_member *to_replace(const struct view *view)
+static const struct model_member *member_to_replace(const struct view *view)
 {
     const struct model_member *member = member_rows_selected(view);
     if (member != NULL && member_seems_lost(member)) return member;
-    return view->type == &view_member ? NULL : first_that(app_model(view->app), member_seems_lost);
+    return view->type == &view_member ? NULL : find_first_member(app_model(view->app), member_seems_lost);
 }
 
 static const char *why_not_replace(const struct view *view)
 {
     const struct model_member *member = member_rows_selected(view);
     if (why_no_quorum(view) != NULL) return why_no_quorum(view);
-    if (to_replace(view) != NULL) return NULL;
+    if (member_to_replace(view) != NULL) return NULL;
     if (member_rows_why_not(view) != NULL) return member_rows_why_not(view);
-    if (is_awaited(member)) return "it has not started yet; + goes on with it";
+    if (is_unstarted_learner(member)) return "it has not started yet; + goes on with it";
     if (member_is_unstarted(member)) return "it has never started; remove it, and grow again";
     return "this member is still running; stop it first, or use move";
 }
 
 static void replace(struct view *view, struct app *app, const char *const *answers)
 {
-    const struct model_member *member = held(view, app);
+    const struct model_member *member = saved_member(view, app);
     if (member == NULL) return;
     /* Pass --peer-urls only if the user has changed the URL. Without that option, the new member gets all
      * URLs of the old one. */
-    const char *line = app_format(app, "member replace %s", word_of(app, member));
+    const char *line = app_format(app, "member replace %s", member_argument(app, member));
     if (strcmp(answers[0], member->peer_url) != 0)
         line = app_format(app, "%s %s", line, url_option(app, answers[0]));
     app_command(app, line);
@@ -217,8 +218,8 @@ static void replace(struct view *view, struct app *app, const char *const *answe
 
 static void run_replace(struct view *view, struct app *app)
 {
-    const struct model_member *member = to_replace(view);
-    hold(view, member);
+    const struct model_member *member = member_to_replace(view);
+    save_member_as_subject(view, member);
     if (member != member_rows_selected(view))
         list_select(view, member_rows_place(view->type, member, app_scratch(app)).id);
     app_prompt(app,
@@ -245,10 +246,10 @@ static const char *why_not_move(const struct view *view)
 
 static void move(struct view *view, struct app *app, const char *const *answers)
 {
-    const struct model_member *member = held(view, app);
+    const struct model_member *member = saved_member(view, app);
     if (member != NULL)
-        app_command(app,
-                    app_format(app, "member move %s %s", word_of(app, member), url_option(app, answers[0])));
+        app_command(app, app_format(app, "member move %s %s", member_argument(app, member),
+                                    url_option(app, answers[0])));
 }
 
 static void run_move(struct view *view, struct app *app)
@@ -256,13 +257,13 @@ static void run_move(struct view *view, struct app *app)
     const struct model_member *member = member_rows_selected(view);
     struct app_field field =
         new_url_field(app, app_format(app, "peer URL of %s on its new host", member->name));
-    hold(view, member);
+    save_member_as_subject(view, member);
     app_prompt(app, &field, 1, move);
 }
 
 /* ---- Changing one member ---- */
 
-static void run_subject(struct view *view, struct app *app)
+static void run_saved_command(struct view *view, struct app *app)
 {
     app_command(app, subject_of(view));
 }
@@ -291,8 +292,8 @@ static const char *why_not_promote(const struct view *view)
 static void run_promote(struct view *view, struct app *app)
 {
     const struct model_member *member = member_rows_selected(view);
-    hold_text(view, app_format(app, "member promote %" PRIx64, member->id));
-    app_ask(app, run_subject, "make the learner %s a voter?", model_member_label(member).text);
+    set_subject(view, app_format(app, "member promote %" PRIx64, member->id));
+    app_ask(app, run_saved_command, "make the learner %s a voter?", model_member_label(member).text);
 }
 
 static const char *why_not_lead(const struct view *view)
@@ -308,23 +309,24 @@ static const char *why_not_lead(const struct view *view)
 static void run_lead(struct view *view, struct app *app)
 {
     const struct model_member *member = member_rows_selected(view);
-    hold_text(view, app_format(app, "move-leader %" PRIx64, member->id));
-    app_ask(app, run_subject, "transfer leadership to %s?", model_member_label(member).text);
+    set_subject(view, app_format(app, "move-leader %" PRIx64, member->id));
+    app_ask(app, run_saved_command, "transfer leadership to %s?", model_member_label(member).text);
 }
 
 static void update(struct view *view, struct app *app, const char *const *answers)
 {
-    const struct model_member *member = held(view, app);
+    const struct model_member *member = saved_member(view, app);
     if (member == NULL) return;
-    hold_text(view, app_format(app, "member update %" PRIx64 " %s", member->id, url_option(app, answers[0])));
-    app_ask(app, run_subject, "change the peer URLs of %s to %s?", model_member_label(member).text,
+    set_subject(view,
+                app_format(app, "member update %" PRIx64 " %s", member->id, url_option(app, answers[0])));
+    app_ask(app, run_saved_command, "change the peer URLs of %s to %s?", model_member_label(member).text,
             answers[0]);
 }
 
 static void run_update(struct view *view, struct app *app)
 {
     const struct model_member *member = member_rows_selected(view);
-    hold(view, member);
+    save_member_as_subject(view, member);
     app_prompt(app,
                &(struct app_field){.label = "peer URLs",
                                    .text = bytes_from_string(member->peer_url),
@@ -340,8 +342,8 @@ static void run_ok_to_stop(struct view *view, struct app *app)
     const char *members = "";
     for (size_t i = 0; i < list->row_count; i++)
         if (list_is_marked(list, &list->rows[i]))
-            members = app_format(app, "%s %s", members, word_of(app, list->rows[i].item));
-    if (members[0] == 0) members = app_format(app, " %s", word_of(app, member_rows_selected(view)));
+            members = app_format(app, "%s %s", members, member_argument(app, list->rows[i].item));
+    if (members[0] == 0) members = app_format(app, " %s", member_argument(app, member_rows_selected(view)));
     app_command(app, app_format(app, "member ok-to-stop%s", members));
 }
 

@@ -148,7 +148,7 @@ static bool is_number(size_t column)
     return member_table_columns[column].kind == COLUMN_NUMBER;
 }
 
-static struct table_column shape_of(size_t column)
+static struct table_column table_column_of(size_t column)
 {
     /* Indent the title of ROLE to match its cells, which start with a status glyph. */
     const char *title = column == COLUMN_ROLE ? "  ROLE" : member_table_columns[column].title;
@@ -321,7 +321,7 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
     enum { WIDE = 100 };
     static const size_t fitted[] = {COLUMN_MEMBER, COLUMN_ENDPOINT, COLUMN_PEER};
     struct table_column columns[MEMBER_TABLE_COLUMNS];
-    for (size_t i = 0; i < MEMBER_TABLE_COLUMNS; i++) columns[i] = shape_of(i);
+    for (size_t i = 0; i < MEMBER_TABLE_COLUMNS; i++) columns[i] = table_column_of(i);
     for (size_t i = 0; i < sizeof(fitted) / sizeof(fitted[0]); i++) {
         struct table_column *column = &columns[fitted[i]];
         int needed = widest(model, canvas, fitted[i], (int)strlen(column->title) + 1);
@@ -354,7 +354,7 @@ void member_table_layout_report(struct table_layout *layout, int x, int width)
         COLUMN_WRITE,  COLUMN_ERRORS};
     struct table_column columns[MEMBER_TABLE_COLUMNS];
     for (int i = 0; i < MEMBER_TABLE_COLUMNS; i++) {
-        columns[i] = shape_of(order[i]);
+        columns[i] = table_column_of(order[i]);
         if (order[i] == COLUMN_RTT) columns[i].rank = member_table_columns[COLUMN_READ].rank;
         if (columns[i].rank > member_table_columns[COLUMN_TERM].rank)
             columns[i].rank -= 2; /* close the gap of the ranks of TERM and INDEX */

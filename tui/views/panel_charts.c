@@ -10,8 +10,8 @@
 
 enum {
     MARKS_MAX = 64,
-    BELOW_ROWS = 8,
-    BELOW_COLUMNS = 38,
+    GRID_CHART_ROWS = 8,
+    CHART_COLUMNS_MIN = 38,
     WIDE_COLUMNS = 60,
 };
 
@@ -21,8 +21,8 @@ enum {
 #define BYTES   units_bytes, 16384
 #define SHARES  units_percent, 0.2
 
-#define EACH(ring) offsetof(struct model_member, ring)
-#define UNREAD     "no metrics yet"
+#define MEMBER_RING(ring) offsetof(struct model_member, ring)
+#define NO_METRICS_TEXT   "no metrics yet"
 
 static const struct kind {
     const char *title, *short_title, *if_empty;
@@ -30,24 +30,26 @@ static const struct kind {
     struct unit_text (*format)(double);
     double floor;
 } kinds[CHARTS] = {
-    [CHART_READS] = {"read latency", "read latency", "no reads measured", EACH(read_history), SECONDS},
-    [CHART_REQUESTS] = {"requests/s", "requests/s", UNREAD, 0, COUNTS},
-    [CHART_WAITS] = {"where the time goes, per second", "waits/s", UNREAD, 0, units_seconds, 0.001},
-    [CHART_WRITES] = {"write latency p99", "write p99", "no writes measured", EACH(write_history), SECONDS},
-    [CHART_FSYNC] = {"WAL fsync p99", "fsync p99", "no writes measured", EACH(fsync_history), SECONDS},
-    [CHART_COMMIT] = {"backend commit p99", "commit p99", "no writes measured", EACH(commit_history),
+    [CHART_READS] = {"read latency", "read latency", "no reads measured", MEMBER_RING(read_history), SECONDS},
+    [CHART_REQUESTS] = {"requests/s", "requests/s", NO_METRICS_TEXT, 0, COUNTS},
+    [CHART_WAITS] = {"where the time goes, per second", "waits/s", NO_METRICS_TEXT, 0, units_seconds, 0.001},
+    [CHART_WRITES] = {"write latency p99", "write p99", "no writes measured", MEMBER_RING(write_history),
                       SECONDS},
-    [CHART_PROPOSALS] = {"proposals/s", "proposals/s", UNREAD, 0, COUNTS},
-    [CHART_LAG] = {"entries behind the leader", "lag", "no leader answers", EACH(lag_history), COUNTS},
-    [CHART_DB] = {"database file", "file", "no member answers", EACH(db_history), BYTES},
-    [CHART_IN_USE] = {"database in use", "in use", "no member answers", EACH(in_use_history), BYTES},
-    [CHART_CPU] = {"CPU", "CPU", UNREAD, EACH(cpu_history), SHARES},
-    [CHART_MEMORY] = {"resident memory", "memory", UNREAD, EACH(memory_history), BYTES},
-    [CHART_SENT] = {"bytes/s to clients", "sent/s", UNREAD, EACH(sent_history), BYTES},
-    [CHART_WATCHERS] = {"watchers", "watchers", UNREAD, EACH(watcher_history), COUNTS},
-    [CHART_EVENTS] = {"events/s to watchers", "events/s", UNREAD, EACH(event_history), COUNTS},
+    [CHART_FSYNC] = {"WAL fsync p99", "fsync p99", "no writes measured", MEMBER_RING(fsync_history), SECONDS},
+    [CHART_COMMIT] = {"backend commit p99", "commit p99", "no writes measured", MEMBER_RING(commit_history),
+                      SECONDS},
+    [CHART_PROPOSALS] = {"proposals/s", "proposals/s", NO_METRICS_TEXT, 0, COUNTS},
+    [CHART_LAG] = {"entries behind the leader", "lag", "no leader answers", MEMBER_RING(lag_history), COUNTS},
+    [CHART_DB] = {"database file", "file", "no member answers", MEMBER_RING(db_history), BYTES},
+    [CHART_IN_USE] = {"database in use", "in use", "no member answers", MEMBER_RING(in_use_history), BYTES},
+    [CHART_CPU] = {"CPU", "CPU", NO_METRICS_TEXT, MEMBER_RING(cpu_history), SHARES},
+    [CHART_MEMORY] = {"resident memory", "memory", NO_METRICS_TEXT, MEMBER_RING(memory_history), BYTES},
+    [CHART_SENT] = {"bytes/s to clients", "sent/s", NO_METRICS_TEXT, MEMBER_RING(sent_history), BYTES},
+    [CHART_WATCHERS] = {"watchers", "watchers", NO_METRICS_TEXT, MEMBER_RING(watcher_history), COUNTS},
+    [CHART_EVENTS] = {"events/s to watchers", "events/s", NO_METRICS_TEXT, MEMBER_RING(event_history),
+                      COUNTS},
     [CHART_LEASES] = {"leases", "leases", "not known", 0, COUNTS},
-    [CHART_GRANTS] = {"leases granted/s", "granted/s", UNREAD, EACH(grant_history), COUNTS},
+    [CHART_GRANTS] = {"leases granted/s", "granted/s", NO_METRICS_TEXT, MEMBER_RING(grant_history), COUNTS},
 };
 
 static int colour_of(const struct model *model, const struct model_member *member)
@@ -150,7 +152,7 @@ static void build(struct built_chart *built, const struct model *model, enum pan
                   int width)
 {
     const struct kind *kind = &kinds[which];
-    built->chart = (struct chart){.title = width < BELOW_COLUMNS ? kind->short_title : kind->title,
+    built->chart = (struct chart){.title = width < CHART_COLUMNS_MIN ? kind->short_title : kind->title,
                                   .if_empty = kind->if_empty,
                                   .format = kind->format,
                                   .floor = kind->floor,
@@ -168,7 +170,7 @@ static void build(struct built_chart *built, const struct model *model, enum pan
     if (which == CHART_WRITES && ring_max(&model->put_history, RING_SIZE) > 0)
         built->chart.if_empty = "not reported: etcd needs --metrics=extensive";
     if ((which == CHART_WRITES || which == CHART_FSYNC || which == CHART_COMMIT) && isnan(model->put_rate))
-        built->chart.if_empty = UNREAD;
+        built->chart.if_empty = NO_METRICS_TEXT;
 
     if (which == CHART_WAITS) add_waits(built, model, only);
     if (which == CHART_PROPOSALS) add_series(built, "", &model->proposal_history, 0);
@@ -208,11 +210,11 @@ void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct mo
 struct chart_set {
     enum panel_chart items[CHARTS];
     int count;
-    int series_most; /* the largest number of series in any of these charts */
+    int max_series_count; /* the largest number of series in any of these charts */
 };
 
-static void sort_charts(const struct model *model, const enum panel_chart *charts, uint64_t only,
-                        struct chart_set *lively, struct chart_set *flat)
+static void separate_flat_charts(const struct model *model, const enum panel_chart *charts, uint64_t only,
+                                 struct chart_set *lively, struct chart_set *flat)
 {
     struct built_chart built;
     *lively = *flat = (struct chart_set){.count = 0};
@@ -220,26 +222,26 @@ static void sort_charts(const struct model *model, const enum panel_chart *chart
         build(&built, model, *charts, only, WIDE_COLUMNS);
         struct chart_set *set = chart_is_flat(&built.chart) ? flat : lively;
         set->items[set->count++] = *charts;
-        set->series_most = MAX(set->series_most, (int)built.chart.series_count);
+        set->max_series_count = MAX(set->max_series_count, (int)built.chart.series_count);
     }
 }
 
 static int grid_columns(int width)
 {
-    return width >= 3 * WIDE_COLUMNS ? width / WIDE_COLUMNS : MIN(width / BELOW_COLUMNS, 2);
+    return width >= 3 * WIDE_COLUMNS ? width / WIDE_COLUMNS : MIN(width / CHART_COLUMNS_MIN, 2);
 }
 
 /* Returns how many rows of charts a grid of this width needs to hold all of them. */
-static int grid_bands(const struct chart_set *charts, int width)
+static int grid_rows_needed(const struct chart_set *charts, int width)
 {
     return grid_columns(width) > 0 ? howmany(charts->count, grid_columns(width)) : 0;
 }
 
 /* Returns the grid's height. Each row of charts gets one line per series plus the frame, but at least
- * BELOW_ROWS. More height would show no more detail. */
+ * GRID_CHART_ROWS. More height would show no more detail. */
 static int grid_height(const struct chart_set *charts, int width)
 {
-    return grid_bands(charts, width) * MAX(BELOW_ROWS, charts->series_most + PANEL_FRAME);
+    return grid_rows_needed(charts, width) * MAX(GRID_CHART_ROWS, charts->max_series_count + PANEL_FRAME);
 }
 
 static int flat_height(const struct chart_set *charts)
@@ -250,7 +252,7 @@ static int flat_height(const struct chart_set *charts)
 static void draw_grid(struct canvas *canvas, struct panel area, const struct model *model,
                       const struct chart_set *charts, uint64_t only)
 {
-    int rows = MIN(MAX(area.height / BELOW_ROWS, 1), grid_bands(charts, area.width));
+    int rows = MIN(MAX(area.height / GRID_CHART_ROWS, 1), grid_rows_needed(charts, area.width));
     int count = MIN(charts->count, rows * grid_columns(area.width));
     for (const enum panel_chart *next = charts->items; rows > 0; rows--) {
         struct panel line = panel_cut_rows(&area, area.height / rows);
@@ -292,11 +294,11 @@ void panel_draw_charts(struct canvas *canvas, struct panel area, const struct mo
                        const enum panel_chart *charts, uint64_t only)
 {
     struct chart_set lively, flat;
-    sort_charts(model, charts, only, &lively, &flat);
+    separate_flat_charts(model, charts, only, &lively, &flat);
 
     /* Draw the changing charts as graphs. Leave one line for each flat chart, as far as the graphs keep their
      * minimum height. */
-    if (lively.count > 0 && area.height >= CHART_HEIGHT_LEAST && area.width >= BELOW_COLUMNS) {
+    if (lively.count > 0 && area.height >= CHART_HEIGHT_LEAST && area.width >= CHART_COLUMNS_MIN) {
         int lines = MIN(flat.count, area.height - CHART_HEIGHT_LEAST - PANEL_FRAME);
         int height = lines > 0 ? area.height - lines - PANEL_FRAME : area.height;
         height = MIN(height, grid_height(&lively, area.width));
@@ -309,13 +311,13 @@ void panel_draw_charts(struct canvas *canvas, struct panel area, const struct mo
 int panel_charts_height(int width, const struct model *model, const enum panel_chart *charts, uint64_t only)
 {
     struct chart_set lively, flat;
-    sort_charts(model, charts, only, &lively, &flat);
+    separate_flat_charts(model, charts, only, &lively, &flat);
     return grid_height(&lively, width) + flat_height(&flat);
 }
 
 bool panel_shows_activity(struct panel area, const struct model *model)
 {
-    return model->begun != 0 && area.height >= 3 * BELOW_ROWS && area.width >= WIDE_COLUMNS;
+    return model->begun != 0 && area.height >= 3 * GRID_CHART_ROWS && area.width >= WIDE_COLUMNS;
 }
 
 void panel_draw_activity(struct canvas *canvas, struct panel area, const struct model *model)

@@ -13,7 +13,7 @@
 #include <math.h>
 #include <stdio.h>
 
-enum { LABEL = 9, CLOCK = 8, FINDINGS_BEFORE_ADVICE = 3 };
+enum { LABEL_WIDTH = 9, CLOCK_WIDTH = 8, FINDINGS_BEFORE_ADVICE = 3 };
 
 #define POLLING_WEIGHT 0.25 /* an etcdtop below this load_weight (about 70 calls/s) is only polling */
 
@@ -23,13 +23,13 @@ enum { LABEL = 9, CLOCK = 8, FINDINGS_BEFORE_ADVICE = 3 };
 static void write_wrapped(struct canvas *canvas, struct panel *area, const char *label, enum style style,
                           const char *text)
 {
-    int width = area->width - LABEL;
-    for (; text[0] != 0 && width >= LABEL && area->height > 0; label = "") {
+    int width = area->width - LABEL_WIDTH;
+    for (; text[0] != 0 && width >= LABEL_WIDTH && area->height > 0; label = "") {
         struct panel row = panel_cut_rows(area, 1);
         struct bytes line =
             area->height == 0 ? bytes_from_string(text) : wrap_next(&text, (struct wrap){.columns = width});
         if (canvas != NULL) canvas_text(canvas, row.x, row.y, STYLE_DIM, label);
-        if (canvas != NULL) canvas_put(canvas, row.x + LABEL, row.y, width, style, line);
+        if (canvas != NULL) canvas_put(canvas, row.x + LABEL_WIDTH, row.y, width, style, line);
     }
 }
 
@@ -57,9 +57,9 @@ static int advice_height(const struct model *model, int width)
 /* How many bytes of a finding's text fit in its first row. Only the first finding gets a second row. */
 static size_t first_row_size(const struct model_finding *finding, int width)
 {
-    int room = width - 3 - CLOCK;
+    int room = width - 3 - CLOCK_WIDTH;
     const char *text = finding->text;
-    return room < LABEL ? strlen(text) : wrap_next(&text, (struct wrap){.columns = room}).size;
+    return room < LABEL_WIDTH ? strlen(text) : wrap_next(&text, (struct wrap){.columns = room}).size;
 }
 
 static bool has_second_row(const struct model *model, int width)
@@ -81,9 +81,9 @@ static void draw_finding(struct canvas *canvas, struct panel row, const struct m
 {
     enum style style = view_severity_style(finding->severity);
     canvas_text(canvas, row.x, row.y, style, view_severity_glyph(canvas->glyphs, finding->severity));
-    canvas_put(canvas, row.x + 2, row.y, row.width - 3 - CLOCK, style, bytes_of(finding->text, size));
-    if (row.width > 2 * CLOCK)
-        canvas_right(canvas, row.x + row.width - CLOCK, row.y, CLOCK, STYLE_DIM,
+    canvas_put(canvas, row.x + 2, row.y, row.width - 3 - CLOCK_WIDTH, style, bytes_of(finding->text, size));
+    if (row.width > 2 * CLOCK_WIDTH)
+        canvas_right(canvas, row.x + row.width - CLOCK_WIDTH, row.y, CLOCK_WIDTH, STYLE_DIM,
                      view_since(model, finding->since).text);
 }
 
@@ -197,10 +197,10 @@ void panel_draw_event(struct canvas *canvas, struct panel row, const struct mode
 {
     enum style style = view_severity_style(event->severity);
     canvas_left(canvas, row.x, row.y, row.width, STYLE_DIM, units_clock(event->wall).text);
-    canvas_left(canvas, row.x + CLOCK + 1, row.y, row.width - CLOCK - 1, style,
+    canvas_left(canvas, row.x + CLOCK_WIDTH + 1, row.y, row.width - CLOCK_WIDTH - 1, style,
                 event->is_election ? canvas->glyphs->leader
                                    : view_severity_glyph(canvas->glyphs, event->severity));
-    canvas_left(canvas, row.x + CLOCK + 3, row.y, row.width - CLOCK - 3, style, event->text);
+    canvas_left(canvas, row.x + CLOCK_WIDTH + 3, row.y, row.width - CLOCK_WIDTH - 3, style, event->text);
 }
 
 void panel_draw_changes(struct canvas *canvas, struct panel panel, const struct model *model,
@@ -245,7 +245,7 @@ void panel_draw_events(struct canvas *canvas, struct panel panel, const struct m
 
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys)
 {
-    enum { NUMBERS = 17 };
+    enum { NUMBERS_WIDTH = 17 };
     const struct traffic *traffic = &model->traffic;
     const struct traffic_row *top[TRAFFIC_ROWS_MAX];
     struct panel area = panel_inside(panel);
@@ -264,15 +264,15 @@ void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct 
     char text[64];
     snprintf(text, sizeof(text), "%s ago", units_age(model->now - traffic->ended).text);
     panel_remark(canvas, panel, x, STYLE_DIM, text);
-    for (size_t i = 0; i < count && area.height > 0 && area.width > NUMBERS; i++) {
+    for (size_t i = 0; i < count && area.height > 0 && area.width > NUMBERS_WIDTH; i++) {
         struct panel row = panel_cut_rows(&area, 1);
-        canvas_middle(canvas, row.x, row.y, row.width - NUMBERS, STYLE_ACCENT, traffic_row_key(top[i]));
-        canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s",
+        canvas_middle(canvas, row.x, row.y, row.width - NUMBERS_WIDTH, STYLE_ACCENT, traffic_row_key(top[i]));
+        canvas_printf(canvas, row.x + row.width - NUMBERS_WIDTH, row.y, STYLE_NORMAL, " %5s/s  %5s/s",
                       units_whole(top[i]->writes / seconds).text, units_bytes(top[i]->bytes / seconds).text);
     }
 }
 
-bool panel_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list)
+bool panel_client_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list)
 {
     struct load own = load_of_message(client->load), all = load_of_message(list->load);
     return caller_is_dashboard(bytes_from_string(client->caller->agent)) &&
@@ -295,7 +295,7 @@ void panel_add_caller(struct short_names *names, const Cetcdpb__Caller *caller)
 
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model)
 {
-    enum { NUMBERS = 33 };
+    enum { NUMBERS_WIDTH = 33 };
     const Cetcdpb__ClientListResponse *list = model->clients.now;
     struct panel area = panel_inside(panel);
     struct short_names names = {.cuts_ends = true};
@@ -304,18 +304,19 @@ void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct 
     int x = panel_draw(canvas, panel, STYLE_TITLE, "busiest clients");
 
     int first = area.y;
-    for (size_t i = 0; list != NULL && i < list->n_clients && area.height > 0 && area.width > NUMBERS; i++) {
+    for (size_t i = 0; list != NULL && i < list->n_clients && area.height > 0 && area.width > NUMBERS_WIDTH;
+         i++) {
         const Cetcdpb__Client *client = list->clients[i];
-        if (panel_only_polls(client, list)) continue;
+        if (panel_client_only_polls(client, list)) continue;
         const Cetcdpb__Load *load = client->load;
         struct panel row = panel_cut_rows(&area, 1);
         panel_add_caller(&names, client->caller);
-        canvas_printf(canvas, row.x + row.width - NUMBERS, row.y, STYLE_NORMAL, " %5s/s  %5s/s out %6s node",
-                      load_text(load, MEASURE_CALLS).text, load_text(load, MEASURE_OUT).text,
-                      load_text(load, MEASURE_TIME).text);
+        canvas_printf(canvas, row.x + row.width - NUMBERS_WIDTH, row.y, STYLE_NORMAL,
+                      " %5s/s  %5s/s out %6s node", load_text(load, MEASURE_CALLS).text,
+                      load_text(load, MEASURE_OUT).text, load_text(load, MEASURE_TIME).text);
     }
     for (size_t i = 0; i < names.count; i++)
-        short_names_draw(&names, i, canvas, area.x, first + (int)i, area.width - NUMBERS, STYLE_ACCENT);
+        short_names_draw(&names, i, canvas, area.x, first + (int)i, area.width - NUMBERS_WIDTH, STYLE_ACCENT);
 
     if (names.count == 0)
         view_draw_empty(canvas, area.x, area.y, area.width, &completeness,
@@ -328,10 +329,10 @@ void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct 
 
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model)
 {
-    enum { NAME = 10, NUMBERS = 15 };
+    enum { NAME = 10, NUMBERS_WIDTH = 15 };
     struct panel area = panel_inside(panel);
     int64_t soonest = 0;
-    int x = panel_draw(canvas, panel, STYLE_TITLE, "quota used"), width = area.width - NAME - NUMBERS;
+    int x = panel_draw(canvas, panel, STYLE_TITLE, "quota used"), width = area.width - NAME - NUMBERS_WIDTH;
 
     for (size_t i = 0; i < model->member_count && area.height > 0 && width > 0; i++) {
         const struct model_member *member = model->members[i];

@@ -71,7 +71,7 @@ void panel_draw_changes(struct canvas *canvas, struct panel panel, const struct 
 void panel_draw_events(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_writers(struct canvas *canvas, struct panel panel, const struct model *model, bool of_keys);
 /* Whether the client is an etcdtop that only polls. Its requests are not counted as load on the cluster. */
-bool panel_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list);
+bool panel_client_only_polls(const Cetcdpb__Client *client, const Cetcdpb__ClientListResponse *list);
 /* Adds the caller's name to `names`, or an empty name if `caller` is NULL. */
 void panel_add_caller(struct short_names *names, const Cetcdpb__Caller *caller);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);

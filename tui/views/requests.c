@@ -119,5 +119,5 @@ const struct view_type view_requests = {
     .legend = "yellow\tcalls fail, or a watcher is behind\n",
     VIEW_BINDINGS(bindings),
     CLIENT_LIST(requests_list),
-    .next_request = client_list_ask,
+    .next_request = client_list_next_request,
 };

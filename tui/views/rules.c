@@ -57,7 +57,7 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     if (status->milliseconds_left > 0)
         pane_say(pane, "ends in", STYLE_NORMAL, "%s", load_text_age(status->milliseconds_left / 1000).text);
     for (size_t i = 0; busiest != NULL && i < busiest->n_clients; i++)
-        if (suspect_is_under(busiest->clients[i], status->rule))
+        if (suspect_matches_rule(busiest->clients[i], status->rule))
             pane_client(pane, "applies to", busiest->clients[i]->id, busiest->clients[i]->caller);
 
     uint64_t lacking = clients_not_enforcing(model, status->rule);

@@ -18,14 +18,14 @@ struct sizes_view {
     struct usage rest; /* the total of the entries that are too small to be listed */
 };
 
-static struct sizes_view *own_of(struct view *view)
+static struct sizes_view *sizes_view_of(struct view *view)
 {
     return (struct sizes_view *)view;
 }
 
 struct key_sizes *view_sizes_data(struct view *view)
 {
-    return &own_of(view)->sizes;
+    return &sizes_view_of(view)->sizes;
 }
 
 /* Returns the sizes of the shown directory, or NULL if the last result lacks it. */
@@ -60,7 +60,8 @@ static const char *name_in(const struct size_row *directory, const struct size_r
                         row->usage.keys == 0 ? " (deleted)" : "");
 }
 
-static const char *parts_of(const struct key_sizes *sizes, const struct usage *usage, struct arena *arena)
+static const char *usage_breakdown_text(const struct key_sizes *sizes, const struct usage *usage,
+                                        struct arena *arena)
 {
     if (sizes->since == 0) return arena_printf(arena, "%s now", units_bytes((double)usage->bytes).text);
     return arena_printf(arena, "%s now, %s history, %s growth", units_bytes((double)usage->bytes).text,
@@ -105,7 +106,7 @@ void view_sizes_describe(const struct key_sizes *sizes, struct bytes path, size_
          row < sizes->rows + sizes->count && bytes_starts_with(row->path, path); row++)
         has_directories |= row->is_directory;
 
-    pane_say(pane, NULL, STYLE_NORMAL, "%s", parts_of(sizes, &directory->usage, pane->arena));
+    pane_say(pane, NULL, STYLE_NORMAL, "%s", usage_breakdown_text(sizes, &directory->usage, pane->arena));
     if (has_directories) describe_largest(sizes, directory, KEY_SIZES_CHILDREN, most, pane);
     describe_largest(sizes, directory, KEY_SIZES_KEYS, most, pane);
 }
@@ -121,7 +122,7 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     else
         pane_link(pane, row->is_directory ? "keys" : "key", place_of_row(row), "%s", path);
     pane_say(pane, "size", STYLE_NORMAL, "%s",
-             parts_of(&((const struct sizes_view *)list)->sizes, &row->usage, pane->arena));
+             usage_breakdown_text(&((const struct sizes_view *)list)->sizes, &row->usage, pane->arena));
 }
 
 /* ---- The list ---- */
@@ -168,7 +169,7 @@ static void add_notes(struct sizes_view *own, const struct model *model)
     if (usage_size(&own->rest) > 0)
         list_note(list, STYLE_DIM, "%s in %s keys (smaller ones): %s",
                   units_bytes((double)usage_size(&own->rest)).text, units_count((double)own->rest.keys).text,
-                  parts_of(sizes, &own->rest, list->arena));
+                  usage_breakdown_text(sizes, &own->rest, list->arena));
 
     const char *history = sizes->is_upstream ? "upstream etcd does not report history" : "without history";
     if (sizes->since != 0)
@@ -179,7 +180,7 @@ static void add_notes(struct sizes_view *own, const struct model *model)
 
 static struct completeness fill(struct list *list, const struct model *model)
 {
-    struct sizes_view *own = own_of(&list->view);
+    struct sizes_view *own = sizes_view_of(&list->view);
     const struct size_row *directory = directory_of(own);
     const char *what = own->listing == KEY_SIZES_KEYS ? "largest keys" : "sizes";
     list->title = list->scope.size == 0 ? arena_printf(list->arena, "%s of all", what)
@@ -230,15 +231,15 @@ static void cell(const struct list *list, const void *item, size_t column, struc
 
 static void run_reload(struct view *view, struct app *app)
 {
-    struct sizes_view *own = own_of(view);
+    struct sizes_view *own = sizes_view_of(view);
     key_sizes_want(&own->sizes, buf_bytes(&own->list.scope), true, app_model(app)->now);
 }
 
 /* Requests the sizes of the shown directory in two cases: the last result lacks some of its rows, or a pending
  * request for another prefix is about to replace that result. */
-static void complete_rows(struct view *view, struct app *app)
+static void request_missing_rows(struct view *view, struct app *app)
 {
-    struct sizes_view *own = own_of(view);
+    struct sizes_view *own = sizes_view_of(view);
     const struct key_sizes *sizes = &own->sizes;
     const struct size_row *directory = directory_of(own);
     size_t count;
@@ -250,7 +251,7 @@ static void complete_rows(struct view *view, struct app *app)
 
 void view_sizes_open(struct app *app, struct bytes path)
 {
-    own_of(app_view(app, &view_sizes))->listing = KEY_SIZES_CHILDREN;
+    sizes_view_of(app_view(app, &view_sizes))->listing = KEY_SIZES_CHILDREN;
     app_follow(app, (struct place){&view_sizes, .scope = path});
 }
 
@@ -258,11 +259,11 @@ void view_sizes_open(struct app *app, struct bytes path)
  * ncdu. */
 static void show(struct view *view, enum key_sizes_listing listing, struct bytes path, struct bytes selected)
 {
-    own_of(view)->listing = listing;
+    sizes_view_of(view)->listing = listing;
     view_set_filter(view, "");
     list_go(view, view->app,
             place_copy((struct place){&view_sizes, path, .id = selected}, app_scratch(view->app)));
-    complete_rows(view, view->app);
+    request_missing_rows(view, view->app);
 }
 
 static const char *why_not_open(const struct view *view)
@@ -283,7 +284,7 @@ static void run_open(struct view *view, struct app *app)
 
 static void run_up(struct view *view, struct app *app)
 {
-    struct bytes left = buf_bytes(&own_of(view)->list.scope), path = left;
+    struct bytes left = buf_bytes(&sizes_view_of(view)->list.scope), path = left;
     if (path.size == 0) {
         app_leave(app);
         return;
@@ -301,10 +302,10 @@ static const char *largest_label(const struct view *view)
 
 static void run_largest(struct view *view, struct app *app)
 {
-    struct sizes_view *own = own_of(view);
+    struct sizes_view *own = sizes_view_of(view);
     own->listing = own->listing == KEY_SIZES_KEYS ? KEY_SIZES_CHILDREN : KEY_SIZES_KEYS;
     list_go(view, app, (struct place){&view_sizes, .scope = buf_bytes(&own->list.scope)});
-    complete_rows(view, app);
+    request_missing_rows(view, app);
 }
 
 static const struct binding bindings[] = {
@@ -336,27 +337,28 @@ static const struct binding bindings[] = {
 /* Requests the sizes again if a change of the user's permissions has dropped them. */
 static void tick(struct view *view, struct app *app)
 {
-    if (own_of(view)->sizes.failure == NULL && directory_of(own_of(view)) == NULL) run_reload(view, app);
+    if (sizes_view_of(view)->sizes.failure == NULL && directory_of(sizes_view_of(view)) == NULL)
+        run_reload(view, app);
 }
 
 static void note(struct view *view, const struct model *model)
 {
-    key_sizes_tick(&own_of(view)->sizes, &model->access, model->now);
+    key_sizes_tick(&sizes_view_of(view)->sizes, &model->access, model->now);
 }
 
 static bool next_request(struct view *view, struct key_request *request)
 {
-    return key_sizes_next(&own_of(view)->sizes, request);
+    return key_sizes_next(&sizes_view_of(view)->sizes, request);
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
 {
-    key_sizes_answer(&own_of(view)->sizes, answer);
+    key_sizes_answer(&sizes_view_of(view)->sizes, answer);
 }
 
 static void deinit(struct view *view)
 {
-    key_sizes_deinit(&own_of(view)->sizes);
+    key_sizes_deinit(&sizes_view_of(view)->sizes);
 }
 
 static const struct list_type list_type = {
@@ -377,7 +379,7 @@ const struct view_type view_sizes = {
     LIST(list_type),
     VIEW_BINDINGS(bindings),
     .deinit = deinit,
-    .enter = complete_rows,
+    .enter = request_missing_rows,
     .tick = tick,
     .note = note,
     .next_request = next_request,

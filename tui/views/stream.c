@@ -46,7 +46,7 @@ static long page_size(const struct view *view)
 }
 
 /* Pins the selection to the selected event, so that it does not follow new events. */
-static void hold_selection(struct view *view)
+static void pin_selection(struct view *view)
 {
     stream_view_stream(view)->window.is_pinned = true;
 }
@@ -121,7 +121,7 @@ static void go(struct view *view, struct app *app, struct place place)
     if (at == own->streams->count) return;
     own->streams->selected = at;
     own->is_sent = true;
-    own->awaits_all = false;
+    own->wants_automatic_streams = false;
     if (place.id.size == 0) return;
 
     char *rest;
@@ -139,7 +139,7 @@ static const char *why_no_stream(const struct view *view)
     return stream_view_stream(view) == NULL ? "no stream is open" : NULL;
 }
 
-static const char *why_no_change(const struct view *view)
+static const char *why_no_event(const struct view *view)
 {
     const struct stream_event *event = stream_view_event(view);
     return event == NULL || event->kind == STREAM_GAP ? "no event is selected" : NULL;
@@ -153,7 +153,7 @@ static const char *why_not_follow(const struct view *view)
 static const char *why_not_copy(const struct view *view)
 {
     const struct stream_event *event = stream_view_event(view);
-    if (why_no_change(view) != NULL) return why_no_change(view);
+    if (why_no_event(view) != NULL) return why_no_event(view);
     bool is_cut = stream_event_is_put(event) ? event->after_size > event->after.value.size
                                              : event->before_size > event->before.value.size;
     return is_cut ? "the stream has only the start of this value; press Right, then y" : NULL;
@@ -162,7 +162,7 @@ static const char *why_not_copy(const struct view *view)
 static const char *why_not_reveal(const struct view *view)
 {
     const struct stream_event *event = stream_view_event(view);
-    if (why_no_change(view) != NULL) return why_no_change(view);
+    if (why_no_event(view) != NULL) return why_no_event(view);
     if (stream_view_stream(view)->values.shows_secrets) return "Secrets are shown already";
     bool is_secret = value_holds_secret(buf_bytes(&event->key), buf_bytes(&event->after.value)) ||
                      value_holds_secret(buf_bytes(&event->key), buf_bytes(&event->before.value));
@@ -252,7 +252,7 @@ static void run_pause(struct view *view, struct app *app)
 static void run_follow(struct view *view, struct app *app)
 {
     const struct pane_line *line = pane_current(&view_of(view)->pane);
-    hold_selection(view);
+    pin_selection(view);
     if (line->is_command)
         app_begin_command(app, bytes_from_string(line->text));
     else
@@ -263,7 +263,7 @@ static void run_view(struct view *view, struct app *app)
 {
     const struct stream_event *event = stream_view_event(view);
     bool is_whole = !stream_event_is_cut(event);
-    hold_selection(view);
+    pin_selection(view);
     value_viewer_open(app,
                       &(struct viewer_start){.key = buf_bytes(&event->key),
                                              .revision = event->at.revision,
@@ -288,7 +288,7 @@ static void run_reveal(struct view *view, struct app *app)
     (void)app;
     own->revealed = own->revealed == NULL ? stream_view_event(view) : NULL;
     own->revealed_revision = stream_view_event(view)->at.revision;
-    hold_selection(view);
+    pin_selection(view);
 }
 
 static void run_save(struct view *view, struct app *app)
@@ -344,7 +344,7 @@ static const struct binding bindings[] = {
      "show the change on the whole screen, and step through the key's versions",
      BINDING_BOTTOM,
      run_view,
-     .why_not = why_no_change},
+     .why_not = why_no_event},
     {{'f'},
      "f",
      "file",
@@ -403,15 +403,16 @@ static void init(struct view *view, struct app *app)
 
 static void enter(struct view *view, struct app *app)
 {
-    if (!view_of(view)->is_sent) view_of(view)->awaits_all = !app_watch_all(app);
+    if (!view_of(view)->is_sent) view_of(view)->wants_automatic_streams = !app_watch_all(app);
 }
 
 static void note(struct view *view, const struct model *model)
 {
     struct stream_view *own = view_of(view);
     (void)model;
-    if (!app_pace_streams(view->app)) own->awaits_all = true;
-    if (own->awaits_all && app_has_open(view->app, view->type)) own->awaits_all = !app_watch_all(view->app);
+    if (!app_pace_streams(view->app)) own->wants_automatic_streams = true;
+    if (own->wants_automatic_streams && app_has_open(view->app, view->type))
+        own->wants_automatic_streams = !app_watch_all(view->app);
 }
 
 static void tick(struct view *view, struct app *app)

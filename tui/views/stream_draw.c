@@ -15,14 +15,14 @@
 #include <sys/param.h>
 
 enum {
-    TABLE_WIDTH = 78,   /* the minimum width of each table when tables are side by side */
-    TABLE_HEIGHT = 5,   /* the minimum height of each table when tables are stacked */
-    SUMMARY_LEAST = 16, /* the minimum screen height for the summary line about all watchers */
-    GAP = 2,            /* blanks between columns */
-    AUTHOR_MOST = 24,
-    KEY_LEAST = 14,
-    VALUE_LEAST = 16,  /* the width that VALUE keeps before TIME or REV is shown */
-    VALUE_WISHED = 28, /* the width that VALUE keeps before SIZE or BY is shown */
+    TABLE_WIDTH = 78,        /* the minimum width of each table when tables are side by side */
+    TABLE_HEIGHT = 5,        /* the minimum height of each table when tables are stacked */
+    SUMMARY_MIN_HEIGHT = 16, /* the minimum screen height for the summary line about all watchers */
+    GAP = 2,                 /* blanks between columns */
+    AUTHOR_WIDTH_MAX = 24,
+    KEY_WIDTH_MIN = 14,
+    VALUE_WIDTH_MIN = 16,       /* the width that VALUE keeps before TIME or REV is shown */
+    VALUE_WIDTH_PREFERRED = 28, /* the width that VALUE keeps before SIZE or BY is shown */
 };
 
 enum { TIME, REVISION, KIND, KEY, AUTHOR, VALUE, SIZE };
@@ -75,7 +75,7 @@ static void measure_columns(struct stream_table *table, const struct model *mode
         widen(&widths[AUTHOR], buf_bytes(&event->author));
     }
     short_names_deinit(&names);
-    widths[AUTHOR] = MIN(widths[AUTHOR], AUTHOR_MOST);
+    widths[AUTHOR] = MIN(widths[AUTHOR], AUTHOR_WIDTH_MAX);
     for (size_t column = 0; column < STREAM_COLUMNS; column++)
         if (column != AUTHOR) widen(&widths[column], bytes_from_string(titles[column]));
 }
@@ -87,11 +87,14 @@ static void place_columns(struct stream_table *table)
     static const struct {
         size_t column;
         int value_keeps;
-    } extras[] = {{TIME, VALUE_LEAST}, {REVISION, VALUE_LEAST}, {AUTHOR, VALUE_WISHED}, {SIZE, VALUE_WISHED}};
+    } extras[] = {{TIME, VALUE_WIDTH_MIN},
+                  {REVISION, VALUE_WIDTH_MIN},
+                  {AUTHOR, VALUE_WIDTH_PREFERRED},
+                  {SIZE, VALUE_WIDTH_PREFERRED}};
     struct panel inside = panel_inside(table->panel);
     int widths[STREAM_COLUMNS] = {[KIND] = table->widths[KIND]};
     int room = inside.width - widths[KIND] - GAP;
-    widths[KEY] = MIN(table->widths[KEY], MAX(room - GAP - VALUE_LEAST, MIN(room, KEY_LEAST)));
+    widths[KEY] = MIN(table->widths[KEY], MAX(room - GAP - VALUE_WIDTH_MIN, MIN(room, KEY_WIDTH_MIN)));
     room -= widths[KEY] + GAP;
 
     for (size_t i = 0; i < ARRAY_COUNT(extras); i++) {
@@ -219,7 +222,7 @@ void stream_view_layout(struct view *view, const struct model *model, int width,
 {
     struct stream_view *own = (struct stream_view *)view;
     struct stream *stream = stream_view_stream(view);
-    own->has_summary = height >= SUMMARY_LEAST && model->begun != 0;
+    own->has_summary = height >= SUMMARY_MIN_HEIGHT && model->begun != 0;
     struct panel body = {0, FRAME_TOP, width, MAX(height - FRAME_TOP - own->has_summary, 0)};
     own->is_sent = false;
     view->pane = &own->pane;

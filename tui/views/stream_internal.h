@@ -8,7 +8,7 @@
 #include "tui/data/member_poll.h"
 #include "tui/screen/table.h"
 
-enum { STREAM_TABLES_MAX = 4, STREAM_ASKED_MAX = 400, STREAM_COLUMNS = 7 };
+enum { STREAM_TABLES_MAX = 4, STREAM_REVISIONS_PER_REQUEST = 400, STREAM_COLUMNS = 7 };
 
 /* A stream that is on the screen. */
 struct stream_table {
@@ -24,8 +24,9 @@ struct stream_table {
 struct stream_view {
     struct view view;
     struct stream_list *streams;
-    bool is_sent;    /* the user was sent to one particular stream since the last layout */
-    bool awaits_all; /* the automatic streams are to be opened as soon as the permissions are known */
+    bool is_sent; /* the user was sent to one particular stream since the last layout */
+    bool
+        wants_automatic_streams; /* the automatic streams are to be opened as soon as the permissions are known */
 
     /* Set by stream_view_layout. */
     struct stream_table tables[STREAM_TABLES_MAX];
@@ -40,12 +41,12 @@ struct stream_view {
 
     struct member_poll authors; /* asks each member which clients made the visible changes */
     Cetcdpb__AuthorsRequest authors_request;
-    int64_t revisions[STREAM_ASKED_MAX];
+    int64_t revisions[STREAM_REVISIONS_PER_REQUEST];
     /* Asks a member for the times of events that were read from the history, which have no arrival time. */
     Cetcdpb__RevisionTimesRequest times_request;
-    int64_t timed_revisions[STREAM_ASKED_MAX];
+    int64_t timed_revisions[STREAM_REVISIONS_PER_REQUEST];
     /* The events whose times are being fetched, each with a reference. */
-    struct stream_event *timed[STREAM_ASKED_MAX];
+    struct stream_event *timed[STREAM_REVISIONS_PER_REQUEST];
     size_t timed_count;
     size_t leases_asked; /* the number of pending lease lookups */
 };

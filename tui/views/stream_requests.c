@@ -5,7 +5,7 @@
 #include "accounting/summary.h"
 #include "api/time_message.h"
 
-enum { TIMES_ID = 1 << 30 };
+enum { TIMES_REQUEST_ID = 1 << 30 };
 
 static struct stream_view *view_of(struct view *view)
 {
@@ -31,7 +31,7 @@ void stream_view_find_authors(struct stream_view *own)
                 buf_deinit(&event->author);
                 event->author = author;
             }
-            if (asked->n_revisions < STREAM_ASKED_MAX)
+            if (asked->n_revisions < STREAM_REVISIONS_PER_REQUEST)
                 own->revisions[asked->n_revisions++] = event->at.revision;
         }
     }
@@ -40,7 +40,8 @@ void stream_view_find_authors(struct stream_view *own)
 static void collect_untimed(struct stream_view *own, const struct event_queue *events, size_t from,
                             size_t count)
 {
-    for (size_t i = from; i < from + count && i < events->count && own->timed_count < STREAM_ASKED_MAX; i++) {
+    for (size_t i = from;
+         i < from + count && i < events->count && own->timed_count < STREAM_REVISIONS_PER_REQUEST; i++) {
         struct stream_event *event = event_queue_at(events, i);
         if (event->is_timed) continue;
         event->is_timed = true;
@@ -59,7 +60,8 @@ static bool ask_for_times(struct stream_view *own, struct key_request *request)
         collect_untimed(own, &stream->window.events, stream->window.top, stream->window.height);
         if (stream->feed.state == FEED_LIVE) collect_untimed(own, &stream->recent, 0, stream->recent.count);
     }
-    *request = key_request_times(TIMES_ID, &own->times_request, own->timed_revisions, own->timed_count);
+    *request =
+        key_request_times(TIMES_REQUEST_ID, &own->times_request, own->timed_revisions, own->timed_count);
     return own->timed_count > 0;
 }
 
@@ -95,7 +97,7 @@ void stream_view_answer(struct view *view, const struct key_answer *answer)
     const struct stream_list *streams = view_of(view)->streams;
     if (answer->kind == KEY_REQUEST_LEASE)
         view_of(view)->leases_asked--;
-    else if (answer->id == TIMES_ID)
+    else if (answer->id == TIMES_REQUEST_ID)
         store_times(view_of(view), (const void *)answer->message);
     else
         member_poll_answer(&view_of(view)->authors, answer);

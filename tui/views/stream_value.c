@@ -3,8 +3,8 @@
 #include "tui/data/diff.h"
 
 enum {
-    START_SHOWN = 10, /* columns at the start of a value that are always shown */
-    HEAD_SHOWN = 10,  /* columns of unchanged text shown before a change */
+    START_SHOWN = 10,           /* columns at the start of a value that are always shown */
+    CONTEXT_BEFORE_CHANGE = 10, /* columns of unchanged text shown before a change */
 };
 
 /* Returns the longest suffix of the text that fits into `room` columns. */
@@ -18,14 +18,15 @@ static struct bytes end_of(const struct canvas *canvas, struct bytes text, int r
 }
 
 /* Draws the unchanged text before a change. Unless `has_room` is set, shortens it to its first `start` and last
- * HEAD_SHOWN columns. Returns the number of columns used. */
-static int draw_same(struct canvas *canvas, int x, int y, int width, struct bytes same, int start,
-                     bool has_room)
+ * CONTEXT_BEFORE_CHANGE columns. Returns the number of columns used. */
+static int draw_unchanged(struct canvas *canvas, int x, int y, int width, struct bytes same, int start,
+                          bool has_room)
 {
-    if (has_room || canvas_text_width(canvas, same) <= start + 1 + HEAD_SHOWN)
+    if (has_room || canvas_text_width(canvas, same) <= start + 1 + CONTEXT_BEFORE_CHANGE)
         return canvas_put(canvas, x, y, width, STYLE_DIM, same);
     int used = canvas_put(canvas, x, y, start + 1 < width ? start + 1 : width, STYLE_DIM, same);
-    return used + canvas_put(canvas, x + used, y, width - used, STYLE_DIM, end_of(canvas, same, HEAD_SHOWN));
+    return used + canvas_put(canvas, x + used, y, width - used, STYLE_DIM,
+                             end_of(canvas, same, CONTEXT_BEFORE_CHANGE));
 }
 
 /* Draws one change, such as 500 -> 800, and returns its width. The old text gets at most half of `width`. */
@@ -56,7 +57,7 @@ static void draw_changes(struct canvas *canvas, int x, int y, int width, const s
 {
     struct bytes before = buf_bytes(&event->before.value), after = buf_bytes(&event->after.value);
     bool has_room = changes_width(canvas, before, after) <= width;
-    int start = width >= 2 * (START_SHOWN + HEAD_SHOWN) ? START_SHOWN : START_SHOWN / 2;
+    int start = width >= 2 * (START_SHOWN + CONTEXT_BEFORE_CHANGE) ? START_SHOWN : START_SHOWN / 2;
     for (int end = x + width; x < end && after.size + before.size > 0; start = 0) {
         struct diff_change change = diff_next(&before, &after);
         bool is_last = change.before.size + change.after.size == 0;
@@ -64,7 +65,7 @@ static void draw_changes(struct canvas *canvas, int x, int y, int width, const s
             canvas_put(canvas, x, y, end - x, STYLE_DIM, change.same);
             return;
         }
-        x += draw_same(canvas, x, y, end - x, change.same, start, has_room);
+        x += draw_unchanged(canvas, x, y, end - x, change.same, start, has_room);
         x += draw_change(canvas, x, y, end - x, &change);
     }
 }

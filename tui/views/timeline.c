@@ -8,14 +8,14 @@
 
 #include <inttypes.h>
 
-#define REACH (24 * HOUR) /* how far back the timeline goes by default */
+#define DEFAULT_LOOKBACK (24 * HOUR) /* how far back the timeline goes by default */
 
 /* rows besides the members' lanes: the time axis, the episode numbers and the legend */
 enum { CHART_LINES = 3 };
 
 struct timeline_view {
     struct list list;
-    int64_t reach, since;
+    int64_t lookback, since;
     bool has_source, is_of_files;
     /* borrowed until the next call of app_history; NULL while still being read */
     const struct timeline *timeline;
@@ -248,7 +248,7 @@ static void tick(struct view *base, struct app *app)
 {
     struct timeline_view *view = (struct timeline_view *)base;
     /* The view may have been opened before the first refresh, when the time was not known. */
-    if (view->since <= 0) view->since = app_present(app)->wall - view->reach;
+    if (view->since <= 0) view->since = app_present(app)->wall - view->lookback;
     const struct app_history *history = app_history(app, view->since);
     view->has_source = history != NULL;
     view->is_of_files = history != NULL && history->is_of_files;
@@ -258,8 +258,8 @@ static void tick(struct view *base, struct app *app)
 static void read_again(struct view *base, struct app *app)
 {
     struct timeline_view *view = (struct timeline_view *)base;
-    if (view->reach == 0) view->reach = REACH;
-    view->since = app_present(app)->wall - view->reach;
+    if (view->lookback == 0) view->lookback = DEFAULT_LOOKBACK;
+    view->since = app_present(app)->wall - view->lookback;
     tick(base, app);
 }
 
@@ -276,7 +276,7 @@ static void set_since(struct view *base, struct app *app, const char *const *ans
 {
     struct moment moment;
     if (!app_succeeds(app, MODEL_WARNING, moment_parse(answers[0], app_present(app)->wall, &moment))) return;
-    ((struct timeline_view *)base)->reach = app_present(app)->wall - moment.time;
+    ((struct timeline_view *)base)->lookback = app_present(app)->wall - moment.time;
     read_again(base, app);
 }
 

@@ -16,12 +16,12 @@ enum {
     FOOTER = 2,             /* rows for the bottom edge and the hint */
     MARGIN = 2,
     INDENT = 4,
-    FILL_MAX = 100,
-    VALUE_FILLED_MAX = 4096, /* larger values, and Secrets, are not filled in */
+    PREFILL_KEYS_MAX = 100,
+    PREFILL_VALUE_BYTES_MAX = 4096, /* larger values, and Secrets, are not filled in */
 };
 
 /* Request ids. ID_FILL and above are for reading the values that prefill a form. Each new form uses the next
- * FILL_MAX ids, so that answers for an older form are dropped. */
+ * PREFILL_KEYS_MAX ids, so that answers for an older form are dropped. */
 enum { ID_EDITOR, ID_ACCESS, ID_FILL };
 
 struct transaction {
@@ -36,7 +36,7 @@ struct transaction {
     bool is_dry;
     /* Counts calls of `layout` since the last Enter, to tell whether the user has seen the form. Handling a
      * key makes one call, so a higher count means that a frame was drawn in between. */
-    size_t layouts;
+    size_t layouts_since_enter;
     struct txn_read read;
     /* The user's write permissions. For a user who may read all keys, the model does not know which keys are
      * writable, so the form fetches that when it opens, and after each command. */
@@ -69,7 +69,7 @@ static void clear_form(struct view *view)
     arena_reset(transaction->arena);
     transaction->wanted = (struct words){0};
     transaction->wanted_asked = 0;
-    transaction->fill_id += FILL_MAX;
+    transaction->fill_id += PREFILL_KEYS_MAX;
 }
 
 static void add_line(struct transaction *transaction, enum line_part_name part, const struct words *words)
@@ -104,7 +104,7 @@ static void add_key(struct transaction *transaction, const Mvccpb__KeyValue *kv)
     const char *revision = arena_printf(transaction->arena, "%lld", (long long)kv->mod_revision);
     struct bytes guard[] = {BYTES_LITERAL("mod"), pair[0], BYTES_LITERAL("="), bytes_from_string(revision)};
     add_line(transaction, LINE_IF, &(struct words){guard, LINE_VALUE + 1});
-    if (pair[1].size <= VALUE_FILLED_MAX && !value_holds_secret(pair[0], pair[1]))
+    if (pair[1].size <= PREFILL_VALUE_BYTES_MAX && !value_holds_secret(pair[0], pair[1]))
         add_operation(transaction, LINE_THEN, "put", kv->lease != 0 ? "--ignore-lease" : NULL, pair, 2);
     add_operation(transaction, LINE_ELSE, "get", NULL, pair, 1);
 }
@@ -148,7 +148,7 @@ static void add_subject(struct transaction *transaction, struct place place)
 /* Finds the keys, prefixes or leases to prefill the form with, and returns their number. In order of
  * preference: the link that has the focus in the pane, the marked rows, the selected row, or the link in that
  * row's details. */
-static size_t find_subjects(struct view *from, struct place subjects[FILL_MAX])
+static size_t find_subjects(struct view *from, struct place subjects[PREFILL_KEYS_MAX])
 {
     const struct pane_line *line = from->pane != NULL ? pane_current(from->pane) : NULL;
     struct place here = app_place(from->app);
@@ -156,7 +156,7 @@ static size_t find_subjects(struct view *from, struct place subjects[FILL_MAX])
         subjects[0] = line->target;
         return 1;
     }
-    size_t marked = from->type == &view_keys ? view_keys_marked(from, subjects, FILL_MAX) : 0;
+    size_t marked = from->type == &view_keys ? view_keys_marked(from, subjects, PREFILL_KEYS_MAX) : 0;
     if (marked > 0) return marked;
     subjects[0] = here;
     return is_subject(here);
@@ -165,7 +165,7 @@ static size_t find_subjects(struct view *from, struct place subjects[FILL_MAX])
 void view_transaction_open(struct view *from, struct app *app)
 {
     struct view *form = app_view(app, &view_transaction);
-    struct place subjects[FILL_MAX];
+    struct place subjects[PREFILL_KEYS_MAX];
     size_t count = find_subjects(from, subjects);
     if (count > 0 || transaction_of(form)->state != EDITING) clear_form(form);
     for (size_t i = 0; i < count; i++) add_subject(transaction_of(form), subjects[i]);
@@ -175,7 +175,7 @@ void view_transaction_open(struct view *from, struct app *app)
 bool view_transaction_load(struct view *view, const char *line, struct buf *reason)
 {
     if (transaction_of(view)->state != EDITING) clear_form(view);
-    transaction_of(view)->fill_id += FILL_MAX;
+    transaction_of(view)->fill_id += PREFILL_KEYS_MAX;
     return txn_editor_load(editor_of(view), bytes_from_string(line), reason);
 }
 
@@ -201,7 +201,7 @@ static bool next_request(struct view *view, struct key_request *request)
         transaction->wanted_asked++;
         return true;
     }
-    if (transaction->state != EDITING || !txn_editor_wants(&transaction->editor, &transaction->read))
+    if (transaction->state != EDITING || !txn_editor_next_read(&transaction->editor, &transaction->read))
         return false;
     *request = (struct key_request){.id = ID_EDITOR,
                                     .kind = KEY_REQUEST_CALL,
@@ -282,8 +282,8 @@ static void run_send(struct view *view, struct app *app)
 static void run_enter(struct view *view, struct app *app)
 {
     struct txn_editor *editor = editor_of(view);
-    bool was_shown = transaction_of(view)->layouts > 1;
-    transaction_of(view)->layouts = 0;
+    bool was_shown = transaction_of(view)->layouts_since_enter > 1;
+    transaction_of(view)->layouts_since_enter = 0;
     if (txn_editor_is_at_end(editor)) {
         /* Send only if the user has seen the form: an unbracketed paste may end in an extra Enter. */
         if (was_shown) app_press(app, INPUT_CONTROL('X'));
@@ -468,7 +468,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     struct txn_layout *rows = &transaction->rows;
     bool lacks_writes = model->access.kind == ACCESS_ALL && model->access.user != NULL;
     transaction->editor.draft.access = lacks_writes ? &transaction->access : &model->access;
-    transaction->layouts++;
+    transaction->layouts_since_enter++;
     txn_layout_clear(rows);
     *rows = (struct txn_layout){.columns = width > 2 * MARGIN ? (size_t)width - 2 * MARGIN : 0,
                                 .indent = INDENT,

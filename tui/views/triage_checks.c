@@ -50,7 +50,7 @@ static void describe_certificates(const struct model *model, struct pane *pane)
 /* ---- links between the members ---- */
 
 /* Appends the state of the member's link to each peer, as that member sees it. */
-static void say_peers(const struct model *model, const struct model_member *member, struct buf *out)
+static void write_peer_links(const struct model *model, const struct model_member *member, struct buf *out)
 {
     if (member->report == NULL && !member->has_metrics) {
         buf_append_string(out, "?");
@@ -90,7 +90,7 @@ static void describe_links(const struct model *model, struct pane *pane)
         struct buf peers = {0};
         if (member->is_up && !member->is_foreign)
             here = arena_printf(pane->arena, "ok %s", units_seconds((double)member->round_trip / 1e9).text);
-        say_peers(model, member, &peers);
+        write_peer_links(model, member, &peers);
         pane_link(pane, NULL, place_of_member(member->serial, pane->arena), "%s  from here %s; its peers: %s",
                   model_member_label(member).text, here, arena_take_text(pane->arena, &peers));
     }

@@ -5,7 +5,7 @@
 #include "tui/app/view.h"
 #include "tui/views/panels.h"
 
-enum { MARGIN = 2, LABEL_X = 4, TEXT_X = 14, TEXT_LEAST = 20 };
+enum { MARGIN = 2, LABEL_X = 4, TEXT_X = 14, TEXT_WIDTH_MIN = 20 };
 
 struct report {
     struct canvas *canvas; /* NULL: only count the lines */
@@ -27,7 +27,7 @@ static void write_heading(struct report *report, const char *text)
 
 static void write_paragraph(struct report *report, const char *label, const char *text)
 {
-    int columns = report->width > TEXT_X + TEXT_LEAST ? report->width - TEXT_X - 1 : TEXT_LEAST;
+    int columns = report->width > TEXT_X + TEXT_WIDTH_MIN ? report->width - TEXT_X - 1 : TEXT_WIDTH_MIN;
     for (; text[0] != 0; label = "") {
         if (report->canvas != NULL)
             canvas_left(report->canvas, LABEL_X, report->lines, TEXT_X - LABEL_X - 1, STYLE_DIM, label);

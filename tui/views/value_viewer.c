@@ -250,7 +250,7 @@ static struct completeness completeness(const struct view *view, const struct mo
 /* ---- Drawing ---- */
 
 /* Writes the position in the key's history, such as " < rev 364, version 7 of 10 >  12:04:31  diff to rev 351 ". */
-static void write_place(const struct viewer *viewer, int64_t wall, struct buf *out)
+static void write_history_position(const struct viewer *viewer, int64_t wall, struct buf *out)
 {
     const struct version_cursor *cursor = &viewer->cursor;
     const struct key_version *shown = &cursor->shown;
@@ -327,7 +327,7 @@ static void draw(const struct view *view, const struct model *model, struct canv
     panel_draw(canvas, viewer->panel, STYLE_TITLE, "");
     draw_title(viewer, canvas);
 
-    if (viewer->cursor.shown_state == VERSION_KNOWN) write_place(viewer, model->wall, &place);
+    if (viewer->cursor.shown_state == VERSION_KNOWN) write_history_position(viewer, model->wall, &place);
     canvas_fill(canvas, inside.x, inside.y, inside.width, STYLE_BORDER, canvas->glyphs->horizontal);
     canvas_put(canvas, inside.x - 1, inside.y, inside.width + 2, STYLE_NORMAL, buf_bytes(&place));
     buf_deinit(&place);
@@ -558,7 +558,7 @@ static const char *why_not_in_tree(const struct view *view)
                                                              : NULL;
 }
 
-static void pass_to_tree(struct viewer *viewer, struct app *app, uint32_t key)
+static void forward_key_to_keys_view(struct viewer *viewer, struct app *app, uint32_t key)
 {
     app_switch(app, &view_keys);
     view_keys_press(app_view(app, &view_keys), app, buf_bytes(&viewer->cursor.key), key);
@@ -567,7 +567,7 @@ static void pass_to_tree(struct viewer *viewer, struct app *app, uint32_t key)
 #define PASSED_TO_TREE(name, key)                                                                            \
     static void name(struct view *view, struct app *app)                                                     \
     {                                                                                                        \
-        pass_to_tree(viewer_of(view), app, key);                                                             \
+        forward_key_to_keys_view(viewer_of(view), app, key);                                                 \
     }
 PASSED_TO_TREE(run_edit, 'e')
 PASSED_TO_TREE(run_delete, 'x')
@@ -578,7 +578,7 @@ static void run_revert(struct view *view, struct app *app)
     struct viewer *viewer = viewer_of(view);
     const struct version_cursor *cursor = &viewer->cursor;
     if (cursor->shown.version > 0 && version_cursor_is_newest(cursor)) {
-        pass_to_tree(viewer, app, 'b');
+        forward_key_to_keys_view(viewer, app, 'b');
         return;
     }
 

@@ -7,8 +7,8 @@
 
 /* Compares a position with the backup's. A series that a client writes has no raft indexes, so only its
  * revisions are compared. */
-static int compare_to(const struct archive_series *series, struct changes_position position,
-                      const struct series_file *backup)
+static int compare_with_backup(const struct archive_series *series, struct changes_position position,
+                               const struct series_file *backup)
 {
     if (series->is_from_api) position.index = backup->position.index;
     return changes_compare(position, backup->position);
@@ -17,7 +17,8 @@ static int compare_to(const struct archive_series *series, struct changes_positi
 static bool spans(const struct archive_series *series, const struct series_file *file,
                   const struct series_file *backup)
 {
-    return compare_to(series, file->position, backup) <= 0 && compare_to(series, file->end, backup) >= 0;
+    return compare_with_backup(series, file->position, backup) <= 0 &&
+           compare_with_backup(series, file->end, backup) >= 0;
 }
 
 /* Whether readable changes lead from a base to the backup's position. `ends` caches how far each file can be read. */
@@ -26,15 +27,16 @@ static bool is_reached(struct fs *fs, const struct archive_series *series, const
 {
     struct changes_position reach = {0};
     for (size_t i = 0; i < series->base_count; i++)
-        if (compare_to(series, series->bases[i].position, backup) <= 0) reach = series->bases[i].position;
+        if (compare_with_backup(series, series->bases[i].position, backup) <= 0)
+            reach = series->bases[i].position;
 
-    for (size_t i = 0; i < series->change_count && compare_to(series, reach, backup) < 0; i++) {
+    for (size_t i = 0; i < series->change_count && compare_with_backup(series, reach, backup) < 0; i++) {
         const struct series_file *file = &series->changes[i];
         if (changes_compare(file->position, reach) > 0 || changes_compare(file->end, reach) <= 0) continue;
         if (ends[i].mark.position.revision == 0) error_free(series_read_end(fs, series, file, &ends[i]));
         if (changes_compare(ends[i].mark.position, reach) > 0) reach = ends[i].mark.position;
     }
-    return compare_to(series, reach, backup) >= 0;
+    return compare_with_backup(series, reach, backup) >= 0;
 }
 
 /* ---- whether a backup belongs to the series ---- */
@@ -59,7 +61,7 @@ static struct error *read_backup(const struct backend_reader *reader, void *job)
 static void note_state(struct evidence *evidence, const struct changes_mark *state)
 {
     const struct series_file *backup = evidence->backup;
-    if (compare_to(evidence->series, state->position, backup) > 0) {
+    if (compare_with_backup(evidence->series, state->position, backup) > 0) {
         if (evidence->after.time == 0) evidence->after = *state;
     } else if (evidence->before.time == 0 ||
                changes_compare(state->position, evidence->before.position) > 0) {
@@ -90,7 +92,7 @@ static bool visit_block(void *context, struct bytes entries, const struct change
     return true;
 }
 
-static bool fits_log(const struct evidence *evidence)
+static bool fits_raft_log(const struct evidence *evidence)
 {
     const struct archive_series *series = evidence->series;
     const struct changes_position at = evidence->backup->position, before = evidence->before.position;
@@ -107,8 +109,9 @@ static bool fits_log(const struct evidence *evidence)
 
 /* Whether the change file proves that the series had the backup's state. If so, *base describes the backup as
  * a base, with its time taken from the series. */
-static bool prove(struct fs *fs, const struct archive_series *series, const struct series_file *file,
-                  const struct series_file *backup, struct series_file *base)
+static bool prove_backup_in_series(struct fs *fs, const struct archive_series *series,
+                                   const struct series_file *file, const struct series_file *backup,
+                                   struct series_file *base)
 {
     struct evidence evidence = {.series = series, .backup = backup};
     if (!series->is_from_api && !backup_has_member(fs, backup->path, file->writer)) return false;
@@ -125,7 +128,7 @@ static bool prove(struct fs *fs, const struct archive_series *series, const stru
         .time = evidence.before.time != 0 ? evidence.before.time : evidence.after.time,
         .is_full_backup = true,
     };
-    return evidence.agrees && !evidence.differs && base->time != 0 && fits_log(&evidence);
+    return evidence.agrees && !evidence.differs && base->time != 0 && fits_raft_log(&evidence);
 }
 
 bool backup_base_is_covered(struct fs *fs, const struct archive_series *series,
@@ -135,7 +138,7 @@ bool backup_base_is_covered(struct fs *fs, const struct archive_series *series,
     struct series_file base;
     for (size_t i = 0; i < series->change_count; i++)
         if (spans(series, &series->changes[i], backup) &&
-            prove(fs, series, &series->changes[i], backup, &base))
+            prove_backup_in_series(fs, series, &series->changes[i], backup, &base))
             return is_reached(fs, series, backup, ends);
     return false;
 }
@@ -150,7 +153,8 @@ void backup_base_add_all(struct fs *fs, struct archive_series *series, const str
             struct series_file base;
             if (!spans(series, file, backup)) continue;
             if (is_reached(fs, series, backup, ends)) break;
-            if (prove(fs, series, file, backup, &base)) series_add_base(series, &base, arena);
+            if (prove_backup_in_series(fs, series, file, backup, &base))
+                series_add_base(series, &base, arena);
         }
     }
 }

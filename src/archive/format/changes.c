@@ -11,7 +11,7 @@
 #define FORMAT_NAME "etcd changes "
 #define FORMAT      FORMAT_NAME "2\n"
 
-enum { END = 'E', SECTOR = 512, FORMAT_NOW = 2 };
+enum { ENTRY_END_TAG = 'E', SECTOR = 512, CURRENT_FORMAT = 2 };
 
 /* The sizes of a file's header and of a block's head in each format version, including their checksums. */
 static const size_t header_sizes[] = {[1] = 44, [2] = 48}, head_sizes[] = {[1] = 40, [2] = 68};
@@ -29,7 +29,7 @@ uint32_t changes_digest(struct bytes row_key, struct bytes row_value)
 
 /* ---- entries ---- */
 
-bool changes_records(enum backend_bucket bucket, struct bytes key, bool is_deletion)
+bool changes_is_row_recorded(enum backend_bucket bucket, struct bytes key, bool is_deletion)
 {
     if (bucket == BUCKET_KEY) return !is_deletion;
     return bucket != BUCKET_META || (bytes_equal(key, MVCC_META_SCHEDULED) && !is_deletion);
@@ -57,7 +57,7 @@ void changes_end_entry(struct buf *entries, const struct changes_entry *entry)
 {
     assert(0 <= entry->earliest && entry->earliest <= entry->time);
     uint8_t *at = buf_reserve(entries, 1 + 4 * WIRE_VARINT_MAX);
-    *at++ = END;
+    *at++ = ENTRY_END_TAG;
     at = wire_varint_put(at, (uint64_t)entry->position.revision);
     at = wire_varint_put(at, entry->position.index);
     at = wire_varint_put(at, (uint64_t)entry->time);
@@ -85,7 +85,7 @@ static bool is_allowed(const struct changes_operation *operation)
     if (operation->kind == CHANGES_CLEAR)
         return operation->bucket != BUCKET_KEY && operation->bucket != BUCKET_META;
     return operation->key.size > 0 && operation->key.size <= BOLT_KEY_MAX &&
-           changes_records(operation->bucket, operation->key, operation->kind == CHANGES_DELETE);
+           changes_is_row_recorded(operation->bucket, operation->key, operation->kind == CHANGES_DELETE);
 }
 
 bool changes_next_operation(struct bytes *operations, struct changes_operation *operation)
@@ -108,7 +108,7 @@ bool changes_next_operation(struct bytes *operations, struct changes_operation *
 static bool read_end(struct bytes *rest, struct changes_entry *entry)
 {
     uint64_t revision, time, doubt;
-    if (rest->size == 0 || rest->data[0] != END) return false;
+    if (rest->size == 0 || rest->data[0] != ENTRY_END_TAG) return false;
     struct wire_reader reader = wire_reader_of(after(*rest, 1));
     if (!wire_next_varint(&reader, &revision) || !wire_next_varint(&reader, &entry->position.index) ||
         !wire_next_varint(&reader, &time) || !wire_next_varint(&reader, &doubt))
@@ -172,7 +172,7 @@ static uint32_t le32_at(const uint8_t *at)
 }
 
 /* Appends the checksum that ends a file header or block head. `size` is the head's size with the checksum. */
-static void seal(struct buf *out, size_t size, struct changes_file *file)
+static void append_head_checksum(struct buf *out, size_t size, struct changes_file *file)
 {
     assert(out->size >= size - 4);
     file->crc = crc32c(file->crc, out->data + out->size - (size - 4), size - 4);
@@ -194,18 +194,18 @@ static struct changes_position position_at(const uint8_t *at)
 void changes_write_header(struct buf *out, uint64_t series, const struct changes_mark *start,
                           struct changes_file *file)
 {
-    *file = (struct changes_file){.format = FORMAT_NOW};
+    *file = (struct changes_file){.format = CURRENT_FORMAT};
     buf_append(out, FORMAT, sizeof(FORMAT));
     append_number(out, series, 8);
     append_position(out, start->position);
     append_number(out, start->digest, 4);
-    seal(out, header_sizes[FORMAT_NOW], file);
+    append_head_checksum(out, header_sizes[CURRENT_FORMAT], file);
 }
 
 void changes_write_block(struct buf *out, struct bytes entries, const struct changes_mark *mark,
                          struct changes_file *file)
 {
-    assert(file->format == FORMAT_NOW);
+    assert(file->format == CURRENT_FORMAT);
     assert(entries.size <= UINT32_MAX);
     append_number(out, entries.size, 4);
     append_number(out, crc32c(0, entries.data, entries.size), 4);
@@ -215,12 +215,12 @@ void changes_write_block(struct buf *out, struct bytes entries, const struct cha
     append_number(out, (uint64_t)mark->steady, 8);
     append_position(out, mark->checksum.position);
     append_number(out, mark->checksum.hash, 4);
-    seal(out, head_sizes[FORMAT_NOW], file);
+    append_head_checksum(out, head_sizes[CURRENT_FORMAT], file);
     buf_append_bytes(out, entries);
     file->offset += entries.size;
 }
 
-static struct error *torn(const struct changes_file *file)
+static struct error *torn_write_error(const struct changes_file *file)
 {
     return error_new(ERROR_TORN, "it ends with an incomplete write at byte %" PRIu64, file->offset);
 }
@@ -228,12 +228,12 @@ static struct error *torn(const struct changes_file *file)
 /* Returns the error for a wrong checksum over the first `size` bytes: a torn write or corruption. After a
  * power failure, a file may have its new size but only zeros from its old end, or from a sector boundary.
  * That is a torn write. */
-static struct error *mismatch(struct bytes rest, size_t size, const struct changes_file *file)
+static struct error *checksum_error(struct bytes rest, size_t size, const struct changes_file *file)
 {
     size_t written = rest.size;
     while (written > 0 && rest.data[written - 1] == 0) written--;
     uint64_t sector_end = (file->offset + written + SECTOR - 1) / SECTOR * SECTOR;
-    if (written == 0 || sector_end < file->offset + size) return torn(file);
+    if (written == 0 || sector_end < file->offset + size) return torn_write_error(file);
     return error_new(ERROR_CORRUPT, "wrong checksum at byte %" PRIu64, file->offset);
 }
 
@@ -242,15 +242,15 @@ struct error *changes_read_header(struct bytes *rest, uint64_t series, struct ch
 {
     const uint8_t *at = rest->data;
     *file = (struct changes_file){0};
-    if (rest->size < sizeof(FORMAT)) return torn(file);
+    if (rest->size < sizeof(FORMAT)) return torn_write_error(file);
     unsigned format =
         bytes_starts_with(*rest, BYTES_LITERAL(FORMAT_NAME)) ? at[strlen(FORMAT_NAME)] - (unsigned)'0' : 0;
-    if (format > FORMAT_NOW && format <= 9)
+    if (format > CURRENT_FORMAT && format <= 9)
         return error_new(ERROR_INVALID, "it was written in a newer format: use a newer release");
-    if (format != 1) format = FORMAT_NOW;
+    if (format != 1) format = CURRENT_FORMAT;
     const size_t size = header_sizes[format], checked = size - 4;
-    if (rest->size < size) return torn(file);
-    if (crc32c(0, at, checked) != le32_at(at + checked)) return mismatch(*rest, size, file);
+    if (rest->size < size) return torn_write_error(file);
+    if (crc32c(0, at, checked) != le32_at(at + checked)) return checksum_error(*rest, size, file);
     if (le64_get(at + 16) != series) return error_new(ERROR_CORRUPT, "it belongs in another directory");
     if (changes_compare(position_at(at + 24), start->position) != 0)
         return error_new(ERROR_CORRUPT, "it was renamed");
@@ -271,16 +271,16 @@ static struct changes_mark mark_at(const uint8_t *at, unsigned format)
 struct error *changes_read_block(struct bytes *rest, struct bytes *entries, struct changes_mark *mark,
                                  struct changes_file *file)
 {
-    assert(file->format == 1 || file->format == FORMAT_NOW);
+    assert(file->format == 1 || file->format == CURRENT_FORMAT);
     const size_t head = head_sizes[file->format], checked = head - 4;
     const uint8_t *at = rest->data;
-    if (rest->size < head) return torn(file);
+    if (rest->size < head) return torn_write_error(file);
     uint32_t crc = crc32c(file->crc, at, checked);
-    if (crc != le32_at(at + checked)) return mismatch(*rest, head, file);
+    if (crc != le32_at(at + checked)) return checksum_error(*rest, head, file);
     size_t size = head + le32_at(at);
-    if (rest->size < size) return torn(file);
+    if (rest->size < size) return torn_write_error(file);
     *entries = bytes_of(at + head, le32_at(at));
-    if (crc32c(0, entries->data, entries->size) != le32_at(at + 4)) return mismatch(*rest, size, file);
+    if (crc32c(0, entries->data, entries->size) != le32_at(at + 4)) return checksum_error(*rest, size, file);
     const struct changes_mark found = mark_at(at + 8, file->format);
     if ((uint64_t)found.position.revision > MVCC_MAIN_MAX || found.time < 0 || found.steady < 0)
         return error_new(ERROR_CORRUPT, "malformed block at byte %" PRIu64, file->offset);

@@ -108,7 +108,7 @@ struct changes_entry {
 
 /* Whether a change to this row belongs in the archive. Changes are left out if they differ among members, or
  * can be derived from the recorded ones. */
-bool changes_records(enum backend_bucket bucket, struct bytes key, bool is_deletion);
+bool changes_is_row_recorded(enum backend_bucket bucket, struct bytes key, bool is_deletion);
 void changes_add_operation(struct buf *entries, const struct changes_operation *operation);
 void changes_end_entry(struct buf *entries, const struct changes_entry *entry);
 

@@ -13,7 +13,7 @@
 
 enum { NAME_SIZE_MAX = 100 };
 
-static bool is_name(const char *name)
+static bool is_valid_name(const char *name)
 {
     struct archive_point point;
     for (const char *at = name; *at != '\0'; at++)
@@ -44,7 +44,8 @@ struct error *named_point_list(struct fs *fs, const char *directory, struct aren
     for (size_t i = 0; i < files.count; i++) {
         char *name = arena_strdup(arena, files.names[i]);
         struct named_point point = {name, .path = files.paths[i]};
-        if (cut_number(name, ".db", &point.time) && cut_number(name, "", &point.revision) && is_name(name))
+        if (cut_number(name, ".db", &point.time) && cut_number(name, "", &point.revision) &&
+            is_valid_name(name))
             (*all)[(*count)++] = point;
     }
     return NULL;
@@ -54,7 +55,7 @@ struct error *named_point_check_name(struct fs *fs, const char *directory, const
 {
     struct named_point *all;
     size_t count;
-    if (!is_name(name))
+    if (!is_valid_name(name))
         return error_new(ERROR_INVALID,
                          "a name can have up to %d letters, digits, dots, dashes and underscores, and must "
                          "begin with a letter or a digit, as in before-upgrade",
@@ -78,7 +79,7 @@ static struct error *read_part(void *file, uint64_t offset, void *data, size_t s
     return read == size ? NULL : error_new(ERROR_IO, "the database was truncated while being read");
 }
 
-static bool goes_on(void *context)
+static bool always_continue(void *context)
 {
     (void)context;
     return true;
@@ -89,7 +90,7 @@ static bool goes_on(void *context)
 static struct error *copy(struct fs *fs, struct fs_file *from, uint64_t size, const char *folder,
                           const char *part)
 {
-    const struct snapshot_source source = {size, read_part, goes_on, from};
+    const struct snapshot_source source = {size, read_part, always_continue, from};
     uint8_t digest[SNAPSHOT_DIGEST_SIZE];
     struct fs_file *to;
     TRY(datadir_make_folder(fs, folder));
@@ -104,7 +105,7 @@ struct error *named_point_add(struct fs *fs, const char *directory, const char *
                               struct named_point *point)
 {
     const char *folder = arena_printf(arena, "%s/" NAMED_POINT_FOLDER, directory);
-    const char *part = arena_printf(arena, "%s/%s" SERIES_PART, folder, point->name);
+    const char *part = arena_printf(arena, "%s/%s" SERIES_PART_SUFFIX, folder, point->name);
     struct snapshot_status status;
     struct fs_file *from;
     point->path = arena_printf(arena, "%s/%s-%" PRId64 "-%" PRId64 ".db", folder, point->name,

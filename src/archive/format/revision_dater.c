@@ -62,7 +62,7 @@ bool revision_dater_tick(struct revision_dater *dater, struct dater_view view)
     return dater->state == DATER_CURRENT;
 }
 
-void revision_dater_has_read(struct revision_dater *dater, struct dater_view view, int64_t began)
+void revision_dater_on_read(struct revision_dater *dater, struct dater_view view, int64_t began)
 {
     revision_dater_tick(dater, view);
     if (dater->state != DATER_STARTING && view.now - began <= TIME_PRECISION) dater->state = DATER_CURRENT;

@@ -53,7 +53,7 @@ void revision_dater_start(struct revision_dater *dater, struct dater_log log, ui
 /* Call this several times a second. Returns whether the member is current. */
 bool revision_dater_tick(struct revision_dater *dater, struct dater_view view);
 /* Reports that a linearizable read, which began at the time `began`, has succeeded. */
-void revision_dater_has_read(struct revision_dater *dater, struct dater_view view, int64_t began);
+void revision_dater_on_read(struct revision_dater *dater, struct dater_view view, int64_t began);
 /* Reports that the member is about to apply changes that were made some time ago, such as a snapshot. */
 void revision_dater_fall_behind(struct revision_dater *dater);
 /* Reports that the member has applied the log up to `index`, and is at `revision`. Returns when that change

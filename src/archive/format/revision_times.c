@@ -13,8 +13,8 @@
 #define FORMAT "times 1\n"
 
 /* Neighbouring periods are merged up to these lengths, in memory and in the file. */
-#define JOINED_IN_MEMORY (50 * MICROSECOND)
-#define JOINED_IN_FILE   (10 * MILLISECOND)
+#define JOIN_LENGTH_IN_MEMORY (50 * MICROSECOND)
+#define JOIN_LENGTH_IN_FILE   (10 * MILLISECOND)
 
 /* Periods up to this age are never merged to more than TIME_PRECISION, however busy the cluster is. */
 #define PRECISE_AGE (8 * HOUR)
@@ -25,7 +25,7 @@
 
 /* record types, stored in place of a revision */
 enum { STORED_PAUSE = 0, STORED_STEP = -1, STORED_BOOT = -2 };
-enum { AGE_PER_LENGTH = 1000, CHECKED_SIZE = REVISION_TIMES_RECORD_SIZE - 4 };
+enum { AGE_TO_LENGTH_RATIO = 1000, CHECKED_SIZE = REVISION_TIMES_RECORD_SIZE - 4 };
 
 void revision_times_deinit(struct revision_times *times)
 {
@@ -40,7 +40,7 @@ int64_t revision_times_newest(const struct revision_times *times)
 
 /* ---- adding and merging periods ---- */
 
-static bool join(struct revision_period *period, struct revision_period next, int64_t length_max)
+static bool try_join_periods(struct revision_period *period, struct revision_period next, int64_t length_max)
 {
     if (period->link != TIME_FOLLOWS || next.link != TIME_FOLLOWS || next.latest < period->earliest ||
         next.latest - period->earliest > length_max)
@@ -58,11 +58,12 @@ static int64_t joined_length_max(int64_t age, int64_t ratio)
 static void thin_out(struct revision_times *times, int64_t now)
 {
     enum { KEPT = REVISION_TIMES_MAX / 4 * 3 };
-    for (int64_t ratio = AGE_PER_LENGTH; times->count > KEPT && ratio > 0; ratio /= 2) {
+    for (int64_t ratio = AGE_TO_LENGTH_RATIO; times->count > KEPT && ratio > 0; ratio /= 2) {
         size_t last = 0;
         for (size_t i = 1; i < times->count; i++) {
             struct revision_period next = times->periods[i];
-            if (!join(&times->periods[last], next, joined_length_max(llabs(now - next.latest), ratio)))
+            if (!try_join_periods(&times->periods[last], next,
+                                  joined_length_max(llabs(now - next.latest), ratio)))
                 times->periods[++last] = next;
         }
         times->count = last + 1;
@@ -96,7 +97,8 @@ static void append(struct revision_times *times, struct revision_period period)
 {
     while (times->count > 0 && overlaps(times->periods[times->count - 1], period))
         period.earliest = min_int64(period.earliest, times->periods[--times->count].earliest);
-    if (times->count == 0 || !join(&times->periods[times->count - 1], period, JOINED_IN_MEMORY))
+    if (times->count == 0 ||
+        !try_join_periods(&times->periods[times->count - 1], period, JOIN_LENGTH_IN_MEMORY))
         push(times, period);
 }
 
@@ -114,7 +116,7 @@ static void add_break(struct revision_times *times, enum time_link link, int64_t
 bool revision_times_read_clock(struct revision_times *times, int64_t now, int64_t steady)
 {
     bool is_break = times->reading != 0 && time_is_break(times->reading, now);
-    bool has_run_on = times->steady != 0 && steady - times->steady < TIME_BREAK;
+    bool has_run_on = times->steady != 0 && steady - times->steady < TIME_READING_GAP_MAX;
     if (is_break) add_break(times, has_run_on ? TIME_AFTER_STEP : TIME_AFTER_PAUSE, times->reading, now);
     times->reading = now;
     times->steady = steady;
@@ -165,7 +167,7 @@ static void add_mark(struct time_record *record, int64_t revision, int64_t time,
     time_record_add(record, (struct time_reading){revision, .at = {time, time}, .link = link});
 }
 
-static void read_evidence(const struct revision_times *times, struct time_record *record)
+static void fill_time_record(const struct revision_times *times, struct time_record *record)
 {
     /* Leave out trailing breaks after which the member has not caught up: it cannot say that nothing changed
      * during them. */
@@ -191,9 +193,9 @@ Cetcdpb__RevisionTimesResponse *revision_times_answer(const struct revision_time
                                                       const Cetcdpb__RevisionTimesRequest *request,
                                                       int64_t now, struct arena *arena)
 {
-    int64_t time = time_message_wanted(request, now);
+    int64_t time = time_message_requested_time(request, now);
     struct time_record record = {.focus = time};
-    read_evidence(times, &record);
+    fill_time_record(times, &record);
     struct time_resolver *resolver = time_resolver_new(&record, NULL);
     const struct time_answer answer = time_resolve(resolver, time);
 
@@ -236,7 +238,7 @@ void revision_times_write(const struct revision_times *times, int64_t revision, 
 {
     for (size_t i = first_after(times, revision); i < times->count;) {
         struct revision_period period = times->periods[i++];
-        while (i < times->count && join(&period, times->periods[i], JOINED_IN_FILE)) i++;
+        while (i < times->count && try_join_periods(&period, times->periods[i], JOIN_LENGTH_IN_FILE)) i++;
         if (period.link != TIME_FOLLOWS)
             period.revision = period.link == TIME_AFTER_STEP ? STORED_STEP : STORED_PAUSE;
         write_record(out, (uint64_t)period.revision, (uint64_t)period.earliest, (uint64_t)period.latest);

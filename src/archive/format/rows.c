@@ -196,7 +196,7 @@ struct error *rows_add_revision(const struct backend_reader *reader, struct buf 
     return NULL;
 }
 
-struct error *rows_add_rest(const struct backend_reader *reader, struct buf *entries)
+struct error *rows_add_other_buckets(const struct backend_reader *reader, struct buf *entries)
 {
     for (enum backend_bucket name = 0; name < BUCKET_COUNT; name++) {
         struct bolt_bucket bucket;
@@ -209,7 +209,7 @@ struct error *rows_add_rest(const struct backend_reader *reader, struct buf *ent
         bolt_cursor_init(&cursor, &bucket);
         TRY(bolt_cursor_first(&cursor));
         while (cursor.valid) {
-            if (changes_records(name, cursor.key, false))
+            if (changes_is_row_recorded(name, cursor.key, false))
                 changes_add_operation(entries, &(const struct changes_operation){CHANGES_PUT, name,
                                                                                  cursor.key, cursor.value});
             TRY(bolt_cursor_next(&cursor));

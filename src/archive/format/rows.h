@@ -44,7 +44,7 @@ struct error *rows_add_revision(const struct backend_reader *reader, struct buf 
                                 struct changes_mark *mark) __attribute__((warn_unused_result));
 /* Appends operations that replace the content of every bucket except the keys: leases, users, members and so
  * on. */
-struct error *rows_add_rest(const struct backend_reader *reader, struct buf *entries)
+struct error *rows_add_other_buckets(const struct backend_reader *reader, struct buf *entries)
     __attribute__((warn_unused_result));
 
 #endif

@@ -15,14 +15,14 @@
 #include <time.h>
 #include <zstd.h>
 
-#define TIME_FORMAT "%Y%m%dT%H%M%SZ"
-#define FROM_API    "-api"
-#define BASE        ".db"
-#define OPEN        ".changes"
-#define FINISHED    SERIES_FINISHED_SUFFIX
-#define LINK        "after-"
-#define OTHER       "-other"
-#define POSITION    "%012" PRId64 "-%012" PRIu64
+#define TIME_FORMAT          "%Y%m%dT%H%M%SZ"
+#define FROM_API_SUFFIX      "-api"
+#define BASE_SUFFIX          ".db"
+#define OPEN_SUFFIX          ".changes"
+#define FINISHED_SUFFIX      SERIES_FINISHED_SUFFIX
+#define LINK_PREFIX          "after-"
+#define OTHER_HISTORY_SUFFIX "-other"
+#define POSITION_FORMAT      "%012" PRId64 "-%012" PRIu64
 
 #define CONTENT_MAX (UINT64_C(2) * UINT32_MAX)
 
@@ -53,7 +53,7 @@ static bool parse_series(const char *name, struct archive_series *series)
         !parse_number(&at, 16, UINT64_MAX, &series->id))
         return false;
     series->created = timegm(&parts) * SECOND;
-    series->is_from_api = strcmp(at - 1, FROM_API) == 0;
+    series->is_from_api = strcmp(at - 1, FROM_API_SUFFIX) == 0;
     return series->is_from_api || *at == '\0';
 }
 
@@ -62,7 +62,7 @@ const char *series_path(const char *directory, const struct archive_series *seri
 
     return arena_printf(arena, "%s/" SERIES_FOLDER "/%s-%" PRIx64 "-%08" PRIx64 "%s", directory,
                         iso_time_of_seconds(series->created / SECOND, 0, ISO_BASIC).text, series->cluster,
-                        series->id, series->is_from_api ? FROM_API : "");
+                        series->id, series->is_from_api ? FROM_API_SUFFIX : "");
 }
 
 static bool parse_signed(const char **at, int64_t *number)
@@ -84,42 +84,43 @@ static bool parse_file(const char *at, struct series_file *file)
     *file = (struct series_file){.end = SERIES_NO_LIMIT, .end_steady = INT64_MAX};
     if (!parse_position(&at, &file->position) || !parse_signed(&at, &file->time)) return false;
     file->steady = file->time;
-    if (string_ends_with(at, BASE))
-        return (*at == '.' || parse_signed(&at, &file->steady)) && strcmp(at, BASE) == 0;
+    if (string_ends_with(at, BASE_SUFFIX))
+        return (*at == '.' || parse_signed(&at, &file->steady)) && strcmp(at, BASE_SUFFIX) == 0;
     if (!parse_number(&at, 16, UINT64_MAX, &file->writer)) return false;
-    file->kind = strcmp(at, OPEN) == 0 ? SERIES_OPEN : SERIES_FINISHED;
-    return file->kind == SERIES_OPEN || (parse_position(&at, &file->end) &&
-                                         parse_signed(&at, &file->end_steady) && strcmp(at, FINISHED) == 0);
+    file->kind = strcmp(at, OPEN_SUFFIX) == 0 ? SERIES_OPEN : SERIES_FINISHED;
+    return file->kind == SERIES_OPEN ||
+           (parse_position(&at, &file->end) && parse_signed(&at, &file->end_steady) &&
+            strcmp(at, FINISHED_SUFFIX) == 0);
 }
 
 static bool parse_link(const char *at, struct series_link *link)
 {
-    if (strncmp(at, LINK, strlen(LINK)) != 0) return false;
-    at += strlen(LINK);
+    if (strncmp(at, LINK_PREFIX, strlen(LINK_PREFIX)) != 0) return false;
+    at += strlen(LINK_PREFIX);
     if (!parse_number(&at, 16, UINT64_MAX, &link->id) || !parse_signed(&at, &link->steady)) return false;
-    link->is_other_history = strcmp(at - 1, OTHER) == 0;
+    link->is_other_history = strcmp(at - 1, OTHER_HISTORY_SUFFIX) == 0;
     return link->is_other_history || *at == '\0';
 }
 
 const char *series_file_path(const struct archive_series *series, const struct series_file *file,
                              struct arena *arena)
 {
-    const char *start =
-        arena_printf(arena, "%s/" POSITION, series->path, file->position.revision, file->position.index);
+    const char *start = arena_printf(arena, "%s/" POSITION_FORMAT, series->path, file->position.revision,
+                                     file->position.index);
     if (file->kind == SERIES_BASE)
-        return arena_printf(arena, "%s-%" PRId64 "-%" PRId64 BASE, start, file->time, file->steady);
+        return arena_printf(arena, "%s-%" PRId64 "-%" PRId64 BASE_SUFFIX, start, file->time, file->steady);
     const char *end = file->kind == SERIES_OPEN
-                          ? OPEN
-                          : arena_printf(arena, "-" POSITION "-%" PRId64 FINISHED, file->end.revision,
-                                         file->end.index, file->end_steady);
+                          ? OPEN_SUFFIX
+                          : arena_printf(arena, "-" POSITION_FORMAT "-%" PRId64 FINISHED_SUFFIX,
+                                         file->end.revision, file->end.index, file->end_steady);
     return arena_printf(arena, "%s-%" PRId64 "-%" PRIx64 "%s", start, file->steady, file->writer, end);
 }
 
 const char *series_link_path(const struct archive_series *series, const struct series_link *link,
                              struct arena *arena)
 {
-    return arena_printf(arena, "%s/" LINK "%08" PRIx64 "-%" PRId64 "%s", series->path, link->id, link->steady,
-                        link->is_other_history ? OTHER : "");
+    return arena_printf(arena, "%s/" LINK_PREFIX "%08" PRIx64 "-%" PRId64 "%s", series->path, link->id,
+                        link->steady, link->is_other_history ? OTHER_HISTORY_SUFFIX : "");
 }
 
 /* ---- listing series and their files ---- */
@@ -144,7 +145,7 @@ struct error *series_list(struct fs *fs, const char *directory, struct arena *ar
     return NULL;
 }
 
-static bool are_twins(const struct series_file *a, const struct series_file *b)
+static bool have_same_writer_and_start(const struct series_file *a, const struct series_file *b)
 {
     return a->writer == b->writer && series_compare(a->position, a->steady, b->position, b->steady) == 0;
 }
@@ -164,7 +165,8 @@ static void bound_open_files(struct archive_series *series)
     for (struct series_file *file = series->changes, *end = file + series->change_count; file < end; file++) {
         if (file->kind != SERIES_OPEN) continue;
         const struct series_file *later = file + 1;
-        while (later < end && (later->writer != file->writer || are_twins(file, later))) later++;
+        while (later < end && (later->writer != file->writer || have_same_writer_and_start(file, later)))
+            later++;
         if (later < end) file->end = later->position;
     }
 }
@@ -198,8 +200,8 @@ struct error *series_list_files(struct fs *fs, struct arena *arena, struct archi
     return NULL;
 }
 
-static void *joined(const void *a, size_t *count, const void *b, size_t more, size_t size,
-                    struct arena *arena)
+static void *concatenate(const void *a, size_t *count, const void *b, size_t more, size_t size,
+                         struct arena *arena)
 {
     uint8_t *all = arena_alloc(arena, (*count + more + 1) * size);
     memcpy(all, a, *count * size);
@@ -212,11 +214,12 @@ void series_merge(struct archive_series *series, const struct archive_series *co
 {
     assert(series->id == copy->id && series->cluster == copy->cluster);
     const size_t size = sizeof(struct series_file);
-    series->bases = joined(series->bases, &series->base_count, copy->bases, copy->base_count, size, arena);
+    series->bases =
+        concatenate(series->bases, &series->base_count, copy->bases, copy->base_count, size, arena);
     series->changes =
-        joined(series->changes, &series->change_count, copy->changes, copy->change_count, size, arena);
-    series->links = joined(series->links, &series->link_count, copy->links, copy->link_count,
-                           sizeof(*copy->links), arena);
+        concatenate(series->changes, &series->change_count, copy->changes, copy->change_count, size, arena);
+    series->links = concatenate(series->links, &series->link_count, copy->links, copy->link_count,
+                                sizeof(*copy->links), arena);
     qsort(series->bases, series->base_count, size, compare_files);
     qsort(series->changes, series->change_count, size, compare_files);
 }
@@ -224,7 +227,7 @@ void series_merge(struct archive_series *series, const struct archive_series *co
 void series_add_base(struct archive_series *series, const struct series_file *base, struct arena *arena)
 {
     assert(base->kind == SERIES_BASE);
-    series->bases = joined(series->bases, &series->base_count, base, 1, sizeof(*base), arena);
+    series->bases = concatenate(series->bases, &series->base_count, base, 1, sizeof(*base), arena);
     qsort(series->bases, series->base_count, sizeof(*base), compare_files);
 }
 
@@ -245,13 +248,14 @@ uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t c
 
 /* Skips locked files, which are still being written. On a file system without locks, it removes them all. Any
  * suffix after ".part" matches, because bolt adds one while it creates a file. */
-void series_remove_parts(struct fs *fs, const struct archive_series *series)
+void series_remove_temporary_files(struct fs *fs, const struct archive_series *series)
 {
     char **names;
     size_t count;
     error_free(fs_list(fs, series->path, &names, &count));
     for (size_t i = 0; i < count; i++) {
-        if (strncmp(names[i] + strspn(names[i], "0123456789abcdef"), SERIES_PART, strlen(SERIES_PART)) != 0)
+        if (strncmp(names[i] + strspn(names[i], "0123456789abcdef"), SERIES_PART_SUFFIX,
+                    strlen(SERIES_PART_SUFFIX)) != 0)
             continue;
         char *path = mem_printf("%s/%s", series->path, names[i]);
         struct fs_file *file;
@@ -267,7 +271,8 @@ bool series_is_leftover(const struct archive_series *series, size_t i)
 {
     assert(i < series->change_count);
     const struct series_file *file = &series->changes[i];
-    for (; file->kind == SERIES_OPEN && i > 0 && are_twins(file, &series->changes[i - 1]); i--)
+    for (; file->kind == SERIES_OPEN && i > 0 && have_same_writer_and_start(file, &series->changes[i - 1]);
+         i--)
         if (series->changes[i - 1].kind == SERIES_FINISHED) return true;
     return false;
 }
@@ -312,7 +317,7 @@ static struct error *decompress(struct bytes packed, struct buf *content)
     size_t left = 1;
     if (stream == NULL) abort();
     for (bool moves = true;
-         moves && left != 0 && !ZSTD_isError(left) && content->size <= SERIES_FINISHED_MAX;) {
+         moves && left != 0 && !ZSTD_isError(left) && content->size <= SERIES_FINISHED_SIZE_MAX;) {
         ZSTD_outBuffer out = {buf_reserve(content, ZSTD_DStreamOutSize()), ZSTD_DStreamOutSize(), 0};
         left = ZSTD_decompressStream(stream, &out, &in);
         content->size += out.pos;
@@ -321,9 +326,9 @@ static struct error *decompress(struct bytes packed, struct buf *content)
     ZSTD_freeDStream(stream);
     if (left == 0) return NULL;
     return error_new(ERROR_CORRUPT, "%s",
-                     ZSTD_isError(left)                    ? ZSTD_getErrorName(left)
-                     : content->size > SERIES_FINISHED_MAX ? "it is too large"
-                                                           : "it is truncated");
+                     ZSTD_isError(left)                         ? ZSTD_getErrorName(left)
+                     : content->size > SERIES_FINISHED_SIZE_MAX ? "it is too large"
+                                                                : "it is truncated");
 }
 
 /* Appends the file's bytes from `offset` on. Reopening the file each time makes a network file system check
@@ -358,8 +363,8 @@ struct error *series_read_content(struct fs *fs, const struct series_file *file,
 
 /* Reads the finished copy of an open file that has disappeared, and frees `error`. Returns `error` if there
  * is no such copy. */
-static struct error *read_twin(struct fs *fs, const struct series_file *file, struct buf *content,
-                               struct error *error)
+static struct error *read_finished_copy(struct fs *fs, const struct series_file *file, struct buf *content,
+                                        struct error *error)
 {
     struct arena *arena = arena_new();
     char *folder = fs_parent(file->path);
@@ -367,7 +372,7 @@ static struct error *read_twin(struct fs *fs, const struct series_file *file, st
     const struct series_file *twin = NULL;
     error_free(series_list_files(fs, arena, &series));
     for (size_t i = 0; i < series.change_count; i++)
-        if (series.changes[i].kind == SERIES_FINISHED && are_twins(file, &series.changes[i]))
+        if (series.changes[i].kind == SERIES_FINISHED && have_same_writer_and_start(file, &series.changes[i]))
             twin = &series.changes[i];
     if (twin != NULL) {
         error_free(error);
@@ -403,7 +408,7 @@ struct error *series_read_file(struct fs *fs, const struct archive_series *serie
     struct buf content = {0};
     struct error *unread = series_read_content(fs, file, at->offset, &content);
     if (error_is(unread, ERROR_NOT_FOUND) && file->kind == SERIES_OPEN && at->offset == 0)
-        unread = read_twin(fs, file, &content, unread);
+        unread = read_finished_copy(fs, file, &content, unread);
     if (unread != NULL && !error_is(unread, ERROR_CORRUPT)) {
         buf_deinit(&content);
         return unread;
@@ -434,8 +439,8 @@ struct error *series_check_file(struct fs *fs, const struct archive_series *seri
     return series_read_file(fs, series, file, &end.at, keep_mark, &end.mark);
 }
 
-static struct error *read_on(struct fs *fs, const struct archive_series *series,
-                             const struct series_file *file, struct series_end *end)
+static struct error *read_new_blocks(struct fs *fs, const struct archive_series *series,
+                                     const struct series_file *file, struct series_end *end)
 {
     if (end->at.offset == 0)
         end->mark = (struct changes_mark){file->position, file->steady, .steady = file->steady};
@@ -448,11 +453,11 @@ struct error *series_read_end(struct fs *fs, const struct archive_series *series
                               const struct series_file *file, struct series_end *end)
 {
     bool continues = end->at.offset > 0;
-    struct error *error = read_on(fs, series, file, end);
+    struct error *error = read_new_blocks(fs, series, file, end);
     if (error != NULL && continues) {
         error_free(error);
         *end = (struct series_end){0};
-        error = read_on(fs, series, file, end);
+        error = read_new_blocks(fs, series, file, end);
     }
     end->is_damaged = error_is(error, ERROR_CORRUPT);
     if (!end->is_damaged && !error_is(error, ERROR_NOT_FOUND)) return error;

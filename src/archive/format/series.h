@@ -43,15 +43,15 @@
 
 #define SERIES_FOLDER          "archive"
 #define SERIES_FINISHED_SUFFIX ".changes.zst"
-#define SERIES_PART            ".part"
-#define SERIES_LOCK            ".lock"
-#define SERIES_GONE            ".gone-"
+#define SERIES_PART_SUFFIX     ".part"
+#define SERIES_LOCK_SUFFIX     ".lock"
+#define SERIES_GONE_PREFIX     ".gone-"
 #define SERIES_LOST_NOTE       "series-lost"
 
 #define SERIES_NO_LIMIT ((struct changes_position){INT64_MAX, UINT64_MAX})
 
 /* The limit of a finished file's uncompressed size, so that a small file cannot exhaust the memory. */
-enum { SERIES_FINISHED_MAX = 255 << 20 };
+enum { SERIES_FINISHED_SIZE_MAX = 255 << 20 };
 
 enum series_kind { SERIES_BASE, SERIES_OPEN, SERIES_FINISHED };
 
@@ -124,7 +124,7 @@ const char *series_link_path(const struct archive_series *series, const struct s
 /* Returns the total size of these files. A file that cannot be opened counts as empty. */
 uint64_t series_size_of(struct fs *fs, const struct series_file *files, size_t count);
 /* Removes the temporary files that killed writers have left. */
-void series_remove_parts(struct fs *fs, const struct archive_series *series);
+void series_remove_temporary_files(struct fs *fs, const struct archive_series *series);
 /* Whether changes[i] is an open file whose finished version also exists. Copying an old directory over the
  * archive can bring such a file back. */
 bool series_is_leftover(const struct archive_series *series, size_t i);

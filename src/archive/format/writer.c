@@ -22,7 +22,7 @@ enum {
     FORMER_FILES_MAX = 16, /* the most files of an earlier series that one call finishes */
 };
 
-struct writer_known {
+struct writer_known_end {
     struct series_file file; /* identifies the open file; its `path` must not be used */
     struct series_end end;
 };
@@ -101,7 +101,7 @@ static bool is_same_file(const struct series_file *a, const struct series_file *
 
 const char *writer_part_path(struct writer *writer)
 {
-    return arena_printf(writer->scratch, "%s/%" PRIx64 "%" PRIx64 SERIES_PART, writer->series.path,
+    return arena_printf(writer->scratch, "%s/%" PRIx64 "%" PRIx64 SERIES_PART_SUFFIX, writer->series.path,
                         writer->config.id, (uint64_t)++writer->steady);
 }
 
@@ -121,13 +121,13 @@ static struct error *write_whole(struct writer *writer, const char *path, struct
 }
 
 /* Replaces an open file by a compressed one. The name follows from the content, so two writers may both do this. */
-static struct error *finish(struct writer *writer, const struct series_file *open, struct bytes content,
-                            const struct changes_mark *end)
+static struct error *compress_open_file(struct writer *writer, const struct series_file *open,
+                                        struct bytes content, const struct changes_mark *end)
 {
     assert(open->kind == SERIES_OPEN);
     struct series_file file = *open;
     struct buf packed = {0};
-    if (content.size > SERIES_FINISHED_MAX)
+    if (content.size > SERIES_FINISHED_SIZE_MAX)
         return error_new(ERROR_LIMIT, "a change file is too large to be compressed");
     expire_listing(writer);
     file.kind = SERIES_FINISHED;
@@ -142,7 +142,7 @@ static struct error *finish(struct writer *writer, const struct series_file *ope
 
 /* Whether the open file on disk is still the one that we write. Comparing sizes is enough: a copy put in its
  * place is shorter, at the latest after the next block. */
-static bool is_in_place(struct writer *writer)
+static bool is_open_file_intact(struct writer *writer)
 {
     const struct writer_file *open = writer->open;
     return fs_size_or_zero(writer->config.fs, path_of(writer, &open->file)) == open->content.size;
@@ -158,7 +158,7 @@ static bool reaches(struct writer *writer, const struct series_file *file, struc
 }
 
 /* Fails if the changes on disk end before `start`, so that a file which begins there would follow a hole. */
-static struct error *require_reached(struct writer *writer, struct changes_position start)
+static struct error *require_no_hole_before(struct writer *writer, struct changes_position start)
 {
     struct archive_series series = writer->series;
     if (!call_succeeds(series_list_files(writer->config.fs, writer->scratch, &series)) ||
@@ -176,13 +176,14 @@ struct error *writer_finish(struct writer *writer)
 {
     const struct writer_file *open = writer->open;
     if (open == NULL) return NULL;
-    struct error *error = is_in_place(writer) ? NULL : require_reached(writer, open->file.position);
+    struct error *error =
+        is_open_file_intact(writer) ? NULL : require_no_hole_before(writer, open->file.position);
     if (error != NULL) {
         drop_file(writer);
         return error;
     }
 
-    TRY(finish(writer, &open->file, buf_bytes(&open->content), &open->end.mark));
+    TRY(compress_open_file(writer, &open->file, buf_bytes(&open->content), &open->end.mark));
     drop_file(writer);
     return NULL;
 }
@@ -201,7 +202,7 @@ static struct series_end *known_end(const struct writer *writer, const struct se
     return NULL;
 }
 
-static bool is_own(const struct writer *writer, const struct series_file *file)
+static bool is_own_open_file(const struct writer *writer, const struct series_file *file)
 {
     return writer->open != NULL && is_same_file(&writer->open->file, file);
 }
@@ -219,7 +220,7 @@ static bool is_continued(const struct archive_series *series, size_t i, const st
 
 static struct error *finish_orphan(struct writer *writer, size_t i, bool *is_done)
 {
-    assert(!is_own(writer, &writer->series.changes[i]));
+    assert(!is_own_open_file(writer, &writer->series.changes[i]));
     struct fs *fs = writer->config.fs;
     const struct series_file *file = &writer->series.changes[i], *twin = file - (i > 0);
     const struct series_end *known = known_end(writer, file);
@@ -236,7 +237,7 @@ static struct error *finish_orphan(struct writer *writer, size_t i, bool *is_don
     struct buf content = {0};
     struct error *error = series_read_content(fs, file, 0, &content);
     if (error == NULL && content.size >= end.at.offset)
-        error = finish(writer, file, bytes_of(content.data, end.at.offset), &end.mark);
+        error = compress_open_file(writer, file, bytes_of(content.data, end.at.offset), &end.mark);
     buf_deinit(&content);
     return error;
 }
@@ -245,7 +246,8 @@ struct error *writer_finish_orphan(struct writer *writer)
 {
     bool is_done = false;
     for (size_t i = writer->series.change_count; i-- > 0 && !is_done;)
-        if (writer->series.changes[i].kind == SERIES_OPEN && !is_own(writer, &writer->series.changes[i]))
+        if (writer->series.changes[i].kind == SERIES_OPEN &&
+            !is_own_open_file(writer, &writer->series.changes[i]))
             TRY(finish_orphan(writer, i, &is_done));
     return NULL;
 }
@@ -267,17 +269,19 @@ static bool is_due_to_finish(const struct writer *writer)
 }
 
 /* Reads where the newest open files end, which their names do not say. */
-static struct error *read_open_files(struct writer *writer, struct writer_known *known, size_t *count)
+static struct error *read_open_files(struct writer *writer, struct writer_known_end *known, size_t *count)
 {
     for (size_t i = writer->series.change_count; i-- > 0 && *count < OPEN_FILES_READ;) {
         struct series_file *file = &writer->series.changes[i];
         if (file->kind != SERIES_OPEN) continue;
-        const struct series_end *before = is_own(writer, file) ? &writer->open->end : known_end(writer, file);
+        const struct series_end *before =
+            is_own_open_file(writer, file) ? &writer->open->end : known_end(writer, file);
         struct series_end end = before != NULL ? *before : (struct series_end){0};
-        if (!is_own(writer, file)) TRY(series_read_end(writer->config.fs, &writer->series, file, &end));
+        if (!is_own_open_file(writer, file))
+            TRY(series_read_end(writer->config.fs, &writer->series, file, &end));
         file->end = end.mark.position;
         file->end_steady = end.mark.steady;
-        known[(*count)++] = (struct writer_known){*file, end};
+        known[(*count)++] = (struct writer_known_end){*file, end};
     }
     return NULL;
 }
@@ -297,7 +301,7 @@ static const struct series_file *furthest_file(const struct archive_series *seri
 
 static struct error *find_tail(struct writer *writer)
 {
-    struct writer_known *known = mem_alloc(OPEN_FILES_READ * sizeof(*known));
+    struct writer_known_end *known = mem_alloc(OPEN_FILES_READ * sizeof(*known));
     size_t count = 0;
     struct error *error = read_open_files(writer, known, &count);
     free(writer->known);
@@ -330,7 +334,7 @@ static bool has_lost_file(struct writer *writer)
 static struct error *update_listing(struct writer *writer)
 {
     struct fs *fs = writer->config.fs;
-    if (writer->open != NULL && !is_in_place(writer)) TRY(writer_finish(writer));
+    if (writer->open != NULL && !is_open_file_intact(writer)) TRY(writer_finish(writer));
     if (writer->open != NULL && is_due_to_finish(writer)) finish_or_leave(writer);
     if (!folder_watch_is_due(&writer->watch, folder_watch_stamp(fs, writer->series.path, 0), writer->clock) &&
         !has_lost_file(writer))
@@ -398,7 +402,7 @@ static void undo_append(struct writer *writer, size_t offset, const struct serie
     finish_or_leave(writer);
 }
 
-static struct changes_mark stamp(struct writer *writer, struct changes_mark mark)
+static struct changes_mark stamp_mark(struct writer *writer, struct changes_mark mark)
 {
     const struct changes_position seen = writer->checksum.position;
     bool is_reached = seen.revision <= mark.position.revision &&
@@ -411,7 +415,7 @@ static struct changes_mark stamp(struct writer *writer, struct changes_mark mark
 }
 
 /* Whether the series ends with a mark that this process wrote. */
-static bool has_run_on(const struct writer *writer)
+static bool wrote_last_mark(const struct writer *writer)
 {
     return writer->has_tail && writer->tail.steady == writer->marked_at;
 }
@@ -436,16 +440,16 @@ static struct error *continue_file(struct writer *writer)
 struct error *writer_append(struct writer *writer, struct bytes entries, const struct changes_mark *unstamped)
 {
     if (entries.size > UINT32_MAX) return error_new(ERROR_LIMIT, "a single change is larger than 4 GiB");
-    if (writer->open != NULL && !is_in_place(writer)) TRY(writer_finish(writer));
+    if (writer->open != NULL && !is_open_file_intact(writer)) TRY(writer_finish(writer));
     if (writer->open != NULL && (is_due_to_finish(writer) || changes_compare(writer->open->end.mark.position,
                                                                              writer->tail.position) != 0))
         finish_or_leave(writer);
-    if (writer->open == NULL) TRY(require_reached(writer, writer->tail.position));
+    if (writer->open == NULL) TRY(require_no_hole_before(writer, writer->tail.position));
 
     size_t offset = writer->open == NULL ? 0 : writer->open->content.size;
-    bool continues = offset == 0 && has_run_on(writer);
+    bool continues = offset == 0 && wrote_last_mark(writer);
     if (continues) writer->steady++; /* leave one tick for the repeated mark of continue_file */
-    const struct changes_mark mark = stamp(writer, *unstamped);
+    const struct changes_mark mark = stamp_mark(writer, *unstamped);
     struct error *error = NULL;
     if (offset == 0) error = continues ? continue_file(writer) : open_file(writer, mark.steady);
     struct writer_file *open = writer->open;
@@ -465,7 +469,7 @@ struct error *writer_append(struct writer *writer, struct bytes entries, const s
     writer->marked_at = mark.steady;
     writer->has_tail = true;
     writer->is_tail_torn = false;
-    return is_in_place(writer) ? NULL : writer_finish(writer);
+    return is_open_file_intact(writer) ? NULL : writer_finish(writer);
 }
 
 /* ---- opening and creating a series ---- */
@@ -505,7 +509,7 @@ static void finish_series(const struct writer *writer, const struct archive_seri
     writer_free(former);
 }
 
-void writer_finish_former(struct writer *writer)
+void writer_finish_earlier_series(struct writer *writer)
 {
     struct archive_series *all;
     size_t count;
@@ -571,14 +575,14 @@ struct error *writer_begin_base(struct writer *writer, struct fs_file **file)
 {
     /* End the change file here, so that retention can remove it together with the previous base. */
     if (writer->series.base_count > 0) finish_or_leave(writer);
-    series_remove_parts(writer->config.fs, &writer->series);
+    series_remove_temporary_files(writer->config.fs, &writer->series);
     writer->part = arena_strdup(writer->arena, writer_part_path(writer));
     TRY(fs_open(writer->config.fs, writer->part, FS_WRITE | FS_CREATE | FS_EXCLUSIVE, file));
     error_free(fs_file_lock(*file, FS_LOCK_EXCLUSIVE));
     return NULL;
 }
 
-static struct error *name_base(struct writer *writer, struct changes_mark *mark)
+static struct error *verify_and_rename_base(struct writer *writer, struct changes_mark *mark)
 {
     struct fs *fs = writer->config.fs;
     const struct archive_series *series = &writer->series;
@@ -600,7 +604,7 @@ struct error *writer_end_base(struct writer *writer, struct fs_file *file, struc
 {
     assert(file != NULL && writer->part != NULL);
     error_free(fs_file_close(file)); /* close first: on SMB, the lock would block the verification */
-    if (error == NULL) error = name_base(writer, mark);
+    if (error == NULL) error = verify_and_rename_base(writer, mark);
     if (error != NULL) error_free(fs_remove(writer->config.fs, writer->part));
     return error;
 }

@@ -47,7 +47,7 @@ struct writer {
     struct arena *scratch; /* reset by each writer_refresh */
     struct folder_watch watch;
     int64_t clock;
-    struct writer_known *known; /* cached ends of the series' open files */
+    struct writer_known_end *known; /* cached ends of the series' open files */
     size_t known_count;
     struct writer_file *open; /* this writer's open file; NULL: the next block begins a new file */
     const char *part;         /* the temporary path of the base that is being written */
@@ -83,7 +83,7 @@ void writer_pause(struct writer *writer);
 struct error *writer_finish_orphan(struct writer *writer) __attribute__((warn_unused_result));
 
 /* Finishes some of the open files of earlier series, so that they can be shipped. */
-void writer_finish_former(struct writer *writer);
+void writer_finish_earlier_series(struct writer *writer);
 
 /* ---- bases ---- */
 

@@ -36,7 +36,7 @@ static struct probe probe_file(struct fs *fs, const struct archive_series *serie
     return probe;
 }
 
-static int64_t end_of(struct fs *fs, const struct archive_series *series, size_t i)
+static int64_t end_revision_of(struct fs *fs, const struct archive_series *series, size_t i)
 {
     int64_t named = series->changes[i].end.revision;
     return named != INT64_MAX ? named : probe_file(fs, series, i, 0).end.position.revision;
@@ -46,7 +46,7 @@ static bool find_fork(struct fs *fs, const struct archive_series *series, size_t
 {
     int64_t reach = 0;
     for (size_t i = 0; i < series->change_count; i++) {
-        int64_t end = end_of(fs, series, i), both = end < reach ? end : reach;
+        int64_t end = end_revision_of(fs, series, i), both = end < reach ? end : reach;
         files[1] = i;
         if (both > series->changes[i].position.revision &&
             changes_digests_differ(probe_file(fs, series, files[0], both).digest,
@@ -76,8 +76,8 @@ static struct changes_mark follow_branch(struct fs *fs, const struct archive_ser
     return end;
 }
 
-static bool is_base_of(struct fs *fs, const struct archive_series *series, const struct series_file *base,
-                       const bool *is_in)
+static bool is_base_of_branch(struct fs *fs, const struct archive_series *series,
+                              const struct series_file *base, const bool *is_in)
 {
     struct changes_mark mark = {0};
     int64_t revision = base->position.revision;
@@ -94,8 +94,8 @@ static void drop_branch(struct fs *fs, struct archive_series *series, const bool
 {
     size_t kept = 0;
     for (size_t i = 0; i < series->base_count; i++)
-        if (!is_base_of(fs, series, &series->bases[i], goes) ||
-            is_base_of(fs, series, &series->bases[i], stays))
+        if (!is_base_of_branch(fs, series, &series->bases[i], goes) ||
+            is_base_of_branch(fs, series, &series->bases[i], stays))
             series->bases[kept++] = series->bases[i];
     series->base_count = kept;
     kept = 0;

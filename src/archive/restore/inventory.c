@@ -84,7 +84,7 @@ static struct error *add_backups(struct inventory *inventory, const char *direct
     return NULL;
 }
 
-static struct error *add_named_point(struct inventory *inventory, const char *directory)
+static struct error *add_named_points(struct inventory *inventory, const char *directory)
 {
     struct named_point *all;
     size_t count;
@@ -129,7 +129,7 @@ struct error *inventory_read(const struct archive_place *place, struct arena *ar
     *inventory = (struct inventory){.fs = place->fs, .arena = arena};
     for (size_t i = 0; i < place->count; i++) {
         TRY(add_backups(inventory, place->directories[i]));
-        TRY(add_named_point(inventory, place->directories[i]));
+        TRY(add_named_points(inventory, place->directories[i]));
         TRY(add_series(inventory, place->directories[i]));
     }
     add_loose(inventory, place);
@@ -182,8 +182,8 @@ void inventory_drop(struct inventory *inventory, const struct series_file *file)
                 (inventory->named_count - i) * sizeof(*inventory->named));
 }
 
-bool inventory_succeeds(const struct inventory *inventory, const struct archive_series *later,
-                        const struct archive_series *earlier)
+bool inventory_is_successor(const struct inventory *inventory, const struct archive_series *later,
+                            const struct archive_series *earlier)
 {
     const struct series_link *link = series_link_to(later, earlier);
     return link != NULL && inventory_end(inventory, earlier)->steady <= link->steady;

@@ -48,7 +48,7 @@ static inline const struct changes_mark *inventory_end(const struct inventory *i
 }
 
 /* Whether `later` began after `earlier` had ended. That is known only if they were written in one directory. */
-bool inventory_succeeds(const struct inventory *inventory, const struct archive_series *later,
-                        const struct archive_series *earlier);
+bool inventory_is_successor(const struct inventory *inventory, const struct archive_series *later,
+                            const struct archive_series *earlier);
 
 #endif

@@ -61,8 +61,8 @@ static bool keys_contradict(struct fs *fs, const struct series_file *one, const 
            rows_lack_oldest_key(fs, one->path, one->position.revision, other->path);
 }
 
-static enum standing standing_of(const struct inventory *inventory, const struct restore_plan *plan,
-                                 const struct inventory_loose *loose)
+static enum standing compare_with_plan(const struct inventory *inventory, const struct restore_plan *plan,
+                                       const struct inventory_loose *loose)
 {
     const struct series_file *file = &loose->file;
     if (file->position.revision == 0 || loose->is_dropped) return UNREADABLE;
@@ -92,7 +92,7 @@ static enum standing standing_of(const struct inventory *inventory, const struct
 
 /* ---- choosing a snapshot to restore ---- */
 
-static void use(const struct inventory_loose *loose, struct restore_plan *plan)
+static void plan_from_snapshot(const struct inventory_loose *loose, struct restore_plan *plan)
 {
     assert(is_usable(loose));
     *plan = (struct restore_plan){.base = &loose->file,
@@ -102,7 +102,7 @@ static void use(const struct inventory_loose *loose, struct restore_plan *plan)
                                   .rivals = plan->rivals};
 }
 
-static void offer(const struct series_file *file, struct archive_rivals *rivals)
+static void add_rival(const struct series_file *file, struct archive_rivals *rivals)
 {
     if (rivals->count < ARCHIVE_RIVALS_MAX)
         rivals->points[rivals->count++] = series_point(NULL, file->position);
@@ -115,7 +115,7 @@ void loose_snapshots_find(const struct inventory *inventory, struct archive_targ
         const struct changes_position at = inventory->loose[i].file.position, point = target.point.position;
         bool fits = point.revision != 0 ? target.point.series == 0 && changes_compare(at, point) == 0
                                         : target.revision == 0 || target.revision == at.revision;
-        if (fits && is_usable(&inventory->loose[i])) use(&inventory->loose[i], plan);
+        if (fits && is_usable(&inventory->loose[i])) plan_from_snapshot(&inventory->loose[i], plan);
     }
 }
 
@@ -123,7 +123,7 @@ void loose_snapshots_offer(const struct inventory *inventory, struct restore_pla
 {
     struct restore_plan best = {0};
     loose_snapshots_find(inventory, (struct archive_target){0}, &best);
-    if (best.base != NULL) offer(best.base, &plan->rivals);
+    if (best.base != NULL) add_rival(best.base, &plan->rivals);
 }
 
 /* ---- reporting the snapshots that are not used ---- */
@@ -131,8 +131,8 @@ void loose_snapshots_offer(const struct inventory *inventory, struct restore_pla
 /* Returns the archive_doubt bits for not using this snapshot, or 0 if there is no doubt. If there is an
  * archive, it tells which cluster is meant, so snapshots of other clusters do not matter. A data directory
  * matters only if it is newer. */
-static unsigned doubt_of(const struct inventory *inventory, const struct restore_plan *plan,
-                         const struct inventory_loose *loose, enum standing standing)
+static unsigned doubt_if_unused(const struct inventory *inventory, const struct restore_plan *plan,
+                                const struct inventory_loose *loose, enum standing standing)
 {
     const unsigned grave = ARCHIVE_DOUBT_CHOICE | ARCHIVE_DOUBT_PASSED_OVER,
                    slight = ARCHIVE_DOUBT_CHOICE | ARCHIVE_DOUBT_STRAY;
@@ -154,7 +154,8 @@ static unsigned doubt_of(const struct inventory *inventory, const struct restore
     }
 }
 
-static const char *reason_of(const struct inventory_loose *loose, enum standing standing, struct arena *arena)
+static const char *passed_over_reason(const struct inventory_loose *loose, enum standing standing,
+                                      struct arena *arena)
 {
     static const char *const texts[] = {[SAME] = "has the same keys",
                                         [OLDER] = "is older",
@@ -175,7 +176,7 @@ static const char *reason_of(const struct inventory_loose *loose, enum standing 
 
 /* Whether the archive is clearly newer than the snapshot, by both revision and date. That avoids a full
  * comparison, which reads the archive. */
-static bool is_overtaken(const struct restore_plan *plan, const struct inventory_loose *loose)
+static bool is_clearly_older(const struct restore_plan *plan, const struct inventory_loose *loose)
 {
     return !plan->is_loose && revision_of(loose) < plan->at.position.revision &&
            archive_is_dated_before(loose->found.time, plan->at.time);
@@ -188,23 +189,25 @@ void loose_snapshots_compare(const struct inventory *inventory, struct archive_t
     const struct inventory_loose *end = inventory->loose + inventory->loose_count;
     for (const struct inventory_loose *loose = inventory->loose; is_newest && loose < end; loose++) {
         if (changes_compare(loose->file.position, plan->at.position) <= 0) break;
-        if (is_usable(loose) && standing_of(inventory, plan, loose) == NEWER) use(loose, plan);
+        if (is_usable(loose) && compare_with_plan(inventory, plan, loose) == NEWER)
+            plan_from_snapshot(loose, plan);
     }
 
     struct buf passed = {0};
     for (const struct inventory_loose *loose = inventory->loose; loose < end; loose++) {
         if (&loose->file == plan->base) continue;
-        enum standing standing = is_overtaken(plan, loose) ? OLDER : standing_of(inventory, plan, loose);
-        const char *reason = reason_of(loose, standing, inventory->arena);
-        archive_describe_passed(&passed, name_of(loose), reason);
+        enum standing standing =
+            is_clearly_older(plan, loose) ? OLDER : compare_with_plan(inventory, plan, loose);
+        const char *reason = passed_over_reason(loose, standing, inventory->arena);
+        archive_describe_passed_over(&passed, name_of(loose), reason);
 
         bool competes =
             is_newest || (target.revision != 0 && target.revision == revision_of(loose) && standing != NEWER);
-        unsigned doubt = competes ? doubt_of(inventory, plan, loose, standing) : 0;
+        unsigned doubt = competes ? doubt_if_unused(inventory, plan, loose, standing) : 0;
         if (doubt == 0) continue;
         restore_plan_note(&plan->notes, inventory->arena, doubt, "%s is passed over: %s. %s", name_of(loose),
                           reason, standing == UNREADABLE ? "It may be newer" : "To use it, name it alone");
-        if (is_usable(loose)) offer(&loose->file, &plan->rivals);
+        if (is_usable(loose)) add_rival(&loose->file, &plan->rivals);
     }
     plan->passed = arena_take_text(inventory->arena, &passed);
 }
@@ -217,7 +220,7 @@ void loose_snapshots_list(const struct inventory *inventory, struct buf *text)
          loose < inventory->loose + inventory->loose_count; loose++) {
         buf_printf(text, "\n  %s: ", name_of(loose));
         if (revision_of(loose) == 0 || loose->is_dropped)
-            buf_append_string(text, reason_of(loose, UNREADABLE, inventory->arena));
+            buf_append_string(text, passed_over_reason(loose, UNREADABLE, inventory->arena));
         else
             buf_printf(text, "revision %" PRId64, revision_of(loose));
         if (loose->file.time != 0) buf_printf(text, ", modified at %s", moment_text(loose->file.time).text);

@@ -45,11 +45,12 @@ static struct copy chosen_copy(const struct restore_plan *plan)
 /* ---- comparing two copies ---- */
 
 /* Whether `later` began after `earlier` had ended. A link between series is trusted over their clocks. */
-static bool follows(const struct inventory *inventory, const struct copy *later, const struct copy *earlier)
+static bool began_after_end_of(const struct inventory *inventory, const struct copy *later,
+                               const struct copy *earlier)
 {
     bool are_series = later->series != NULL && earlier->series != NULL;
-    if (are_series && inventory_succeeds(inventory, later->series, earlier->series)) return true;
-    if (are_series && inventory_succeeds(inventory, earlier->series, later->series)) return false;
+    if (are_series && inventory_is_successor(inventory, later->series, earlier->series)) return true;
+    if (are_series && inventory_is_successor(inventory, earlier->series, later->series)) return false;
     return later->began > earlier->end.time;
 }
 
@@ -97,7 +98,7 @@ static enum relation relation_of(const struct inventory *inventory, const struct
 /* Whether `chosen` was restored with its revision bumped past the end of `other`. Each revision needs a log
  * entry, so revision minus index is a lower bound for the restored revision. A client's series has no raft
  * index, so its first base is used instead. */
-static bool was_left_behind(const struct copy *chosen, const struct copy *other)
+static bool was_superseded_by_restore(const struct copy *chosen, const struct copy *other)
 {
     const struct changes_position end = chosen->end.position;
     int64_t origin =
@@ -119,7 +120,7 @@ static bool may_be_newer(const struct inventory *inventory, const struct copy *c
                          const struct copy *other)
 {
     if (chosen->series != NULL && other->series != NULL) {
-        if (inventory_succeeds(inventory, chosen->series, other->series)) return false;
+        if (inventory_is_successor(inventory, chosen->series, other->series)) return false;
         if (series_link_to(other->series, chosen->series) != NULL) return true;
     }
     return other->end.time > chosen->end.time + TIME_TOLERANCE;
@@ -132,7 +133,7 @@ static struct copy next_after(const struct inventory *inventory, const struct co
     for (size_t i = 0; i < inventory->count + inventory->backup_count; i++) {
         const struct copy copy = copy_at(inventory, i);
         bool is_later = copy.path != earlier->path && copy.end.position.revision != 0 &&
-                        follows(inventory, &copy, earlier);
+                        began_after_end_of(inventory, &copy, earlier);
         if (is_later && (next.path == NULL || copy.began < next.began)) next = copy;
     }
     return next;
@@ -157,9 +158,10 @@ static bool is_rival(const struct inventory *inventory, const struct copy *chose
     if (is_same_state || other->end.position.revision <= 1) return false;
     if (other->end.position.revision > chosen->end.position.revision) return true;
     if (may_be_newer(inventory, chosen, other))
-        return follows(inventory, other, chosen) ? !is_backup_within(inventory, other, chosen)
-                                                 : relation_of(inventory, chosen, other) != CONTINUES;
-    if (was_left_behind(chosen, other)) return false;
+        return began_after_end_of(inventory, other, chosen)
+                   ? !is_backup_within(inventory, other, chosen)
+                   : relation_of(inventory, chosen, other) != CONTINUES;
+    if (was_superseded_by_restore(chosen, other)) return false;
 
     /* Compare `other` with the copy that follows it first, because comparing with a series means reading the
      * series. If that copy continues `other`, then `other` is no separate history, and checking that copy is
@@ -168,7 +170,7 @@ static bool is_rival(const struct inventory *inventory, const struct copy *chose
     enum relation to_next = next.path == NULL ? UNKNOWN : relation_of(inventory, &next, other);
     if (to_next == CONTINUES) return false;
     bool is_routine = other->series == NULL && next.path != NULL && to_next == UNKNOWN &&
-                      !follows(inventory, chosen, other);
+                      !began_after_end_of(inventory, chosen, other);
     enum relation to_chosen = is_routine ? UNKNOWN : relation_of(inventory, chosen, other);
     return (to_chosen != UNKNOWN ? to_chosen : to_next) == CONTRADICTS;
 }
@@ -200,7 +202,7 @@ void other_histories_find(const struct inventory *inventory, struct restore_plan
     for (size_t i = 0; i < inventory->count + inventory->backup_count && rivals->count < ARCHIVE_RIVALS_MAX;
          i++) {
         const struct copy other = copy_at(inventory, i);
-        bool is_earlier = follows(inventory, &chosen, &other),
+        bool is_earlier = began_after_end_of(inventory, &chosen, &other),
              is_given_up = is_earlier && was_restored(&chosen);
         if (!is_newest && (!is_earlier || is_given_up)) continue;
         if (other.path == chosen.path || !is_rival(inventory, &chosen, &other) ||

@@ -20,7 +20,7 @@
 enum {
     BATCH_BYTES = 16 << 20,
     COMPACTION_ROWS = 10000,
-    UNKNOWN_TTL = 60, /* seconds, for a lease whose grant the archive has missed */
+    FALLBACK_LEASE_TTL = 60, /* seconds, for a lease whose grant the archive has missed */
 };
 
 struct restoring {
@@ -30,7 +30,7 @@ struct restoring {
     struct restore_plan plan;
     struct backend *backend;
     struct series_reader reader;
-    uint64_t made_leases;
+    uint64_t recreated_leases;
     bool has_shrunk;
     bool has_checksum;   /* the replay has yet to reach the position of the cluster's recorded hash */
     bool is_compacted;   /* nothing was replayed since the keys were last read and compacted */
@@ -54,7 +54,7 @@ struct error *archive_report_progress(const struct archive_progress *progress, e
 /* ---- compacting, and comparing hashes ---- */
 
 /* Creates a key's lease if the database lacks it. Otherwise the key would never expire. */
-static void require_lease(void *context, int64_t lease, struct bytes key)
+static void ensure_lease_exists(void *context, int64_t lease, struct bytes key)
 {
     struct restoring *restoring = context;
     struct bytes value;
@@ -67,10 +67,10 @@ static void require_lease(void *context, int64_t lease, struct bytes key)
         restoring->error =
             backend_get(restoring->backend, BUCKET_LEASE, bytes_of(id, sizeof(id)), &found, &value);
     if (found || restoring->error != NULL) return;
-    lessor_encode_row(&row, lease, UNKNOWN_TTL, 0);
+    lessor_encode_row(&row, lease, FALLBACK_LEASE_TTL, 0);
     backend_put(restoring->backend, BUCKET_LEASE, bytes_of(id, sizeof(id)), buf_bytes(&row));
     buf_deinit(&row);
-    restoring->made_leases++;
+    restoring->recreated_leases++;
 }
 
 static struct error *compact(struct restoring *restoring, struct mvcc_store *store)
@@ -126,7 +126,7 @@ static uint64_t count_keys(const struct mvcc_store *store)
 /* Reads all keys as a member would, and carries out the compaction. */
 static struct error *load_and_compact(struct restoring *restoring)
 {
-    const struct mvcc_options options = {.leases = {.context = restoring, .attach = require_lease}};
+    const struct mvcc_options options = {.leases = {.context = restoring, .attach = ensure_lease_exists}};
     const struct archive_series *series = restoring->plan.series;
     struct mvcc_store *store;
     if (restoring->is_compacted) return NULL;
@@ -155,7 +155,8 @@ static struct error *read_sums(struct restoring *restoring, struct rows_sums *su
 
 /* Called when the replay reaches the position of the hash that a member recorded. Compares the data with that
  * hash, unless the writer missed the entries around that position. */
-static struct error *pass_checksum(struct restoring *restoring, struct changes_position at, bool is_missed)
+static struct error *verify_recorded_hash(struct restoring *restoring, struct changes_position at,
+                                          bool is_missed)
 {
     assert(restoring->has_checksum && !restoring->plan.series->is_from_api);
     struct rows_sums sums;
@@ -192,7 +193,8 @@ static struct error *apply_entry(struct restoring *restoring, const struct chang
     const struct changes_position at = restoring->reader.at.position,
                                   seen = restoring->plan.at.checksum.position;
     if (restoring->has_checksum && changes_compare(entry->position, seen) > 0)
-        TRY(pass_checksum(restoring, at, changes_is_backfilled(entry) && changes_compare(at, seen) < 0));
+        TRY(verify_recorded_hash(restoring, at,
+                                 changes_is_backfilled(entry) && changes_compare(at, seen) < 0));
     restoring->is_compacted = false;
 
     for (struct changes_operation operation; changes_next_operation(&rest, &operation);) {
@@ -256,17 +258,17 @@ static struct error *finish(struct restoring *restoring)
     const struct restore_plan *plan = &restoring->plan;
     struct archive_restored *restored = restoring->restored;
     struct rows_sums sums;
-    if (restoring->has_checksum) TRY(pass_checksum(restoring, plan->at.position, false));
+    if (restoring->has_checksum) TRY(verify_recorded_hash(restoring, plan->at.position, false));
     TRY(load_and_compact(restoring));
     TRY(read_sums(restoring, &sums));
     restored->point.has_check = true;
     restored->point.check = sums.whole;
     restored->leases = sums.leases;
     restored->users = sums.users;
-    if (restoring->made_leases > 0)
-        restore_plan_note(&restored->notes, restoring->arena, ARCHIVE_DOUBT_REST,
+    if (restoring->recreated_leases > 0)
+        restore_plan_note(&restored->notes, restoring->arena, ARCHIVE_DOUBT_NON_KEY_DATA,
                           "the TTL of %" PRIu64 " leases is unknown and was set to %d s",
-                          restoring->made_leases, UNKNOWN_TTL);
+                          restoring->recreated_leases, FALLBACK_LEASE_TTL);
     return NULL;
 }
 
@@ -300,7 +302,7 @@ static struct error *close_backend(struct restoring *restoring, struct error *er
     return restoring->backend == NULL ? error : error_first(error, backend_close(restoring->backend));
 }
 
-static void describe(const struct restore_plan *plan, struct archive_restored *restored)
+static void describe_result(const struct restore_plan *plan, struct archive_restored *restored)
 {
     assert(plan->base != NULL);
     assert(plan->series != NULL || plan->entries == 0);
@@ -330,7 +332,7 @@ static struct error *attempt(struct restoring *restoring, const char **flaw)
     if (error_is(error, ERROR_CORRUPT))
         *flaw = arena_printf(restoring->arena, "%s is damaged (%s)", plan->base->path, error->text);
     if (error != NULL) return error;
-    describe(plan, restoring->restored);
+    describe_result(plan, restoring->restored);
     restoring->has_checksum =
         restore->purpose != ARCHIVE_FOR_READING && plan->series != NULL && !plan->series->is_from_api &&
         changes_compare(seen, plan->base->position) >= 0 && changes_compare(seen, plan->at.position) <= 0;
@@ -446,7 +448,7 @@ bool archive_is_dated_before(int64_t modified, int64_t time)
 
 /* If the files that were left out of `place` as too costly may fix the error, adds them, frees the error and
  * returns true. */
-static bool widen_after(struct error *error, struct archive_place *place)
+static bool widen_place_after_error(struct error *error, struct archive_place *place)
 {
     bool may_help =
         place->widen != NULL && (error_is(error, ERROR_NOT_FOUND) || error_is(error, ERROR_CORRUPT));
@@ -467,17 +469,17 @@ struct error *archive_restore(const struct archive_restore *restore, struct aren
     if (error != NULL) error_free(fs_remove(restore->place.fs, restore->output));
 
     struct archive_restore wider = *restore;
-    return widen_after(error, &wider.place) ? archive_restore(&wider, arena, restored) : error;
+    return widen_place_after_error(error, &wider.place) ? archive_restore(&wider, arena, restored) : error;
 }
 
-struct error *archive_adopt(struct fs *fs, const char *database, struct arena *arena,
-                            struct archive_restored *restored)
+struct error *archive_finish_copied_database(struct fs *fs, const char *database, struct arena *arena,
+                                             struct archive_restored *restored)
 {
     const struct archive_restore restore = {.place.fs = fs, .output = database};
     const struct series_file file = {0};
     struct restoring restoring = {&restore, arena, restored, .plan.base = &file};
     TRY(rows_read_file_mark(fs, database, &restoring.plan.at));
-    describe(&restoring.plan, restored);
+    describe_result(&restoring.plan, restored);
     restored->extent.revision = restored->revision;
 
     TRY(backend_open(fs, database, &output_options, &restoring.backend));
@@ -494,23 +496,23 @@ struct error *archive_locate(const struct archive_place *place, struct archive_t
     TRY(inventory_read(place, arena, &inventory));
     struct archive_place wider = *place;
     struct error *error = restore_plan_choose(&inventory, target, &plan);
-    if (target.revision == 0 && widen_after(error, &wider))
+    if (target.revision == 0 && widen_place_after_error(error, &wider))
         return archive_locate(&wider, target, arena, restored);
     restored->bounds = plan.bounds;
     TRY(error);
-    describe(&plan, restored);
+    describe_result(&plan, restored);
     restored->entries = plan.entries;
     return NULL;
 }
 
-void archive_date(const struct archive_place *place, const int64_t *revisions, const uint32_t *digests,
-                  size_t count, struct time_period *periods)
+void archive_date_revisions(const struct archive_place *place, const int64_t *revisions,
+                            const uint32_t *digests, size_t count, struct time_period *periods)
 {
     struct arena *arena = arena_new();
     struct inventory inventory;
     if (!call_succeeds(inventory_read(place, arena, &inventory)))
         inventory = (struct inventory){.arena = arena};
-    time_evidence_date(&inventory, revisions, digests, count, periods);
+    time_evidence_date_revisions(&inventory, revisions, digests, count, periods);
     arena_free(arena);
 }
 
@@ -522,7 +524,7 @@ struct archive_place archive_place_of(struct fs *fs, const char *list, struct ar
     return (struct archive_place){fs, directories.paths, .count = directories.count};
 }
 
-void archive_describe_passed(struct buf *out, const char *path, const char *reason)
+void archive_describe_passed_over(struct buf *out, const char *path, const char *reason)
 {
     buf_append_string(out, "Passed over ");
     escape_line(out, bytes_from_string(path));

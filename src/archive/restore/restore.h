@@ -83,7 +83,7 @@ enum { ARCHIVE_NOTES_MAX = 16, ARCHIVE_RIVALS_MAX = 6 };
 
 /* The kinds of notes, as bits. A note tells the operator why a restore may not be exact. */
 enum archive_doubt {
-    ARCHIVE_DOUBT_REST = 1, /* the keys are exact, but leases, users and the compaction may not be */
+    ARCHIVE_DOUBT_NON_KEY_DATA = 1, /* the keys are exact, but leases, users and the compaction may not be */
     /* the archive's clock readings do not cover the time, or there may be a newer point */
     ARCHIVE_DOUBT_MOMENT = 2,
     ARCHIVE_DOUBT_DAMAGE = 8, /* a file is damaged, or the hash is wrong */
@@ -150,7 +150,7 @@ struct archive_restored {
 };
 
 /* Appends the line that tells the user of a file that was not used. */
-void archive_describe_passed(struct buf *out, const char *path, const char *reason);
+void archive_describe_passed_over(struct buf *out, const char *path, const char *reason);
 
 /* Finds how far the directories reach. The revision is 0 if nothing can be read. */
 struct archive_extent archive_measure(const struct archive_place *place);
@@ -167,9 +167,9 @@ struct error *archive_locate(const struct archive_place *place, struct archive_t
                              struct arena *arena, struct archive_restored *restored)
     __attribute__((warn_unused_result));
 
-/* Finds when revisions were made, as time_evidence_date does. A period is zero if the archive lacks its revision. */
-void archive_date(const struct archive_place *place, const int64_t *revisions, const uint32_t *digests,
-                  size_t count, struct time_period *periods);
+/* Finds when revisions were made, as time_evidence_date_revisions does. A period is zero if the archive lacks its revision. */
+void archive_date_revisions(const struct archive_place *place, const int64_t *revisions,
+                            const uint32_t *digests, size_t count, struct time_period *periods);
 
 /* Builds the database. Strings are allocated in `arena`. Returns ERROR_NOT_FOUND if the archive lacks the
  * target, with a message that lists what it has, or if the target time has no exact answer. Returns
@@ -179,7 +179,8 @@ struct error *archive_restore(const struct archive_restore *restore, struct aren
 
 /* Finishes a database that was copied from a snapshot file, as archive_restore would for that
  * file. Fills in *restored, with a time of 0. */
-struct error *archive_adopt(struct fs *fs, const char *database, struct arena *arena,
-                            struct archive_restored *restored) __attribute__((warn_unused_result));
+struct error *archive_finish_copied_database(struct fs *fs, const char *database, struct arena *arena,
+                                             struct archive_restored *restored)
+    __attribute__((warn_unused_result));
 
 #endif

@@ -64,7 +64,7 @@ static struct error *ask_for_choice(const struct archive_restore *restore,
     return error;
 }
 
-static bool leaves_choice(const struct archive_notes *notes, unsigned accepted)
+static bool needs_operator_choice(const struct archive_notes *notes, unsigned accepted)
 {
     for (size_t i = 0; i < notes->count; i++)
         if ((notes->kinds[i] & ARCHIVE_DOUBT_CHOICE) != 0 && (notes->kinds[i] & accepted) == 0) return true;
@@ -87,7 +87,8 @@ struct error *archive_restore_checked(const struct archive_restore *restore, uns
             "%s. Restore another member's archive, a full backup or an earlier moment; --skip-hash-check "
             "takes this data as it is",
             archive_find_note(&restored->notes, ARCHIVE_DOUBT_HASH));
-    } else if (restore->target.point.position.revision == 0 && leaves_choice(&restored->notes, accepted)) {
+    } else if (restore->target.point.position.revision == 0 &&
+               needs_operator_choice(&restored->notes, accepted)) {
         error = ask_for_choice(restore, restored, NULL, advisor, arena);
     }
 

@@ -17,7 +17,7 @@ enum { SERIES_SHOWN = 8 };
 /* Returns the index of a note that can be overwritten when the list is full: the last one with the same kinds
  * as an earlier note, so that losing it changes no decision. Such a note exists, because the list has more
  * places than there are combinations of kinds in use. */
-static size_t find_spare_note(const struct archive_notes *notes)
+static size_t find_redundant_note(const struct archive_notes *notes)
 {
     for (size_t spare = notes->count - 1;; spare--) {
         assert(spare > 0);
@@ -35,7 +35,7 @@ void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigne
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
-    size_t at = notes->count < ARCHIVE_NOTES_MAX ? notes->count++ : find_spare_note(notes);
+    size_t at = notes->count < ARCHIVE_NOTES_MAX ? notes->count++ : find_redundant_note(notes);
     notes->texts[at] = arena_take_text(arena, &text);
     notes->kinds[at] = kinds;
 }
@@ -44,7 +44,7 @@ void restore_plan_note(struct archive_notes *notes, struct arena *arena, unsigne
     restore_plan_note(&(plan)->notes, (inventory)->arena, ARCHIVE_DOUBT_##kind, __VA_ARGS__)
 
 /* Like NOTE, but a checked restore then stops and asks the operator to choose a point. */
-#define DOUBT(inventory, plan, kind, ...)                                                                    \
+#define NOTE_NEEDING_CHOICE(inventory, plan, kind, ...)                                                      \
     restore_plan_note(&(plan)->notes, (inventory)->arena, ARCHIVE_DOUBT_##kind | ARCHIVE_DOUBT_CHOICE,       \
                       __VA_ARGS__)
 
@@ -60,7 +60,7 @@ static bool has_point(struct archive_target target)
     return target.point.position.revision != 0;
 }
 
-static bool is_newest(struct archive_target target)
+static bool wants_newest_state(struct archive_target target)
 {
     return target.revision == 0 && target.time == 0 && !has_point(target) && target.name == NULL;
 }
@@ -106,7 +106,7 @@ static bool is_reached(const struct search *search)
            (at.revision == point.revision && (search->reader.is_stopped || search->target.point.has_check));
 }
 
-static struct error *limit_by_damage(struct error *error, const struct changes_mark *at)
+static struct error *describe_readable_limit(struct error *error, const struct changes_mark *at)
 {
     return error_wrap(error, "the changes can be read only up to revision %" PRId64 " at %s",
                       at->position.revision, moment_text(at->time).text);
@@ -123,15 +123,15 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
     struct error *error = series_reader_run(&search.reader, base);
     const struct changes_mark *at = &search.reader.at;
     if (error != NULL && !is_reached(&search)) {
-        error = limit_by_damage(error, at);
-        if (!target.stops_at_damage || !is_newest(target)) {
+        error = describe_readable_limit(error, at);
+        if (!target.stops_at_damage || !wants_newest_state(target)) {
             add_rival(plan, series, at->position);
             return error;
         }
         NOTE(inventory, plan, DAMAGE, "%s", error->text);
     }
     error_free(error);
-    if (!is_reached(&search) && !is_newest(target)) return NULL;
+    if (!is_reached(&search) && !wants_newest_state(target)) return NULL;
 
     plan->series = series;
     plan->base = base;
@@ -143,17 +143,18 @@ static struct error *try_base(const struct inventory *inventory, const struct ar
     plan->made_by = series->is_from_api ? 0 : search.made_by;
 
     if (search.reader.foreign_file != NULL)
-        DOUBT(inventory, plan, DAMAGE,
-              "%s was skipped because it has a different history: two copies of a host have continued this "
-              "series",
-              search.reader.foreign_file);
+        NOTE_NEEDING_CHOICE(
+            inventory, plan, DAMAGE,
+            "%s was skipped because it has a different history: two copies of a host have continued this "
+            "series",
+            search.reader.foreign_file);
     if (changes_is_partial(at->position))
-        DOUBT(
-            inventory, plan, REST,
+        NOTE_NEEDING_CHOICE(
+            inventory, plan, NON_KEY_DATA,
             "the keys are exact, but leases, users and the compaction are from an earlier time: the archive "
             "writer was interrupted at that point");
     if (series->is_from_api && plan->entries > 0)
-        NOTE(inventory, plan, REST,
+        NOTE(inventory, plan, NON_KEY_DATA,
              "the keys are exact; users are as of %s, and leases may be a few seconds off: this archive was "
              "written by a client",
              moment_text(base->time).text);
@@ -191,17 +192,17 @@ static struct error *try_revision(const struct inventory *inventory, const struc
 
 /* ---- planning a replay to a time within one series ---- */
 
-static void note_time(const struct inventory *inventory, const struct archive_series *series,
-                      struct changes_position filled_in, struct restore_plan *plan)
+static void add_time_notes(const struct inventory *inventory, const struct archive_series *series,
+                           struct changes_position filled_in, struct restore_plan *plan)
 {
     const struct time_answer *answer = &plan->answer;
     const struct changes_position position = {answer->lower.revision, answer->lower.index};
     if (changes_compare(position, filled_in) == 0 && !changes_is_partial(filled_in) && !series->is_from_api)
-        NOTE(inventory, plan, REST,
+        NOTE(inventory, plan, NON_KEY_DATA,
              "the keys are exact, but leases, users and the compaction may be from a later time: the archive "
              "writer was interrupted at that point");
     if (answer->upper.index > answer->lower.index)
-        NOTE(inventory, plan, REST,
+        NOTE(inventory, plan, NON_KEY_DATA,
              "the keys are exact, but leases, users and the compaction may be from an earlier time: the "
              "archive "
              "writer learned of a change to them only at %s",
@@ -225,12 +226,12 @@ static struct error *try_time(const struct inventory *inventory, const struct ar
     time_resolver_free(evidence.resolver);
     if (evidence.damage != NULL && (answer.doubt == TIME_AFTER_END || answer.doubt == TIME_NOT_RECORDED)) {
         add_rival(plan, series, evidence.readable.position);
-        return limit_by_damage(evidence.damage, &evidence.readable);
+        return describe_readable_limit(evidence.damage, &evidence.readable);
     }
     error_free(evidence.damage);
     if (!time_answer_is_exact(&answer)) return NULL;
 
-    note_time(inventory, series, evidence.filled_in, plan);
+    add_time_notes(inventory, series, evidence.filled_in, plan);
     const struct archive_target target = {.time = time,
                                           .point.position = {answer.lower.revision, answer.lower.index}};
     TRY(try_position(inventory, series, target, plan));
@@ -253,7 +254,7 @@ static struct error *try_series(const struct inventory *inventory, const struct 
                                 struct archive_target target, struct restore_plan *plan)
 {
     *plan = (struct restore_plan){0};
-    if (series->is_abandoned && is_newest(target)) return NULL;
+    if (series->is_abandoned && wants_newest_state(target)) return NULL;
     if (has_point(target))
         return may_have_point(inventory, series, target.point) ? try_position(inventory, series, target, plan)
                                                                : NULL;
@@ -281,14 +282,14 @@ static bool overlap(const struct inventory *inventory, const struct archive_seri
 {
     return restore_plan_start_time(a) < inventory_end(inventory, b)->time &&
            restore_plan_start_time(b) < inventory_end(inventory, a)->time &&
-           !inventory_succeeds(inventory, a, b) && !inventory_succeeds(inventory, b, a);
+           !inventory_is_successor(inventory, a, b) && !inventory_is_successor(inventory, b, a);
 }
 
 static bool is_later(const struct inventory *inventory, const struct archive_series *a,
                      const struct archive_series *b)
 {
-    if (inventory_succeeds(inventory, a, b) || inventory_succeeds(inventory, b, a))
-        return inventory_succeeds(inventory, a, b);
+    if (inventory_is_successor(inventory, a, b) || inventory_is_successor(inventory, b, a))
+        return inventory_is_successor(inventory, a, b);
     return inventory_end(inventory, a)->time > inventory_end(inventory, b)->time;
 }
 
@@ -316,7 +317,7 @@ static bool are_rivals(const struct inventory *inventory, struct archive_target 
     bool are_contemporary = overlap(inventory, a->series, b->series),
          is_one_cluster = a->series->cluster == b->series->cluster;
     if (!is_one_cluster && are_contemporary) return true;
-    if (is_newest(target) || a->at.position.revision != b->at.position.revision) return false;
+    if (wants_newest_state(target) || a->at.position.revision != b->at.position.revision) return false;
     if (changes_digests_differ(a->at.digest, b->at.digest)) return true;
     if (target.revision == 0 || a->at.digest == 0 || b->at.digest == 0) return false;
     return (a->made_by != 0 && b->made_by != 0 && a->made_by != b->made_by) ||
@@ -340,8 +341,8 @@ static struct error *refuse_rivals(const struct restore_plan *a, const struct re
 
 /* Whether the damaged series `failed` is newer than the plan. The plan must then not be offered as the newest
  * state. */
-static bool hides_failure(const struct inventory *inventory, const struct restore_plan *plan,
-                          const struct archive_series *failed)
+static bool damaged_series_is_newer(const struct inventory *inventory, const struct restore_plan *plan,
+                                    const struct archive_series *failed)
 {
     return overlap(inventory, failed, plan->series)
                ? inventory_end(inventory, failed)->position.revision > plan->at.position.revision
@@ -372,7 +373,7 @@ static struct error *choose_series(const struct inventory *inventory, struct arc
 
     bool is_undated = answer.doubt == TIME_NOT_DATED || answer.doubt == TIME_WRONG_CLOCK;
     if (failure != NULL && !is_undated &&
-        (best == NULL || (is_newest(target) && hides_failure(inventory, best, failed)))) {
+        (best == NULL || (wants_newest_state(target) && damaged_series_is_newer(inventory, best, failed)))) {
         plan->rivals = plans[failed - inventory->series].rivals;
         if (best != NULL) add_rival(plan, best->series, best->at.position);
         return failure;
@@ -451,10 +452,10 @@ static bool backup_continues_series(const struct inventory *inventory, const str
 
 /* Switches the plan to the newest full backup if there is no plan, or if the backup is a later state of the
  * same cluster. A backup's time comes from its name, and is accurate only to a second. */
-static void weigh_backups(const struct inventory *inventory, struct archive_target target,
-                          struct restore_plan *plan)
+static void prefer_newer_backup(const struct inventory *inventory, struct archive_target target,
+                                struct restore_plan *plan)
 {
-    assert(inventory->backup_count > 0 && is_newest(target));
+    assert(inventory->backup_count > 0 && wants_newest_state(target));
     const struct series_file *last = &inventory->backups[inventory->backup_count - 1];
     bool is_later =
         last->time > plan->at.time + TIME_TOLERANCE ||
@@ -559,13 +560,14 @@ struct error *restore_plan_choose(const struct inventory *inventory, struct arch
     }
     find_snapshot(inventory->backups, inventory->backup_count, target, plan);
     if (has_point(target)) find_snapshot(inventory->named_files, inventory->named_count, target, plan);
-    if (is_newest(target) && inventory->backup_count > 0) weigh_backups(inventory, target, plan);
+    if (wants_newest_state(target) && inventory->backup_count > 0)
+        prefer_newer_backup(inventory, target, plan);
     if (plan->base == NULL && target.time != 0) return refuse_time(inventory, target, plan);
     if (plan->base == NULL) loose_snapshots_find(inventory, target, plan);
     if (plan->base == NULL) return refuse_target(inventory, target);
     if (target.revision != 0 && plan->series == NULL) TRY(check_rival_backups(inventory, plan->base));
-    if (is_newest(target) || (target.reports_other_histories && !has_point(target)))
-        other_histories_find(inventory, plan, is_newest(target));
-    loose_snapshots_compare(inventory, target, is_newest(target), plan);
+    if (wants_newest_state(target) || (target.reports_other_histories && !has_point(target)))
+        other_histories_find(inventory, plan, wants_newest_state(target));
+    loose_snapshots_compare(inventory, target, wants_newest_state(target), plan);
     return NULL;
 }

@@ -94,8 +94,8 @@ static void visit_mark(void *context, const struct changes_mark *mark)
     add_reading(scan, mark->position, (struct time_period){mark->time, mark->time}, false);
 
     int64_t elapsed = mark->steady - scan->mark.steady, shown = mark->time - scan->mark.time;
-    bool has_run_on =
-        scan->reader.file == scan->mark_file && mark->steady > scan->mark.steady && elapsed < TIME_BREAK;
+    bool has_run_on = scan->reader.file == scan->mark_file && mark->steady > scan->mark.steady &&
+                      elapsed < TIME_READING_GAP_MAX;
     if (has_run_on && scan->is_mark_live && scan->break_at != 0) {
         struct time_reading *after = &scan->record.readings[scan->break_at];
         after->link = TIME_AFTER_STEP;
@@ -105,7 +105,8 @@ static void visit_mark(void *context, const struct changes_mark *mark)
     /* Decide whether this mark is live. A mark that has the time of its last entry is a little late, by a
      * varying amount, so allow some lag. */
     bool proves_live = has_own_time || (has_run_on && shown > elapsed / 2 && shown < 2 * elapsed);
-    bool may_stay_live = !proves_live && has_run_on && scan->is_mark_live && llabs(shown) < TIME_BREAK;
+    bool may_stay_live =
+        !proves_live && has_run_on && scan->is_mark_live && llabs(shown) < TIME_READING_GAP_MAX;
     scan->lag = may_stay_live ? scan->lag + elapsed - shown : 0;
     scan->is_mark_live = !changes_is_partial(mark->position) &&
                          (proves_live || (may_stay_live && llabs(scan->lag) <= TIME_PRECISION));
@@ -149,8 +150,8 @@ static int compare_wanted(const void *a, const void *b)
     return compare_int64(((const struct wanted *)a)->revision, ((const struct wanted *)b)->revision);
 }
 
-void time_evidence_date(const struct inventory *inventory, const int64_t *revisions, const uint32_t *digests,
-                        size_t count, struct time_period *periods)
+void time_evidence_date_revisions(const struct inventory *inventory, const int64_t *revisions,
+                                  const uint32_t *digests, size_t count, struct time_period *periods)
 {
     struct wanted *all = arena_alloc(inventory->arena, (count + 1) * sizeof(*all));
     for (size_t i = 0; i < count; i++) {
@@ -181,7 +182,7 @@ static void add_snapshot(const struct series_file *file, struct time_answer *ans
 {
     if (file->position.revision == 0 || file->time == 0) return;
     const struct time_bound bound = {file->position.revision, file->position.index, file->time, NULL};
-    *answer = time_answer_join(*answer, time_answer_beside(bound, answer->time));
+    *answer = time_answer_join(*answer, time_answer_from_bound(bound, answer->time));
 }
 
 struct time_answer time_evidence_of_snapshots(const struct inventory *inventory, int64_t time)

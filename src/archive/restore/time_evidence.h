@@ -27,7 +27,7 @@ struct series_evidence time_evidence_of_series(struct fs *fs, const struct archi
 struct time_answer time_evidence_of_snapshots(const struct inventory *inventory, int64_t time);
 
 /* Sets periods[i] to when revisions[i] was made. digests[i] (changes.h) tells histories apart, and may be 0. */
-void time_evidence_date(const struct inventory *inventory, const int64_t *revisions, const uint32_t *digests,
-                        size_t count, struct time_period *periods);
+void time_evidence_date_revisions(const struct inventory *inventory, const int64_t *revisions,
+                                  const uint32_t *digests, size_t count, struct time_period *periods);
 
 #endif

@@ -29,7 +29,7 @@ static bool is_canceled(struct trial_restore *trial)
     return detached_sleep(&trial->detached, 0);
 }
 
-static bool goes_on(void *context, enum archive_step step, uint64_t done, uint64_t total)
+static bool should_continue(void *context, enum archive_step step, uint64_t done, uint64_t total)
 {
     struct trial_restore *trial = context;
     (void)step, (void)done, (void)total;
@@ -37,8 +37,8 @@ static bool goes_on(void *context, enum archive_step step, uint64_t done, uint64
            !is_canceled(trial);
 }
 
-static struct error *only_read(struct trial_restore *trial, const struct archive_place *place,
-                               struct archive_restored *restored)
+static struct error *verify_without_restoring(struct trial_restore *trial, const struct archive_place *place,
+                                              struct archive_restored *restored)
 {
     TRY(archive_locate(place, (struct archive_target){0}, trial->arena, restored));
     struct error *error =
@@ -46,14 +46,14 @@ static struct error *only_read(struct trial_restore *trial, const struct archive
     return error == NULL ? NULL : error_wrap(error, "%s", restored->base);
 }
 
-static struct error *prove(struct trial_restore *trial)
+static struct error *run_trial_restore(struct trial_restore *trial)
 {
     const struct trial_restore_config *config = &trial->config;
     const struct archive_restore restore = {
         .place = {config->fs, &config->series, .count = 1},
         .output = config->scratch,
         .purpose = ARCHIVE_FOR_TRIAL,
-        .progress = {goes_on, trial},
+        .progress = {should_continue, trial},
     };
     struct archive_restored restored = {0};
     struct error *error = NULL;
@@ -64,7 +64,7 @@ static struct error *prove(struct trial_restore *trial)
     if (config->scratch == NULL || error_is(error, ERROR_CANCELED) || error_is(error, ERROR_NO_SPACE)) {
         if (is_canceled(trial)) return error;
         error_free(error);
-        error = only_read(trial, &restore.place, &restored);
+        error = verify_without_restoring(trial, &restore.place, &restored);
     }
     const char *damage = archive_find_note(&restored.notes, ARCHIVE_DOUBT_DAMAGE);
     return error != NULL || damage == NULL ? error : error_new(ERROR_CORRUPT, "%s", damage);
@@ -74,7 +74,7 @@ static void run(void *context)
 {
     struct trial_restore *trial = context;
     background_thread();
-    trial->result = prove(trial);
+    trial->result = run_trial_restore(trial);
 }
 
 struct trial_restore *trial_restore_begin(const struct trial_restore_config *config)
@@ -87,7 +87,7 @@ struct trial_restore *trial_restore_begin(const struct trial_restore_config *con
     detached_init(&trial->detached, free_trial, trial);
 
     struct error *error =
-        config->is_inline ? prove(trial) : detached_start(&trial->detached, "etcd-trial", run);
+        config->is_inline ? run_trial_restore(trial) : detached_start(&trial->detached, "etcd-trial", run);
     if (error != NULL) trial->result = error;
     return trial;
 }

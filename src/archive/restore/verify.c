@@ -30,7 +30,7 @@ struct verification {
 
 /* Returns true if `error` is NULL. Otherwise records it as a problem, frees it and returns false. A missing
  * file is not recorded, since retention may just have removed it. */
-static bool check(struct verification *verification, struct error *error)
+static bool succeeds_or_report(struct verification *verification, struct error *error)
 {
     struct archive_report *report = verification->report;
     struct arena *arena = verification->inventory.arena;
@@ -82,7 +82,8 @@ static struct error *read_files(struct verification *verification, struct archiv
         const struct series_file *base = &series->bases[i];
         if (base->path != NULL && !base->is_full_backup)
             TRY(count_file(verification, base, &verification->report->bases));
-        if (base->path == NULL || check(verification, read_base(fs, base, &verification->digests[i])))
+        if (base->path == NULL ||
+            succeeds_or_report(verification, read_base(fs, base, &verification->digests[i])))
             i++;
         else
             inventory_drop(&verification->inventory, base);
@@ -91,7 +92,7 @@ static struct error *read_files(struct verification *verification, struct archiv
     for (size_t i = 0; i < series->change_count; i++) {
         TRY(count_file(verification, &series->changes[i], &verification->report->change_files));
         if (!series_is_leftover(series, i))
-            check(verification, series_check_file(fs, series, &series->changes[i]));
+            succeeds_or_report(verification, series_check_file(fs, series, &series->changes[i]));
     }
     return NULL;
 }
@@ -119,11 +120,11 @@ static struct error *check_loose(struct verification *verification)
         if (loose.found.member != NULL) continue;
         struct error *damage = read_loose(inventory->fs, &loose.found);
         if (damage != NULL && inventory->count + inventory->backup_count > 0) {
-            archive_describe_passed(&passed, loose.file.path, damage->text);
+            archive_describe_passed_over(&passed, loose.file.path, damage->text);
             error_free(damage);
             continue;
         }
-        if (check(verification, damage)) inventory->loose[report->loose_count++] = loose;
+        if (succeeds_or_report(verification, damage)) inventory->loose[report->loose_count++] = loose;
         verification->total += series_size_of(inventory->fs, &loose.file, 1);
         error = count_file(verification, &loose.file, &report->backups);
     }
@@ -185,14 +186,15 @@ static size_t find_span(struct verification *verification, const struct archive_
     verification->flaw = NULL;
     verification->partial = NULL;
     verification->partial_count = 0;
-    check(verification, series_reader_run(&verification->reader, base));
+    succeeds_or_report(verification, series_reader_run(&verification->reader, base));
     if (verification->reader.foreign_file != NULL)
-        check(verification,
-              error_new(ERROR_CORRUPT, "%s has a different history from the other files in its directory",
-                        verification->reader.foreign_file));
+        succeeds_or_report(verification,
+                           error_new(ERROR_CORRUPT,
+                                     "%s has a different history from the other files in its directory",
+                                     verification->reader.foreign_file));
     if (verification->flaw != NULL)
-        check(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64, series->path,
-                                      verification->flaw, at->position.revision));
+        succeeds_or_report(verification, error_new(ERROR_CORRUPT, "%s: %s near revision %" PRId64,
+                                                   series->path, verification->flaw, at->position.revision));
 
     if (changes_is_partial(at->position)) add_partial(verification, at->position.revision);
     const struct archive_span span = {
@@ -215,9 +217,10 @@ static struct error *check_series(struct verification *verification, struct arch
     bool had_base = series->base_count > 0;
     TRY(read_files(verification, series));
     if (!had_base)
-        check(verification,
-              error_new(ERROR_CORRUPT, "%s has no base snapshot: it is still being written, or was removed",
-                        series->path));
+        succeeds_or_report(verification,
+                           error_new(ERROR_CORRUPT,
+                                     "%s has no base snapshot: it is still being written, or was removed",
+                                     series->path));
     for (size_t base = 0; base < series->base_count;) base = find_span(verification, series, base);
     return NULL;
 }
@@ -311,13 +314,13 @@ struct error *archive_verify(const struct archive_place *place, const struct arc
 
     for (size_t i = 0; i < inventory->backup_count; i++) {
         TRY(count_file(&verification, &inventory->backups[i], &report->backups));
-        check(&verification, read_snapshot(inventory->fs, inventory->backups[i].path, &mark));
+        succeeds_or_report(&verification, read_snapshot(inventory->fs, inventory->backups[i].path, &mark));
     }
     TRY(check_loose(&verification));
     report->named = inventory->named;
     report->named_count = inventory->named_count;
     for (size_t i = 0; i < inventory->named_count; i++)
-        check(&verification, read_snapshot(inventory->fs, inventory->named[i].path, &mark));
+        succeeds_or_report(&verification, read_snapshot(inventory->fs, inventory->named[i].path, &mark));
     for (size_t i = 0; i < inventory->count; i++) TRY(check_series(&verification, &inventory->series[i]));
     find_gaps(report);
     find_undated(&verification);

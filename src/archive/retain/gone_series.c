@@ -15,7 +15,7 @@ static const char *folder_of(const struct writer_config *place, struct arena *ar
 
 static bool is_record(const char *name)
 {
-    return strncmp(name, SERIES_GONE, strlen(SERIES_GONE)) == 0;
+    return strncmp(name, SERIES_GONE_PREFIX, strlen(SERIES_GONE_PREFIX)) == 0;
 }
 
 void gone_series_add(const struct writer_config *place, const struct archive_series *series)
@@ -30,8 +30,9 @@ void gone_series_add(const struct writer_config *place, const struct archive_ser
             error_free(fs_remove(place->fs, files.paths[i]));
 
     /* The name has the second in which the series began, so that the oldest sorts first. */
-    error_free(fs_create_file(place->fs, arena_printf(arena, "%s/" SERIES_GONE "%012" PRId64 "-%" PRIx64,
-                                                      folder, series->created / SECOND, series->id)));
+    error_free(
+        fs_create_file(place->fs, arena_printf(arena, "%s/" SERIES_GONE_PREFIX "%012" PRId64 "-%" PRIx64,
+                                               folder, series->created / SECOND, series->id)));
     arena_free(arena);
 }
 

@@ -5,8 +5,8 @@
 #include "member/backup.h"
 
 /* The backups of the writer's cluster, oldest first. */
-static size_t list_own(const struct writer_config *place, struct arena *arena,
-                       struct redundant_backup **backups)
+static size_t list_own_backups(const struct writer_config *place, struct arena *arena,
+                               struct redundant_backup **backups)
 {
     struct fs_listing all;
     size_t count = 0;
@@ -40,7 +40,7 @@ bool redundant_backups_remove_duplicate(const struct writer_config *place)
 {
     struct arena *arena = arena_new();
     struct redundant_backup *backups;
-    size_t count = list_own(place, arena, &backups);
+    size_t count = list_own_backups(place, arena, &backups);
     bool exists = true;
 
     for (size_t i = 1; i < count && exists; i++) {
@@ -62,7 +62,7 @@ bool redundant_backups_remove_duplicate(const struct writer_config *place)
 size_t redundant_backups_list_covered(const struct writer_config *place, const struct archive_series *series,
                                       struct arena *arena, struct redundant_backup **backups)
 {
-    size_t count = list_own(place, arena, backups), covered = 0;
+    size_t count = list_own_backups(place, arena, backups), covered = 0;
     if (series_first_whole_base(series) == series->base_count) return 0;
 
     for (size_t i = 0; i + 1 < count; i++) {

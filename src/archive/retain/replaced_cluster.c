@@ -6,13 +6,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MARKER "restored-as-%" PRIx64 "-"
+#define MARKER_PREFIX_FORMAT "restored-as-%" PRIx64 "-"
 
 /* Returns the steady time in the series' marker for `cluster`, or 0 if there is no marker. */
 static int64_t read_marker(struct fs *fs, const struct archive_series *series, uint64_t cluster)
 {
     char start[64], **names;
-    size_t count, size = (size_t)snprintf(start, sizeof(start), MARKER, cluster);
+    size_t count, size = (size_t)snprintf(start, sizeof(start), MARKER_PREFIX_FORMAT, cluster);
     int64_t steady = 0;
 
     error_free(fs_list(fs, series->path, &names, &count));
@@ -47,8 +47,8 @@ static void write_marker(const struct writer *writer, const struct archive_serie
         read_marker(place->fs, series, place->cluster) != 0)
         return;
 
-    const char *path =
-        arena_printf(arena, "%s/" MARKER "%" PRId64, series->path, place->cluster, link->steady);
+    const char *path = arena_printf(arena, "%s/" MARKER_PREFIX_FORMAT "%" PRId64, series->path,
+                                    place->cluster, link->steady);
     error_free(fs_create_file(place->fs, path));
 }
 

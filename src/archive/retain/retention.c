@@ -104,7 +104,8 @@ static void add_units(struct survey *survey, const struct archive_series *series
     if (series->base_count > 0) add_file(survey, rest, &series->bases[series->base_count - 1]);
 }
 
-static bool is_succeeded(const struct survey *survey, const struct archive_series *series, int64_t end_steady)
+static bool has_own_series_as_successor(const struct survey *survey, const struct archive_series *series,
+                                        int64_t end_steady)
 {
     const struct series_link *link = series_link_to(&survey->own, series);
     return link != NULL && end_steady <= link->steady;
@@ -117,10 +118,10 @@ static bool is_spared(const struct survey *survey, const struct archive_series *
                       const struct changes_mark *end)
 {
     const struct archive_series *own = &survey->own;
-    int64_t grace = survey->policy != NULL ? retention_grace(survey->policy) : RETENTION_SECOND_TRY;
+    int64_t grace = survey->policy != NULL ? retention_grace(survey->policy) : RETENTION_GRACE_PERIOD;
     bool is_young = own->id == 0 || survey->tail.steady - own->created < grace;
-    bool is_before =
-        !series->is_from_api && own->change_count > 0 && is_succeeded(survey, series, end->steady);
+    bool is_before = !series->is_from_api && own->change_count > 0 &&
+                     has_own_series_as_successor(survey, series, end->steady);
     const struct changes_position last = {end->position.revision,
                                           series->is_from_api ? 0 : end->position.index};
     const struct series_link *link = series_link_to(own, series);
@@ -151,7 +152,7 @@ static bool is_predecessor(const struct survey *survey, const struct archive_ser
     return replaced_cluster_is_marked(fs, &newest, end.steady, survey->place->cluster);
 }
 
-static struct error *add_other(struct survey *survey, struct archive_series *series)
+static struct error *add_other_series(struct survey *survey, struct archive_series *series)
 {
     assert(series->id != survey->own.id && series->is_from_api == survey->place->is_from_api);
     struct changes_mark end;
@@ -191,7 +192,7 @@ static struct error *make_survey(struct survey *survey, const struct writer *wri
             (all[i].cluster != place->cluster && !is_predecessor(survey, &all[i], all, count)))
             survey->has_spared = true;
         else
-            error_free(add_other(survey, &all[i])); /* an unreadable series is kept */
+            error_free(add_other_series(survey, &all[i])); /* an unreadable series is kept */
     }
     if (own->id != 0) add_units(survey, own, &survey->tail, (struct unit){.is_own = true});
     return NULL;
@@ -206,7 +207,7 @@ static size_t count_unshipped(const struct survey *survey, const struct unit *un
     size_t count = 0;
     for (size_t i = 0; survey->policy->awaits_shipping && i < unit->count; i++)
         count += (unit->files[i].kind != SERIES_OPEN || !unit->is_own) &&
-                 !ship_queue_is_done(survey->place->fs, survey->place->directory, unit->files[i].path);
+                 !ship_queue_is_shipped(survey->place->fs, survey->place->directory, unit->files[i].path);
     return count;
 }
 
@@ -245,7 +246,7 @@ static bool has_expired(const struct survey *survey, const struct unit *unit)
     int64_t limit = survey->tail.steady - survey->policy->age;
     if (unit->is_own) return unit->next_base->steady <= limit;
     return survey->own.bases[0].steady <= limit &&
-           (unit->end_steady <= limit || is_succeeded(survey, unit->series, unit->end_steady));
+           (unit->end_steady <= limit || has_own_series_as_successor(survey, unit->series, unit->end_steady));
 }
 
 static struct error *remove_old(struct survey *survey, int64_t proved, uint64_t *bytes)
@@ -295,7 +296,7 @@ struct error *retention_apply(const struct writer *writer, const struct retentio
 /* ---- removing units for lack of space ---- */
 
 /* Returns how many more bytes must be freed. If the free space is unknown, it returns 0. */
-static uint64_t lacking(const struct retention_need *need)
+static uint64_t missing_bytes(const struct retention_need *need)
 {
     uint64_t free;
     if (!call_succeeds(fs_space(need->place->fs, need->place->directory, &free)) || free >= need->bytes)
@@ -305,12 +306,12 @@ static uint64_t lacking(const struct retention_need *need)
 }
 
 /* Estimates the space that removing the unit frees. Files take whole blocks. */
-static uint64_t room_of(const struct unit *unit)
+static uint64_t bytes_freed_by(const struct unit *unit)
 {
     return unit->bytes + unit->count * 4096;
 }
 
-static void give_up(struct survey *survey, const struct unit *unit, struct retention_loss *loss)
+static void remove_unit_for_space(struct survey *survey, const struct unit *unit, struct retention_loss *loss)
 {
     if (loss->from == 0 || unit->from < loss->from) loss->from = unit->from;
     if (unit->until > loss->until) loss->until = unit->until;
@@ -320,11 +321,11 @@ static void give_up(struct survey *survey, const struct unit *unit, struct reten
     error_free(remove_unit(survey, unit));
 }
 
-static uint64_t room_up_to(const struct survey *survey, enum retention_extent extent)
+static uint64_t bytes_freeable(const struct survey *survey, enum retention_extent extent)
 {
     uint64_t room = 0;
     for (size_t i = 0; i < survey->count; i++)
-        if (survey->units[i].extent <= extent) room += room_of(&survey->units[i]);
+        if (survey->units[i].extent <= extent) room += bytes_freed_by(&survey->units[i]);
     return room;
 }
 
@@ -337,20 +338,20 @@ static bool has_sound_base(const struct survey *survey)
 
 /* Removes full backups that the newest generation can restore, if that frees enough space to keep that
  * generation. */
-static void remove_covered(struct survey *survey, const struct retention_need *need,
-                           struct retention_loss *loss)
+static void remove_covered_backups(struct survey *survey, const struct retention_need *need,
+                                   struct retention_loss *loss)
 {
     assert(need->extent == RETENTION_NEWEST);
     const struct writer_config *place = need->place;
-    uint64_t old = room_up_to(survey, RETENTION_OLD), room = old;
-    if (survey->own.id == 0 || need->policy->keeps_former || lacking(need) <= old) return;
+    uint64_t old = bytes_freeable(survey, RETENTION_OLD), room = old;
+    if (survey->own.id == 0 || need->policy->keeps_former || missing_bytes(need) <= old) return;
 
     struct redundant_backup *backups;
     size_t count = redundant_backups_list_covered(place, &survey->own, survey->arena, &backups);
     for (size_t i = 0; i < count; i++) room += backups[i].bytes;
-    if (count == 0 || room < lacking(need) || !has_sound_base(survey)) return;
+    if (count == 0 || room < missing_bytes(need) || !has_sound_base(survey)) return;
 
-    for (size_t i = 0; i < count && lacking(need) > old; i++) {
+    for (size_t i = 0; i < count && missing_bytes(need) > old; i++) {
         loss->backups++;
         backup_remove(place->fs, backups[i].path);
     }
@@ -358,21 +359,21 @@ static void remove_covered(struct survey *survey, const struct retention_need *n
 
 bool retention_make_room(const struct retention_need *need, struct retention_loss *loss)
 {
-    while (lacking(need) > 0 && redundant_backups_remove_duplicate(need->place)) loss->backups++;
-    if (lacking(need) == 0) return true;
+    while (missing_bytes(need) > 0 && redundant_backups_remove_duplicate(need->place)) loss->backups++;
+    if (missing_bytes(need) == 0) return true;
 
     struct survey survey = {need->place, need->policy, .arena = arena_new()};
     error_free(make_survey(&survey, need->writer, need->series, need->position));
     for (const struct unit *unit = survey.units; unit < survey.units + survey.count; unit++)
-        if (unit->next_base == NULL) series_remove_parts(need->place->fs, unit->series);
-    if (need->extent == RETENTION_NEWEST) remove_covered(&survey, need, loss);
+        if (unit->next_base == NULL) series_remove_temporary_files(need->place->fs, unit->series);
+    if (need->extent == RETENTION_NEWEST) remove_covered_backups(&survey, need, loss);
 
-    uint64_t lack = lacking(need);
-    bool is_enough = room_up_to(&survey, need->extent) >= lack;
+    uint64_t lack = missing_bytes(need);
+    bool is_enough = bytes_freeable(&survey, need->extent) >= lack;
     for (size_t i = 0; is_enough && i < survey.count && lack > 0; i++) {
         if (survey.units[i].extent > need->extent) continue;
-        give_up(&survey, &survey.units[i], loss);
-        lack = lacking(need);
+        remove_unit_for_space(&survey, &survey.units[i], loss);
+        lack = missing_bytes(need);
     }
 
     loss->has_spared = lack > 0 && survey.has_spared;

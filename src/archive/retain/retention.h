@@ -24,7 +24,7 @@
 #include "base/duration.h"
 
 /* How long an operator has to notice that a restore chose the wrong moment, and to restore again. */
-#define RETENTION_SECOND_TRY DAY
+#define RETENTION_GRACE_PERIOD DAY
 
 struct retention_policy {
     int64_t age;        /* every moment up to this many nanoseconds ago stays restorable */
@@ -35,7 +35,7 @@ struct retention_policy {
 
 static inline int64_t retention_grace(const struct retention_policy *policy)
 {
-    return policy->age < RETENTION_SECOND_TRY ? policy->age : RETENTION_SECOND_TRY;
+    return policy->age < RETENTION_GRACE_PERIOD ? policy->age : RETENTION_GRACE_PERIOD;
 }
 
 struct retention_state {

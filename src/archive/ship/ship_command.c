@@ -30,10 +30,10 @@
  * and a file name. The answer is that byte and '+', or '-' and an error text. A request stays in the socket
  * until it is answered, so if the helper is killed, its spare process runs the request again. */
 enum {
-    OUTPUT_KEPT = 1 << 16,
-    OUTPUT_SHOWN = 600,
+    OUTPUT_KEPT_BYTES = 1 << 16,
+    OUTPUT_SHOWN_BYTES = 600,
     ANSWER_MAX = 2048,
-    LOOK_MILLISECONDS = 20,
+    POLL_MILLISECONDS = 20,
     STATUS_NOT_STARTED = 127
 };
 
@@ -187,7 +187,7 @@ static bool read_output(int pipe, struct buf *output)
     uint8_t part[1 << 16];
     ssize_t size = read(pipe, part, sizeof(part));
     for (ssize_t i = 0; i < size; i++) buf_append_byte(output, part[i] == '\0' ? ' ' : part[i]);
-    if (output->size > OUTPUT_KEPT) buf_consume(output, output->size - OUTPUT_KEPT);
+    if (output->size > OUTPUT_KEPT_BYTES) buf_consume(output, output->size - OUTPUT_KEPT_BYTES);
     return size != 0;
 }
 
@@ -201,16 +201,17 @@ static const char *shown_output(struct buf *output, struct arena *arena)
         if (*at != ' ') end = at + 1;
     }
     *end = '\0';
-    return end - text > OUTPUT_SHOWN ? end - OUTPUT_SHOWN : text;
+    return end - text > OUTPUT_SHOWN_BYTES ? end - OUTPUT_SHOWN_BYTES : text;
 }
 
-static struct error *await(const struct runner *runner, pid_t process, int pipe, struct buf *output)
+static struct error *wait_for_command(const struct runner *runner, pid_t process, int pipe,
+                                      struct buf *output)
 {
     struct pollfd watched[] = {{runner->socket, POLLRDHUP, 0}, {pipe, POLLIN, 0}};
     int64_t start = clock_read(CLOCK_MONOTONIC);
     int status = 0;
     while (waitpid(process, &status, WNOHANG) == 0) {
-        poll(watched, 2, LOOK_MILLISECONDS);
+        poll(watched, 2, POLL_MILLISECONDS);
         if (watched[1].revents != 0 && !read_output(pipe, output)) watched[1].fd = -1;
         if (watched[0].revents == 0 && clock_read(CLOCK_MONOTONIC) - start < runner->timeout) continue;
         kill(-process, SIGKILL);
@@ -239,7 +240,7 @@ static struct error *run(const struct runner *runner, const char *name, struct a
     if (pipe2(ends, O_CLOEXEC) != 0) return error_system(errno, "create a pipe");
     struct error *error = spawn(expand_all(runner, name, arena), ends[1], &process);
     close(ends[1]);
-    if (error == NULL) error = await(runner, process, ends[0], output);
+    if (error == NULL) error = wait_for_command(runner, process, ends[0], output);
     close(ends[0]);
     return error;
 }

@@ -15,10 +15,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define FOLDER  "/" SHIPPING_FOLDER
-#define TRIAL   ".trial"
-#define COMMAND ".command"
-#define LOCK    ".lock"
+#define FOLDER       "/" SHIPPING_FOLDER
+#define TRIAL_FILE   ".trial"
+#define COMMAND_FILE ".command"
+#define LOCK_FILE    ".lock"
 
 struct queue {
     const struct shipping_round *round;
@@ -36,7 +36,7 @@ struct queue {
 
 /* Returns the name of a file's marker: its path below `directory`, with + for /. Listed paths lack the directory's
  * trailing slashes. */
-static char *mark_of(const char *directory, const char *path, struct arena *arena)
+static char *marker_name_of(const char *directory, const char *path, struct arena *arena)
 {
     size_t size = strlen(directory);
     while (size > 0 && directory[size - 1] == '/') size--;
@@ -45,15 +45,15 @@ static char *mark_of(const char *directory, const char *path, struct arena *aren
     return mark;
 }
 
-static const char *name_of(const char *mark, struct arena *arena)
+static const char *file_name_of_marker(const char *mark, struct arena *arena)
 {
     char *name = arena_strdup(arena, mark);
     for (char *plus = name; (plus = strchr(plus, '+')) != NULL;) *plus = '/';
     return name;
 }
 
-struct error *ship_queue_list_done(struct fs *fs, const char *directory, struct arena *arena,
-                                   const char ***names, size_t *count)
+struct error *ship_queue_list_shipped(struct fs *fs, const char *directory, struct arena *arena,
+                                      const char ***names, size_t *count)
 {
     struct fs_listing marks;
     *count = 0;
@@ -61,17 +61,18 @@ struct error *ship_queue_list_done(struct fs *fs, const char *directory, struct 
 
     *names = arena_alloc(arena, (marks.count + 1) * sizeof(**names));
     for (size_t i = 0; i < marks.count; i++)
-        if (marks.names[i][0] != '.') (*names)[(*count)++] = name_of(marks.names[i], arena);
+        if (marks.names[i][0] != '.') (*names)[(*count)++] = file_name_of_marker(marks.names[i], arena);
     return NULL;
 }
 
-bool ship_queue_is_done(struct fs *fs, const char *directory, const char *path)
+bool ship_queue_is_shipped(struct fs *fs, const char *directory, const char *path)
 {
     struct arena *arena = arena_new();
     bool exists = false;
-    error_free(fs_exists(fs,
-                         arena_printf(arena, "%s" FOLDER "/%s", directory, mark_of(directory, path, arena)),
-                         &exists));
+    error_free(
+        fs_exists(fs,
+                  arena_printf(arena, "%s" FOLDER "/%s", directory, marker_name_of(directory, path, arena)),
+                  &exists));
     arena_free(arena);
     return exists;
 }
@@ -108,28 +109,28 @@ static struct error *write_number(struct fs *fs, const char *directory, const ch
 
 int64_t ship_queue_read_trial(struct fs *fs, const char *directory)
 {
-    return read_number(fs, directory, TRIAL);
+    return read_number(fs, directory, TRIAL_FILE);
 }
 
 struct error *ship_queue_write_trial(struct fs *fs, const char *directory, int64_t result)
 {
-    return write_number(fs, directory, TRIAL, result);
+    return write_number(fs, directory, TRIAL_FILE, result);
 }
 
 bool ship_queue_knows_command(struct fs *fs, const char *directory)
 {
-    return read_number(fs, directory, COMMAND) != 0;
+    return read_number(fs, directory, COMMAND_FILE) != 0;
 }
 
 struct error *ship_queue_use_command(struct fs *fs, const char *directory, uint32_t checksum)
 {
-    if (read_number(fs, directory, COMMAND) == checksum) return NULL;
+    if (read_number(fs, directory, COMMAND_FILE) == checksum) return NULL;
 
     char *folder = mem_printf("%s" FOLDER, directory);
     error_free(datadir_make_folder(fs, folder)); /* if this fails, so does the write below */
     free(folder);
     TRY(ship_queue_write_trial(fs, directory, SHIPPING_UNTRIED));
-    return write_number(fs, directory, COMMAND, checksum);
+    return write_number(fs, directory, COMMAND_FILE, checksum);
 }
 
 /* ---- finding the files to ship ---- */
@@ -137,7 +138,7 @@ struct error *ship_queue_use_command(struct fs *fs, const char *directory, uint3
 static void enqueue_item(struct queue *queue, struct item item)
 {
     assert(item.file == NULL || item.file->kind == SERIES_FINISHED);
-    const char *mark = mark_of(queue->round->directory, item.path, queue->arena);
+    const char *mark = marker_name_of(queue->round->directory, item.path, queue->arena);
     const char **found =
         bsearch(&mark, queue->marks.names, queue->marks.count, sizeof(mark), compare_strings);
     if (found != NULL)
@@ -198,7 +199,7 @@ static struct error *fill(struct queue *queue)
 
 /* Verifies a file before shipping. Somebody may still be copying it here, and half a file must not replace a whole remote
  * one. */
-static struct error *check_whole(struct fs *fs, const struct item *item)
+static struct error *check_file_is_intact(struct fs *fs, const struct item *item)
 {
     const char *extension = strrchr(strrchr(item->path, '/'), '.');
     if (item->file != NULL) return series_check_file(fs, item->series, item->file);
@@ -216,8 +217,8 @@ static struct error *check_whole(struct fs *fs, const struct item *item)
 static struct error *ship(struct queue *queue, size_t i)
 {
     const struct shipping_round *round = queue->round;
-    const char *mark = mark_of(round->directory, queue->items[i].path, queue->arena);
-    const char *name = name_of(mark, queue->arena);
+    const char *mark = marker_name_of(round->directory, queue->items[i].path, queue->arena);
+    const char *name = file_name_of_marker(mark, queue->arena);
     bool exists = true;
     struct error *error = round->ship(round->context, name, queue->count - i);
     if (error != NULL) error_free(fs_exists(round->fs, queue->items[i].path, &exists));
@@ -231,7 +232,7 @@ static struct error *run(struct queue *queue, struct fs_file **lock)
 {
     struct fs *fs = queue->round->fs;
     TRY(datadir_make_folder(fs, queue->folder));
-    TRY(fs_open(fs, arena_printf(queue->arena, "%s/" LOCK, queue->folder), FS_WRITE | FS_CREATE, lock));
+    TRY(fs_open(fs, arena_printf(queue->arena, "%s/" LOCK_FILE, queue->folder), FS_WRITE | FS_CREATE, lock));
     bool is_taken = !fs_file_try_lock(*lock, FS_LOCK_EXCLUSIVE); /* without lock support, ship anyway */
     if (is_taken && queue->round->watch != NULL) *queue->round->watch = (struct folder_watch){0};
     if (is_taken) return NULL;
@@ -243,7 +244,7 @@ static struct error *run(struct queue *queue, struct fs_file **lock)
 
     struct error *error = NULL, *damage = NULL;
     for (size_t i = 0; i < queue->count && error == NULL; i++) {
-        struct error *flaw = check_whole(fs, &queue->items[i]);
+        struct error *flaw = check_file_is_intact(fs, &queue->items[i]);
         if (flaw == NULL) error = ship(queue, i);
         if (damage == NULL && flaw != NULL && !error_is(flaw, ERROR_NOT_FOUND))
             damage = error_wrap(flaw, "a file is incomplete or damaged, and was skipped");

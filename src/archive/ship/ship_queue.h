@@ -17,7 +17,7 @@
 #define SHIPPING_FOLDER ".shipped"
 
 /* Whether the file has been shipped. `path` must begin with `directory`. */
-bool ship_queue_is_done(struct fs *fs, const char *directory, const char *path);
+bool ship_queue_is_shipped(struct fs *fs, const char *directory, const char *path);
 
 struct shipping_round {
     struct fs *fs;
@@ -37,8 +37,8 @@ struct error *ship_queue_run(const struct shipping_round *round) __attribute__((
 
 /* Lists the files that are marked as shipped, relative to `directory`. ERROR_NOT_FOUND: the directory is not
  * being shipped. */
-struct error *ship_queue_list_done(struct fs *fs, const char *directory, struct arena *arena,
-                                   const char ***names, size_t *count) __attribute__((warn_unused_result));
+struct error *ship_queue_list_shipped(struct fs *fs, const char *directory, struct arena *arena,
+                                      const char ***names, size_t *count) __attribute__((warn_unused_result));
 
 /* ---- trial restores of the remote copy ---- */
 

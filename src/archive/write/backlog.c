@@ -102,9 +102,9 @@ enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark 
 {
     struct changes_position position = tail->position;
     struct changes_mark mark;
-    if (changes_compare(position, backlog->to.position) > 0) return BACKLOG_TOO_EARLY;
+    if (changes_compare(position, backlog->to.position) > 0) return BACKLOG_ENDS_BEFORE_TAIL;
     if (changes_is_partial(position) || changes_compare(position, backlog->from.position) < 0)
-        return BACKLOG_TOO_LATE;
+        return BACKLOG_STARTS_AFTER_TAIL;
     if (position.index < backlog->from.position.index || position.index > backlog->to.position.index)
         return BACKLOG_DIFFERS;
     struct bytes entries = first_entries(backlog, position.index, SIZE_MAX, &mark);

@@ -43,10 +43,10 @@ static inline size_t backlog_size(const struct backlog *backlog)
 
 /* How the tail of a series relates to a backlog. */
 enum backlog_fit {
-    BACKLOG_FITS,      /* the member has been in the tail's state, and has all entries since */
-    BACKLOG_TOO_LATE,  /* entries between the tail and the backlog are missing */
-    BACKLOG_TOO_EARLY, /* the member has not reached the tail yet */
-    BACKLOG_DIFFERS,   /* the member has another history */
+    BACKLOG_FITS,              /* the member has been in the tail's state, and has all entries since */
+    BACKLOG_STARTS_AFTER_TAIL, /* entries between the tail and the backlog are missing */
+    BACKLOG_ENDS_BEFORE_TAIL,  /* the member has not reached the tail yet */
+    BACKLOG_DIFFERS,           /* the member has another history */
 };
 /* Compares the backlog with a series' tail. If it fits and `drops` is set, the entries up to the tail are dropped. */
 enum backlog_fit backlog_fit(struct backlog *backlog, const struct changes_mark *tail, bool drops);

@@ -28,7 +28,7 @@
 #define SILENCE_MAX (30 * SECOND)
 #define PAUSE_MAX   (8 * SECOND)
 
-enum { REMEMBERED = 1000, REPEATED_MIN = 100 };
+enum { REMEMBERED_REVISIONS = 1000, COMPARED_REVISIONS_MIN = 100 };
 
 struct known_lease {
     int64_t id;
@@ -52,7 +52,7 @@ struct session {
     int64_t next_revision;
     struct poll poll;
     /* monotonic times; flushed_at is complete.clock as of the last write */
-    int64_t heard_at, slow_poll_at, flushed_at;
+    int64_t last_data_at, slow_poll_at, flushed_at;
     int64_t compacted;
     struct known_lease *leases;
     bool has_listed_leases;
@@ -71,21 +71,21 @@ struct client_archive {
     struct series_trail trail;
     struct writer *writer; /* NULL: there is no series */
     struct fs_file *lock;
-    uint64_t left_series;   /* the id of a series that cannot be continued */
-    int64_t vanished_after; /* the last revision of a series that has vanished, until another is open */
-    uint64_t told_series;
+    uint64_t abandoned_series_id; /* the id of a series that cannot be continued */
+    int64_t vanished_after;       /* the last revision of a series that has vanished, until another is open */
+    uint64_t announced_series_id;
     /* Hashes of the series' last revisions, by which a new session recognizes the same history. */
     struct remembered {
         int64_t revision;
         uint32_t digest, sum; /* hashes of the revision's last row and of all its rows; 0: unknown */
-    } remembered[REMEMBERED];
+    } remembered[REMEMBERED_REVISIONS];
     uint64_t auth_revision, raft_index; /* the cluster's auth revision and raft index at the last poll */
     /* When the next hash and the next retry are due, by the monotonic clock, and the current delay between
      * retries. */
     int64_t checksum_at, retry_at, pause;
     int64_t returned_at;    /* when the last call from the owner returned */
     int64_t restored_until; /* until this monotonic time, the cluster counts as newly restored */
-    bool has_new_users, has_begun, has_failed, has_told_base;
+    bool has_new_users, has_begun, has_failed, has_reported_base_failure;
     struct error *failure; /* why following could not begin; client_archive_step returns it */
     struct session session;
 };
@@ -103,7 +103,7 @@ static void tell(struct client_archive *archive, const char *format, ...)
     buf_deinit(&text);
 }
 
-static void tell_event(void *archive, enum archive_event event, const char *text)
+static void report_event(void *archive, enum archive_event event, const char *text)
 {
     if (event == ARCHIVE_POINTS_REMOVED) tell(archive, "disk space is low: %s", text);
     if (event == ARCHIVE_LOST_UNSHIPPED)
@@ -154,7 +154,7 @@ static void note_restore(struct client_archive *archive)
     archive->restored_until = archive->view.clock + retention_grace(&archive->config.retention);
 }
 
-static void tell_gap(struct client_archive *archive, int64_t revision, const char *why)
+static void report_gap(struct client_archive *archive, int64_t revision, const char *why)
 {
     metric_add(&archive->config.health->gaps, 1);
     tell(archive, "GAP: the archive ends at revision %" PRId64 " and starts again, because %s", revision,
@@ -163,31 +163,31 @@ static void tell_gap(struct client_archive *archive, int64_t revision, const cha
 
 /* Reports a gap and gives up the series. The returned error ends the session, and the next session begins a
  * new series. */
-static struct error *leave_series(struct client_archive *archive, const char *why)
+static struct error *abandon_series(struct client_archive *archive, const char *why)
 {
     assert(archive->writer != NULL);
-    archive->left_series = archive->writer->series.id;
+    archive->abandoned_series_id = archive->writer->series.id;
     if (archive->view.position.index < archive->raft_index) note_restore(archive);
-    series_trail_forget(&archive->trail, archive->left_series);
-    tell_gap(archive, archive->writer->tail.position.revision, why);
+    series_trail_forget(&archive->trail, archive->abandoned_series_id);
+    report_gap(archive, archive->writer->tail.position.revision, why);
     return error_new(ERROR_EXISTS, "%s", why);
 }
 
 static struct error *leave_history(struct client_archive *archive)
 {
     note_restore(archive);
-    return leave_series(archive, "the cluster has a different history");
+    return abandon_series(archive, "the cluster has a different history");
 }
 
 static bool remembers(const struct client_archive *archive, int64_t revision)
 {
-    return archive->remembered[revision % REMEMBERED].revision == revision;
+    return archive->remembered[revision % REMEMBERED_REVISIONS].revision == revision;
 }
 
 /* Remembers a revision's hashes. Returns false if they differ from those seen before. */
 static bool remember(struct client_archive *archive, int64_t revision, uint32_t digest, uint32_t sum)
 {
-    struct remembered *slot = &archive->remembered[revision % REMEMBERED];
+    struct remembered *slot = &archive->remembered[revision % REMEMBERED_REVISIONS];
     if (slot->revision == revision) {
         if (slot->sum == 0) slot->sum = sum;
         return !changes_digests_differ(slot->digest, digest) && !changes_digests_differ(slot->sum, sum);
@@ -221,7 +221,7 @@ static void remember_series(struct client_archive *archive)
     struct changes_mark base = {0};
     for (const struct series_file *file = series->changes; file < series->changes + series->change_count;
          file++)
-        if (file->end.revision > writer->tail.position.revision - REMEMBERED &&
+        if (file->end.revision > writer->tail.position.revision - REMEMBERED_REVISIONS &&
             changes_compare(file->end, file->position) > 0)
             error_free(series_read_file(writer->config.fs, series, file, &(struct changes_file){0},
                                         remember_block, archive));
@@ -253,7 +253,8 @@ static struct error *flush(struct client_archive *archive)
     if (is_complete && (session->entries.size == 0 || session->mark.time < session->complete.time))
         session->mark.time = session->complete.time;
     if (session->entries.size > 0)
-        TRY(series_manager_room_for_changes(archive->manager, writer, &archive->view, session->entries.size));
+        TRY(series_manager_make_room_for_changes(archive->manager, writer, &archive->view,
+                                                 session->entries.size));
     TRY(writer_append(writer, buf_bytes(&session->entries), &session->mark));
     buf_clear(&session->entries);
     session->written = session->mark.position;
@@ -277,7 +278,8 @@ static void add_lease_row(struct session *session, int64_t id, int64_t ttl)
     buf_deinit(&row);
 }
 
-static struct error *know_lease(struct client_archive *archive, int64_t id, struct known_lease **known)
+static struct error *record_lease_if_new(struct client_archive *archive, int64_t id,
+                                         struct known_lease **known)
 {
     int64_t ttl;
     struct session *session = &archive->session;
@@ -320,7 +322,7 @@ static struct error *list_leases(struct client_archive *archive)
     }
     session->has_listed_leases = true;
     for (size_t i = 0; i < count; i++) {
-        TRY(know_lease(archive, ids[i], &lease));
+        TRY(record_lease_if_new(archive, ids[i], &lease));
         lease->is_listed = true;
     }
     forget_unlisted_leases(session);
@@ -350,7 +352,7 @@ static uint32_t add_row(struct buf *entries, const Mvccpb__Event *event, int64_t
     return digest;
 }
 
-static bool is_checking(const struct session *session)
+static bool is_verifying_history(const struct session *session)
 {
     return session->next_revision <= session->mark.position.revision;
 }
@@ -362,13 +364,14 @@ static struct error *add_revision(struct client_archive *archive, Mvccpb__Event 
     assert(count > 0);
     struct session *session = &archive->session;
     int64_t revision = events[0]->kv->mod_revision;
-    bool is_repeated = is_checking(session);
+    bool is_repeated = is_verifying_history(session);
     size_t size = session->entries.size;
     struct known_lease *lease;
     uint32_t digest = 0;
-    if (revision != session->next_revision++) return leave_series(archive, "the watch skipped a revision");
+    if (revision != session->next_revision++) return abandon_series(archive, "the watch skipped a revision");
     for (size_t i = 0; i < count; i++) {
-        if (events[i]->kv->lease != 0 && !is_repeated) TRY(know_lease(archive, events[i]->kv->lease, &lease));
+        if (events[i]->kv->lease != 0 && !is_repeated)
+            TRY(record_lease_if_new(archive, events[i]->kv->lease, &lease));
         digest = add_row(&session->entries, events[i], (int64_t)i);
     }
 
@@ -450,12 +453,13 @@ static bool has_full_backups(const struct writer_config *place, struct arena *ar
     return false;
 }
 
-static struct error *ask_size(struct client_archive *archive)
+static struct error *poll_database_size(struct client_archive *archive)
 {
     TRY(archive->cluster.status(archive->cluster.context, &archive->view.database,
                                 &archive->view.position.index));
-    archive->view.reserve =
-        has_full_backups(&archive->config.writer, archive->arena) ? backup_room(archive->view.database) : 0;
+    archive->view.reserve = has_full_backups(&archive->config.writer, archive->arena)
+                                ? backup_space_needed(archive->view.database)
+                                : 0;
     return NULL;
 }
 
@@ -463,12 +467,12 @@ static struct error *begin_base(struct client_archive *archive)
 {
     assert(archive->session.is_open && archive->session.base.file == NULL);
     struct session *session = &archive->session;
-    TRY(ask_size(archive));
-    TRY(series_manager_room_for_base(archive->manager, archive->writer, &archive->view));
+    TRY(poll_database_size(archive));
+    TRY(series_manager_make_room_for_base(archive->manager, archive->writer, &archive->view));
     session->base = (struct fs_output){.is_uncached = true};
     TRY(writer_begin_base(archive->writer, &session->base.file));
     session->base_at = (struct changes_mark){.position.index = session->mark.position.index};
-    session->heard_at = archive->view.clock;
+    session->last_data_at = archive->view.clock;
     archive->cluster.snapshot(archive->cluster.context);
     return NULL;
 }
@@ -478,9 +482,9 @@ static struct error *begin_base(struct client_archive *archive)
 static struct error *fail_base(struct client_archive *archive, struct error *error)
 {
     if (!archive->has_begun) return error_wrap(error, "make a base");
-    if (!archive->has_told_base)
+    if (!archive->has_reported_base_failure)
         tell(archive, "failed to make a base snapshot, and will try again: %s", error->text);
-    archive->has_told_base = true;
+    archive->has_reported_base_failure = true;
     series_manager_end_base(archive->manager, &archive->view, error);
     return NULL;
 }
@@ -498,7 +502,7 @@ static struct error *end_base(struct client_archive *archive, struct error *erro
     series_manager_end_base(archive->manager, &archive->view, NULL);
     tell(archive, "made a base at revision %" PRId64, session->base_at.position.revision);
     archive->has_begun = true;
-    archive->has_new_users = archive->has_told_base = false;
+    archive->has_new_users = archive->has_reported_base_failure = false;
     archive->checksum_at = 0;
     return remember(archive, session->base_at.position.revision, session->base_at.digest, 0)
                ? NULL
@@ -506,7 +510,7 @@ static struct error *end_base(struct client_archive *archive, struct error *erro
 }
 
 /* Notices changes of users and roles, which need a new base. etcd 3.4 lacks the AuthStatus call. */
-static void look_at_users(struct client_archive *archive)
+static void poll_auth_changes(struct client_archive *archive)
 {
     uint64_t changes = 0;
     bool is_enabled = false;
@@ -542,7 +546,7 @@ static struct error *manage_series(struct client_archive *archive, bool is_confi
 /* ---- beginning, polling and ending a session ---- */
 
 /* Polls what a watch does not show: compactions, leases, the hash, users and the size. */
-static struct error *poll_rest(struct client_archive *archive)
+static struct error *poll_unwatched_state(struct client_archive *archive)
 {
     struct session *session = &archive->session;
     size_t size = session->entries.size;
@@ -557,8 +561,8 @@ static struct error *poll_rest(struct client_archive *archive)
     }
     if (!is_slow_poll) return NULL;
     session->slow_poll_at = archive->view.clock + SLOW_POLL_INTERVAL;
-    if (session->base.file == NULL) look_at_users(archive);
-    TRY(ask_size(archive));
+    if (session->base.file == NULL) poll_auth_changes(archive);
+    TRY(poll_database_size(archive));
     archive->raft_index = archive->view.position.index;
     return NULL;
 }
@@ -585,13 +589,13 @@ static struct error *find_series(struct client_archive *archive, const struct ar
 
     for (size_t i = 0; i < count; i++)
         if (all[i].cluster == place->cluster && all[i].is_from_api) *found = &all[i];
-    if (*found != NULL && (*found)->id == archive->left_series) *found = NULL;
+    if (*found != NULL && (*found)->id == archive->abandoned_series_id) *found = NULL;
     return NULL;
 }
 
 /* Refreshes the writer's view of where its series ends. Returns ERROR_NOT_FOUND if the directory has lost
  * that series, or has another one that should be continued. */
-static struct error *look_at_series(struct client_archive *archive)
+static struct error *refresh_series(struct client_archive *archive)
 {
     const struct archive_series *series;
     TRY(find_series(archive, &series));
@@ -604,7 +608,7 @@ static struct error *poll_cluster(struct client_archive *archive)
 {
     struct session *session = &archive->session;
     struct poll before = session->poll;
-    struct error *error = look_at_series(archive);
+    struct error *error = refresh_series(archive);
     bool has_lost_series = error_is(error, ERROR_NOT_FOUND);
     TRY(error_ignore(ERROR_NOT_FOUND, error));
     if (has_lost_series || changes_compare(archive->writer->tail.position, session->written) != 0)
@@ -615,11 +619,13 @@ static struct error *poll_cluster(struct client_archive *archive)
         archive->view.clock - session->poll.clock > OUTAGE_MIN)
         return error_new(ERROR_EXISTS, "the cluster may have been replaced");
 
-    bool is_behind = is_checking(session) || session->mark.position.revision < before.revision;
-    if ((is_behind || session->base.file != NULL) && archive->view.clock - session->heard_at > SILENCE_MAX)
-        return is_checking(session) ? leave_series(archive, "the cluster does not return that revision")
-                                    : error_new(ERROR_TIMEOUT, "the cluster is not sending its data");
-    if (is_checking(session)) return manage_series(archive, false);
+    bool is_behind = is_verifying_history(session) || session->mark.position.revision < before.revision;
+    if ((is_behind || session->base.file != NULL) &&
+        archive->view.clock - session->last_data_at > SILENCE_MAX)
+        return is_verifying_history(session)
+                   ? abandon_series(archive, "the cluster does not return that revision")
+                   : error_new(ERROR_TIMEOUT, "the cluster is not sending its data");
+    if (is_verifying_history(session)) return manage_series(archive, false);
 
     if (session->mark.position.revision == session->poll.revision) session->complete = session->poll;
     if (!is_behind && session->flushed_at != 0) {
@@ -628,7 +634,7 @@ static struct error *poll_cluster(struct client_archive *archive)
         archive->pause = 0;
         series_trail_note_up_to_date(&archive->trail);
     }
-    if (!is_behind) TRY(poll_rest(archive));
+    if (!is_behind) TRY(poll_unwatched_state(archive));
     return manage_series(archive, true);
 }
 
@@ -640,7 +646,8 @@ static struct error *lock_directory(struct client_archive *archive)
     if (archive->lock != NULL) error_free(fs_file_close(archive->lock));
     archive->lock = NULL;
     TRY(datadir_make_folder(place->fs, folder));
-    TRY(fs_open(place->fs, arena_printf(archive->arena, "%s/%" PRIx64 SERIES_LOCK, folder, place->cluster),
+    TRY(fs_open(place->fs,
+                arena_printf(archive->arena, "%s/%" PRIx64 SERIES_LOCK_SUFFIX, folder, place->cluster),
                 FS_WRITE | FS_CREATE, &archive->lock));
     if (fs_file_try_lock(archive->lock, FS_LOCK_EXCLUSIVE)) return NULL;
     return error_new(ERROR_LOCKED, "another process is already following this cluster into %s",
@@ -673,7 +680,7 @@ static struct error *create_series(struct client_archive *archive)
     assert(archive->writer == NULL);
     const struct poll *poll = &archive->session.poll;
     const struct changes_mark start = {{poll->revision, 1}, .time = poll->time};
-    TRY(series_manager_room_for_base(archive->manager, NULL, &archive->view));
+    TRY(series_manager_make_room_for_base(archive->manager, NULL, &archive->view));
     archive->session.next_revision = poll->revision + 1;
     TRY(series_trail_note_loss(&archive->trail));
     TRY(writer_create(&archive->config.writer, (uint32_t)rng_next(&archive->rng) | 1, &start,
@@ -681,7 +688,7 @@ static struct error *create_series(struct client_archive *archive)
 
     series_trail_enter(&archive->trail, &archive->writer->series);
     save_trail(archive);
-    if (archive->vanished_after != 0) tell_gap(archive, archive->vanished_after, "its files were removed");
+    if (archive->vanished_after != 0) report_gap(archive, archive->vanished_after, "its files were removed");
     archive->vanished_after = 0;
     return NULL;
 }
@@ -701,13 +708,13 @@ static struct error *compare_keys(struct client_archive *archive, int64_t last)
     if (error == NULL) return ours == theirs ? NULL : leave_history(archive);
 
     error_free(error);
-    return leave_series(archive, is_compacted ? "the cluster has compacted its history past that point"
-                                              : "its files cannot be compared with the cluster");
+    return abandon_series(archive, is_compacted ? "the cluster has compacted its history past that point"
+                                                : "its files cannot be compared with the cluster");
 }
 
 /* Chooses where the watch starts. It fetches the series' last revisions again, to confirm that the history is
  * the same. The compacted revision is not compared, because it may have lost rows. */
-static struct error *plan_check(struct client_archive *archive)
+static struct error *plan_history_check(struct client_archive *archive)
 {
     struct session *session = &archive->session;
     const struct changes_mark *tail = &archive->writer->tail;
@@ -728,7 +735,7 @@ static struct error *plan_check(struct client_archive *archive)
     while (first > 2 && remembers(archive, first - 1)) first--;
     int64_t wanted = first;
     TRY(find_oldest(archive, first - 1, last, &first));
-    if (!is_comparable && first >= wanted && first > 1 && last - first < REPEATED_MIN) {
+    if (!is_comparable && first >= wanted && first > 1 && last - first < COMPARED_REVISIONS_MIN) {
         session->next_revision = first + 1;
         return compare_keys(archive, last);
     }
@@ -742,28 +749,28 @@ static struct error *begin_session(struct client_archive *archive)
     struct session *session = &archive->session;
     TRY(poll_at(archive, 0, &session->poll));
     if (archive->writer != NULL && (archive->config.writer.cluster != session->poll.cluster ||
-                                    archive->writer->series.id == archive->left_series))
+                                    archive->writer->series.id == archive->abandoned_series_id))
         drop_writer(archive);
     archive->config.writer.cluster = session->poll.cluster;
     archive->config.writer.has_other_history = archive->view.clock < archive->restored_until;
-    struct error *error = archive->writer == NULL ? NULL : look_at_series(archive);
+    struct error *error = archive->writer == NULL ? NULL : refresh_series(archive);
     if (error_is(error, ERROR_NOT_FOUND)) {
         archive->vanished_after = archive->writer->tail.position.revision;
         drop_writer(archive);
     }
     TRY(error_ignore(ERROR_NOT_FOUND, error));
     if (archive->writer == NULL) TRY(open_series(archive));
-    TRY(ask_size(archive));
-    TRY(archive->writer == NULL ? create_series(archive) : plan_check(archive));
+    TRY(poll_database_size(archive));
+    TRY(archive->writer == NULL ? create_series(archive) : plan_history_check(archive));
     session->mark = archive->writer->tail;
     session->written = session->mark.position;
     session->complete.time = session->mark.time;
     session->compacted = 1;
-    session->heard_at = archive->view.clock;
-    if (archive->told_series != archive->writer->series.id)
+    session->last_data_at = archive->view.clock;
+    if (archive->announced_series_id != archive->writer->series.id)
         tell(archive, "following cluster %" PRIx64 " after revision %" PRId64 " into %s",
              session->poll.cluster, session->mark.position.revision, archive->writer->series.path);
-    archive->told_series = archive->writer->series.id;
+    archive->announced_series_id = archive->writer->series.id;
 
     session->is_open = true;
     archive->cluster.watch(archive->cluster.context, session->next_revision);
@@ -789,7 +796,7 @@ static void end_session(struct client_archive *archive)
 }
 
 /* Ends a call from the owner, and takes ownership of the error. Any error ends the session. ERROR_EXISTS,
- * from leave_series, does not count as a failure. */
+ * from abandon_series, does not count as a failure. */
 static void end_call(struct client_archive *archive, struct error *error)
 {
     arena_reset(archive->arena);
@@ -821,13 +828,13 @@ static bool begin_call(struct client_archive *archive, bool is_from_stream)
 {
     read_clocks(archive);
     if (archive->view.clock - archive->returned_at > OUTAGE_MIN) end_session(archive);
-    if (is_from_stream) archive->session.heard_at = archive->view.clock;
+    if (is_from_stream) archive->session.last_data_at = archive->view.clock;
     return archive->session.is_open;
 }
 
 /* Updates the series' health between sessions, since its files may disappear meanwhile. Retention removes
  * nothing. */
-static void look_meanwhile(struct client_archive *archive)
+static void update_health_between_sessions(struct client_archive *archive)
 {
     error_free(writer_refresh(archive->writer, archive->view.clock));
     error_free(manage_series(archive, false));
@@ -839,7 +846,7 @@ struct error *client_archive_step(struct client_archive *archive)
         end_call(archive, poll_cluster(archive));
     else if (archive->view.clock >= archive->retry_at && archive->failure == NULL)
         end_call(archive, begin_session(archive));
-    if (!archive->session.is_open && archive->writer != NULL) look_meanwhile(archive);
+    if (!archive->session.is_open && archive->writer != NULL) update_health_between_sessions(archive);
     struct error *failure = archive->failure;
     archive->failure = NULL;
     return failure;
@@ -879,7 +886,7 @@ void client_archive_end_watch(struct client_archive *archive, struct error *erro
         bool is_gap = archive->session.next_revision >= archive->session.mark.position.revision;
         error_free(error);
         error_free(flush(archive));
-        error = is_gap ? leave_series(archive, "the cluster has compacted its history past that point")
+        error = is_gap ? abandon_series(archive, "the cluster has compacted its history past that point")
                        : error_new(ERROR_EXISTS, "compacted");
     }
     end_call(archive, error != NULL ? error : error_new(ERROR_OTHER, "the watch has ended"));
@@ -892,12 +899,12 @@ struct client_archive *client_archive_new(const struct client_archive_config *co
     archive->config.writer.is_from_api = true;
     archive->cluster = config->cluster;
     archive->arena = arena_new();
-    archive->trail = (struct series_trail){&archive->config.writer, config->health, tell_event, archive,
+    archive->trail = (struct series_trail){&archive->config.writer, config->health, report_event, archive,
                                            .memory = config->memory};
     rng_init(&archive->rng, config->seed);
     archive->manager = series_manager_new(
         &(const struct series_manager_config){&archive->config.writer, config->health, config->retention,
-                                              config->has_inline_trials, tell_event, archive});
+                                              config->has_inline_trials, report_event, archive});
     return archive;
 }
 

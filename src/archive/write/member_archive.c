@@ -29,34 +29,34 @@ struct member_archive {
     struct writer *writer;        /* NULL: the member has no series */
     const char *no_series_reason; /* why the last series ended, for the log message of the next one */
     int64_t lost_after;
-    uint64_t left_series; /* the id of the last series that could not be continued */
-    bool fits;            /* in this step, the series' tail was a state of this member */
-    bool marked_behind;   /* the member was catching up with its cluster when it last appended */
+    uint64_t abandoned_series_id; /* the id of the last series that could not be continued */
+    bool fits;                    /* in this step, the series' tail was a state of this member */
+    bool was_behind_at_last_mark; /* the member was catching up with its cluster when it last appended */
     /* A newer series, which another member may be writing, and its tail when it was first seen. */
     struct writer *candidate;
     struct changes_mark candidate_tail;
     struct changes_mark seen_tail;
     /* Readings of the monotonic clock. */
-    int64_t moved_at;   /* when the tail's position last moved, or had no need to */
-    int64_t marked_at;  /* when the tail last got a new mark */
-    int64_t current_at; /* when the member caught up with its cluster; 0: it is behind */
+    int64_t tail_moved_at; /* when the tail's position last moved, or had no need to */
+    int64_t marked_at;     /* when the tail last got a new mark */
+    int64_t caught_up_at;  /* when the member caught up with its cluster; 0: it is behind */
     int64_t
         /* when the candidate appeared; 0 if it was there at the start, or this member has abandoned it */
-        found_at;
+        candidate_found_at;
     int64_t listed_at, checksummed_at;
     uint64_t divergences; /* view.divergences as of the last new series that a divergence caused */
 };
 
-static struct error *look_at_member(struct member_archive *archive)
+static struct error *refresh_member_view(struct member_archive *archive)
 {
     const struct member_archive_source *member = &archive->config.member;
     if (!member->look(member->context, &archive->backlog, &archive->view))
         return error_new(ERROR_CANCELED, "the member has stopped");
     series_manager_keep_former(archive->manager, archive->view.keeps_former);
     if (!archive->view.is_current)
-        archive->current_at = 0;
-    else if (archive->current_at == 0)
-        archive->current_at = archive->view.clock;
+        archive->caught_up_at = 0;
+    else if (archive->caught_up_at == 0)
+        archive->caught_up_at = archive->view.clock;
     return NULL;
 }
 
@@ -104,7 +104,7 @@ static void use_series(struct member_archive *archive, struct writer *writer)
     writer_free(archive->writer);
     series_manager_forget_series(archive->manager);
     archive->writer = writer;
-    archive->moved_at = archive->marked_at = archive->view.clock;
+    archive->tail_moved_at = archive->marked_at = archive->view.clock;
     archive->seen_tail = writer == NULL ? (struct changes_mark){0} : writer->tail;
     if (writer == NULL) return;
 
@@ -121,10 +121,10 @@ static void suspend_series(struct member_archive *archive, const char *why, bool
     use_series(archive, NULL);
 }
 
-static void leave_series(struct member_archive *archive, const char *why, bool is_gap)
+static void abandon_series(struct member_archive *archive, const char *why, bool is_gap)
 {
-    archive->left_series = archive->writer->series.id;
-    series_trail_forget(&archive->trail, archive->left_series);
+    archive->abandoned_series_id = archive->writer->series.id;
+    series_trail_forget(&archive->trail, archive->abandoned_series_id);
     suspend_series(archive, why, is_gap);
 }
 
@@ -140,7 +140,7 @@ static bool is_writing(const struct member_archive *archive, const struct archiv
 }
 
 /* Opens a series that the member has written before. continue_series finds out whether it still fits. */
-static struct error *return_to(struct member_archive *archive, const struct archive_series *series)
+static struct error *reopen_series(struct member_archive *archive, const struct archive_series *series)
 {
     struct writer *writer;
     TRY(series_trail_note_loss(&archive->trail));
@@ -161,7 +161,7 @@ static struct error *open_series(struct member_archive *archive, const struct ar
     uint64_t expected = archive->trail.memory.expected;
     TRY(series_trail_choose(&archive->trail, all, count, &own));
     if (archive->writer != NULL && archive->trail.memory.expected != expected) remember_trail(archive);
-    if (own != NULL && !is_writing(archive, own)) TRY(return_to(archive, own));
+    if (own != NULL && !is_writing(archive, own)) TRY(reopen_series(archive, own));
 
     for (const struct archive_series *series = all; series < all + count; series++)
         if (series->cluster == config->cluster && !series->is_from_api)
@@ -172,8 +172,8 @@ static struct error *open_series(struct member_archive *archive, const struct ar
     error_free(writer_open(config, newest, archive->view.clock, &archive->candidate));
     if (archive->candidate == NULL) return NULL;
     archive->candidate_tail = archive->candidate->tail;
-    archive->found_at =
-        archive->listed_at == 0 || newest->id == archive->left_series ? 0 : archive->view.clock;
+    archive->candidate_found_at =
+        archive->listed_at == 0 || newest->id == archive->abandoned_series_id ? 0 : archive->view.clock;
     return NULL;
 }
 
@@ -226,15 +226,17 @@ static struct error *append(struct member_archive *archive, struct bytes entries
     assert(archive->writer != NULL && !archive->view.is_corrupt);
     struct writer *writer = archive->writer;
     const struct series_manager_view view = manager_view_of(archive);
-    if (entries.size > 0) TRY(series_manager_room_for_changes(archive->manager, writer, &view, entries.size));
+    if (entries.size > 0)
+        TRY(series_manager_make_room_for_changes(archive->manager, writer, &view, entries.size));
 
     /* Record a jump in time as a pause if the member was catching up. Its marks then showed when the changes
      * were made, so the jump is not a step of its clock. */
-    if (archive->marked_behind && time_is_break(writer->tail.time, mark->time)) writer_pause(writer);
+    if (archive->was_behind_at_last_mark && time_is_break(writer->tail.time, mark->time))
+        writer_pause(writer);
     TRY(writer_append(writer, entries, mark));
-    archive->marked_behind = !archive->view.is_current;
+    archive->was_behind_at_last_mark = !archive->view.is_current;
     archive->seen_tail = writer->tail;
-    archive->moved_at = archive->marked_at = archive->view.clock;
+    archive->tail_moved_at = archive->marked_at = archive->view.clock;
     return NULL;
 }
 
@@ -252,7 +254,7 @@ static struct error *read_checksum(const struct backend_reader *reader, void *jo
 
 /* Reports to the health metrics how fresh the archive is. The tail was the cluster's state until the
  * backlog's first entry was made, by this member's clock, or still is if the backlog is empty. */
-static void note_tail(struct member_archive *archive)
+static void report_freshness(struct member_archive *archive)
 {
     struct changes_mark mark;
     struct changes_entry first;
@@ -278,12 +280,13 @@ static struct error *write_backlog(struct member_archive *archive)
     const struct member_archive_view *view = &archive->view;
     bool is_first = archive->writer->has_tail || (view->is_leader && view->is_current);
     bool has_entries = backlog_size(&archive->backlog) > 0;
-    if (!has_entries) archive->moved_at = view->clock;
+    if (!has_entries) archive->tail_moved_at = view->clock;
     bool is_due =
-        has_entries ? is_first || view->is_stopping || has_waited(archive, archive->moved_at, TAKE_OVER_AFTER)
-                    : (view->is_stopping && is_first) ||
-                          (view->is_current && has_waited(archive, archive->marked_at,
-                                                          is_first ? MARK_INTERVAL : WAIT_FOR_OTHERS));
+        has_entries
+            ? is_first || view->is_stopping || has_waited(archive, archive->tail_moved_at, TAKE_OVER_AFTER)
+            : (view->is_stopping && is_first) ||
+                  (view->is_current &&
+                   has_waited(archive, archive->marked_at, is_first ? MARK_INTERVAL : WAIT_FOR_OTHERS));
     for (; is_due; is_due = backlog_size(&archive->backlog) > 0) {
         struct changes_mark mark;
         struct bytes entries = backlog_peek(&archive->backlog, writer_block_size(archive->writer), &mark);
@@ -323,7 +326,7 @@ static struct error *read_block(const struct backend_reader *reader, void *job)
             TRY(rows_add_revision(reader, &catching->entries, mark));
             period = member->period_of(member->context, mark->position.revision);
         } else {
-            TRY(rows_add_rest(reader, &catching->entries));
+            TRY(rows_add_other_buckets(reader, &catching->entries));
             mark->position = catching->goal.position;
         }
         if (period.latest == 0) period.latest = catching->archive->view.time;
@@ -339,11 +342,12 @@ static struct error *catch_up(struct member_archive *archive, struct catching_up
     const struct changes_mark tail = catching->mark;
     TRY(read_database(archive, read_goal, catching));
     if (catching->compacted > tail.position.revision)
-        leave_series(archive, "the changes after its end were compacted before they could be written", true);
+        abandon_series(archive, "the changes after its end were compacted before they could be written",
+                       true);
     else if (changes_digests_differ(catching->digest, tail.digest) ||
              (!changes_is_partial(tail.position) &&
               !changes_may_precede(tail.position, archive->backlog.from.position)))
-        leave_series(archive, "it has a different history", false);
+        abandon_series(archive, "it has a different history", false);
     /* If the database has not been committed up to the start of the backlog yet, retry in a later step. */
     if (archive->writer == NULL ||
         changes_compare(catching->goal.position, archive->backlog.from.position) < 0)
@@ -351,19 +355,19 @@ static struct error *catch_up(struct member_archive *archive, struct catching_up
     while (changes_compare(catching->mark.position, catching->goal.position) < 0) {
         struct error *error = read_database(archive, read_block, catching);
         if (error_is(error, ERROR_NOT_FOUND))
-            leave_series(archive, "the database lacks the changes after its end", true);
+            abandon_series(archive, "the database lacks the changes after its end", true);
         if (error != NULL) return error;
         TRY(append(archive, buf_bytes(&catching->entries), &catching->mark));
     }
     return NULL;
 }
 
-static struct error *look_at_series(struct member_archive *archive)
+static struct error *refresh_series(struct member_archive *archive)
 {
     const struct changes_mark *tail = &archive->writer->tail;
     TRY(writer_refresh(archive->writer, archive->view.clock));
     if (changes_compare(tail->position, archive->seen_tail.position) != 0)
-        archive->moved_at = archive->view.clock;
+        archive->tail_moved_at = archive->view.clock;
     if (series_compare_marks(tail, &archive->seen_tail) != 0) archive->marked_at = archive->view.clock;
     archive->seen_tail = *tail;
     return NULL;
@@ -389,12 +393,12 @@ static void note_up_to_date(struct member_archive *archive)
 
 static struct error *continue_series(struct member_archive *archive)
 {
-    struct error *error = look_at_series(archive);
+    struct error *error = refresh_series(archive);
     if (error_is(error, ERROR_NOT_FOUND)) suspend_series(archive, "it was removed", true);
     if (error != NULL) return error_ignore(ERROR_NOT_FOUND, error);
     enum backlog_fit fit = backlog_fit(&archive->backlog, &archive->writer->tail, true);
-    bool is_abandoned = has_waited(archive, archive->moved_at, WAIT_FOR_OTHERS);
-    if (fit == BACKLOG_TOO_LATE && (archive->writer->has_tail || is_abandoned)) {
+    bool is_abandoned = has_waited(archive, archive->tail_moved_at, WAIT_FOR_OTHERS);
+    if (fit == BACKLOG_STARTS_AFTER_TAIL && (archive->writer->has_tail || is_abandoned)) {
         struct catching_up catching = {.archive = archive, .mark = archive->writer->tail};
         error = end_reading(archive, catch_up(archive, &catching));
         buf_deinit(&catching.entries);
@@ -409,10 +413,10 @@ static struct error *continue_series(struct member_archive *archive)
         if (archive->view.is_current && archive->marked_at == archive->view.clock) note_up_to_date(archive);
     }
 
-    if (fit == BACKLOG_DIFFERS) leave_series(archive, "it has a different history", false);
-    if (fit == BACKLOG_TOO_EARLY && is_abandoned && archive->current_at != 0 &&
-        has_waited(archive, archive->current_at, WAIT_FOR_OTHERS))
-        leave_series(archive, "it has changes that the cluster has lost", false);
+    if (fit == BACKLOG_DIFFERS) abandon_series(archive, "it has a different history", false);
+    if (fit == BACKLOG_ENDS_BEFORE_TAIL && is_abandoned && archive->caught_up_at != 0 &&
+        has_waited(archive, archive->caught_up_at, WAIT_FOR_OTHERS))
+        abandon_series(archive, "it has changes that the cluster has lost", false);
     return NULL;
 }
 
@@ -457,14 +461,14 @@ static bool append_meanwhile(void *context)
 {
     struct base *base = context;
     struct member_archive *archive = base->archive;
-    struct error *error = look_at_member(archive);
+    struct error *error = refresh_member_view(archive);
     bool goes_on = error == NULL && !archive->view.is_stopping && !archive->view.is_corrupt;
     if (goes_on && has_waited(archive, base->appended_at, MEMBER_ARCHIVE_INTERVAL)) {
         base->appended_at = archive->view.clock;
-        error = look_at_series(archive);
+        error = refresh_series(archive);
         if (error == NULL && backlog_fit(&archive->backlog, &archive->writer->tail, true) == BACKLOG_FITS)
             error = write_backlog(archive);
-        if (error == NULL && backlog_size(&archive->backlog) == 0) note_tail(archive);
+        if (error == NULL && backlog_size(&archive->backlog) == 0) report_freshness(archive);
     }
     error_free(error);
     return goes_on;
@@ -476,10 +480,10 @@ static struct error *begin_base(struct member_archive *archive, struct base *bas
 {
     *base = (struct base){.archive = archive};
     TRY(read_database(archive, read_base_mark, base));
-    TRY(look_at_member(archive));
+    TRY(refresh_member_view(archive));
     const struct series_manager_view view = manager_view_of(archive);
     base->mark.time = archive->view.time;
-    return series_manager_room_for_base(archive->manager, archive->writer, &view);
+    return series_manager_make_room_for_base(archive->manager, archive->writer, &view);
 }
 
 static struct error *write_base(struct member_archive *archive, struct base *base)
@@ -506,10 +510,12 @@ static void end_base(struct member_archive *archive, struct error *error)
  * one. */
 static bool may_begin_series(const struct member_archive *archive)
 {
-    if (archive->current_at == 0 || archive->view.is_stopping) return false;
-    if (archive->found_at != 0 && !has_waited(archive, archive->found_at, WAIT_FOR_OTHERS)) return false;
-    return archive->view.is_leader || (has_waited(archive, archive->current_at, WAIT_FOR_OTHERS) &&
-                                       has_waited(archive, archive->moved_at, WAIT_FOR_OTHERS));
+    if (archive->caught_up_at == 0 || archive->view.is_stopping) return false;
+    if (archive->candidate_found_at != 0 &&
+        !has_waited(archive, archive->candidate_found_at, WAIT_FOR_OTHERS))
+        return false;
+    return archive->view.is_leader || (has_waited(archive, archive->caught_up_at, WAIT_FOR_OTHERS) &&
+                                       has_waited(archive, archive->tail_moved_at, WAIT_FOR_OTHERS));
 }
 
 static struct error *begin_series(struct member_archive *archive)
@@ -534,7 +540,7 @@ static struct error *manage_series(struct member_archive *archive)
     const struct series_manager_view view = manager_view_of(archive);
     struct error *error = series_manager_step(archive->manager, archive->writer, &view);
     struct base base;
-    if (archive->fits) note_tail(archive);
+    if (archive->fits) report_freshness(archive);
     if (!archive->view.is_current || !series_manager_is_base_due(archive->manager, &view, false))
         return error;
     struct error *failure = begin_base(archive, &base);
@@ -548,7 +554,7 @@ static struct error *begin_after_divergence(struct member_archive *archive)
 {
     uint64_t divergences = archive->view.divergences;
     if (archive->writer != NULL)
-        leave_series(archive, "this member's data had diverged, and may have reached it", false);
+        abandon_series(archive, "this member's data had diverged, and may have reached it", false);
     while (archive->trail.memory.ids[0] != 0)
         series_trail_forget(&archive->trail, archive->trail.memory.ids[0]);
     if (!archive->view.is_current || archive->view.is_stopping) return NULL;
@@ -563,7 +569,7 @@ struct error *member_archive_step(struct member_archive *archive)
 {
     const struct member_archive_view *view = &archive->view;
     archive->fits = false;
-    TRY(look_at_member(archive));
+    TRY(refresh_member_view(archive));
     if (view->is_corrupt) return error_new(ERROR_CORRUPT, "this member has a CORRUPT alarm, or is unfit");
     TRY(list_series(archive));
     if (view->divergences != archive->divergences) return begin_after_divergence(archive);

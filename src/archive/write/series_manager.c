@@ -35,7 +35,7 @@ struct series_manager {
         struct retention_state state;
         uint64_t limit;                /* the archive's size limit, from the policy or the free space */
         uint64_t written_at_retention; /* writer->written when retention last ran */
-        int64_t retention_at, trial_at, proved_at;
+        int64_t next_retention_at, next_trial_at, proved_at;
         struct trial_restore *trial;
         uint64_t counted_bytes; /* writer->written when `counted_base` was first seen */
         int64_t counted_base, tried_base, proved_base, failed_base;
@@ -50,12 +50,12 @@ static void tell(const struct series_manager *manager, enum archive_event event,
 
 /* ---- space ---- */
 
-static void tell_loss(struct series_manager *manager, const struct retention_loss *loss)
+static void report_loss(struct series_manager *manager, const struct retention_loss *loss)
 {
     struct buf text = {0};
     if (loss->backups > 0) tell(manager, ARCHIVE_BACKUPS_REMOVED, "other files have the same data");
     if (loss->from == 0) return;
-    manager->series.retention_at = 0;
+    manager->series.next_retention_at = 0;
     metric_add(&manager->config.health->yields, 1);
     metric_add(&manager->config.health->unshipped_losses, loss->unshipped);
     retention_describe_loss(loss, &text);
@@ -89,20 +89,21 @@ static struct error *require_room(struct series_manager *manager, const struct w
         retention_make_room(&need, &loss);
     }
 
-    tell_loss(manager, &loss);
+    report_loss(manager, &loss);
     if (!has_room) return retention_advise(&loss, error);
     error_free(error);
     return NULL;
 }
 
-struct error *series_manager_room_for_changes(struct series_manager *manager, const struct writer *writer,
-                                              const struct series_manager_view *view, uint64_t size)
+struct error *series_manager_make_room_for_changes(struct series_manager *manager,
+                                                   const struct writer *writer,
+                                                   const struct series_manager_view *view, uint64_t size)
 {
     return require_room(manager, writer, view, size, true);
 }
 
-struct error *series_manager_room_for_base(struct series_manager *manager, const struct writer *writer,
-                                           const struct series_manager_view *view)
+struct error *series_manager_make_room_for_base(struct series_manager *manager, const struct writer *writer,
+                                                const struct series_manager_view *view)
 {
     return require_room(manager, writer, view, view->database, !manager->series.is_restorable);
 }
@@ -159,8 +160,8 @@ static void end_trial(struct series_manager *manager, const struct series_manage
     if (series->trial == NULL || !trial_restore_take_result(series->trial, &error)) return;
 
     series->trial = NULL;
-    series->retention_at = 0;
-    series->trial_at = view->clock + trial_delay(manager);
+    series->next_retention_at = 0;
+    series->next_trial_at = view->clock + trial_delay(manager);
     if (error == NULL) {
         series->proved_base = series->tried_base;
         series->proved_at = view->clock;
@@ -185,11 +186,11 @@ static void begin_trial(struct series_manager *manager, struct writer *writer,
 {
     assert(writer->has_tail);
     struct managed_series *series = &manager->series;
-    if (series->trial_at == 0) {
-        series_remove_parts(writer->config.fs, &writer->series);
-        series->trial_at = view->clock + trial_delay(manager);
+    if (series->next_trial_at == 0) {
+        series_remove_temporary_files(writer->config.fs, &writer->series);
+        series->next_trial_at = view->clock + trial_delay(manager);
     }
-    if (series->trial != NULL || !series->is_restorable || view->clock < series->trial_at ||
+    if (series->trial != NULL || !series->is_restorable || view->clock < series->next_trial_at ||
         (newest_base(writer)->steady == series->proved_base &&
          view->clock - series->proved_at < TRIAL_INTERVAL))
         return;
@@ -211,12 +212,12 @@ static struct error *apply_retention(struct series_manager *manager, struct writ
     const struct retention_policy *policy = &manager->config.policy;
     struct managed_series *series = &manager->series;
     uint64_t free = UINT64_MAX;
-    if (view->clock < series->retention_at &&
+    if (view->clock < series->next_retention_at &&
         writer->written - series->written_at_retention <= series->limit / FILES_PER_SIZE)
         return NULL;
-    series->retention_at = view->clock + min_int64(policy->age / 10, RETENTION_INTERVAL_MAX);
+    series->next_retention_at = view->clock + min_int64(policy->age / 10, RETENTION_INTERVAL_MAX);
     series->written_at_retention = writer->written;
-    if (writer->has_tail && policy->awaits_shipping) writer_finish_former(writer);
+    if (writer->has_tail && policy->awaits_shipping) writer_finish_earlier_series(writer);
     if (writer->has_tail && series->is_restorable && !series->has_marked_replaced) {
         replaced_cluster_mark(writer);
         series->has_marked_replaced = true;
@@ -290,9 +291,10 @@ void series_manager_end_base(struct series_manager *manager, const struct series
     manager->base_at = view->clock + manager->base_pause;
     error_free(manager->base_error);
     manager->base_error = error == NULL ? NULL : error_wrap(error, "make a base");
-    series->retention_at = 0;
+    series->next_retention_at = 0;
     series->is_base_needed = false;
-    if (error == NULL) series->trial_at = view->clock + min_int64(TRIAL_AFTER_BASE, trial_delay(manager));
+    if (error == NULL)
+        series->next_trial_at = view->clock + min_int64(TRIAL_AFTER_BASE, trial_delay(manager));
 }
 
 /* ---- start and end ---- */

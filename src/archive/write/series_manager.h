@@ -60,14 +60,15 @@ void series_manager_keep_former(struct series_manager *manager, bool keeps_forme
 
 /* Makes disk space for `size` bytes of changes; call it before writing. After ERROR_NO_SPACE, the writer's
  * series may have been removed. */
-struct error *series_manager_room_for_changes(struct series_manager *manager, const struct writer *writer,
-                                              const struct series_manager_view *view, uint64_t size)
+struct error *series_manager_make_room_for_changes(struct series_manager *manager,
+                                                   const struct writer *writer,
+                                                   const struct series_manager_view *view, uint64_t size)
     __attribute__((warn_unused_result));
 
 /* Makes disk space for a base snapshot; call it before writing one. `writer` is NULL for a series that has
  * not been created yet. */
-struct error *series_manager_room_for_base(struct series_manager *manager, const struct writer *writer,
-                                           const struct series_manager_view *view)
+struct error *series_manager_make_room_for_base(struct series_manager *manager, const struct writer *writer,
+                                                const struct series_manager_view *view)
     __attribute__((warn_unused_result));
 /* Records, for the metrics, that the writer's tail was the cluster's state at this monotonic time. */
 void series_manager_note_tail(struct series_manager *manager, const struct writer *writer, int64_t clock);

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define HEAD      "archive 1\nmember %" PRIx64 "\nseries"
-#define EXPECTS   "\nexpects "
-#define DIRECTORY "\ndirectory "
+#define HEADER_FORMAT "archive 1\nmember %" PRIx64 "\nseries"
+#define EXPECTS       "\nexpects "
+#define DIRECTORY     "\ndirectory "
 
 enum { FILE_SIZE_MAX = 8192 };
 
@@ -34,8 +34,8 @@ static bool skip(char **at, const char *text)
 struct series_memory series_memory_parse(char *text, uint64_t owner, const char **directory)
 {
     struct series_memory memory = {0};
-    char head[sizeof(HEAD) + 16], *at = text;
-    snprintf(head, sizeof(head), HEAD, owner);
+    char head[sizeof(HEADER_FORMAT) + 16], *at = text;
+    snprintf(head, sizeof(head), HEADER_FORMAT, owner);
     *directory = NULL;
     if (!skip(&at, head)) return memory;
 
@@ -52,7 +52,7 @@ struct series_memory series_memory_parse(char *text, uint64_t owner, const char 
 void series_memory_format(const struct series_memory *memory, uint64_t owner, const char *directory,
                           struct buf *out)
 {
-    buf_printf(out, HEAD, owner);
+    buf_printf(out, HEADER_FORMAT, owner);
     for (size_t i = 0; i < SERIES_TRAIL_MAX && memory->ids[i] != 0; i++)
         buf_printf(out, " %" PRIx64, memory->ids[i]);
     buf_printf(out, EXPECTS "%" PRIx64 DIRECTORY "%s\n", memory->expected, directory);

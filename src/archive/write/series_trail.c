@@ -32,7 +32,7 @@ void series_trail_forget(struct series_trail *trail, uint64_t id)
     if (id == trail->unfilled) trail->unfilled = 0;
 }
 
-static bool warns(const struct series_trail *trail)
+static bool is_warning_on(const struct series_trail *trail)
 {
     return metric_gauge_read(&trail->health->has_lost_series) != 0;
 }
@@ -49,13 +49,14 @@ void series_trail_enter(struct series_trail *trail, const struct archive_series 
     for (size_t i = index < SERIES_TRAIL_MAX ? index : SERIES_TRAIL_MAX - 1; i > 0; i--) ids[i] = ids[i - 1];
     ids[0] = series->id;
     trail->up_to_date = 0;
-    if (!warns(trail)) trail->memory.expected = series->id;
+    if (!is_warning_on(trail)) trail->memory.expected = series->id;
 }
 
 void series_trail_note_up_to_date(struct series_trail *trail)
 {
     trail->up_to_date = trail->memory.ids[0];
-    if (trail->unfilled == 0 || trail->unfilled != trail->up_to_date || warns(trail) || trail->owes_note)
+    if (trail->unfilled == 0 || trail->unfilled != trail->up_to_date || is_warning_on(trail) ||
+        trail->owes_note)
         return;
 
     metric_add(&trail->health->filled_gaps, open_gaps(trail) - trail->other_gaps);
@@ -127,7 +128,7 @@ static void update_expected(struct series_trail *trail, const struct sight *sigh
 
 static void set_warning(struct series_trail *trail, const char *path, bool is_on)
 {
-    if (is_on == warns(trail)) return;
+    if (is_on == is_warning_on(trail)) return;
     metric_set(&trail->health->has_lost_series, is_on);
     trail->tell(trail->context, is_on ? ARCHIVE_SERIES_LOST : ARCHIVE_LOSS_ENDED, path);
 }

@@ -104,7 +104,7 @@ static bool leads_to_containers(const char *link)
     return SCAN_OVER_ANY(link, "docker", "br", "cni", "podman", "lxc", "lxd", "veth", "nerdctl") != NULL;
 }
 
-bool host_is_attached(const char *address)
+bool host_is_container_address(const char *address)
 {
     struct in_addr wanted, own, mask;
     struct ifaddrs *links;
@@ -137,7 +137,7 @@ static bool reaches(const struct host_member *member, const struct host_url *url
     bool has_name = is_same_name(url->name, wanted->name);
     if (strcmp(url->port, wanted->port) != 0) return false;
     if (url->is_socket) return strcmp(url->name, wanted->name) == 0;
-    if (member->has_own_network) return has_name && host_is_attached(url->name);
+    if (member->has_own_network) return has_name && host_is_container_address(url->name);
     if (host_is_wildcard(url->name)) return host_is_own(wanted->name);
     return has_name && (!is_advertised || host_is_own(wanted->name));
 }

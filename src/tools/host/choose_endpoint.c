@@ -47,7 +47,7 @@ static int dial(const struct host_url *url)
 }
 
 /* Whether the URL answers HTTP/2 without TLS. */
-static bool answers_plainly(const struct host_url *url)
+static bool answers_without_tls(const struct host_url *url)
 {
     enum { FRAME_TYPE = 3, SETTINGS = 4 };
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
@@ -147,8 +147,9 @@ static bool find_url(const struct host *host, const struct host_member *member, 
         struct words names = names_of(host, member, arena, url);
         for (size_t k = 0; k < names.count; k++) {
             url->name = word_string(&names, k);
-            if (exactly && url->is_secure && !host_certificate_names(member, url->name)) continue;
-            if (member->has_own_network ? host_is_attached(url->name) : host_is_own(url->name)) return true;
+            if (exactly && url->is_secure && !host_certificate_covers(member, url->name)) continue;
+            if (member->has_own_network ? host_is_container_address(url->name) : host_is_own(url->name))
+                return true;
         }
     }
     return false;
@@ -184,15 +185,15 @@ enum scheme { PLAIN = 1 << 0, SECURE = 1 << 1 };
 
 /* Returns the schemes with which the member listens at the default endpoint; 0 if it does not listen there. */
 static unsigned schemes_at(const struct host_member *member, struct arena *arena,
-                           const struct host_url *usual)
+                           const struct host_url *default_url)
 {
     unsigned schemes = 0;
     struct words urls = host_setting_list(member, HOST_LISTEN_URLS, arena);
     for (size_t i = 0; i < urls.count && !member->has_own_network; i++) {
         struct host_url url = host_url_parse(arena, word_string(&urls, i));
-        bool is_there = host_is_wildcard(url.name) || strcmp(url.name, usual->name) == 0 ||
+        bool is_there = host_is_wildcard(url.name) || strcmp(url.name, default_url->name) == 0 ||
                         strcmp(url.name, "localhost") == 0;
-        if (is_there && strcmp(url.port, usual->port) == 0) schemes |= url.is_secure ? SECURE : PLAIN;
+        if (is_there && strcmp(url.port, default_url->port) == 0) schemes |= url.is_secure ? SECURE : PLAIN;
     }
     return schemes;
 }
@@ -228,22 +229,22 @@ static bool is_locked_out(const struct host *host, struct arena *arena, const st
 /* Chooses among the local members. Returns NULL if several run that may belong to different clusters. Untrusted
  * members, and those with their own network namespace, count only if no other runs. */
 static const struct host_member *pick(const struct host *host, struct arena *arena,
-                                      const struct host_url *usual)
+                                      const struct host_url *default_url)
 {
     const struct host_member *first = &host->members[0];
     while (is_locked_out(host, arena, first) && first + 1 < host->members + host->count) first++;
-    bool is_clear = true;
+    bool is_unambiguous = true;
     for (size_t i = 0; i < host->count && host->members[i].pid != 0; i++) {
         const struct host_member *member = &host->members[i];
         if (member->is_untrusted && !host->members[0].is_untrusted) break;
-        if (schemes_at(member, arena, usual) != 0) return member;
+        if (schemes_at(member, arena, default_url) != 0) return member;
         if (member == first || member->has_own_network > first->has_own_network) continue;
         if (is_locked_out(host, arena, member)) continue;
         bool is_nearer = member->has_own_network < first->has_own_network;
-        is_clear = is_nearer || (is_clear && are_peers(member, first, arena));
+        is_unambiguous = is_nearer || (is_unambiguous && are_peers(member, first, arena));
         if (is_nearer) first = member;
     }
-    return is_clear ? first : NULL;
+    return is_unambiguous ? first : NULL;
 }
 
 static const char *list_choices(const struct host *host, struct arena *arena)
@@ -295,11 +296,11 @@ static const char *find_access(const struct host *host, const struct host_member
 /* Returns a stopped static pod that needs the default endpoint, or NULL. Another member may hold that port if an etcd
  * package is installed on a Kubernetes node. */
 static const struct host_member *displaced_pod(const struct host *host, struct arena *arena,
-                                               const struct host_url *usual)
+                                               const struct host_url *default_url)
 {
     for (size_t i = 0; i < host->count; i++) {
         const struct host_member *member = &host->members[i];
-        if (member->is_pod && member->pid == 0 && (schemes_at(member, arena, usual) & SECURE) != 0)
+        if (member->is_pod && member->pid == 0 && (schemes_at(member, arena, default_url) & SECURE) != 0)
             return member;
     }
     return NULL;
@@ -308,15 +309,16 @@ static const struct host_member *displaced_pod(const struct host *host, struct a
 bool host_choose(const struct host *host, const char *default_endpoint, bool insists, struct arena *arena,
                  struct host_access *access)
 {
-    const struct host_url usual = host_url_parse(arena, default_endpoint);
+    const struct host_url default_url = host_url_parse(arena, default_endpoint);
     *access = (struct host_access){.endpoint = "", .ca = "", .cert = "", .key = "", .note = ""};
     if (host->count == 0 && host->denied == NULL && host->config_error == NULL) return false;
 
-    const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &usual);
+    const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &default_url);
     bool is_known = member != NULL && member->pid != 0 && member->denied[0] == 0;
-    unsigned schemes = is_known ? schemes_at(member, arena, &usual) : 0;
-    const struct host_member *displaced = schemes != 0 ? displaced_pod(host, arena, &usual) : NULL;
-    if (!insists && displaced == NULL && (schemes == 0 ? answers_plainly(&usual) : (schemes & PLAIN) != 0))
+    unsigned schemes = is_known ? schemes_at(member, arena, &default_url) : 0;
+    const struct host_member *displaced = schemes != 0 ? displaced_pod(host, arena, &default_url) : NULL;
+    if (!insists && displaced == NULL &&
+        (schemes == 0 ? answers_without_tls(&default_url) : (schemes & PLAIN) != 0))
         return false;
 
     bool none_runs = host->count == 0 || host->members[0].pid == 0;

@@ -137,7 +137,7 @@ static const char *server_certificate(const struct host_member *member)
     return arena_printf(member->arena, "%s/fixtures/client/cert.pem", member->settings[HOST_DATA_DIR]);
 }
 
-bool host_certificate_names(const struct host_member *member, const char *name)
+bool host_certificate_covers(const struct host_member *member, const char *name)
 {
     STACK_OF(X509) *chain = read_chain(member, server_certificate(member));
     bool names = tls_chain_fit(chain, NULL, (struct tls_purpose){.host = name}) != TLS_LACKS_NAME;

@@ -163,7 +163,7 @@ const char *host_config_error(struct arena *arena, const char *path, int file)
         const char *place = error == NULL ? NULL : strstr(error->text, "line ");
         if (error != NULL)
             fault = arena_printf(arena, "is not valid: %s", place != NULL ? place : error->text);
-        else if (root->kind != DOCUMENT_BLOCK && root->kind != DOCUMENT_NULL)
+        else if (root->kind != DOCUMENT_MAPPING && root->kind != DOCUMENT_NULL)
             fault = "is not valid: it has no lines of the form \"option: value\"";
         error_free(error);
     } else if (errno == ENOENT || errno == ENOTDIR) {
@@ -174,7 +174,7 @@ const char *host_config_error(struct arena *arena, const char *path, int file)
 
 const struct document_value *host_yaml_entry(const struct document_value *block, const char *key)
 {
-    for (size_t i = 0; block != NULL && block->kind == DOCUMENT_BLOCK && i < block->count; i++)
+    for (size_t i = 0; block != NULL && block->kind == DOCUMENT_MAPPING && i < block->count; i++)
         if (strcasecmp(block->entries[i].key, key) == 0) return block->entries[i].value;
     return NULL;
 }
@@ -183,7 +183,7 @@ const char *host_yaml_text(const struct document_value *block, const char *key)
 {
     const struct document_value *value = host_yaml_entry(block, key);
     bool is_scalar = value != NULL && value->kind != DOCUMENT_NULL && value->kind != DOCUMENT_LIST &&
-                     value->kind != DOCUMENT_BLOCK;
+                     value->kind != DOCUMENT_MAPPING;
     return !is_scalar ? "" : value->kind == DOCUMENT_BOOL ? value->plain : value->text;
 }
 

@@ -24,7 +24,7 @@ void host_deinit(struct host *host)
     free(host->denied);
 }
 
-static bool share(const struct host_member *a, const struct host_member *b, enum host_setting setting)
+static bool share_setting(const struct host_member *a, const struct host_member *b, enum host_setting setting)
 {
     return a->settings[setting][0] != 0 && strcmp(a->settings[setting], b->settings[setting]) == 0;
 }
@@ -34,13 +34,13 @@ static bool is_same(const struct host_member *a, const struct host_member *b)
     if (a->pid != 0 && b->pid != 0) return false;
     /* An untrusted process must not pass for the service by copying its flags. */
     if ((a->is_untrusted || b->is_untrusted) && a->user.id != b->user.id) return false;
-    return share(a, b, HOST_DATA_DIR) || share(a, b, HOST_CONFIG_FILE) ||
+    return share_setting(a, b, HOST_DATA_DIR) || share_setting(a, b, HOST_CONFIG_FILE) ||
            (a->unit[0] != 0 && strcmp(a->unit, b->unit) == 0) ||
-           (share(a, b, HOST_NAME) && share(a, b, HOST_LISTEN_URLS) &&
+           (share_setting(a, b, HOST_NAME) && share_setting(a, b, HOST_LISTEN_URLS) &&
             a->has_own_network == b->has_own_network);
 }
 
-static void adopt(const char **text, struct arena *arena, const char *other)
+static void fill_if_empty(const char **text, struct arena *arena, const char *other)
 {
     if ((*text)[0] == 0) *text = arena_strdup(arena, other);
 }
@@ -52,21 +52,21 @@ static void merge(struct host_member *known, const struct host_member *other)
         known->origin = arena_strdup(known->arena, other->origin);
     /* Prefer the manifest's pattern, which also matches the logs of the pod's earlier containers. */
     if (other->is_pod && other->last_pid == 0) known->log_pattern = "";
-    adopt(&known->log_pattern, known->arena, other->log_pattern);
-    adopt(&known->log_file, known->arena, other->log_file);
-    adopt(&known->output_file, known->arena, other->output_file);
-    adopt(&known->unit, known->arena, other->unit);
-    adopt(&known->run_as, known->arena, other->run_as);
-    adopt(&known->unit_output, known->arena, other->unit_output);
-    adopt(&known->client_cert, known->arena, other->client_cert);
-    adopt(&known->client_key, known->arena, other->client_key);
+    fill_if_empty(&known->log_pattern, known->arena, other->log_pattern);
+    fill_if_empty(&known->log_file, known->arena, other->log_file);
+    fill_if_empty(&known->output_file, known->arena, other->output_file);
+    fill_if_empty(&known->unit, known->arena, other->unit);
+    fill_if_empty(&known->run_as, known->arena, other->run_as);
+    fill_if_empty(&known->unit_output, known->arena, other->unit_output);
+    fill_if_empty(&known->client_cert, known->arena, other->client_cert);
+    fill_if_empty(&known->client_key, known->arena, other->client_key);
     known->has_shared_log |= other->has_shared_log;
     known->is_untrusted &= other->is_untrusted;
     known->is_pod |= other->is_pod;
     if (known->last_pid == 0) known->last_pid = other->last_pid;
 }
 
-static void keep(struct host *host, struct host_member *member)
+static void add_or_merge(struct host *host, struct host_member *member)
 {
     size_t at = 0;
     while (at < host->count && !is_same(&host->members[at], member)) at++;
@@ -98,7 +98,7 @@ void host_add(struct host *host, const struct launch *launch, struct host_member
         return;
     }
     if (member->pid == 0) member->user = owner_of(member->arena, member->settings[HOST_DATA_DIR]);
-    keep(host, member);
+    add_or_merge(host, member);
 }
 
 struct peer_users host_trusted_users(const struct host *host)
@@ -170,7 +170,7 @@ void host_scan(struct host *host)
         before.members[i].pid = 0;
         before.members[i].is_stopped = false;
         if (before.members[i].last_pid != 0)
-            keep(host, &before.members[i]);
+            add_or_merge(host, &before.members[i]);
         else
             arena_free(before.members[i].arena);
     }

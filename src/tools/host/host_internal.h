@@ -184,7 +184,7 @@ bool host_is_own(const char *name);
 /* Adds this host's name and addresses. */
 void host_add_own_names(struct arena *arena, struct words *names);
 /* Whether the address is in the network of one of this host's bridges or virtual links. */
-bool host_is_attached(const char *address);
+bool host_is_container_address(const char *address);
 
 /* ---- ports_and_locks.c ---- */
 
@@ -215,7 +215,7 @@ STACK_OF(X509) * host_read_chain(int opened);
  * gives CERTIFICATE_NOT_CHECKED. */
 enum certificate_state host_check_key(int opened, const X509 *certificate);
 /* Whether a client accepts the member's certificate for this name. True if the certificate cannot be read. */
-bool host_certificate_names(const struct host_member *member, const char *name);
+bool host_certificate_covers(const struct host_member *member, const char *name);
 /* Fills in access->ca, cert and key. Returns a file that is needed but that this user may not read, or NULL. */
 const char *host_find_credentials(const struct host *host, const struct host_member *member,
                                   struct arena *arena, struct host_access *access);

@@ -36,10 +36,11 @@ static bool resolve(struct host_url *url, struct arena *arena)
     return true;
 }
 
-/* Bits for what a URL has in common with any URL of a list; see `compare`. */
+/* Bits for what a URL has in common with any URL of a list; see `compare_urls`. */
 enum { SAME_SCHEME = 1, SAME_PORT = 2, SAME_ADDRESS = 4, BOTH_LOOPBACK = 8 };
 
-static unsigned compare(const struct host_url *url, char *const *others, size_t count, struct arena *arena)
+static unsigned compare_urls(const struct host_url *url, char *const *others, size_t count,
+                             struct arena *arena)
 {
     unsigned shared = 0;
     for (size_t i = 0; i < count; i++) {
@@ -127,12 +128,12 @@ const char *joining_check_url(const char *text, const Etcdserverpb__MemberListRe
     unsigned with_peers = 0, with_clients = 0;
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
-        unsigned shared = compare(&url, member->peerurls, member->n_peerurls, arena);
+        unsigned shared = compare_urls(&url, member->peerurls, member->n_peerurls, arena);
         if ((shared & SAME_ADDRESS) != 0 && member != leaving)
             return arena_printf(arena, "that is the address of the member %s",
                                 arena_shell_word(arena, member->name));
         with_peers |= shared;
-        with_clients |= compare(&url, member->clienturls, member->n_clienturls, arena);
+        with_clients |= compare_urls(&url, member->clienturls, member->n_clienturls, arena);
     }
 
     if ((with_peers & SAME_SCHEME) == 0)

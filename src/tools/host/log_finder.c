@@ -19,7 +19,7 @@
 
 enum { FILES_MAX = 4096, PROBE_SIZE = LOG_LINE_MAX, SEEK_PRECISION = 1024 * 1024 };
 
-#define DISORDER            MINUTE /* how far the timestamps of a file's lines may be out of order */
+#define TIME_DISORDER_MAX   MINUTE /* how far the timestamps of a file's lines may be out of order */
 #define JOURNAL_TIMEOUT_MIN (5 * SECOND)
 #define JOURNAL_TIMEOUT_MAX (2 * MINUTE)
 
@@ -120,7 +120,7 @@ static off_t find_start(const struct log_finder *finder, int file, const struct 
             line = middle + step;
             wall = probe(file, stored->modified, &line);
         }
-        if (wall != 0 && wall + DISORDER < finder->since)
+        if (wall != 0 && wall + TIME_DISORDER_MAX < finder->since)
             low = line;
         else
             high = middle;
@@ -236,7 +236,8 @@ static void read_files(struct log_finder *finder, struct log_part *files, size_t
 
     size_t first = count - 1, oldest = finder->wants_tail && count > 2 ? count - 2 : 0;
     uint64_t size = (uint64_t)files[first].size;
-    while (first > oldest && size < finder->limit && files[first - 1].modified + DISORDER >= finder->since)
+    while (first > oldest && size < finder->limit &&
+           files[first - 1].modified + TIME_DISORDER_MAX >= finder->since)
         size += (uint64_t)files[--first].size;
 
     for (size_t i = first; i < count && !finder->is_stopped; i++) {

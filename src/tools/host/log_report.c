@@ -9,8 +9,8 @@
 #include <string.h>
 
 /* These limits match those of the report that a member makes itself. */
-#define RETENTION (10 * MINUTE)
-#define CALL_SLOW 0.5 /* seconds from which a call counts as slow */
+#define RETENTION         (10 * MINUTE)
+#define SLOW_CALL_SECONDS 0.5 /* seconds from which a call counts as slow */
 enum { RUNS_MAX = 16 };
 
 enum { OCCURRENCES_MAX = 64 };
@@ -69,14 +69,15 @@ static struct warning warning_of(const struct event *event, bool is_serving)
 static bool is_slow_call(const struct event *event)
 {
     if (event->kind == EVENT_LATE_HEARTBEAT) return !event->is_mild;
-    return event->value >= CALL_SLOW && (event->kind == EVENT_SLOW_CALL || event->kind == EVENT_FAILED_CALL ||
-                                         event->kind == EVENT_LARGE_READ);
+    return event->value >= SLOW_CALL_SECONDS &&
+           (event->kind == EVENT_SLOW_CALL || event->kind == EVENT_FAILED_CALL ||
+            event->kind == EVENT_LARGE_READ);
 }
 
 /* Adds a line to a list of occurrences, newest first. At most three are kept per second, so that a flood of
  * lines does not push out the earlier times. */
-static void occur(Cetcdpb__Occurrence ***list, size_t *count, const struct member_log_line *line, int64_t now,
-                  struct arena *arena)
+static void add_occurrence(Cetcdpb__Occurrence ***list, size_t *count, const struct member_log_line *line,
+                           int64_t now, struct arena *arena)
 {
     uint32_t age = (uint32_t)(max_int64(0, now - line->wall) / MILLISECOND),
              took = (uint32_t)fmin(line->event.value * 1e3, UINT32_MAX);
@@ -133,7 +134,7 @@ static void add_warnings(Cetcdpb__Report *report, const struct member_log *log, 
         const struct event *event = &line->event;
         const struct warning warning = warning_of(event, report->is_serving);
         if (line->wall < now - RETENTION || line->wall > now + MINUTE) continue;
-        if (is_slow_call(event)) occur(&report->slow_calls, &report->n_slow_calls, line, now, arena);
+        if (is_slow_call(event)) add_occurrence(&report->slow_calls, &report->n_slow_calls, line, now, arena);
         if (warning.role == IGNORED) continue;
 
         size_t at = 0;
@@ -145,7 +146,7 @@ static void add_warnings(Cetcdpb__Report *report, const struct member_log *log, 
         }
         Cetcdpb__Condition *condition = report->conditions[at];
         condition->count++;
-        occur(&condition->recent, &condition->n_recent, line, now, arena);
+        add_occurrence(&condition->recent, &condition->n_recent, line, now, arena);
     }
 }
 

@@ -14,7 +14,7 @@
 
 enum {
     TAIL_SIZE = 512 * 1024,
-    FOLD_REACH = 12, /* how many lines back member_log_fold looks for a repetition */
+    FOLD_LOOKBACK_LINES = 12, /* how many lines back member_log_fold looks for a repetition */
 };
 
 #define FILE_TIME_STEP (20 * MILLISECOND)
@@ -141,7 +141,7 @@ void member_log_fold(struct member_log *log)
     size_t kept = 0;
     for (size_t i = 0; i < log->count; i++) {
         struct member_log_line line = log->lines[i];
-        for (size_t at = kept; at > 0 && kept - at < FOLD_REACH; at--) {
+        for (size_t at = kept; at > 0 && kept - at < FOLD_LOOKBACK_LINES; at--) {
             struct member_log_line *earlier = &log->lines[at - 1];
             if (!is_repeat(earlier, &line)) continue;
             line.count += earlier->count;

@@ -30,9 +30,9 @@ enum {
 #define CLOCK_SLACK (5 * SECOND)
 
 /* A failure of the previous run is reported only if it is at most this old. */
-#define RESTART_REACH (10 * MINUTE)
-#define STOP_USUAL    (10 * SECOND) /* a shutdown that takes longer is reported as hanging */
-#define RECENT        (MINUTE / 2)  /* older lines about peers are ignored */
+#define PREVIOUS_RUN_AGE_MAX (10 * MINUTE)
+#define STOP_TIME_MAX        (10 * SECOND) /* a shutdown that takes longer is reported as hanging */
+#define PEER_LINE_AGE_MAX    (MINUTE / 2)  /* older lines about peers are ignored */
 
 #define ADD_FACT(name, ...) facts_add(check->facts, (struct fact){.kind = F_##name, __VA_ARGS__})
 #define TEXT(...)           arena_printf(check->arena, __VA_ARGS__)
@@ -130,11 +130,11 @@ static const char *find_kill(const struct check *check)
     for (size_t i = 0; i < log.count; i++) parse_kill(check, log.lines[i].message, log.lines[i].wall, &kill);
     member_log_deinit(&log);
 
-    int64_t alive = 0; /* when the member itself has last written a line */
+    int64_t last_alive_at = 0; /* when the member itself has last written a line */
     for (size_t i = check->run; i < check->log.count; i++)
-        if (i == check->run || check->log.lines[i].details[0] != 0) alive = check->log.lines[i].wall;
-    if (alive == 0) alive = clock_wall() - HOUR;
-    return kill.wall + CLOCK_SLACK >= alive ? kill.text : NULL;
+        if (i == check->run || check->log.lines[i].details[0] != 0) last_alive_at = check->log.lines[i].wall;
+    if (last_alive_at == 0) last_alive_at = clock_wall() - HOUR;
+    return kill.wall + CLOCK_SLACK >= last_alive_at ? kill.text : NULL;
 }
 
 /* ---- Processes that hold the member's ports ---- */
@@ -355,7 +355,7 @@ static bool inspect_end(const struct check *check, const struct postmortem_subje
 /* ---- A member with a process ---- */
 
 /* Returns the newest line of the last run with this code, or NULL. */
-static const struct member_log_line *find_step(const struct check *check, enum log_code code)
+static const struct member_log_line *find_last_line_with(const struct check *check, enum log_code code)
 {
     for (size_t i = check->log.count; i-- > check->run;)
         if (check->log.lines[i].event.code == code) return &check->log.lines[i];
@@ -366,7 +366,7 @@ static const struct member_log_line *find_step(const struct check *check, enum l
  * "peer unreachable" is the least specific. */
 static void inspect_peers(const struct check *check)
 {
-    const struct member_log_line *waits = NULL, *told = find_step(check, LOG_CODE_PEER_ENDED);
+    const struct member_log_line *waits = NULL, *told = find_last_line_with(check, LOG_CODE_PEER_ENDED);
     for (size_t i = check->run; i < check->log.count; i++) {
         const struct event *event = &check->log.lines[i].event;
         if (event->kind == EVENT_CANNOT_JOIN || event->kind == EVENT_NO_LEADER ||
@@ -374,14 +374,14 @@ static void inspect_peers(const struct check *check)
             waits = &check->log.lines[i];
     }
     int best = 0;
-    if (waits == NULL || clock_wall() - waits->wall >= RECENT) return;
+    if (waits == NULL || clock_wall() - waits->wall >= PEER_LINE_AGE_MAX) return;
 
     ADD_FACT(HOST_WAITS, .text = run_end_quote(check->arena, waits));
     if (told != NULL) ADD_FACT(HOST_PEER_ENDED, .text = told->error);
 
     for (size_t i = check->log.count; i-- > check->run;) {
         const struct member_log_line *line = &check->log.lines[i];
-        if (line->level < LOG_WARN || clock_wall() - line->wall >= RECENT ||
+        if (line->level < LOG_WARN || clock_wall() - line->wall >= PEER_LINE_AGE_MAX ||
             line->event.code == LOG_CODE_REJECTS_CLIENT)
             continue;
 
@@ -417,7 +417,8 @@ static void inspect_process(const struct check *check, const struct postmortem_s
 {
     const struct host_member *member = check->member;
     const struct member_log *log = &check->log;
-    const struct member_log_line *stop = subject->is_refused ? find_step(check, LOG_CODE_STOPS) : NULL;
+    const struct member_log_line *stop =
+        subject->is_refused ? find_last_line_with(check, LOG_CODE_STOPS) : NULL;
     const struct host_url url = host_url_parse(check->arena, subject->endpoint);
 
     ADD_FACT(HOST_PROCESS, .text = TEXT("%d", member->pid));
@@ -427,13 +428,13 @@ static void inspect_process(const struct check *check, const struct postmortem_s
     if (member->tracer > 0) ADD_FACT(HOST_TRACED, .text = TEXT("%d", member->tracer));
     if (member->is_frozen) ADD_FACT(HOST_FROZEN);
 
-    if (stop != NULL && stop->wall != 0 && clock_wall() - stop->wall > STOP_USUAL)
+    if (stop != NULL && stop->wall != 0 && clock_wall() - stop->wall > STOP_TIME_MAX)
         ADD_FACT(HOST_STOP_HANGS, .value = (double)(clock_wall() - stop->wall) / 1e9);
     if (subject->is_refused && host_is_listened_at(check->host, check->arena, member->pid, &url))
         ADD_FACT(HOST_LISTENS);
 
-    const struct member_log_line *unfit = find_step(check, LOG_CODE_UNFIT),
-                                 *fit = find_step(check, LOG_CODE_FIT);
+    const struct member_log_line *unfit = find_last_line_with(check, LOG_CODE_UNFIT),
+                                 *fit = find_last_line_with(check, LOG_CODE_FIT);
     if (unfit != NULL && (fit == NULL || fit < unfit))
         ADD_FACT(UNFIT, .text = unfit->error, .sign = SIGN_UNFIT);
 
@@ -444,7 +445,7 @@ static void inspect_process(const struct check *check, const struct postmortem_s
     }
 
     const struct run_end before = run_end_before(log, check->run, check->arena);
-    if (before.kind >= RUN_END_ABRUPT && clock_wall() - before.line->wall <= RESTART_REACH)
+    if (before.kind >= RUN_END_ABRUPT && clock_wall() - before.line->wall <= PREVIOUS_RUN_AGE_MAX)
         ADD_FACT(HOST_RUN_BEFORE, .text = before.cause, .sign = before.sign);
 }
 

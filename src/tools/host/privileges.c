@@ -44,14 +44,14 @@ struct host_saved_user host_drop_privileges(const struct host_user *user)
 
 void host_restore_privileges(struct host_saved_user *saved)
 {
-    int kept = errno;
+    int saved_errno = errno;
     if (!saved->is_switched) return;
     (void)syscall(SYS_setresuid, UNCHANGED, 0L, UNCHANGED);
     (void)syscall(SYS_setresgid, UNCHANGED, (long)saved->own.group, UNCHANGED);
     (void)syscall(SYS_setgroups, saved->own.group_count, saved->own.groups);
     if (saved->was_dumpable) (void)prctl(PR_SET_DUMPABLE, 1L);
     saved->is_switched = false;
-    errno = kept;
+    errno = saved_errno;
 }
 
 static int refuse(int file, int reason)

@@ -69,20 +69,20 @@ struct run_end run_end_of(const struct member_log *log, size_t start, size_t end
     const struct member_log_line *line = &log->lines[start] + (cause - events);
     enum sign sign = cause->kind == EVENT_STOPS ? SIGN_STOPPED : cause->sign;
     bool is_status = cause->kind == EVENT_EXITS && (sign_entry(sign)->places & AT_EXIT) != 0;
-    struct run_end told = {RUN_END_ERROR, sign, run_end_quote(arena, line), line, is_status ? last : NULL};
+    struct run_end result = {RUN_END_ERROR, sign, run_end_quote(arena, line), line, is_status ? last : NULL};
     if (is_status ? sign == SIGN_SIGNALED || sign == SIGN_EXIT_FAILURE : sign == SIGN_PRINTED)
-        told.kind = RUN_END_ABRUPT;
-    if (sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS) told.kind = RUN_END_STOP;
+        result.kind = RUN_END_ABRUPT;
+    if (sign == SIGN_STOPPED || sign == SIGN_EXIT_SUCCESS) result.kind = RUN_END_STOP;
     /* without an error field, quote the other fields */
     else if (line->error[0] == 0 && line->details[0] != 0)
-        told.cause = arena_printf(arena, "%s (%s)", line->message, line->details);
+        result.cause = arena_printf(arena, "%s (%s)", line->message, line->details);
 
     for (const struct member_log_line *other = &log->lines[start]; sign == SIGN_FAILED && other < line;
          other++)
         if (other->level >= LOG_WARN && line->wall - other->wall <= ENDING_DURATION_MAX &&
             strstr(line->error, other->error) == NULL)
-            told.prelude = other;
-    return told;
+            result.prelude = other;
+    return result;
 }
 
 struct run_end run_end_before(const struct member_log *log, size_t start, struct arena *arena)

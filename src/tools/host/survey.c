@@ -83,14 +83,14 @@ static const char *switches_if_waiting(const struct survey *survey, const char *
  * ended. This only watches the member's threads in /proc, and does no I/O on that disk. */
 static void survey_threads(const struct survey *survey)
 {
-    enum { LOOKS = 30, PAUSE_US = 50000 };
+    enum { SAMPLES = 30, PAUSE_US = 50000 };
     const struct words threads =
         host_glob(survey->host, survey->arena, TEXT("/proc/%d/task/*", survey->member->pid));
     for (size_t i = 0; i < threads.count && !survey->member->is_frozen; i++) {
         const char *first = switches_if_waiting(survey, word_string(&threads, i)), *now = first;
         for (int look = 0; now != NULL && strcmp(now, first) == 0; look++) {
-            if (look == LOOKS) {
-                ADD_FACT(HOST_SYNC_STUCK, .value = LOOKS * PAUSE_US / 1e6);
+            if (look == SAMPLES) {
+                ADD_FACT(HOST_SYNC_STUCK, .value = SAMPLES * PAUSE_US / 1e6);
                 return;
             }
             usleep(PAUSE_US);

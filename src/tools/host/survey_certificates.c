@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { FILES_MAX = 32, SPARES_LISTED = 4 };
+enum { FILES_MAX = 32, UNUSED_LISTED_MAX = 4 };
 
 struct file {
     const char *path;
@@ -67,7 +67,7 @@ static struct file *add_file(struct inventory *inventory, const char *path, enum
 }
 
 /* Whether the file verifies against the CAs in `authorities`; true if there are no CAs. The validity dates
- * are checked later, by row_of. */
+ * are checked later, by certificate_row. */
 static bool verify_chain(struct inventory *inventory, const struct file *file, const struct file *authorities)
 {
     if (authorities == NULL || sk_X509_num(authorities->chain) == 0) return true;
@@ -81,8 +81,8 @@ static bool verify_chain(struct inventory *inventory, const struct file *file, c
 
 /* Reports a CA file against which the member's certificate does not verify. Reports nothing if the CA file
  * may be meant only for verifying clients. */
-static void report_unfit(const struct survey *survey, const struct file *file, enum certificate_role role,
-                         const struct file *authorities)
+static void report_mismatched_ca(const struct survey *survey, const struct file *file,
+                                 enum certificate_role role, const struct file *authorities)
 {
     const X509_NAME *issuer = X509_get_issuer_name(sk_X509_value(file->chain, sk_X509_num(file->chain) - 1));
     if (role == CERTIFICATE_OF_PEER ||
@@ -106,12 +106,13 @@ enum pair_trait {
     LEFTOVER = 1 << 1,
 };
 
-static const struct tls_purpose of_client = {.dials = true};
+static const struct tls_purpose client_purpose = {.dials = true};
 
 /* Returns the usage and host name that a certificate needs to be served at `urls`. A client needs only one
  * working URL, so a host name that the certificate covers is preferred. URLs of other machines impose no
  * name, because they may lead to a proxy with its own certificate. */
-static struct tls_purpose served_at(const struct survey *survey, const struct file *file, struct words urls)
+static struct tls_purpose purpose_for_urls(const struct survey *survey, const struct file *file,
+                                           struct words urls)
 {
     struct tls_purpose purpose = {.accepts = true};
     for (size_t i = 0; i < urls.count && file != NULL; i++) {
@@ -128,7 +129,7 @@ static struct tls_purpose served_at(const struct survey *survey, const struct fi
  * in the member list, which may differ from --initial-advertise-peer-urls by now. Without a CA file, no name
  * is required here: the members then request no client certificate, and may expect the name used in DNS
  * discovery. */
-static struct tls_purpose asked_by_peers(const struct survey *survey, const struct file *file)
+static struct tls_purpose purpose_for_peers(const struct survey *survey, const struct file *file)
 {
     const char *const *settings = survey->member->settings;
     if (survey_is_alone(survey) || settings[HOST_PEER_CA][0] == 0)
@@ -140,7 +141,7 @@ static struct tls_purpose asked_by_peers(const struct survey *survey, const stru
         urls = (struct words){0};
         words_add(&urls, survey->arena, bytes_from_string(listed));
     }
-    struct tls_purpose purpose = served_at(survey, file, urls);
+    struct tls_purpose purpose = purpose_for_urls(survey, file, urls);
     purpose.dials = settings[HOST_PEER_CLIENT_CERT][0] == 0 && urls.count > 0 &&
                     host_url_parse(survey->arena, word_string(&urls, 0)).is_secure;
     return purpose;
@@ -161,7 +162,7 @@ static void add_pair(struct inventory *inventory, struct host_pair pair, enum ce
     if (fit != TLS_FITS && !file->is_leftover) inventory->unmet = purpose;
     bool is_verified = verify_chain(inventory, file, authorities);
     if (!is_verified && authorities->written > file->written)
-        report_unfit(inventory->survey, file, role, authorities);
+        report_mismatched_ca(inventory->survey, file, role, authorities);
     if (!is_verified && (traits & KNOWN_CA) != 0)
         file->state = CERTIFICATE_WRONG_ISSUER;
     else if (fit != TLS_FITS)
@@ -205,9 +206,9 @@ static void add_clients(struct inventory *inventory, const struct file *ca)
 
         enum certificate_role role = installed_role(survey, pair->cert);
         if (role != CERTIFICATE_ROLES)
-            add_pair(inventory, *pair, role, of_client, ca, KNOWN_CA);
+            add_pair(inventory, *pair, role, client_purpose, ca, KNOWN_CA);
         else if (access(pair->key, F_OK) == 0)
-            add_pair(inventory, *pair, CERTIFICATE_OF_CLIENT, of_client, ca,
+            add_pair(inventory, *pair, CERTIFICATE_OF_CLIENT, client_purpose, ca,
                      pair->cert == member->client_cert ? 0 : LEFTOVER);
     }
 }
@@ -227,16 +228,17 @@ static void fill_inventory(struct inventory *inventory)
     const struct file *peer = add_file(inventory, settings[HOST_PEER_CERT], CERTIFICATE_OF_PEER);
 
     add_pair(inventory, (struct host_pair){settings[HOST_CERT], settings[HOST_KEY]}, CERTIFICATE_OF_SERVER,
-             served_at(survey, server, host_setting_list(survey->member, HOST_ADVERTISE_URLS, survey->arena)),
+             purpose_for_urls(survey, server,
+                              host_setting_list(survey->member, HOST_ADVERTISE_URLS, survey->arena)),
              api_ca != NULL ? api_ca : ca, api_ca != NULL ? KNOWN_CA : shared);
     add_pair(inventory, (struct host_pair){settings[HOST_PEER_CERT], settings[HOST_PEER_KEY]},
-             CERTIFICATE_OF_PEER, asked_by_peers(survey, peer), peer_ca, shared);
+             CERTIFICATE_OF_PEER, purpose_for_peers(survey, peer), peer_ca, shared);
     add_pair(inventory, (struct host_pair){settings[HOST_PEER_CLIENT_CERT], settings[HOST_PEER_CLIENT_KEY]},
-             CERTIFICATE_OF_PEER, of_client, peer_ca, shared);
-    add_pair(inventory, (struct host_pair){api->cert, api->key}, CERTIFICATE_OF_API_SERVER, of_client, ca,
-             KNOWN_CA);
+             CERTIFICATE_OF_PEER, client_purpose, peer_ca, shared);
+    add_pair(inventory, (struct host_pair){api->cert, api->key}, CERTIFICATE_OF_API_SERVER, client_purpose,
+             ca, KNOWN_CA);
     add_pair(inventory, (struct host_pair){settings[HOST_CLIENT_CERT], settings[HOST_CLIENT_KEY]},
-             CERTIFICATE_OF_CLIENT, of_client, ca, KNOWN_CA);
+             CERTIFICATE_OF_CLIENT, client_purpose, ca, KNOWN_CA);
     if (host_wants_certificate(survey->member)) add_clients(inventory, ca);
 }
 
@@ -253,7 +255,8 @@ static bool is_needed(const struct inventory *inventory, const struct file *file
     return false;
 }
 
-static struct model_certificate row_of(const struct inventory *inventory, const struct file *file, int at)
+static struct model_certificate certificate_row(const struct inventory *inventory, const struct file *file,
+                                                int at)
 {
     const struct survey *survey = inventory->survey;
     const X509 *certificate = sk_X509_value(file->chain, at);
@@ -278,7 +281,7 @@ static struct model_certificate row_of(const struct inventory *inventory, const 
 
 /* Returns a command that extends a CA's validity by re-signing it with the same key, so that the certificates it has
  * issued stay valid. Returns "" if that is not possible on this host. */
-static const char *extend_authority(const struct survey *survey, const struct file *file)
+static const char *extend_ca_command(const struct survey *survey, const struct file *file)
 {
     const char *dot = strrchr(file->path, '.');
     if (dot == NULL || sk_X509_num(file->chain) != 1 ||
@@ -304,7 +307,7 @@ static const char *authority_advice(const struct survey *survey, const struct fi
     if (STEP(ROTATE_CA)[0] != 0)
         return TEXT("replace the CA as the manual of %s describes under \"%s\"", STEP(NAME), STEP(ROTATE_CA));
 
-    const char *command = count == 1 ? extend_authority(survey, last) : "";
+    const char *command = count == 1 ? extend_ca_command(survey, last) : "";
     if (command[0] != 0) return TEXT("run `%s`", command);
     return "have each of these CAs signed again with the same key";
 }
@@ -352,8 +355,9 @@ void survey_certificates(struct survey *survey)
 
     for (const struct file *file = inventory.files; file < inventory.files + inventory.count; file++)
         for (int at = 0, spares = 0; at < MAX(1, sk_X509_num(file->chain)); at++) {
-            const struct model_certificate row = row_of(&inventory, file, at);
-            if (row.is_needed || spares++ < SPARES_LISTED) host_report_write_certificate(survey->out, &row);
+            const struct model_certificate row = certificate_row(&inventory, file, at);
+            if (row.is_needed || spares++ < UNUSED_LISTED_MAX)
+                host_report_write_certificate(survey->out, &row);
             if (row.is_needed) survey->renewed = MAX(survey->renewed, file->written);
             if (!row.is_needed || row.state < CERTIFICATE_ENDS_SOON) continue;
 

@@ -46,7 +46,7 @@ static bool is_untrusted(const struct survey *survey, const char *url)
     return host_has_url(url) && !(host_find_owner(url, &owner) && peer_users_has(&trusted, owner));
 }
 
-static void add_unknown(const struct survey *survey, struct words *urls, const char *url)
+static void add_url_if_unknown(const struct survey *survey, struct words *urls, const char *url)
 {
     if (!string_starts_with(url, "http") || urls->count == PEERS_MAX || has_url(urls, url) ||
         has_url(&survey->own_urls, url))
@@ -56,7 +56,7 @@ static void add_unknown(const struct survey *survey, struct words *urls, const c
     words_add(urls, survey->arena, bytes_from_string(url));
 }
 
-static void add_logged(const struct survey *survey, const struct member_log *log, struct words *urls)
+static void add_peers_from_log(const struct survey *survey, const struct member_log *log, struct words *urls)
 {
     for (size_t i = log->count; i-- > 0;) {
         const struct member_log_line *line = &log->lines[i];
@@ -65,7 +65,7 @@ static void add_logged(const struct survey *survey, const struct member_log *log
         const char *url = strstr(TEXT("%s %s", line->message, line->details), "http");
         if (url == NULL) continue;
         size_t size = strcspn(url, "\", ");
-        add_unknown(survey, urls, TEXT("%.*s", (int)size - (url[size - 1] == ']'), url));
+        add_url_if_unknown(survey, urls, TEXT("%.*s", (int)size - (url[size - 1] == ']'), url));
     }
 }
 
@@ -85,7 +85,7 @@ static void add_from_old_containers(const struct survey *survey, struct words *u
 
         struct member_log log = {0};
         if (size > 0) member_log_parse(&log, bytes_of(head, (size_t)size));
-        add_logged(survey, &log, urls);
+        add_peers_from_log(survey, &log, urls);
         member_log_deinit(&log);
     }
 }
@@ -97,11 +97,11 @@ static struct words unknown_peers(const struct survey *survey, const struct word
     struct words urls = {0}, items = host_setting_list(survey->member, HOST_INITIAL_CLUSTER, survey->arena);
     for (size_t i = 0; i < items.count; i++) {
         const char *equals = strchr(word_string(&items, i), '=');
-        if (equals != NULL) add_unknown(survey, &urls, equals + 1);
+        if (equals != NULL) add_url_if_unknown(survey, &urls, equals + 1);
     }
 
-    for (size_t i = 0; i < stored->count; i++) add_unknown(survey, &urls, word_string(stored, i));
-    add_logged(survey, &survey->log, &urls);
+    for (size_t i = 0; i < stored->count; i++) add_url_if_unknown(survey, &urls, word_string(stored, i));
+    add_peers_from_log(survey, &survey->log, &urls);
     if (urls.count == 0 && (survey->subject->is_silent || survey_is_alone(survey)))
         add_from_old_containers(survey, &urls);
     return urls;
@@ -110,14 +110,14 @@ static struct words unknown_peers(const struct survey *survey, const struct word
 /* ---- Requesting the peers' member lists ---- */
 
 /* Whether no member list is known, so that the cluster can only be found through the peers. */
-static bool lacks_list(const struct survey *survey)
+static bool lacks_member_list(const struct survey *survey)
 {
     return survey->subject->peer_url[0] == 0;
 }
 
 static int64_t timeout_of(const struct survey *survey)
 {
-    if (lacks_list(survey)) return survey->options->timeout_if_silent;
+    if (lacks_member_list(survey)) return survey->options->timeout_if_silent;
     return survey_is_alone(survey) ? survey->options->timeout_if_alone : survey->options->timeout_in_cluster;
 }
 
@@ -144,7 +144,7 @@ static void on_headers(struct http1_client_request *request, int status, const s
             query->cluster_id = strtoull(arena_string(query->survey->arena, headers[i].value), NULL, 16);
 }
 
-static void on_page(struct http1_client_request *request, const struct error *error)
+static void on_members_body(struct http1_client_request *request, const struct error *error)
 {
     struct query *query = http1_client_request_context(request);
     struct bytes body = http1_client_request_body(request);
@@ -197,7 +197,7 @@ static bool is_useful(const struct query *query)
     if (query->cluster_id == 0 ||
         !(lists_this_member(query) || has_url(&survey->api_server.endpoints, query->url)))
         return false;
-    return lacks_list(survey) || query->cluster_id != survey->subject->cluster_id ||
+    return lacks_member_list(survey) || query->cluster_id != survey->subject->cluster_id ||
            (survey_is_alone(survey) && query->peer_urls.count > 1);
 }
 
@@ -228,11 +228,13 @@ static struct query *new_queries(const struct survey *survey, const struct words
 static const struct query *ask_peer_ports(const struct survey *survey, struct loop *loop,
                                           const struct words *urls)
 {
-    static const struct http1_client_handler handler = {.on_response = on_headers, .on_done = on_page};
+    static const struct http1_client_handler handler = {.on_response = on_headers,
+                                                        .on_done = on_members_body};
     enum { CERT, KEY, CA, FILES };
-    bool has_two = survey->member->settings[HOST_PEER_CLIENT_CERT][0] != 0;
-    const enum host_setting settings[FILES] = {has_two ? HOST_PEER_CLIENT_CERT : HOST_PEER_CERT,
-                                               has_two ? HOST_PEER_CLIENT_KEY : HOST_PEER_KEY, HOST_PEER_CA};
+    bool has_peer_client_cert = survey->member->settings[HOST_PEER_CLIENT_CERT][0] != 0;
+    const enum host_setting settings[FILES] = {has_peer_client_cert ? HOST_PEER_CLIENT_CERT : HOST_PEER_CERT,
+                                               has_peer_client_cert ? HOST_PEER_CLIENT_KEY : HOST_PEER_KEY,
+                                               HOST_PEER_CA};
     int files[FILES];
     const char *paths[FILES];
     struct tls *tls = NULL;
@@ -311,7 +313,7 @@ static const struct query *ask_client_ports(const struct survey *survey, struct 
 
 /* Whether the user's login may be sent to this URL. Without TLS, whoever has taken over a former peer's address
  * could choose where the password goes. */
-static bool may_ask(const struct query *answer, const char *url)
+static bool may_send_login(const struct query *answer, const char *url)
 {
     enum model_login login = answer->survey->options->login;
     return login == MODEL_LOGIN_NONE ||
@@ -332,7 +334,7 @@ static void report_endpoints(const struct survey *survey, const struct query *an
             has_url(&survey->own_urls, word_string(&answer->peer_urls, i)))
             continue;
 
-        if (may_ask(answer, url))
+        if (may_send_login(answer, url))
             host_report_write_endpoint(survey->out, url);
         else
             unasked = unasked == NULL ? url : TEXT("%s,%s", unasked, url);
@@ -348,7 +350,7 @@ static void report_endpoints(const struct survey *survey, const struct query *an
 void survey_peers(struct survey *survey)
 {
     const struct postmortem_subject *subject = survey->subject;
-    bool is_listed = !lacks_list(survey);
+    bool is_listed = !lacks_member_list(survey);
     bool advertises = survey->member->settings[HOST_ADVERTISE_PEER_URLS][0] != 0;
     enum host_setting setting = advertises ? HOST_ADVERTISE_PEER_URLS : HOST_PEER_URLS;
     survey->own_urls = host_setting_list(survey->member, setting, survey->arena);
@@ -367,13 +369,13 @@ void survey_peers(struct survey *survey)
 
     struct words peers = unknown_peers(survey, &stored.urls), endpoints = {0};
     for (size_t i = 0; i < survey->api_server.endpoints.count; i++)
-        add_unknown(survey, &endpoints, word_string(&survey->api_server.endpoints, i));
+        add_url_if_unknown(survey, &endpoints, word_string(&survey->api_server.endpoints, i));
     /* Try the peers' client ports, too, since the peer certificate may be at fault. Assume the same port as here. */
     for (size_t i = 0; i < peers.count && subject->is_silent; i++) {
         struct host_url url = host_url_parse(survey->arena, subject->endpoint);
         const struct host_url peer = host_url_parse(survey->arena, word_string(&peers, i));
         url.name = peer.name;
-        if (peer.is_secure) add_unknown(survey, &endpoints, host_url_text(survey->arena, &url));
+        if (peer.is_secure) add_url_if_unknown(survey, &endpoints, host_url_text(survey->arena, &url));
     }
     if (peers.count + endpoints.count == 0) return;
 

@@ -39,12 +39,12 @@ struct incident {
         struct postmortem_subject subject;
         uint64_t id;
         const char *label;
-        int64_t started;  /* wall time at which the member last started; 0 if unknown */
-        const char *lack; /* why the member's recorder is missing, or NULL */
+        int64_t started;              /* wall time at which the member last started; 0 if unknown */
+        const char *recorder_problem; /* why the member's recorder is missing, or NULL */
     } members[MODEL_MEMBERS_MAX];
     size_t member_count;
     int64_t now;
-    int64_t last_line; /* the latest time in the log that is being read */
+    int64_t last_line_time; /* the latest time in the log that is being read */
     const char *log_problem;
 };
 
@@ -86,7 +86,7 @@ static void add_recording(struct incident *incident, const char *name, struct by
 static void handle_line(void *context, const struct log_line *line)
 {
     struct incident *incident = context;
-    if (line->wall > incident->last_line) incident->last_line = line->wall;
+    if (line->wall > incident->last_line_time) incident->last_line_time = line->wall;
     history_add_line(incident->history, line);
 }
 
@@ -121,7 +121,7 @@ static bool claims(void *context, const char *file, struct bytes head)
     return is_recording(file, head) || fnmatch("*" BUNDLE_FLIGHT, file, 0) == 0;
 }
 
-static const char *text_in(struct incident *incident, const json_t *object, const char *name)
+static const char *json_field_text(struct incident *incident, const json_t *object, const char *name)
 {
     return copy_line(incident, json_string_value(json_object_get(object, name)));
 }
@@ -133,14 +133,15 @@ static void read_report(struct incident *incident, const char *file, struct byte
                  *finding = json_array_get(json_object_get(report, "findings"), 0);
     for (size_t i = 0; i < json_array_size(members) && i < MODEL_MEMBERS_MAX; i++) {
         const json_t *member = json_array_get(members, i);
-        uint64_t id = strtoull(text_in(incident, member, "id"), NULL, 16);
+        uint64_t id = strtoull(json_field_text(incident, member, "id"), NULL, 16);
         if (id != 0)
-            history_add_member(incident->history, id, text_in(incident, member, "name"), (struct span){0, 0});
+            history_add_member(incident->history, id, json_field_text(incident, member, "name"),
+                               (struct span){0, 0});
     }
 
     struct moment made;
     /* Older bundles have no time. */
-    if (call_succeeds(moment_parse(text_in(incident, report, "time"), 0, &made)))
+    if (call_succeeds(moment_parse(json_field_text(incident, report, "time"), 0, &made)))
         history_add_end(incident->history, made.time);
 
     if (report == NULL || incident->verdict_count == VERDICTS_MAX)
@@ -148,9 +149,9 @@ static void read_report(struct incident *incident, const char *file, struct byte
                          report == NULL ? "it is not valid JSON" : "there are too many bundles");
     else
         incident->verdicts[incident->verdict_count++] =
-            (struct incident_verdict){copy_line(incident, file), text_in(incident, report, "health"),
-                                      text_in(incident, finding, "text"),
-                                      text_in(incident, finding, "advice")};
+            (struct incident_verdict){copy_line(incident, file), json_field_text(incident, report, "health"),
+                                      json_field_text(incident, finding, "text"),
+                                      json_field_text(incident, finding, "advice")};
     json_decref(report);
 }
 
@@ -244,13 +245,14 @@ void incident_copy_cluster(struct incident *incident, const struct model *model,
     buf_deinit(&content);
 }
 
-static void handle_lack(void *context, const struct model_member *member, bool is_partial, const char *why)
+static void handle_missing_recorder(void *context, const struct model_member *member, bool is_partial,
+                                    const char *why)
 {
     struct incident *incident = context;
     if (is_partial) history_add_note(incident->history, "%s: %s", model_member_label(member).text, why);
     for (size_t i = 0; i < incident->member_count && !is_partial; i++)
         if (incident->members[i].subject.serial == member->serial)
-            incident->members[i].lack = copy_line(incident, why);
+            incident->members[i].recorder_problem = copy_line(incident, why);
 }
 
 /* Passes a local log's summary to the history. If the log was unreadable, only saves the reason, which matters only
@@ -300,18 +302,19 @@ static bool read_local(struct incident *incident, const struct host *host, const
 
     /* The member still runs, so count the time since its last log line as covered: nothing was logged, and no
      * log is missing. */
-    if (local->pid != 0 && incident->last_line != 0 && incident->last_line < incident->now)
-        history_add_member(incident->history, id, name, (struct span){incident->last_line, incident->now});
-    return incident->last_line != 0 || recorder_data_count(incident->recorders) > known_before;
+    if (local->pid != 0 && incident->last_line_time != 0 && incident->last_line_time < incident->now)
+        history_add_member(incident->history, id, name,
+                           (struct span){incident->last_line_time, incident->now});
+    return incident->last_line_time != 0 || recorder_data_count(incident->recorders) > known_before;
 }
 
-static void note_lack(struct incident *incident, const struct known_member *member, bool is_local)
+static void note_missing_recorder(struct incident *incident, const struct known_member *member, bool is_local)
 {
     bool has_started = member->started > incident->wanted.begin;
     const char *log = !is_local                       ? "run this on its host, or on a copy of its log"
                       : incident->log_problem != NULL ? incident->log_problem
                                                       : "its log has no line of that time";
-    history_add_note(incident->history, "%s: %s; %s%s%s", member->label, member->lack, log,
+    history_add_note(incident->history, "%s: %s; %s%s%s", member->label, member->recorder_problem, log,
                      has_started ? ". It last started at " : "",
                      has_started ? moment_brief(member->started, incident->now).text : "");
 }
@@ -323,11 +326,12 @@ void incident_read_host(struct incident *incident, const struct host *host)
         const struct postmortem_subject *subject = &member->subject;
         const struct host_member *local =
             host_member_at(host, subject->endpoint, subject->name, subject->peer_url);
-        incident->last_line = 0;
+        incident->last_line_time = 0;
         incident->log_problem = NULL;
         bool is_here = local != NULL && read_local(incident, host, local, member->id,
-                                                   member->lack != NULL || subject->is_silent);
-        if (!is_here && member->lack != NULL) note_lack(incident, member, local != NULL);
+                                                   member->recorder_problem != NULL || subject->is_silent);
+        if (!is_here && member->recorder_problem != NULL)
+            note_missing_recorder(incident, member, local != NULL);
     }
 }
 
@@ -336,7 +340,8 @@ void incident_read_cluster(struct incident *incident, struct examination *examin
 {
     copy_members(incident, examine_model(examination));
     (void)flight_fetch_examined(incident->recorders, examination, incident->wanted.begin, INT64_MAX,
-                                &(struct flight_fetch_handler){.context = incident, .on_lack = handle_lack});
+                                &(struct flight_fetch_handler){.context = incident,
+                                                               .on_lack = handle_missing_recorder});
     incident_read_host(incident, host);
 }
 

@@ -397,8 +397,8 @@ static const char *skip_uptime(struct log_parser *parser, const char *text)
 }
 
 /* Handles a timestamp that belongs to a frame, not to a record. Returns true if the entry is then complete. */
-static bool pass_time(struct log_parser *parser, struct walk *walk, const struct log_stamp *stamp,
-                      const char *after)
+static bool handle_frame_time(struct log_parser *parser, struct walk *walk, const struct log_stamp *stamp,
+                              const char *after)
 {
     struct log_entry *entry = &parser->entry;
     const char *start = scan_blanks(walk->body);
@@ -453,7 +453,7 @@ static const char *skip_pid(struct log_parser *parser, const struct walk *walk)
 
 /* One step of the search through a line: returns true if a record was read at walk->at, and otherwise
  * advances walk->at. */
-static bool step(struct log_parser *parser, struct walk *walk)
+static bool search_step(struct log_parser *parser, struct walk *walk)
 {
     const char *at = walk->at;
     if (*at == '{' && read_object(parser, at, walk->end)) return true;
@@ -468,7 +468,8 @@ static bool step(struct log_parser *parser, struct walk *walk)
     struct log_stamp stamp;
     const char *after = scan_is_in_word(*at) ? log_stamp_read(at, &stamp) : NULL;
     if (after != NULL)
-        return log_read_timed(&parser->entry, &stamp, after) || pass_time(parser, walk, &stamp, after);
+        return log_read_timed(&parser->entry, &stamp, after) ||
+               handle_frame_time(parser, walk, &stamp, after);
 
     if (at == walk->body) {
         after = skip_uptime(parser, at);
@@ -492,7 +493,7 @@ static void parse(struct log_parser *parser, const char *text)
     struct walk walk = {.at = text, .end = strchr(text, 0), .body = text};
 
     while (walk.at < walk.end) {
-        if (!step(parser, &walk)) continue;
+        if (!search_step(parser, &walk)) continue;
         if (entry->frame.form == LOG_STAMP_NONE) entry->frame = walk.loose;
         if (parser->failures == 0) learn_label(parser, walk.body, walk.at);
 

@@ -183,7 +183,7 @@ const char *log_stamp_read(const char *text, struct log_stamp *stamp)
 /* ---- Inferring year and zone. A "civil" time is a local clock reading, counted as if it were UTC. ---- */
 
 /* Returns the stamp's civil time in the given month. `months` counts from January of the year 0. */
-static int64_t civil_in(int months, const struct log_stamp *stamp)
+static int64_t civil_time_in_month(int months, const struct log_stamp *stamp)
 {
     enum { DAYS_BEFORE_1970 = 719469 };
     /* Count years from March, so that the leap day is the last day of the year. */
@@ -193,28 +193,29 @@ static int64_t civil_in(int months, const struct log_stamp *stamp)
 }
 
 /* Fills in a missing year or month so that the time comes closest to `near`. */
-static int64_t civil_near(const struct log_stamp *stamp, int64_t near)
+static int64_t civil_time_near(const struct log_stamp *stamp, int64_t near)
 {
-    if (stamp->year != 0) return civil_in(stamp->year * 12 + stamp->month - 1, stamp);
+    if (stamp->year != 0) return civil_time_in_month(stamp->year * 12 + stamp->month - 1, stamp);
 
     int months = YEAR_MIN * 12 + (int)(near > 0 ? near / MEAN_MONTH : 0), step = stamp->month == 0 ? 1 : 12;
     if (months > YEAR_MAX * 12) months = YEAR_MAX * 12;
     if (stamp->month != 0) months += stamp->month - 1 - months % 12;
 
-    int64_t best = civil_in(months, stamp);
+    int64_t best = civil_time_in_month(months, stamp);
     for (int other = months - step; other <= months + step; other += 2 * step)
-        if (llabs(civil_in(other, stamp) - near) < llabs(best - near)) best = civil_in(other, stamp);
+        if (llabs(civil_time_in_month(other, stamp) - near) < llabs(best - near))
+            best = civil_time_in_month(other, stamp);
     return best;
 }
 
-static int64_t civil_of(const struct log_clock *clock, const struct log_stamp *stamp)
+static int64_t infer_civil_time(const struct log_clock *clock, const struct log_stamp *stamp)
 {
-    int64_t civil = civil_near(stamp, clock->recent);
+    int64_t civil = civil_time_near(stamp, clock->recent);
     if (stamp->year != 0 || clock->knows_year) return civil;
     if (clock->recent != 0 && llabs(civil - clock->recent) < MEAN_MONTH) return civil;
 
     /* Assume that the line is from the twelve months before the file was last written. */
-    return civil_near(stamp, clock->modified + 2 * DAY - 6 * MEAN_MONTH);
+    return civil_time_near(stamp, clock->modified + 2 * DAY - 6 * MEAN_MONTH);
 }
 
 static int64_t local_offset(struct log_clock *clock, int64_t civil)
@@ -231,10 +232,10 @@ static int64_t local_offset(struct log_clock *clock, int64_t civil)
 }
 
 /* Infers the time zone in which a stamp without one would be close to `wall`. */
-static struct log_zone zone_between(const struct log_stamp *stamp, int64_t wall)
+static struct log_zone infer_zone(const struct log_stamp *stamp, int64_t wall)
 {
     if (stamp->form == LOG_STAMP_NONE || stamp->has_zone) return (struct log_zone){0};
-    int64_t ahead = civil_near(stamp, wall) - wall;
+    int64_t ahead = civil_time_near(stamp, wall) - wall;
     int64_t offset = (ahead + (ahead < 0 ? -ZONE_STEP : ZONE_STEP) / 2) / ZONE_STEP * ZONE_STEP;
     return (struct log_zone){llabs(offset) <= ZONE_SPAN && llabs(ahead - offset) <= FRAME_LAG, offset};
 }
@@ -242,7 +243,7 @@ static struct log_zone zone_between(const struct log_stamp *stamp, int64_t wall)
 static void resolve_stamp(struct log_clock *clock, const struct log_stamp *stamp, struct log_zone zone,
                           struct log_line *line)
 {
-    int64_t civil = civil_of(clock, stamp);
+    int64_t civil = infer_civil_time(clock, stamp);
     line->lacks_zone = !stamp->has_zone && !zone.is_known;
     line->wall = civil - (stamp->has_zone ? stamp->offset
                           : zone.is_known ? zone.offset
@@ -255,12 +256,12 @@ static void resolve_by_record(struct log_clock *clock, const struct log_stamp *o
     resolve_stamp(clock, own, clock->own, line);
     if (!own->has_zone) return;
 
-    struct log_zone zone = zone_between(frame, line->wall);
+    struct log_zone zone = infer_zone(frame, line->wall);
     if (zone.is_known) clock->frame = zone;
     if (own->form != LOG_STAMP_EPOCH) clock->own = (struct log_zone){true, own->offset};
     if (own->has_fraction || !frame->has_zone) return;
 
-    int64_t finer = civil_of(clock, frame) - frame->offset;
+    int64_t finer = infer_civil_time(clock, frame) - frame->offset;
     if (finer > line->wall && finer - line->wall < 2 * SECOND) line->wall = finer;
 }
 
@@ -270,21 +271,21 @@ static void resolve_by_frame(struct log_clock *clock, const struct log_stamp *ow
 {
     resolve_stamp(clock, frame, clock->frame, line);
 
-    struct log_zone zone = zone_between(own, line->wall);
+    struct log_zone zone = infer_zone(own, line->wall);
     if (!zone.is_known) {
         if (own->year != 0 && !frame->has_zone) resolve_stamp(clock, own, clock->own, line);
         return;
     }
     if (!line->lacks_zone) clock->own = zone;
 
-    int64_t wall = civil_near(own, line->wall) - zone.offset;
+    int64_t wall = civil_time_near(own, line->wall) - zone.offset;
     if (own->has_fraction || llabs(line->wall - wall) >= 2 * SECOND) line->wall = wall;
 }
 
 void log_clock_resolve(struct log_clock *clock, const struct log_stamp *own, const struct log_stamp *frame,
                        struct log_line *line)
 {
-    if (own->year != 0 && frame->year == 0) clock->recent = civil_near(own, 0);
+    if (own->year != 0 && frame->year == 0) clock->recent = civil_time_near(own, 0);
     clock->knows_year |= own->year != 0 || frame->year != 0;
 
     bool has_frame = frame->form != LOG_STAMP_NONE && (frame->month != 0 || clock->recent != 0);

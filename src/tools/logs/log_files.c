@@ -32,14 +32,14 @@ struct reading {
     bool has_pipe, is_stopped;
 };
 
-static void report(void *context, const char *name, const char *problem)
+static void report_problem(void *context, const char *name, const char *problem)
 {
     const struct log_sink *sink = ((const struct reading *)context)->sink;
     if (sink->on_end != NULL)
         sink->on_end(sink->context, &(struct log_summary){.file = name, .problem = problem});
 }
 
-static bool has_at(struct bytes head, size_t offset, const char *magic)
+static bool has_magic_at(struct bytes head, size_t offset, const char *magic)
 {
     return head.size >= offset + strlen(magic) && memcmp(head.data + offset, magic, strlen(magic)) == 0;
 }
@@ -61,7 +61,7 @@ const char *log_files_why_no_log(struct bytes head)
         {0, "%PDF-", "it is a PDF document: copy the log's text from it"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(kinds); i++)
-        if (has_at(head, kinds[i].offset, kinds[i].magic)) return kinds[i].problem;
+        if (has_magic_at(head, kinds[i].offset, kinds[i].magic)) return kinds[i].problem;
     return log_reader_accepts(head) ? NULL : "it is not text";
 }
 
@@ -120,22 +120,22 @@ static bool on_read(void *context, size_t size)
 
 static void read_file(struct reading *reading, const struct found_file *found)
 {
-    bool is_standard = strcmp(found->path, "-") == 0, is_regular = S_ISREG(found->status.st_mode);
-    struct unpack_item item = {.name = is_standard ? "standard input" : found->path,
+    bool is_stdin = strcmp(found->path, "-") == 0, is_regular = S_ISREG(found->status.st_mode);
+    struct unpack_item item = {.name = is_stdin ? "standard input" : found->path,
                                .modified = is_regular ? unpack_time(found->status.st_mtime) : 0};
     uint64_t end = reading->done + (is_regular ? (uint64_t)found->status.st_size : 0);
 
-    int file = is_standard
-                   ? STDIN_FILENO
-                   : open(found->path, O_RDONLY | O_CLOEXEC | O_NOCTTY | (is_regular ? O_NONBLOCK : 0));
+    int file = is_stdin ? STDIN_FILENO
+                        : open(found->path, O_RDONLY | O_CLOEXEC | O_NOCTTY | (is_regular ? O_NONBLOCK : 0));
     if (file < 0) {
-        report(reading, item.name, strerror(errno));
+        report_problem(reading, item.name, strerror(errno));
     } else {
         struct log_input *input = log_input_of_file(file, on_read, reading);
-        unpack_visit(&(const struct unpack_visitor){reading, ':', .on_file = read_item, .on_problem = report},
+        unpack_visit(&(const struct unpack_visitor){reading, ':', .on_file = read_item,
+                                                    .on_problem = report_problem},
                      item, input);
         log_input_free(input);
-        if (!is_standard) close(file);
+        if (!is_stdin) close(file);
     }
     if (reading->done < end) (void)on_read(reading, (size_t)(end - reading->done));
 }
@@ -149,7 +149,7 @@ static int compare_identity(const void *left, const void *right)
     return (a->st_ino > b->st_ino) - (a->st_ino < b->st_ino);
 }
 
-static void find(struct reading *reading, const char *path, int depth);
+static void find_files(struct reading *reading, const char *path, int depth);
 
 /* Adds a folder's files recursively. Returns what went wrong, or NULL. */
 static const char *find_in_folder(struct reading *reading, const char *path, int depth)
@@ -162,7 +162,7 @@ static const char *find_in_folder(struct reading *reading, const char *path, int
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name, *slash = strchr(path, 0)[-1] == '/' ? "" : "/";
         if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
-            find(reading, arena_printf(reading->arena, "%s%s%s", path, slash, name), depth + 1);
+            find_files(reading, arena_printf(reading->arena, "%s%s%s", path, slash, name), depth + 1);
         free(entries[i]);
     }
     free(entries);
@@ -183,16 +183,16 @@ static bool is_member_folder(struct reading *reading, const char *path)
            access(arena_printf(reading->arena, "%s/snap", path), F_OK) == 0;
 }
 
-static void find(struct reading *reading, const char *path, int depth)
+static void find_files(struct reading *reading, const char *path, int depth)
 {
     const struct log_sink *sink = reading->sink;
     if (depth > 0 && sink->skips != NULL && sink->skips(sink->context, path)) return;
 
     struct found_file *found = &(struct found_file){.path = path};
     struct stat *status = &found->status;
-    bool is_standard = strcmp(path, "-") == 0;
+    bool is_stdin = strcmp(path, "-") == 0;
 
-    if ((is_standard ? fstat(STDIN_FILENO, status) : stat(path, status)) != 0) {
+    if ((is_stdin ? fstat(STDIN_FILENO, status) : stat(path, status)) != 0) {
         found->problem = strerror(errno);
     } else if (tfind(status, &reading->seen, compare_identity) != NULL) {
         return;
@@ -203,7 +203,7 @@ static void find(struct reading *reading, const char *path, int depth)
         (void)tsearch(mem_dup(status, sizeof(*status)), &reading->seen, compare_identity);
         found->problem = find_in_folder(reading, path, depth);
         if (found->problem == NULL) return;
-    } else if (S_ISREG(status->st_mode) || is_standard ||
+    } else if (S_ISREG(status->st_mode) || is_stdin ||
                (depth == 0 && (S_ISFIFO(status->st_mode) || strcmp(path, "/dev/stdin") == 0))) {
         (void)tsearch(mem_dup(status, sizeof(*status)), &reading->seen, compare_identity);
         reading->has_pipe |= !S_ISREG(status->st_mode);
@@ -223,13 +223,13 @@ struct error *log_files_read(const char *const *paths, size_t count, const struc
             return error_system(errno, "cannot read %s", paths[i]);
 
     struct reading reading = {.sink = sink, .arena = arena_new()};
-    for (size_t i = 0; i < count; i++) find(&reading, paths[i], 0);
+    for (size_t i = 0; i < count; i++) find_files(&reading, paths[i], 0);
     tdestroy(reading.seen, free);
 
     for (size_t i = 0; i < reading.file_count && !reading.is_stopped; i++) {
         const struct found_file *found = &reading.files[i];
         if (found->problem != NULL)
-            report(&reading, found->path, found->problem);
+            report_problem(&reading, found->path, found->problem);
         else
             read_file(&reading, found);
     }

@@ -38,13 +38,13 @@ struct log_reader {
 
     struct buf row;
     uint64_t number;
-    bool follows_return; /* the last row has ended with \r */
-    bool is_overlong;    /* the current row exceeds LOG_LINE_MAX, so its rest is dropped */
+    bool follows_carriage_return; /* the last row has ended with \r */
+    bool is_overlong;             /* the current row exceeds LOG_LINE_MAX, so its rest is dropped */
 
     struct buf held, joined; /* an unfinished JSON object: as zero-terminated rows, and as one line */
     uint64_t held_number;
     size_t held_count;
-    bool is_pretty;
+    bool is_pretty_printed;
 
     struct buf journal; /* the fields collected so far of a multi-row journalctl entry, as JSON */
     uint64_t journal_number;
@@ -93,9 +93,11 @@ static void emit(struct log_reader *reader, uint64_t number)
     if (line->is_bare && line->message[0] == 0) return;
 
     /* The journal indents a message's continuation lines, and gives them no frame. */
-    bool goes_on = line->is_bare && !entry->is_framed && parser->origin[0] == 0 && line->message[0] == ' ';
-    bool keeps_author = goes_on && (line->author == LOG_AUTHOR_SYSTEMD || line->author == LOG_AUTHOR_KERNEL);
-    bool keeps_origin = goes_on || (parser->origin[0] == 0 && number == line->number);
+    bool is_continuation =
+        line->is_bare && !entry->is_framed && parser->origin[0] == 0 && line->message[0] == ' ';
+    bool keeps_author =
+        is_continuation && (line->author == LOG_AUTHOR_SYSTEMD || line->author == LOG_AUTHOR_KERNEL);
+    bool keeps_origin = is_continuation || (parser->origin[0] == 0 && number == line->number);
     if (!keeps_origin) memcpy(reader->origin, parser->origin, sizeof(reader->origin));
     if (!keeps_author) line->author = entry->author;
     line->number = number;
@@ -156,19 +158,19 @@ static const char *join_held(struct log_reader *reader)
     row = buf_string(&reader->held);
     for (size_t i = 0; i < reader->held_count; i++, row += strlen(row) + 1) {
         bool is_short = !has_one_size && (width_of(row) < widest || widest - narrowest >= RAGGED);
-        buf_append_string(&reader->joined, reader->is_pretty ? scan_blanks(row) : row);
-        if (is_short && !reader->is_pretty && strchr(row, 0)[-1] != ' ')
+        buf_append_string(&reader->joined, reader->is_pretty_printed ? scan_blanks(row) : row);
+        if (is_short && !reader->is_pretty_printed && strchr(row, 0)[-1] != ' ')
             buf_append_byte(&reader->joined, ' ');
     }
     return buf_string(&reader->joined);
 }
 
-static void hold(struct log_reader *reader, const char *row)
+static void hold_row(struct log_reader *reader, const char *row)
 {
     if (reader->held_count++ == 0) {
         buf_clear(&reader->held);
         reader->held_number = reader->number;
-        reader->is_pretty = row[strspn(row, " \t[{},")] == 0;
+        reader->is_pretty_printed = row[strspn(row, " \t[{},")] == 0;
     }
     buf_append(&reader->held, row, strlen(row) + 1);
 }
@@ -201,7 +203,7 @@ static bool continues_held(struct log_reader *reader, const char *row)
 {
     if (*row == 0 || reader->held_count == HELD_ROWS_MAX || reader->held.size + strlen(row) > LOG_LINE_MAX)
         return false;
-    if (reader->is_pretty) return strchr(" \t\"}]", *row) != NULL;
+    if (reader->is_pretty_printed) return strchr(" \t\"}]", *row) != NULL;
 
     const struct log_entry *entry = &reader->parser.entry;
     log_parse_line(&reader->parser, row);
@@ -219,7 +221,7 @@ static bool add_to_held(struct log_reader *reader, const char *row)
         return false;
     }
 
-    hold(reader, row);
+    hold_row(reader, row);
     if (strchr(row, '}') == NULL) return true;
     log_parse_line(&reader->parser, join_held(reader));
     if (reader->parser.entry.is_open) return true;
@@ -296,7 +298,7 @@ static void handle_row(struct log_reader *reader)
 
     log_parse_line(&reader->parser, row);
     if (reader->parser.entry.is_open)
-        hold(reader, row);
+        hold_row(reader, row);
     else
         emit_all(reader, reader->number);
 }
@@ -335,8 +337,8 @@ static void add_to_row(struct log_reader *reader, struct bytes text)
 static void end_row(struct log_reader *reader, char ending)
 {
     bool is_empty = reader->row.size == 0 && !reader->is_overlong;
-    bool has_ended = is_empty && (reader->follows_return || ending == 0);
-    reader->follows_return = ending == '\r';
+    bool has_ended = is_empty && (reader->follows_carriage_return || ending == 0);
+    reader->follows_carriage_return = ending == '\r';
     if (has_ended) return;
 
     handle_row(reader);
@@ -377,7 +379,7 @@ bool log_reader_accepts(struct bytes head)
     return controls <= 1 + seen / BYTES_PER_CONTROL;
 }
 
-static uint32_t unit_at(const struct log_reader *reader, size_t at)
+static uint32_t utf16_unit_at(const struct log_reader *reader, size_t at)
 {
     const uint8_t *unit = reader->undecoded.data + at;
     return (uint32_t)(reader->encoding == ENCODING_UTF16_LE ? unit[1] << 8 | unit[0]
@@ -390,13 +392,13 @@ static void decode_utf16(struct log_reader *reader, struct bytes bytes)
     size_t at = 0;
     buf_append_bytes(&reader->undecoded, bytes);
     for (; at + 2 <= reader->undecoded.size; at += 2) {
-        uint32_t code = unit_at(reader, at);
+        uint32_t code = utf16_unit_at(reader, at);
         bool is_high = (code & 0xfc00) == 0xd800;
         if (is_high && at + 4 > reader->undecoded.size) break;
 
-        if (is_high && (unit_at(reader, at + 2) & 0xfc00) == 0xdc00) {
+        if (is_high && (utf16_unit_at(reader, at + 2) & 0xfc00) == 0xdc00) {
             at += 2;
-            code = 0x10000 + ((code & 0x3ff) << 10) + (unit_at(reader, at) & 0x3ff);
+            code = 0x10000 + ((code & 0x3ff) << 10) + (utf16_unit_at(reader, at) & 0x3ff);
         } else if ((code & 0xf800) == 0xd800) {
             code = 0xfffd;
         }
@@ -473,7 +475,7 @@ static void on_lookahead_line(void *context, const struct log_line *line)
 
 /* Reads the buffered head of the file twice: first with a lookahead reader, to learn the year, the time zones
  * and the kind of frames, and then to emit its lines. */
-static void begin(struct log_reader *reader)
+static void process_head(struct log_reader *reader)
 {
     struct lookahead lookahead = {.clock = &reader->clock};
     struct bytes text = buf_bytes(&reader->head);
@@ -499,14 +501,14 @@ void log_reader_feed(struct log_reader *reader, struct bytes text)
 {
     if (!reader->has_begun) {
         buf_append_bytes(&reader->head, bytes_take(&text, MIN(text.size, HEAD_SIZE - reader->head.size)));
-        if (reader->head.size == HEAD_SIZE) begin(reader);
+        if (reader->head.size == HEAD_SIZE) process_head(reader);
     }
     while (text.size > 0) text = process_slice(reader, text);
 }
 
 void log_reader_finish(struct log_reader *reader, const char *problem)
 {
-    if (!reader->has_begun) begin(reader);
+    if (!reader->has_begun) process_head(reader);
     flush(reader);
 
     reader->summary.problem = problem;

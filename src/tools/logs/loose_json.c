@@ -48,7 +48,7 @@ static void read_string(struct loose_json *json, const uint8_t *start)
     json->at = quote + (quote < end);
 }
 
-static void read_other(struct loose_json *json, const uint8_t *start)
+static void read_non_string(struct loose_json *json, const uint8_t *start)
 {
     const uint8_t *at = start, *end = json->end;
     for (size_t depth = 0; at < end; at += at < end) {
@@ -91,12 +91,12 @@ bool loose_json_next(struct loose_json *json)
     if (at < end && *at == '"')
         read_string(json, at + 1);
     else
-        read_other(json, at);
+        read_non_string(json, at);
     return true;
 }
 
 /* Reads \uXXXX. */
-static bool read_unit(const uint8_t *at, const uint8_t *end, uint32_t *unit)
+static bool read_unicode_escape(const uint8_t *at, const uint8_t *end, uint32_t *unit)
 {
     uint64_t value;
     if (end - at < ESCAPE_SIZE || at[0] != '\\' || at[1] != 'u') return false;
@@ -111,14 +111,14 @@ static const uint8_t *append_escape(struct buf *out, const uint8_t *at, const ui
     static const uint8_t meanings[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
                                           ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
     uint32_t code, low;
-    if (!read_unit(at, end, &code)) {
+    if (!read_unicode_escape(at, end, &code)) {
         uint8_t meaning = at + 1 < end ? meanings[at[1]] : 0;
         buf_append_byte(out, meaning != 0 ? meaning : '\\');
         return at + 1 + (meaning != 0);
     }
 
     at += ESCAPE_SIZE;
-    if ((code & 0xfc00) == 0xd800 && read_unit(at, end, &low) && (low & 0xfc00) == 0xdc00) {
+    if ((code & 0xfc00) == 0xd800 && read_unicode_escape(at, end, &low) && (low & 0xfc00) == 0xdc00) {
         text_utf8_encode(out, 0x10000 + ((code & 0x3ff) << 10) + (low & 0x3ff));
         return at + ESCAPE_SIZE;
     }

@@ -7,7 +7,7 @@
 
 #include <strings.h>
 
-#define IS(bytes, literal) bytes_equal(bytes, BYTES_LITERAL(literal))
+#define EQUALS_LITERAL(bytes, literal) bytes_equal(bytes, BYTES_LITERAL(literal))
 
 /* Recognizes a level by the first letters of its name. */
 static enum log_level level_of(const char *word)
@@ -58,7 +58,8 @@ static bool set_record(struct log_entry *entry, const struct log_stamp *stamp, c
  * etcdctl. */
 static enum log_author author_of(struct bytes logger, struct bytes caller)
 {
-    bool is_client = bytes_starts_with(logger, BYTES_LITERAL("etcd-client")) || IS(logger, "client") ||
+    bool is_client = bytes_starts_with(logger, BYTES_LITERAL("etcd-client")) ||
+                     EQUALS_LITERAL(logger, "client") ||
                      bytes_starts_with(caller, BYTES_LITERAL("clientv3/")) ||
                      bytes_contains(caller, "/retry_interceptor.go");
     return is_client ? LOG_AUTHOR_OTHER : LOG_AUTHOR_MEMBER;
@@ -73,16 +74,19 @@ bool log_read_zap(struct log_entry *entry, struct loose_json *json)
 
     while (loose_json_next(json)) {
         const char *value = (const char *)json->value.text.data;
-        if (IS(json->key, "msg") && !message.is_string) message = json->value;
+        if (EQUALS_LITERAL(json->key, "msg") && !message.is_string) message = json->value;
         if (json->value.is_cut) continue;
-        if (IS(json->key, "level") && level == NULL) level = scan_blanks(value);
-        if (IS(json->key, "ts") && stamp.form == LOG_STAMP_NONE) (void)log_stamp_read(value, &stamp);
-        if (IS(json->key, "time") || IS(json->key, "@timestamp") || IS(json->key, "timestamp"))
+        if (EQUALS_LITERAL(json->key, "level") && level == NULL) level = scan_blanks(value);
+        if (EQUALS_LITERAL(json->key, "ts") && stamp.form == LOG_STAMP_NONE)
+            (void)log_stamp_read(value, &stamp);
+        if (EQUALS_LITERAL(json->key, "time") || EQUALS_LITERAL(json->key, "@timestamp") ||
+            EQUALS_LITERAL(json->key, "timestamp"))
             other_time = value;
-        if (IS(json->key, "kubernetes") || IS(json->key, "pod") || IS(json->key, "pod_name"))
+        if (EQUALS_LITERAL(json->key, "kubernetes") || EQUALS_LITERAL(json->key, "pod") ||
+            EQUALS_LITERAL(json->key, "pod_name"))
             entry->names_pod = true;
-        if (IS(json->key, "logger")) logger = json->value.text;
-        if (IS(json->key, "caller")) caller = json->value.text;
+        if (EQUALS_LITERAL(json->key, "logger")) logger = json->value.text;
+        if (EQUALS_LITERAL(json->key, "caller")) caller = json->value.text;
     }
     if (!message.is_string) return false;
 

@@ -14,7 +14,7 @@ int64_t unpack_time(int64_t seconds)
     return seconds > 0 && seconds <= UINT32_MAX ? seconds * SECOND : 0;
 }
 
-static char *name_in(const struct unpack_visitor *visitor, struct unpack_item archive, const char *path)
+static char *entry_name(const struct unpack_visitor *visitor, struct unpack_item archive, const char *path)
 {
     return mem_printf("%s%c%s", archive.name, visitor->separator,
                       string_starts_with(path, "./") ? path + 2 : path);
@@ -27,8 +27,8 @@ static const char *visit_archive(const struct unpack_visitor *visitor, struct un
     for (struct archive_entry *entry; (entry = log_input_next_entry(input)) != NULL;) {
         const char *path = archive_entry_pathname(entry) != NULL ? archive_entry_pathname(entry) : "?";
         const char *link = archive_entry_hardlink(entry);
-        char *name = name_in(visitor, archive, path);
-        char *original = link != NULL ? name_in(visitor, archive, link) : NULL;
+        char *name = entry_name(visitor, archive, path);
+        char *original = link != NULL ? entry_name(visitor, archive, link) : NULL;
         const struct unpack_item item = {name, unpack_time(archive_entry_mtime(entry)),
                                          .nesting = archive.nesting + 1};
 

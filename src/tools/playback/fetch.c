@@ -24,7 +24,7 @@ struct download {
     uint64_t serial;
     struct client_call *call; /* NULL once the download has ended */
     size_t pieces, bytes;
-    bool has_lack;
+    bool has_reported_lack;
 };
 
 struct flight_fetch {
@@ -41,9 +41,9 @@ static void report_lack(struct download *download, const struct model_member *me
                         const char *why)
 {
     const struct flight_fetch_handler *handler = &download->fetch->handler;
-    if (!download->has_lack && handler->on_lack != NULL)
+    if (!download->has_reported_lack && handler->on_lack != NULL)
         handler->on_lack(handler->context, member, lack == LACKS_PART, why);
-    download->has_lack = true;
+    download->has_reported_lack = true;
 }
 
 static const char *describe_error(const struct client_error *error)
@@ -54,7 +54,7 @@ static const char *describe_error(const struct client_error *error)
 
 static client_reply_fn on_reply;
 
-static void ask(struct download *download, const struct model_member *member, uint64_t position)
+static void request_piece(struct download *download, const struct model_member *member, uint64_t position)
 {
     struct flight_fetch *fetch = download->fetch;
     Cetcdpb__FlightReadRequest request = CETCDPB__FLIGHT_READ_REQUEST__INIT;
@@ -83,7 +83,7 @@ static void add_piece(struct download *download, const struct model_member *memb
     if (++download->pieces > PIECES_MAX || download->bytes > BYTES_MAX)
         report_lack(download, member, LACKS_PART, "it sends more than a flight recorder holds");
     else if (piece->next != 0)
-        ask(download, member, piece->next);
+        request_piece(download, member, piece->next);
 }
 
 static void on_reply(void *context, struct client_reply *reply)
@@ -114,7 +114,7 @@ static void begin(struct download *download, const struct model_member *member)
     else if (!member->status.good)
         report_lack(download, member, LACKS_ALL, "it does not answer");
     else
-        ask(download, member, 0);
+        request_piece(download, member, 0);
 }
 
 struct flight_fetch *flight_fetch_start(struct recorder_data *recorders, struct client *client,

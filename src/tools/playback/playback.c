@@ -21,21 +21,21 @@
 #define TIME_MAX (INT64_MAX / 2)
 
 enum {
-    FOUNDING_MS = 15000, /* how long a new member may take to start */
+    NEW_MEMBER_START_MS = 15000, /* how long a new member may take to start */
     CALM_STEPS = 240, /* a span without problems is played in at least this many steps, of a second or more */
     JUDGED_STEPS = 20, /* playback_at diagnoses this many final steps; earlier steps only fill the charts */
 };
 
 /* The state of a member at a tick, according to its own recording. From STALLED on, its process is running. */
 enum presence {
-    ABSENT,  /* the recording does not cover the tick */
-    STOPPED, /* the member was between two runs */
-    STALLED, /* the process stood still: its next sample is overdue */
-    HELD,    /* there is no sample for this second, so the previous sample is reused */
-    SAMPLED, /* the member took a sample in the last second */
+    ABSENT,        /* the recording does not cover the tick */
+    STOPPED,       /* the member was between two runs */
+    STALLED,       /* the process stood still: its next sample is overdue */
+    SAMPLE_REUSED, /* there is no sample for this second, so the previous sample is reused */
+    SAMPLED,       /* the member took a sample in the last second */
 };
 
-/* A cursor in one member's recording. look_up moves it to the tick, which is the time being played. */
+/* A cursor in one member's recording. seek_player moves it to the tick, which is the time being played. */
 struct player {
     struct track *track;
     enum presence presence;
@@ -82,7 +82,7 @@ static struct playback playback_of(struct recorder_data *recorders, int64_t inte
 
 /* ---- Finding each member's sample at a tick ---- */
 
-static void look_up(struct player *player, int64_t tick)
+static void seek_player(struct player *player, int64_t tick)
 {
     const struct track_point *last = track_until(player->track, tick),
                              *next = track_after(player->track, tick);
@@ -94,11 +94,11 @@ static void look_up(struct player *player, int64_t tick)
     if (age < SECOND)
         player->presence = SAMPLED;
     else if (player->keeps_running)
-        player->presence = age >= OVERDUE && track_is_next(last, next) ? STALLED : HELD;
+        player->presence = age >= OVERDUE && track_is_next(last, next) ? STALLED : SAMPLE_REUSED;
     else if (next != NULL && next->record.number == 0)
         player->presence = STOPPED;
     else
-        player->presence = age < OVERDUE ? HELD : ABSENT;
+        player->presence = age < OVERDUE ? SAMPLE_REUSED : ABSENT;
 
     if (player->keeps_running || age < LEAD_IN) player->sample = track_sample(player->track, last);
     if (player->presence < STALLED) return;
@@ -137,7 +137,7 @@ static void choose_cluster(struct playback *playback)
 }
 
 /* Returns the sample with the highest applied index among those that have a member list, or NULL. */
-static const Cetcdpb__FlightSample *most_advanced(const struct playback *playback)
+static const Cetcdpb__FlightSample *most_advanced_sample(const struct playback *playback)
 {
     const Cetcdpb__FlightSample *best = NULL;
     EACH_PLAYER (player, playback) {
@@ -174,15 +174,15 @@ static struct peer_view peer_view_of(const struct playback *playback, const stru
     struct peer_view view = {.is_reached = false};
     EACH_PLAYER (player, playback) {
         const struct model_member *peer = model_member_by_id(playback->model, player->track->member.id);
-        if (player->presence < HELD || peer == NULL || peer == member) continue;
+        if (player->presence < SAMPLE_REUSED || peer == NULL || peer == member) continue;
         const Cetcdpb__Report *report = player->sample->report;
-        if (report->is_stopping || (player->presence == HELD && !player->keeps_running)) continue;
+        if (report->is_stopping || (player->presence == SAMPLE_REUSED && !player->keeps_running)) continue;
 
         const struct link link = link_of(playback->model, peer, member);
         view.is_reached |= link_carries(link.state);
         for (size_t i = 0; i < report->n_links; i++)
-            view.is_new |= report->links[i]->peer == member->id && report->links[i]->age < FOUNDING_MS &&
-                           member->client_url[0] == 0;
+            view.is_new |= report->links[i]->peer == member->id &&
+                           report->links[i]->age < NEW_MEMBER_START_MS && member->client_url[0] == 0;
         if (link.state != LINK_CUT || view.failure.trouble == MODEL_REFUSED) continue;
 
         if (sign_of(AT_PEER, link.error) == SIGN_PEER_REFUSES)
@@ -203,18 +203,18 @@ static struct model_failure failure_of(const struct playback *playback, struct m
     enum presence presence = player == NULL ? ABSENT : player->presence;
     member->is_unseen = false;
     if (presence == STALLED) return (struct model_failure){MODEL_HANGS, "its process stands still"};
-    if (presence >= HELD && player->sample->report->is_stopping)
+    if (presence >= SAMPLE_REUSED && player->sample->report->is_stopping)
         return (struct model_failure){MODEL_REFUSED, "it is stopping"};
-    if (presence >= HELD && !player->sample->report->is_serving)
+    if (presence >= SAMPLE_REUSED && !player->sample->report->is_serving)
         return (struct model_failure){MODEL_HANGS, WORDS_WAITS};
-    if (presence >= HELD && player->keeps_running) return (struct model_failure){0};
+    if (presence >= SAMPLE_REUSED && player->keeps_running) return (struct model_failure){0};
 
     const struct peer_view view = peer_view_of(playback, member);
     /* Without the member's own recorder, a dead host looks the same as a cut link. */
     bool is_proved =
         view.failure.why != NULL && (player != NULL || view.failure.trouble != MODEL_UNREACHABLE);
     if (is_proved && !view.is_reached && !view.is_new && presence != SAMPLED) return view.failure;
-    if (presence >= HELD) return (struct model_failure){0};
+    if (presence >= SAMPLE_REUSED) return (struct model_failure){0};
     if (presence == STOPPED && !view.is_reached)
         return (struct model_failure){MODEL_REFUSED, "it does not run"};
 
@@ -224,13 +224,13 @@ static struct model_failure failure_of(const struct playback *playback, struct m
 
 /* ---- Feeding one tick into the model ---- */
 
-static void give_reports(struct playback *playback, struct model_member *member)
+static void feed_reports(struct playback *playback, struct model_member *member)
 {
     const struct player *player = player_of(playback, member);
     if (player == NULL || player->sample == NULL) return;
     const struct member_sample from = {playback->model, member, player->point, player->sample};
     int64_t wall = player->point->record.wall;
-    if (player->presence < HELD) {
+    if (player->presence < SAMPLE_REUSED) {
         sample_to_model_reports(&from, playback->tick, playback->tick - wall);
         return;
     }
@@ -240,8 +240,8 @@ static void give_reports(struct playback *playback, struct model_member *member)
     member->report = member->last_report;
 }
 
-static void give_answers(struct playback *playback, struct model_member *member,
-                         const Cetcdpb__FlightSample *ahead)
+static void feed_status_and_metrics(struct playback *playback, struct model_member *member,
+                                    const Cetcdpb__FlightSample *ahead)
 {
     struct model *model = playback->model;
     struct player *player = player_of(playback, member);
@@ -255,7 +255,7 @@ static void give_answers(struct playback *playback, struct model_member *member,
     /* For a reused sample, take the raft indexes from `ahead`, the most advanced member's sample. Otherwise
      * this member would seem to lag. */
     const struct member_sample from = {model, member, player->point, player->sample};
-    bool is_held = player->presence == HELD;
+    bool is_held = player->presence == SAMPLE_REUSED;
     if (player->sample->node_wait * MILLISECOND >= OVERDUE)
         model_fail_status(model, member->serial,
                           (struct model_failure){MODEL_HANGS, "it is busy with one long step"});
@@ -276,18 +276,19 @@ static void give_answers(struct playback *playback, struct model_member *member,
 static bool advance(struct playback *playback, int64_t tick)
 {
     playback->tick = tick;
-    EACH_PLAYER (player, playback) look_up(player, tick);
+    EACH_PLAYER (player, playback) seek_player(player, tick);
     choose_cluster(playback);
 
     struct model *model = playback->model;
-    const Cetcdpb__FlightSample *ahead = most_advanced(playback);
+    const Cetcdpb__FlightSample *ahead = most_advanced_sample(playback);
     model->now = tick;
     if (ahead != NULL) model_apply_members(model, ahead->lists->members, tick, tick);
     EACH_PLAYER (player, playback)
         if (ahead == NULL && player->presence >= STALLED) player->presence = ABSENT;
 
-    for (size_t i = 0; i < model->member_count; i++) give_reports(playback, model->members[i]);
-    for (size_t i = 0; i < model->member_count; i++) give_answers(playback, model->members[i], ahead);
+    for (size_t i = 0; i < model->member_count; i++) feed_reports(playback, model->members[i]);
+    for (size_t i = 0; i < model->member_count; i++)
+        feed_status_and_metrics(playback, model->members[i], ahead);
     sample_to_model_traffic(model);
     return ahead != NULL;
 }
@@ -334,7 +335,7 @@ static int64_t calm_step_of(struct span span)
 }
 
 /* Returns how long before the tick at least one member is known to have been running, up to `most`. */
-static int64_t covered(const struct playback *playback, int64_t most)
+static int64_t covered_duration(const struct playback *playback, int64_t most)
 {
     int64_t longest = SECOND;
     EACH_PLAYER (player, playback) {
@@ -374,7 +375,7 @@ void playback_run(struct recorder_data *recorders, struct span span, const struc
         if (!advance(&playback, tick)) continue;
         model_refresh(playback.model, tick, tick);
         note_freezes(&playback);
-        if (tick >= span.begin && !take(context, playback.model, covered(&playback, step))) break;
+        if (tick >= span.begin && !take(context, playback.model, covered_duration(&playback, step))) break;
     }
     model_free(playback.model);
     free(playback.players);
@@ -416,8 +417,8 @@ static void show_peaks(struct model *model)
     }
 }
 
-static struct model *watch_until(struct recorder_data *recorders, int64_t last, int64_t step,
-                                 const struct model_intent *intent, int judged_steps)
+static struct model *play_until(struct recorder_data *recorders, int64_t last, int64_t step,
+                                const struct model_intent *intent, int judged_steps)
 {
     struct playback playback = playback_of(recorders, SECOND, intent);
     for (int64_t left = RING_SIZE; left >= 0; left--) {
@@ -434,8 +435,8 @@ static struct model *watch_until(struct recorder_data *recorders, int64_t last, 
 struct model *playback_at(struct recorder_data *recorders, int64_t wall, int64_t step,
                           const struct model_intent *intent)
 {
-    return watch_until(recorders, clamp_int64(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
-                       JUDGED_STEPS);
+    return play_until(recorders, clamp_int64(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
+                      JUDGED_STEPS);
 }
 
 /* ---- Filling a live model's charts with recorded values ---- */
@@ -478,7 +479,7 @@ static void fill_model(struct model *to, const struct model *from)
 
 void playback_fill_charts(struct recorder_data *recorders, struct model *model)
 {
-    struct model *recorded = watch_until(recorders, model->wall, model->interval, NULL, 0);
+    struct model *recorded = play_until(recorders, model->wall, model->interval, NULL, 0);
     if (recorded->cluster_id == model->cluster_id) fill_model(model, recorded);
     model_free(recorded);
 }

@@ -10,14 +10,14 @@
 
 #include <stdlib.h>
 
-#define REACH                                                                                                \
+#define LOOK_BACK                                                                                            \
     (8 * MINUTE) /* covers three occurrences of a fault at the longest interval that counts (recurrence.h) */
-#define BUDGET SECOND
+#define TIME_BUDGET SECOND
 
 struct recall {
     const struct model *live;
     int64_t deadline;
-    bool is_cut;
+    bool missed_deadline;
     struct model_episode episodes[MODEL_EPISODES_MAX]; /* member serials in these refer to `live` */
 };
 
@@ -38,8 +38,8 @@ static bool copy_episodes(void *context, const struct model *past, int64_t step)
         else
             episode->finding.subject = episode->finding.member = now->serial;
     }
-    recall->is_cut = clock_monotonic() >= recall->deadline;
-    return !recall->is_cut;
+    recall->missed_deadline = clock_monotonic() >= recall->deadline;
+    return !recall->missed_deadline;
 }
 
 bool recall_findings(struct recorder_data *recorders, struct model *model, int64_t deadline)
@@ -47,12 +47,12 @@ bool recall_findings(struct recorder_data *recorders, struct model *model, int64
     struct recall *recall = mem_zalloc(1, sizeof(*recall));
     recall->live = model;
     recall->deadline = deadline;
-    playback_run(recorders, (struct span){model->wall - REACH, model->wall}, &model->intent, copy_episodes,
-                 recall);
+    playback_run(recorders, (struct span){model->wall - LOOK_BACK, model->wall}, &model->intent,
+                 copy_episodes, recall);
     for (size_t i = 0; i < MODEL_EPISODES_MAX; i++)
         if (recall->episodes[i].times >= RECURRENCE_TIMES) model_recall(model, &recall->episodes[i]);
 
-    bool is_whole = !recall->is_cut;
+    bool is_whole = !recall->missed_deadline;
     free(recall);
     return is_whole;
 }
@@ -62,9 +62,9 @@ void recall_examined(struct examination *examination)
     struct model *model = examine_model(examination);
     struct recorder_data *recorders = recorder_data_new();
     int64_t timeout = model->intent.command_timeout, begun = clock_monotonic();
-    int64_t budget = (timeout > 0 && timeout < BUDGET ? timeout : BUDGET) + model->own_delay;
+    int64_t budget = (timeout > 0 && timeout < TIME_BUDGET ? timeout : TIME_BUDGET) + model->own_delay;
 
-    bool is_whole = flight_fetch_examined(recorders, examination, model->wall - REACH, begun + budget / 2,
+    bool is_whole = flight_fetch_examined(recorders, examination, model->wall - LOOK_BACK, begun + budget / 2,
                                           &(struct flight_fetch_handler){0});
     if (!recall_findings(recorders, model, begun + budget) || !is_whole)
         model->past_limit =

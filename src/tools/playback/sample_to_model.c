@@ -58,7 +58,7 @@ void sample_to_model_status(const struct member_sample *from, const Etcdserverpb
 
 /* ---- Converting a sample to a scrape of metrics ---- */
 
-static double element(const uint64_t *list, size_t count, size_t index)
+static double element_or_zero(const uint64_t *list, size_t count, size_t index)
 {
     return index < count ? (double)list[index] : 0;
 }
@@ -109,7 +109,7 @@ static void read_calls(struct scrape *scrape, const Cetcdpb__FlightSample *sampl
     struct waits totals = {.calls = (double)sample_number(sample, SAMPLE_ACCOUNTED_CALLS),
                            .connections = (double)sample_number(sample, SAMPLE_ACCOUNTED_CONNECTIONS)};
     for (size_t wait = 0; wait < WAIT_OTHER; wait++)
-        totals.of[wait] = element(sample->waits, sample->n_waits, wait) / 1e6;
+        totals.of[wait] = element_or_zero(sample->waits, sample->n_waits, wait) / 1e6;
     scrape->waits = wait_sample_of(&totals, scrape->started);
 }
 
@@ -138,7 +138,7 @@ static void read_peers(struct scrape *scrape, const Cetcdpb__FlightSample *sampl
     }
 }
 
-static void give_read(const struct member_sample *from)
+static void estimate_test_read(const struct member_sample *from)
 {
     struct model_member *member = from->member;
     if (member->scrape_count < 2 || member->is_learner) return;
@@ -181,7 +181,7 @@ void sample_to_model_metrics(const struct member_sample *from)
     if (model_scrape(member, 0)->started != scrape.started) member->scrape_count = 0;
 
     model_apply_metrics(from->model, member->serial, &scrape);
-    give_read(from);
+    estimate_test_read(from);
 }
 
 void sample_to_model_traffic(struct model *model)

@@ -121,14 +121,15 @@ void track_index(struct track *track)
 
 /* ---- Looking up and decoding samples ---- */
 
-static bool is_until(const void *point, const void *wall)
+static bool is_at_or_before(const void *point, const void *wall)
 {
     return ((const struct track_point *)point)->record.wall <= *(const int64_t *)wall;
 }
 
 static size_t count_until(const struct track *track, int64_t wall)
 {
-    return search_lower_bound(&wall, track->points, track->point_count, sizeof(*track->points), is_until);
+    return search_lower_bound(&wall, track->points, track->point_count, sizeof(*track->points),
+                              is_at_or_before);
 }
 
 const struct track_point *track_until(const struct track *track, int64_t wall)

@@ -8,13 +8,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { PAGE = 4096, MAGIC_AT = 16, COMMITS_AT = 64, META_END = 72 };
-enum { HEAD = PAGE + META_END, DATABASE_MIN = 4 * PAGE, READ_MAX = 2 << 20 };
+enum { PAGE = 4096, MAGIC_AT = 16, TXID_OFFSET = 64, META_END = 72 };
+enum { HEAD_SIZE = PAGE + META_END, DATABASE_MIN = 4 * PAGE, READ_MAX = 2 << 20 };
 
 /* Each of a database's first two pages has bolt's magic number. Returns the first that has it, or NULL. */
 static const uint8_t *find_meta_page(struct bytes head)
 {
-    for (size_t at = 0; at + META_END <= head.size && at < HEAD; at += PAGE)
+    for (size_t at = 0; at + META_END <= head.size && at < HEAD_SIZE; at += PAGE)
         if (memcmp(head.data + at + MAGIC_AT, "\xed\xda\x0c\xed", 4) == 0) return head.data + at;
     return NULL;
 }
@@ -23,7 +23,7 @@ static const uint8_t *find_meta_page(struct bytes head)
  * damaged. */
 bool file_head_is_snapshot(struct fs *fs, const char *path, int64_t size)
 {
-    uint8_t head[HEAD];
+    uint8_t head[HEAD_SIZE];
     struct fs_file *file;
     size_t read = 0;
     if (size >= DATABASE_MIN &&
@@ -46,7 +46,7 @@ static const char *on_file(void *context, struct unpack_item item, struct log_in
 {
     struct reading *reading = context;
     if (reading->is_done) return NULL;
-    struct bytes start = log_input_peek(input, HEAD);
+    struct bytes start = log_input_peek(input, HEAD_SIZE);
     const uint8_t *meta = find_meta_page(start);
     bool is_alone = item.name == reading->path;
     reading->is_done = is_alone || meta != NULL;
@@ -58,7 +58,7 @@ static const char *on_file(void *context, struct unpack_item item, struct log_in
         start.size == 0 || start.data[0] == 0 || strstr(path_base_name(item.name), ".db") != NULL;
     if (meta != NULL) {
         reading->head.content = FILE_DATABASE;
-        reading->head.commits = le64_get(meta + COMMITS_AT);
+        reading->head.commits = le64_get(meta + TXID_OFFSET);
     } else if (is_alone && !may_be_database) {
         reading->head.content = FILE_OTHER;
     }

@@ -203,14 +203,14 @@ static struct raft_memory_storage *log_after_database(const struct data_files *f
 
 /* Set when a replayed entry has a clear-text password, as etcd 3.4 writes them. Only a server or a rescue can
  * hash such a password, so it is left out and the user is warned. */
-static _Thread_local bool has_met_password;
+static _Thread_local bool saw_clear_password;
 
 static void note_password(struct bytes password, const uint8_t salt[16], struct buf *hash)
 {
     (void)password;
     (void)salt;
     buf_append_string(hash, "*"); /* a placeholder hash that matches no password */
-    has_met_password = true;
+    saw_clear_password = true;
 }
 
 static struct node_config offline_config(const struct data_files *found)
@@ -310,11 +310,11 @@ struct error *offline_member_open(const struct opened *opened, struct offline_me
 struct error *offline_member_save(const struct opened *opened, const char *path, struct buf *warning)
 {
     struct offline_member stored;
-    has_met_password = false;
+    saw_clear_password = false;
     TRY(open_member(opened, path, &stored));
     struct error *error = backend_commit_active(stored.backend);
     buf_append_bytes(warning, buf_bytes(&stored.warning));
-    if (has_met_password && warning->size == 0)
+    if (saw_clear_password && warning->size == 0)
         buf_append_string(warning, "a password that is only in the log is left out");
     offline_member_close(&stored);
     return error;

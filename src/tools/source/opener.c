@@ -52,12 +52,12 @@ static void add_path(struct search *search, struct paths *paths, const char *pat
     ARRAY_ADD_IN(search->arena, paths->items, paths->count, path);
 }
 
-static void add_loose(struct search *search, struct archive_loose file)
+static void add_loose_snapshot(struct search *search, struct archive_loose file)
 {
     ARRAY_ADD_IN(search->arena, search->loose, search->loose_count, file);
 }
 
-static void pass_over(struct search *search, const char *path, enum opener_reason reason)
+static void note_skipped(struct search *search, const char *path, enum opener_reason reason)
 {
     const struct opener_passed passed = {path, reason};
     ARRAY_ADD_IN(search->arena, search->opened->passed, search->opened->passed_count, passed);
@@ -65,7 +65,7 @@ static void pass_over(struct search *search, const char *path, enum opener_reaso
 
 /* ---- classifying paths ---- */
 
-static bool is_member(struct fs *fs, const char *path)
+static bool is_data_directory(struct fs *fs, const char *path)
 {
     struct datadir directory = {0};
     struct stat status;
@@ -76,7 +76,7 @@ static bool is_member(struct fs *fs, const char *path)
     return is_one;
 }
 
-static bool is_log(struct fs *fs, const char *path)
+static bool is_wal_directory(struct fs *fs, const char *path)
 {
     bool exists = false;
     error_free(wal_exists(fs, path, &exists));
@@ -91,7 +91,8 @@ static bool is_part_of_archive(const char *name, struct arena *arena)
     if (backup_time(stem) != 0)
         return suffix[0] == '\0' || comma_list_has(BACKUP_DIGEST ",.heir,.part", suffix);
     return comma_list_has(NAMED_POINT_FOLDER ",.shipped," SERIES_LOST_NOTE, name) ||
-           string_ends_with(name, SERIES_LOCK) || strncmp(name, SERIES_GONE, strlen(SERIES_GONE)) == 0;
+           string_ends_with(name, SERIES_LOCK_SUFFIX) ||
+           strncmp(name, SERIES_GONE_PREFIX, strlen(SERIES_GONE_PREFIX)) == 0;
 }
 
 /* ---- searching folders ---- */
@@ -125,7 +126,7 @@ static bool add_if_archive(struct search *search, const char *path, struct folde
     /* backups moved into a subfolder count as loose snapshots */
     if (count == 0 && outer.is_archive) return true;
     if (!is_listed && count > 0 && outer.cluster != 0 && series[count - 1].cluster != outer.cluster) {
-        pass_over(search, path, OPENER_OTHER_ARCHIVE);
+        note_skipped(search, path, OPENER_OTHER_ARCHIVE);
         return false;
     }
 
@@ -179,17 +180,18 @@ static struct error *search_content(struct search *search, const char *path, str
 
     /* keep the unreadable file: it may be the newest snapshot */
     if (error != NULL && error->system != ENODATA)
-        add_loose(search, (struct archive_loose){path, unpack_time(status.st_mtime),
-                                                 .problem = arena_strdup(search->arena, error->text)});
+        add_loose_snapshot(search,
+                           (struct archive_loose){path, unpack_time(status.st_mtime),
+                                                  .problem = arena_strdup(search->arena, error->text)});
     else if (S_ISREG(status.st_mode) && file_head_is_snapshot(search->fs, path, status.st_size))
-        add_loose(search, (struct archive_loose){path, .time = unpack_time(status.st_mtime)});
+        add_loose_snapshot(search, (struct archive_loose){path, .time = unpack_time(status.st_mtime)});
     else if (!S_ISDIR(status.st_mode))
-        pass_over(search, path, S_ISREG(status.st_mode) ? OPENER_NO_DATA : OPENER_SPECIAL);
+        note_skipped(search, path, S_ISREG(status.st_mode) ? OPENER_NO_DATA : OPENER_SPECIAL);
     else if (!may_search(path, outer))
-        pass_over(search, path, OPENER_UNSEARCHED);
-    else if (is_member(search->fs, path) && !is_archive(search, path))
+        note_skipped(search, path, OPENER_UNSEARCHED);
+    else if (is_data_directory(search->fs, path) && !is_archive(search, path))
         add_path(search, &search->members, path);
-    else if (is_log(search->fs, path))
+    else if (is_wal_directory(search->fs, path))
         add_path(search, &search->logs, path);
     else
         return search_folder(search, path, outer);
@@ -206,12 +208,12 @@ static struct error *search_path(struct search *search, const char *path, struct
     if (outer.depth > 0 && stat(path, &status) == 0 && S_ISREG(status.st_mode))
         file.head = file_head_read(path);
 
-    if (outer.depth > 0 && string_ends_with(path, SERIES_PART))
-        pass_over(search, path, OPENER_UNFINISHED);
+    if (outer.depth > 0 && string_ends_with(path, SERIES_PART_SUFFIX))
+        note_skipped(search, path, OPENER_UNFINISHED);
     else if (!file.head.is_packed)
         return search_content(search, path, outer);
     else if (file.head.content == FILE_OTHER)
-        pass_over(search, path, OPENER_NO_DATA);
+        note_skipped(search, path, OPENER_NO_DATA);
     else
         ARRAY_ADD_IN(search->arena, search->packed, search->packed_count, file);
     return NULL;
@@ -257,7 +259,7 @@ static struct error *unpack_candidates(struct search *search, enum opener_effort
         if (archived == 0 || is_candidate) {
             TRY(search_content(search, file->path, file->folder));
         } else {
-            pass_over(search, file->path, is_old ? OPENER_PACKED_OLD : OPENER_PACKED_UNDATED);
+            note_skipped(search, file->path, is_old ? OPENER_PACKED_OLD : OPENER_PACKED_UNDATED);
             all[search->packed_count++] = *file;
         }
     }
@@ -275,7 +277,7 @@ static struct error *unpack_rest(void *context, struct archive_place *place)
 
 /* ---- filling in the result from what the search found ---- */
 
-static void conclude_file(struct search *search, const char *path)
+static void set_file_result(struct search *search, const char *path)
 {
     struct opened *opened = search->opened;
     char real[PATH_MAX];
@@ -289,7 +291,7 @@ static void conclude_file(struct search *search, const char *path)
 
 /* Lists the backups that lie inside a data directory as skipped, since only the member's own files are
  * opened. Unpacks nothing. */
-static void pass_over_beside_member(struct search *search, const char *path, struct folder folder)
+static void note_backups_in_data_dir(struct search *search, const char *path, struct folder folder)
 {
     struct fs_listing files;
     error_free(fs_list_in(search->fs, path, search->arena, &files));
@@ -300,32 +302,33 @@ static void pass_over_beside_member(struct search *search, const char *path, str
         if (S_ISREG(status.st_mode)) {
             if (access(file, F_OK) == 0 ? opener_accepts(file)
                                         : file_head_is_snapshot(search->fs, file, status.st_size))
-                pass_over(search, file, OPENER_BESIDE_MEMBER);
+                note_skipped(search, file, OPENER_BESIDE_MEMBER);
         } else if (S_ISDIR(status.st_mode) && is_archive(search, file)) {
-            pass_over(search, file, OPENER_BESIDE_MEMBER);
-        } else if (S_ISDIR(status.st_mode) && may_search(file, folder) && !is_member(search->fs, file)) {
-            pass_over_beside_member(search, file, (struct folder){.depth = folder.depth + 1});
+            note_skipped(search, file, OPENER_BESIDE_MEMBER);
+        } else if (S_ISDIR(status.st_mode) && may_search(file, folder) &&
+                   !is_data_directory(search->fs, file)) {
+            note_backups_in_data_dir(search, file, (struct folder){.depth = folder.depth + 1});
         }
     }
 }
 
-static void conclude_member(struct search *search)
+static void set_member_result(struct search *search)
 {
     struct opened *opened = search->opened;
     struct datadir directory = {0};
     opened->kind = OPENED_MEMBER;
     opened->path = opened->member = search->members.items[0];
-    bool lacks_log =
-        datadir_find(&directory, search->fs, opened->path, opened->wal) && !is_log(search->fs, directory.wal);
+    bool lacks_log = datadir_find(&directory, search->fs, opened->path, opened->wal) &&
+                     !is_wal_directory(search->fs, directory.wal);
     if (directory.root != NULL && strcmp(directory.root, opened->path) == 0)
-        pass_over_beside_member(search, opened->path, (struct folder){.depth = 1});
+        note_backups_in_data_dir(search, opened->path, (struct folder){.depth = 1});
     if (lacks_log && search->logs.count == 1) opened->wal = search->logs.items[--search->logs.count];
     datadir_deinit(&directory);
 }
 
 /* Fills in the result as OPENED_BACKUPS. A data directory found among the backups is never chosen
  * automatically, but its revision is recorded, because it may show that the backups are out of date. */
-static void conclude_backups(struct search *search)
+static void set_backups_result(struct search *search)
 {
     for (size_t i = 0; i < search->members.count; i++) {
         const char *path = search->members.items[i];
@@ -335,19 +338,20 @@ static void conclude_backups(struct search *search)
         struct datadir directory = {0};
         if (!datadir_find(&directory, search->fs, path, NULL)) continue;
         if (call_succeeds(offline_member_open(&member, &stored))) node_status(stored.node, &status);
-        add_loose(search, (struct archive_loose){arena_strdup(search->arena, directory.database),
-                                                 .member = path, .member_revision = status.revision});
+        add_loose_snapshot(search,
+                           (struct archive_loose){arena_strdup(search->arena, directory.database),
+                                                  .member = path, .member_revision = status.revision});
         offline_member_close(&stored);
         datadir_deinit(&directory);
     }
-    if (is_member(search->fs, search->opened->path)) search->opened->member = search->opened->path;
+    if (is_data_directory(search->fs, search->opened->path)) search->opened->member = search->opened->path;
     search->opened->kind = OPENED_BACKUPS;
     search->opened->place = place_of(search);
     search->opened->place.widen = search->packed_count > 0 ? unpack_rest : NULL;
     search->opened->place.context = search;
 }
 
-static struct error *conclude(struct search *search)
+static struct error *set_result(struct search *search)
 {
     struct opened *opened = search->opened;
     const struct paths *choices = search->members.count > 0 ? &search->members : &search->logs;
@@ -355,9 +359,9 @@ static struct error *conclude(struct search *search)
     bool is_packed = stat(opened->path, &status) != 0 || !S_ISDIR(status.st_mode);
 
     if (is_packed && search->loose_count == 1 && search->archives.count + search->members.count == 0) {
-        conclude_file(search, search->loose->path);
+        set_file_result(search, search->loose->path);
     } else if (search->loose_count + search->archives.count > 0) {
-        conclude_backups(search);
+        set_backups_result(search);
     } else if (choices->count == 0) {
         return error_new(
             ERROR_NOT_FOUND,
@@ -367,13 +371,14 @@ static struct error *conclude(struct search *search)
         return error_new(ERROR_INVALID, "there are several members' files; name those that you mean:\n  %s",
                          arena_join(search->arena, choices->items, choices->count, "\n  "));
     } else if (choices == &search->members) {
-        conclude_member(search);
+        set_member_result(search);
     } else {
         opened->kind = OPENED_LOG;
         opened->path = opened->wal = search->logs.items[--search->logs.count];
     }
 
-    for (size_t i = 0; i < search->logs.count; i++) pass_over(search, search->logs.items[i], OPENER_LONE_LOG);
+    for (size_t i = 0; i < search->logs.count; i++)
+        note_skipped(search, search->logs.items[i], OPENER_LONE_LOG);
     return NULL;
 }
 
@@ -407,17 +412,18 @@ struct error *opener_open(const struct archive_place *names, const char *wal, en
         if (unpacked_fs_stat(search->fs, path, &status) != 0 && names->count > 1)
             return error_system(errno, "open %s", path);
         if (!S_ISDIR(status.st_mode) && names->count == 1) {
-            conclude_file(search, path);
+            set_file_result(search, path);
             return NULL;
         }
 
         /* Resolve the path, since "." or a link may stand for a folder inside a data directory. */
-        if (!is_member(search->fs, path) && realpath(path, real) != NULL && is_member(search->fs, real))
+        if (!is_data_directory(search->fs, path) && realpath(path, real) != NULL &&
+            is_data_directory(search->fs, real))
             path = arena_strdup(arena, real);
         TRY(search_path(search, path, (struct folder){0}));
     }
     TRY(unpack_candidates(search, effort));
-    return conclude(search);
+    return set_result(search);
 }
 
 void opener_describe_passed(const struct opened *opened, struct buf *out)
@@ -435,7 +441,7 @@ void opener_describe_passed(const struct opened *opened, struct buf *out)
         [OPENER_PACKED_UNDATED] = "it is packed, and may be newer than the archive; name it to have it read",
     };
     for (size_t i = 0; i < opened->passed_count; i++)
-        archive_describe_passed(out, opened->passed[i].path, reasons[opened->passed[i].reason]);
+        archive_describe_passed_over(out, opened->passed[i].path, reasons[opened->passed[i].reason]);
 }
 
 bool opener_accepts(const char *path)

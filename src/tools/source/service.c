@@ -151,7 +151,7 @@ static void on_unary_canceled(struct grpc_call *call)
     run_soon(call);
 }
 
-static void on_times(struct grpc_call *call, struct bytes message)
+static void on_revision_times(struct grpc_call *call, struct bytes message)
 {
     struct arena *arena = grpc_call_arena(call);
     Cetcdpb__RevisionTimesResponse *response = NULL;
@@ -262,7 +262,7 @@ static void on_run(struct loop *loop, struct loop_deferred *deferred)
 
 /* ---- the table of gRPC methods ---- */
 
-#define ASKS_NODE(id)                                                                                        \
+#define NODE_METHOD(id)                                                                                      \
     {                                                                                                        \
         API_METHOD_##id, NODE_##id                                                                           \
     }
@@ -270,11 +270,11 @@ static const struct {
     enum api_method_id method;
     enum node_operation operation;
 } node_methods[] = {
-    ASKS_NODE(RANGE),        ASKS_NODE(TXN),         ASKS_NODE(LEASE_TIME_TO_LIVE),
-    ASKS_NODE(LEASE_LEASES), ASKS_NODE(MEMBER_LIST), ASKS_NODE(ALARM),
-    ASKS_NODE(STATUS),       ASKS_NODE(HASH_KV),     ASKS_NODE(AUTH_STATUS),
-    ASKS_NODE(USER_GET),     ASKS_NODE(USER_LIST),   ASKS_NODE(ROLE_GET),
-    ASKS_NODE(ROLE_LIST),    ASKS_NODE(USAGE),
+    NODE_METHOD(RANGE),        NODE_METHOD(TXN),         NODE_METHOD(LEASE_TIME_TO_LIVE),
+    NODE_METHOD(LEASE_LEASES), NODE_METHOD(MEMBER_LIST), NODE_METHOD(ALARM),
+    NODE_METHOD(STATUS),       NODE_METHOD(HASH_KV),     NODE_METHOD(AUTH_STATUS),
+    NODE_METHOD(USER_GET),     NODE_METHOD(USER_LIST),   NODE_METHOD(ROLE_GET),
+    NODE_METHOD(ROLE_LIST),    NODE_METHOD(USAGE),
 };
 
 static struct grpc_method rows[API_METHOD_COUNT];
@@ -309,7 +309,7 @@ static void make_methods(void)
     }
 
     rows[API_METHOD_REVISION_TIMES].on_open = NULL;
-    rows[API_METHOD_REVISION_TIMES].on_message = on_times;
+    rows[API_METHOD_REVISION_TIMES].on_message = on_revision_times;
     struct grpc_method *watch = &rows[API_METHOD_WATCH];
     watch->on_open = on_watch_open;
     watch->on_message = on_watch_request;

@@ -22,7 +22,7 @@ struct source {
 };
 
 /* The server's end of a new connection, on its way to the source's thread. */
-struct arrival {
+struct new_connection {
     struct loop_task task;
     struct source *source;
     int descriptor;
@@ -137,12 +137,12 @@ const char *source_take_remark(struct source *source)
     return text;
 }
 
-static void accept_arrival(struct loop *loop, struct loop_task *task)
+static void accept_connection(struct loop *loop, struct loop_task *task)
 {
-    struct arrival *arrival = CONTAINER(task, struct arrival, task);
-    grpc_server_accept(arrival->source->server, transport_stream_new(loop, arrival->descriptor), BYTES_EMPTY,
-                       NULL);
-    free(arrival);
+    struct new_connection *new_connection = CONTAINER(task, struct new_connection, task);
+    grpc_server_accept(new_connection->source->server, transport_stream_new(loop, new_connection->descriptor),
+                       BYTES_EMPTY, NULL);
+    free(new_connection);
 }
 
 static struct error *connect_to(struct source *source, int *descriptor)
@@ -150,9 +150,10 @@ static struct error *connect_to(struct source *source, int *descriptor)
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return error_system(errno, "connect to %s", source->path);
-    struct arrival *arrival = mem_alloc(sizeof(*arrival));
-    *arrival = (struct arrival){.task.run = accept_arrival, .source = source, .descriptor = ends[0]};
-    loop_post(source->loop, &arrival->task);
+    struct new_connection *new_connection = mem_alloc(sizeof(*new_connection));
+    *new_connection =
+        (struct new_connection){.task.run = accept_connection, .source = source, .descriptor = ends[0]};
+    loop_post(source->loop, &new_connection->task);
     *descriptor = ends[1];
     return NULL;
 }

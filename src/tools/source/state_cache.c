@@ -105,10 +105,10 @@ static bool is_ambiguous(const struct state_cache *cache, int64_t revision)
     struct archive_restored found;
     struct error *error =
         archive_locate(&cache->opened.place, (struct archive_target){.revision = revision}, arena, &found);
-    bool has_one = error_is(error, ERROR_INVALID);
+    bool has_several = error_is(error, ERROR_INVALID);
     error_free(error);
     arena_free(arena);
-    return has_one;
+    return has_several;
 }
 
 /* Checks whether a read at the revision of `moment` returns the keys of that moment. A client asks for the revision
@@ -154,8 +154,9 @@ static struct error *check_history(struct state_cache *cache, const struct archi
 
 /* Finds the times of the requested revisions in the archive. After a restore, several histories may share a
  * revision number, so digests from the latest state select the right history. */
-static struct error *date_in_archive(struct state_cache *cache, const Cetcdpb__RevisionTimesRequest *request,
-                                     struct arena *arena, struct time_period *periods)
+static struct error *find_times_in_archive(struct state_cache *cache,
+                                           const Cetcdpb__RevisionTimesRequest *request, struct arena *arena,
+                                           struct time_period *periods)
 {
     uint32_t *digests = arena_zalloc(arena, request->n_revisions * sizeof(*digests));
     struct backend_reader reader;
@@ -164,12 +165,12 @@ static struct error *date_in_archive(struct state_cache *cache, const Cetcdpb__R
         if (request->revisions[i] > cache->states[0].oldest)
             error_free(rows_read_digest(&reader, request->revisions[i], &digests[i]));
     backend_read_end(&reader);
-    archive_date(&cache->opened.place, request->revisions, digests, request->n_revisions, periods);
+    archive_date_revisions(&cache->opened.place, request->revisions, digests, request->n_revisions, periods);
     return NULL;
 }
 
-static struct error *resolve_in_archive(struct state_cache *cache, struct arena *arena,
-                                        struct time_answer *answer)
+static struct error *find_revision_in_archive(struct state_cache *cache, struct arena *arena,
+                                              struct time_answer *answer)
 {
     struct archive_restored found;
     struct error *error =
@@ -188,10 +189,10 @@ static struct error *times_of_archive(struct state_cache *cache, const Cetcdpb__
                                       struct arena *arena, Cetcdpb__RevisionTimesResponse **response)
 {
     int64_t now = clock_wall();
-    struct time_answer answer = {.time = time_message_wanted(request, now)};
+    struct time_answer answer = {.time = time_message_requested_time(request, now)};
     struct time_period *periods = arena_zalloc(arena, (request->n_revisions + 1) * sizeof(*periods));
-    TRY(request->n_revisions > 0 ? date_in_archive(cache, request, arena, periods)
-                                 : resolve_in_archive(cache, arena, &answer));
+    TRY(request->n_revisions > 0 ? find_times_in_archive(cache, request, arena, periods)
+                                 : find_revision_in_archive(cache, arena, &answer));
     *response = time_message_new(&answer, periods, request->n_revisions, now, arena);
     return NULL;
 }

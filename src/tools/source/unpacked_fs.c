@@ -21,7 +21,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-enum { ENTRIES_MAX = 100000, SILENCE_MILLISECONDS = 2000, ROOM_KEPT = 1 << 20 };
+enum { ENTRIES_MAX = 100000, SILENCE_MILLISECONDS = 2000, FREE_SPACE_RESERVE = 1 << 20 };
 
 #define UNPACKED_MAX (INT64_C(256) << 30) /* limit on the bytes unpacked from one packed file */
 
@@ -42,7 +42,7 @@ struct unpacked_fs {
     struct arena *arena;
     const char *scratch;
     struct entry *entries;
-    uint64_t held, held_files; /* bytes and files written since contents were last dropped */
+    uint64_t held_bytes, held_files; /* bytes and files written since contents were last dropped */
 
     /* These describe the file that is being unpacked. */
     struct entry *root;
@@ -121,9 +121,9 @@ static struct error *write_content(struct unpacked_fs *self, struct entry *entry
     for (struct bytes data; (data = log_input_peek(input, LOG_INPUT_WINDOW)).size > 0;) {
         ssize_t size = (ssize_t)data.size;
         if (data.data[0] != 0 || memcmp(data.data, data.data + 1, data.size - 1) != 0) {
-            TRY(space_require(fs_real(), self->scratch, data.size, ROOM_KEPT));
+            TRY(space_require(fs_real(), self->scratch, data.size, FREE_SPACE_RESERVE));
             size = pwrite(entry->descriptor, data.data, data.size, entry->status.st_size);
-            self->held += data.size;
+            self->held_bytes += data.size;
         }
         if (size < 0) return error_system(errno, "write in %s", self->scratch);
 
@@ -191,11 +191,11 @@ static void make_room(struct unpacked_fs *self)
         (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max});
 
     if (self->held_files < limit.rlim_max / 2 &&
-        call_succeeds(space_require(fs_real(), self->scratch, self->held, ROOM_KEPT)))
+        call_succeeds(space_require(fs_real(), self->scratch, self->held_bytes, FREE_SPACE_RESERVE)))
         return;
     for (struct entry *entry = self->entries; entry != NULL; entry = entry->hh.next)
         if (!entry->root->is_pipe) drop_content(entry);
-    self->held = self->held_files = 0;
+    self->held_bytes = self->held_files = 0;
 }
 
 static struct error *unpack_open_file(struct unpacked_fs *self, const char *path, int file,
@@ -235,11 +235,10 @@ static struct error *unpack_open_file(struct unpacked_fs *self, const char *path
 static struct error *unpack(struct unpacked_fs *self, const char *path)
 {
     /* Without O_NONBLOCK, opening a named pipe would block silently until it has a writer. */
-    bool is_standard = strcmp(path, "-") == 0;
-    int file = is_standard ? fcntl(self->options.standard_input, F_DUPFD_CLOEXEC, 0)
-                           : open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-    if (file < 0 && is_standard)
-        return error_new(ERROR_INVALID, "there is no standard input here: name a file");
+    bool is_stdin = strcmp(path, "-") == 0;
+    int file = is_stdin ? fcntl(self->options.standard_input, F_DUPFD_CLOEXEC, 0)
+                        : open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    if (file < 0 && is_stdin) return error_new(ERROR_INVALID, "there is no standard input here: name a file");
     if (file < 0) return errno == ENOENT ? NULL : error_system(errno, "open %s", path);
 
     struct stat status;

@@ -18,7 +18,7 @@ bool suspect_is_dashboard(const Cetcdpb__Client *client)
     return caller_is_dashboard(bytes_from_string(client->caller->agent));
 }
 
-static bool is_of_kubernetes(const char *prefix)
+static bool is_kubernetes_prefix(const char *prefix)
 {
     return strstr(prefix, "/registry/") != NULL || strstr(prefix, "/kubernetes.io/") != NULL ||
            strstr(prefix, "/openshift.io/") != NULL;
@@ -30,7 +30,7 @@ static bool is_api_server(const Cetcdpb__Client *client)
 {
     EACH_LISTED (prefix, client, prefixes) {
         const Cetcdpb__Load *load = prefix->load;
-        if (is_of_kubernetes(prefix->prefix) && load->watchers + load->total->writes > 0) return true;
+        if (is_kubernetes_prefix(prefix->prefix) && load->watchers + load->total->writes > 0) return true;
     }
     return strstr(client->caller->certificate, "apiserver") != NULL ||
            strstr(client->caller->user, "apiserver") != NULL;
@@ -45,7 +45,7 @@ bool suspect_is_intermediary(const Cetcdpb__Client *client)
 /* ---- matching clients against a traffic rule ---- */
 
 /* Whether requests of this kind may touch keys under the rule's prefix. */
-static bool touches(const Cetcdpb__Rule *rule, const Cetcdpb__RequestKind *kind)
+static bool may_touch_rule_prefix(const Cetcdpb__Rule *rule, const Cetcdpb__RequestKind *kind)
 {
     struct bytes prefix = bytes_from_string(kind->prefix);
     bool is_wider =
@@ -53,13 +53,13 @@ static bool touches(const Cetcdpb__Rule *rule, const Cetcdpb__RequestKind *kind)
     return is_wider || rule_matches_range(rule, prefix, BYTES_EMPTY);
 }
 
-bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule)
+bool suspect_matches_rule(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule)
 {
     const Cetcdpb__Caller *caller = client->caller;
     bool uses_prefix = rule->prefix.len == 0;
     EACH_LISTED (prefix, client, prefixes)
         uses_prefix |= rule_matches_range(rule, bytes_from_string(prefix->prefix), BYTES_EMPTY);
-    EACH_LISTED (kind, client, requests) uses_prefix |= touches(rule, kind);
+    EACH_LISTED (kind, client, requests) uses_prefix |= may_touch_rule_prefix(rule, kind);
 
     const struct rule_client names = {bytes_from_string(caller->user), bytes_from_string(caller->certificate),
                                       bytes_from_string(caller->address)};
@@ -71,7 +71,8 @@ double suspect_share_of_writes(const Cetcdpb__ClientListResponse *list, const Ce
     double writes = 0;
     EACH_LISTED (client, list, clients)
         EACH_LISTED (kind, client, requests)
-            if (suspect_is_under(client, rule) && (rule->prefix.len == 0 || touches(rule, kind)) &&
+            if (suspect_matches_rule(client, rule) &&
+                (rule->prefix.len == 0 || may_touch_rule_prefix(rule, kind)) &&
                 (rule->method[0] == 0 || strcmp(rule->method, kind->method) == 0))
                 writes += measure_of(kind->load, MEASURE_WRITES);
     return writes > 0 ? writes / measure_of(list->load, MEASURE_WRITES) : 0;

@@ -32,7 +32,7 @@ bool suspect_is_dashboard(const Cetcdpb__Client *client);
 /* Whether the client is a Kubernetes API server or a proxy, and so makes requests on behalf of others. */
 bool suspect_is_intermediary(const Cetcdpb__Client *client);
 /* Whether the traffic rule matches both the client's identity and a prefix that the client uses. */
-bool suspect_is_under(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule);
+bool suspect_matches_rule(const Cetcdpb__Client *client, const Cetcdpb__Rule *rule);
 /* Returns the share of the recent writes that the rule may apply to. `list` may be NULL. */
 double suspect_share_of_writes(const Cetcdpb__ClientListResponse *list, const Cetcdpb__Rule *rule);
 

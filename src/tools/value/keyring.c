@@ -24,19 +24,18 @@ static bool decrypt(const char *mode, struct bytes secret, const uint8_t *iv, st
     uint8_t *at = buf_reserve(plain, text.size + AES_BLOCK);
     int size = 0, last = 0;
 
-    bool is_open =
-        cipher != NULL && EVP_DecryptInit(cipher, EVP_get_cipherbyname(name), secret.data, iv) == 1;
-    if (is_open && tag.size > 0)
-        is_open = EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, (int)tag.size,
-                                      (void *)(uintptr_t)tag.data) == 1 &&
-                  EVP_DecryptUpdate(cipher, NULL, &size, authenticated.data, (int)authenticated.size) == 1;
-    is_open = is_open && EVP_DecryptUpdate(cipher, at, &size, text.data, (int)text.size) == 1 &&
-              EVP_DecryptFinal_ex(cipher, at + size, &last) == 1;
-    if (is_open) plain->size += (size_t)size + (size_t)last;
+    bool is_ok = cipher != NULL && EVP_DecryptInit(cipher, EVP_get_cipherbyname(name), secret.data, iv) == 1;
+    if (is_ok && tag.size > 0)
+        is_ok = EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, (int)tag.size,
+                                    (void *)(uintptr_t)tag.data) == 1 &&
+                EVP_DecryptUpdate(cipher, NULL, &size, authenticated.data, (int)authenticated.size) == 1;
+    is_ok = is_ok && EVP_DecryptUpdate(cipher, at, &size, text.data, (int)text.size) == 1 &&
+            EVP_DecryptFinal_ex(cipher, at + size, &last) == 1;
+    if (is_ok) plain->size += (size_t)size + (size_t)last;
 
     EVP_CIPHER_CTX_free(cipher);
     ERR_clear_error();
-    return is_open;
+    return is_ok;
 }
 
 /* Decrypts aescbc. One wrong key in 256 still gives valid padding, so the result must also be printable or begin like
@@ -80,7 +79,7 @@ static bool open_box(struct bytes secret, struct bytes key, struct bytes data, s
 static const struct provider {
     const char *name;
     bool (*open)(struct bytes secret, struct bytes key, struct bytes data, struct buf *plain);
-    size_t least; /* the shortest key, in bytes; longer ones go up to 32 in steps of 8 */
+    size_t min_key_size; /* the shortest key, in bytes; longer ones go up to 32 in steps of 8 */
 } providers[] = {{"aescbc", open_cbc, 16}, {"aesgcm", open_gcm, 16}, {"secretbox", open_box, SECRETBOX_KEY}};
 
 /* ---- the configuration ---- */
@@ -106,10 +105,10 @@ static struct error *add_key(const struct provider *provider, const json_t *key,
     if (!text_parse_base64(buf_bytes(&encoded), &secret))
         error = error_new(ERROR_INVALID, "the secret of the %s key \"%s\" is not base64", provider->name,
                           buf_string(&name));
-    else if (secret.size < provider->least || secret.size > SECRETBOX_KEY || secret.size % 8 != 0)
+    else if (secret.size < provider->min_key_size || secret.size > SECRETBOX_KEY || secret.size % 8 != 0)
         error = error_new(ERROR_INVALID, "the secret of the %s key \"%s\" has %zu bytes instead of %s",
                           provider->name, buf_string(&name), secret.size,
-                          provider->least == SECRETBOX_KEY ? "32" : "16, 24 or 32");
+                          provider->min_key_size == SECRETBOX_KEY ? "32" : "16, 24 or 32");
 
     struct keyring *added = arena_alloc(arena, sizeof(*added));
     *added = (struct keyring){provider, arena_take_bytes(arena, &name), arena_take_bytes(arena, &secret),

@@ -7,15 +7,15 @@
 #include <inttypes.h>
 
 /* Looks for "apiVersion" in UTF-16 of either byte order, in which PowerShell writes manifests. */
-static bool names_a_version_in_utf16(struct bytes text)
+static bool mentions_api_version_in_utf16(struct bytes text)
 {
     const struct bytes name = BYTES_LITERAL("a\0p\0i\0V\0e\0r\0s\0i\0o\0n");
     return bytes_find(text, name) != NULL;
 }
 
-bool kubernetes_names_a_version(struct bytes text)
+bool kubernetes_mentions_api_version(struct bytes text)
 {
-    return bytes_contains(text, "apiVersion") || names_a_version_in_utf16(text);
+    return bytes_contains(text, "apiVersion") || mentions_api_version_in_utf16(text);
 }
 
 bool kubernetes_is_object(const json_t *tree)
@@ -24,7 +24,7 @@ bool kubernetes_is_object(const json_t *tree)
            json_is_string(json_object_get(tree, "kind"));
 }
 
-static bool is_of(const json_t *object, const char *api_version, const char *kind)
+static bool has_type(const json_t *object, const char *api_version, const char *kind)
 {
     return tree_is(json_object_get(object, "apiVersion"), api_version) &&
            tree_is(json_object_get(object, "kind"), kind);
@@ -108,14 +108,15 @@ void kubernetes_complete(json_t *object, int64_t revision)
     if (json_object_get(metadata, "uid") == NULL) return;
     if (revision > 0 && json_object_get(metadata, "resourceVersion") == NULL)
         json_object_set_new(metadata, "resourceVersion", json_sprintf("%" PRId64, revision));
-    if (is_of(object, "apiextensions.k8s.io/v1beta1", "CustomResourceDefinition")) convert_definition(object);
+    if (has_type(object, "apiextensions.k8s.io/v1beta1", "CustomResourceDefinition"))
+        convert_definition(object);
 }
 
 /* ---- Secrets ---- */
 
 bool kubernetes_is_secret(const json_t *object)
 {
-    return is_of(object, "v1", "Secret");
+    return has_type(object, "v1", "Secret");
 }
 
 /* Whether a string contains a Secret, as kubectl's copy of an object in an annotation may. Only parsing the string
@@ -176,7 +177,7 @@ static bool has_field(struct bytes text, const char *name, const char *word)
 
 static bool has_fields_of_secret(struct bytes text)
 {
-    return kubernetes_names_a_version(text) &&
+    return kubernetes_mentions_api_version(text) &&
            (has_field(text, "kind", "Secret") || has_field(text, "kind", "SecretList")) &&
            (has_field(text, "data", "") || has_field(text, "stringData", ""));
 }
@@ -188,7 +189,7 @@ bool kubernetes_may_be_secret(struct bytes value)
     if (bytes_starts_with(value, KUBERNETES_MAGIC))
         return bytes_contains(bytes_of(value.data, value.size < TYPE_END ? value.size : TYPE_END),
                               "\x06Secret");
-    if (!names_a_version_in_utf16(value)) return has_fields_of_secret(value);
+    if (!mentions_api_version_in_utf16(value)) return has_fields_of_secret(value);
 
     struct buf ascii = {0};
     for (size_t i = 0; i < value.size; i++)
@@ -208,7 +209,7 @@ static json_t *mask_of(const json_t *content, bool is_base64)
 
 /* Whether an annotation may hold a copy of the Secret. Tools such as kubectl store the last applied object in an
  * annotation, sometimes compressed. */
-static bool is_copy(struct bytes name, const json_t *content)
+static bool may_hold_secret_copy(struct bytes name, const json_t *content)
 {
     return bytes_contains(name, "applied") || bytes_contains(name, "/original") ||
            bytes_contains(name, "token-secret.value") || bytes_contains(tree_text(content), "\"data\"") ||
@@ -227,7 +228,7 @@ static void mask_members(json_t *parent, const char *name, enum part part)
     json_t *masked = json_is_object(members) ? json_object() : mask_of(members, false);
     json_object_keylen_foreach(members, key, size, content)
     {
-        bool hides = part != ANNOTATIONS || is_copy(bytes_of(key, size), content);
+        bool hides = part != ANNOTATIONS || may_hold_secret_copy(bytes_of(key, size), content);
         tree_set(masked, bytes_of(key, size), hides ? mask_of(content, part == DATA) : json_incref(content));
     }
     json_object_set_new(parent, name, masked);

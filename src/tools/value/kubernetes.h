@@ -16,7 +16,7 @@ json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget)
 
 /* Whether JSON or YAML text contains "apiVersion". Text without that word holds no object and need not be
  * parsed. */
-bool kubernetes_names_a_version(struct bytes text);
+bool kubernetes_mentions_api_version(struct bytes text);
 /* Whether the tree has an apiVersion and a kind. Accepts NULL. */
 bool kubernetes_is_object(const json_t *tree);
 /* Makes the changes that the API server makes when it reads an object: sets resourceVersion, unless `revision` is 0,

@@ -50,7 +50,7 @@ static json_t *duration_of(struct bytes bytes)
     return string;
 }
 
-static json_t *embedded_of(struct bytes raw, struct tree_budget *budget)
+static json_t *decode_embedded_object(struct bytes raw, struct tree_budget *budget)
 {
     if (raw.size == 0) return json_null();
     json_t *tree = bytes_starts_with(raw, KUBERNETES_MAGIC)  ? kubernetes_from_protobuf(raw, budget)
@@ -221,7 +221,7 @@ static json_t *read_message(const struct schema_message *message, struct bytes b
         return first.value == 0 ? json_integer((json_int_t)field_of(bytes, 2).value)
                                 : tree_string(field_of(bytes, 3).bytes);
     default:
-        return embedded_of(first.bytes, budget);
+        return decode_embedded_object(first.bytes, budget);
     }
 }
 

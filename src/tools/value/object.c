@@ -53,7 +53,8 @@ static void read_addresses(struct words *addresses, const json_t *spec, struct a
     add_port(addresses, spec, "healthCheckNodePort", arena);
 }
 
-static void read_ties(struct object *object, const json_t *metadata, const json_t *spec, struct arena *arena)
+static void read_references(struct object *object, const json_t *metadata, const json_t *spec,
+                            struct arena *arena)
 {
     const json_t *parent = json_object_get(spec, "parentRef"),
                  *owners = json_object_get(metadata, "ownerReferences");
@@ -80,7 +81,7 @@ static void read_ties(struct object *object, const json_t *metadata, const json_
     add_text(&object->owners, object->holder, arena);
 }
 
-static struct object of_tree(const json_t *tree, struct arena *arena)
+static struct object object_from_tree(const json_t *tree, struct arena *arena)
 {
     const json_t *metadata = json_object_get(tree, "metadata");
     struct object object = {
@@ -92,13 +93,13 @@ static struct object of_tree(const json_t *tree, struct arena *arena)
     };
     for (enum object_kind kind = OBJECT_NAMESPACE; kind < ARRAY_COUNT(types); kind++)
         if (bytes_equal(object.type, bytes_from_string(types[kind]))) object.kind = kind;
-    read_ties(&object, metadata, json_object_get(tree, "spec"), arena);
+    read_references(&object, metadata, json_object_get(tree, "spec"), arena);
     return object;
 }
 
 /* Describes an unreadable object from its key alone. A key is PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME, in
  * which GROUP has a dot and RESOURCE has none. */
-static struct object of_key(struct bytes key)
+static struct object object_from_key(struct bytes key)
 {
     struct object object = {.kind = OBJECT_OTHER, .is_unreadable = true};
     struct bytes outer = BYTES_EMPTY, folder = BYTES_EMPTY, name = key;
@@ -124,11 +125,12 @@ struct object object_read(struct bytes key, struct bytes stored, const struct ke
 
     const struct value_options options = {.shows_secrets = true, .keyring = keyring};
     struct value *value = value_decode(key, stored, 0, &options);
-    bool is_like_object = bytes_starts_with(stored, KUBERNETES_MAGIC) || kubernetes_names_a_version(stored);
+    bool is_like_object =
+        bytes_starts_with(stored, KUBERNETES_MAGIC) || kubernetes_mentions_api_version(stored);
     if (value->form == VALUE_KUBERNETES)
-        object = of_tree(value->tree, arena);
+        object = object_from_tree(value->tree, arena);
     else if (ciphertext_parse(stored, &(struct ciphertext){0}) || (is_like_object && value->remark != NULL))
-        object = of_key(key);
+        object = object_from_key(key);
     value_free(value);
     return object;
 }
@@ -139,7 +141,7 @@ enum { ALLOCATION_BITS_MAX = 1 << 20 }; /* an API server accepts no larger range
 
 /* Returns the position of an address in the bitmap of `range`, such as ":30080" in "30000-32767", or
  * "10.96.0.7" in "10.96.0.0/12". Negative if the address has no bit there. */
-static int64_t bit_of(const char *address, struct bytes range, struct arena *arena)
+static int64_t address_bit_index(const char *address, struct bytes range, struct arena *arena)
 {
     bool is_port = address[0] == ':';
     const char *first = arena_string(arena, bytes_split(&range, is_port ? '-' : '/'));
@@ -178,7 +180,7 @@ struct bytes object_reserve(struct bytes stored, const struct words *addresses, 
     bytes_copy(start, used);
 
     for (size_t i = 0; i < addresses->count; i++) {
-        int64_t bit = bit_of(arena_string(arena, addresses->items[i]), range, arena);
+        int64_t bit = address_bit_index(arena_string(arena, addresses->items[i]), range, arena);
         if (bit < 0) continue;
         uint8_t *byte = end - 1 - bit / 8;
         *byte |= (uint8_t)(1 << bit % 8);

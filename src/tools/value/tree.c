@@ -206,7 +206,7 @@ void tree_write_json(struct buf *out, json_t *tree)
 }
 
 /* Whether JSON text stays within the budget. jansson has no size limit, so the tokens are counted before parsing. */
-static bool fits(struct bytes text, struct tree_budget *budget)
+static bool fits_budget(struct bytes text, struct tree_budget *budget)
 {
     size_t outside = budget->depth;
     for (struct bytes token; (token = json_token(&text)).size > 0;) {
@@ -236,7 +236,7 @@ static void widen_integers(struct bytes text, struct buf *out)
 json_t *tree_from_json(struct bytes text, struct tree_budget *budget)
 {
     enum { FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL };
-    if (!fits(text, budget)) return NULL;
+    if (!fits_budget(text, budget)) return NULL;
     json_error_t error;
     json_t *tree = json_loadb(chars_of(text), text.size, FLAGS, &error);
     if (tree != NULL || json_error_code(&error) != json_error_numeric_overflow) return tree;

@@ -70,7 +70,7 @@ static json_t *read_string(struct reader *reader, const struct head *head, bool 
     return string;
 }
 
-static double half_of(uint64_t bits)
+static double decode_half_float(uint64_t bits)
 {
     int exponent = (int)(bits >> 10 & 0x1f);
     double fraction = (double)(bits & 0x3ff);
@@ -81,14 +81,14 @@ static double half_of(uint64_t bits)
     return (bits & 0x8000) != 0 ? -size : size;
 }
 
-static json_t *simple_of(const struct head *head)
+static json_t *decode_simple_value(const struct head *head)
 {
     uint32_t bits = (uint32_t)head->argument;
     float single;
     double number;
     memcpy(&single, &bits, sizeof(single));
     memcpy(&number, &head->argument, sizeof(number));
-    if (head->additional == HALF) return tree_real(half_of(head->argument));
+    if (head->additional == HALF) return tree_real(decode_half_float(head->argument));
     if (head->additional == SINGLE) return tree_real(single);
     if (head->additional == DOUBLE) return tree_real(number);
     return head->argument == SIMPLE_TRUE    ? json_true()
@@ -142,7 +142,7 @@ static json_t *read_content(struct reader *reader, const struct head *head, bool
     case TAG:
         return read_item(reader, head->argument == TAG_BASE64);
     default:
-        return simple_of(head);
+        return decode_simple_value(head);
     }
 }
 

@@ -195,7 +195,7 @@ struct reader {
     bool is_whole;
 };
 
-static struct error *wrong(const struct reader *reader, const char *what)
+static struct error *error_at_line(const struct reader *reader, const char *what)
 {
     return error_new(ERROR_INVALID, "line %zu: %s", reader->event.start_mark.line + 1, what);
 }
@@ -234,7 +234,7 @@ static struct error *read_children(struct reader *reader, json_t *parent)
             continue;
         }
 
-        if (type != YAML_SCALAR_EVENT) return wrong(reader, "a name must be a scalar");
+        if (type != YAML_SCALAR_EVENT) return error_at_line(reader, "a name must be a scalar");
         json_t *name =
             tree_string(bytes_of(reader->event.data.scalar.value, reader->event.data.scalar.length));
         struct error *error = advance(reader);
@@ -251,8 +251,8 @@ static struct error *read_node(struct reader *reader, json_t **node)
 {
     yaml_event_type_t type = reader->event.type;
     if (type == YAML_ALIAS_EVENT)
-        return wrong(reader, "aliases are not supported: write out the value in full");
-    if (!tree_enter(&reader->budget)) return wrong(reader, "the document is too large or too deep");
+        return error_at_line(reader, "aliases are not supported: write out the value in full");
+    if (!tree_enter(&reader->budget)) return error_at_line(reader, "the document is too large or too deep");
 
     json_t *made = type == YAML_SCALAR_EVENT          ? scalar_of(&reader->event)
                    : type == YAML_MAPPING_START_EVENT ? json_object()
@@ -270,7 +270,7 @@ static struct error *read_document(struct reader *reader, json_t **tree)
 {
     TRY(advance(reader));
     TRY(advance(reader));
-    if (reader->event.type != YAML_DOCUMENT_START_EVENT) return wrong(reader, "there is no document");
+    if (reader->event.type != YAML_DOCUMENT_START_EVENT) return error_at_line(reader, "there is no document");
     TRY(advance(reader));
     TRY(read_node(reader, tree));
     TRY(advance(reader)); /* to the end of the document */

@@ -126,9 +126,9 @@ static void read_text(struct value *value, struct tree_budget *budget)
 {
     struct bytes text = without_byte_order_mark(value->content);
     bool json = is_json(text), is_whole = json;
-    json_t *tree = !json                              ? yaml_of(value->content, &is_whole)
-                   : kubernetes_names_a_version(text) ? tree_from_json(text, budget)
-                                                      : NULL;
+    json_t *tree = !json                                   ? yaml_of(value->content, &is_whole)
+                   : kubernetes_mentions_api_version(text) ? tree_from_json(text, budget)
+                                                           : NULL;
     value->form = json ? VALUE_JSON : tree != NULL ? VALUE_YAML : VALUE_TEXT;
     if (json) value->content = text;
     bool has_metadata = json_is_object(json_object_get(tree, "metadata"));
@@ -165,7 +165,7 @@ static void read_content(struct value *value)
 /* ---- Secrets within a value ---- */
 
 /* Limits of the search for Secrets in base64 text, such as a ConfigMap's binaryData or a Helm release. */
-enum { BASE64_LEAST = 40, NESTING_MAX = 6 };
+enum { BASE64_LENGTH_MIN = 40, NESTING_MAX = 6 };
 
 struct search {
     int depth;
@@ -204,7 +204,7 @@ static bool has_packed_secret(void *context, struct bytes text)
         if (start > 0 && text.data[start - 1] == '\\') end = ++start;
         while (end < text.size && (isalnum(text.data[end]) || text.data[end] == '+' || text.data[end] == '/'))
             end++;
-        if (end - start >= BASE64_LEAST &&
+        if (end - start >= BASE64_LENGTH_MIN &&
             is_packed_secret(context, bytes_of(text.data + start, end - start)))
             return true;
     }
@@ -217,12 +217,12 @@ static bool contains_secret(const struct value *value, struct search *search)
     if (value->form == VALUE_KUBERNETES)
         return kubernetes_contains_secret(value->tree,
                                           &(const struct kubernetes_unpacker){has_packed_secret, search});
-    bool may_pack = search->depth > 0 || kubernetes_names_a_version(value->content);
+    bool may_pack = search->depth > 0 || kubernetes_mentions_api_version(value->content);
     return kubernetes_may_be_secret(value->content) ||
            (may_pack && has_packed_secret(search, value->content));
 }
 
-static void hide(struct value *value, struct bytes key, const struct value_options *options)
+static void mask_and_fold(struct value *value, struct bytes key, const struct value_options *options)
 {
     if (value->form == VALUE_KUBERNETES && !options->shows_managed_fields)
         value->folded = kubernetes_take_managed_fields(value->tree);
@@ -250,7 +250,7 @@ struct value *value_decode(struct bytes key, struct bytes stored, int64_t revisi
     gunzip_layers(value);
     read_content(value);
     if (value->form == VALUE_KUBERNETES) kubernetes_complete(value->tree, revision);
-    hide(value, key, options);
+    mask_and_fold(value, key, options);
     return value;
 }
 
@@ -268,7 +268,7 @@ void value_free(struct value *value)
 bool value_is_plain(struct bytes key, struct bytes stored)
 {
     return !bytes_starts_with(stored, BYTES_LITERAL("k8s")) && !bytes_starts_with(stored, GZIP_MAGIC) &&
-           !bytes_starts_with(stored, TREE_CBOR_MAGIC) && !kubernetes_names_a_version(stored) &&
+           !bytes_starts_with(stored, TREE_CBOR_MAGIC) && !kubernetes_mentions_api_version(stored) &&
            !kubernetes_is_key_of_secret(key);
 }
 

@@ -43,7 +43,7 @@ static struct bytes write_side(struct side side, const json_t *other, struct buf
     return buf_bytes(out);
 }
 
-static bool has_lines(struct bytes text)
+static bool is_multiline(struct bytes text)
 {
     return text.size > 1 && memchr(text.data, '\n', text.size - 1) != NULL;
 }
@@ -55,7 +55,7 @@ static void report(struct comparison *comparison, struct side before, struct sid
                                   .before = write_side(before, after.shown, &old),
                                   .after = write_side(after, before.shown, &new)};
     if (json_is_string(before.shown) && json_is_string(after.shown) &&
-        (has_lines(tree_text(before.shown)) || has_lines(tree_text(after.shown)))) {
+        (is_multiline(tree_text(before.shown)) || is_multiline(tree_text(after.shown)))) {
         change.old_text = tree_text(before.shown);
         change.new_text = tree_text(after.shown);
     }
@@ -108,7 +108,7 @@ static struct side element_of(json_t *list, size_t index)
 
 /* Returns an object that maps each element's field `key` to the element, in list order. Returns NULL unless that
  * field is a unique name in every element. */
-static json_t *by_key(json_t *list, const char *key)
+static json_t *index_by_field(json_t *list, const char *key)
 {
     json_t *elements = json_object();
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -158,7 +158,7 @@ static void compare_lists(struct comparison *comparison, json_t *before, json_t 
     static const char *const keys[] = {"name", "type", "ip"};
     size_t count = comparison->count;
     for (size_t i = 0; i < ARRAY_COUNT(keys) && comparison->count == count; i++) {
-        json_t *old = by_key(before, keys[i]), *new = by_key(after, keys[i]);
+        json_t *old = index_by_field(before, keys[i]), *new = index_by_field(after, keys[i]);
         if (old != NULL && new != NULL) compare_named(comparison, old, new);
         json_decref(old);
         json_decref(new);

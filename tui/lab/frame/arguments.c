@@ -101,7 +101,7 @@ struct error *lab_parse_rule(const struct lab_words *words, size_t position, enu
     const char *name = lab_word(words, position);
     for (*rule = 0; *rule < LAB_RULES; (*rule)++)
         if (strcmp(name, lab_rule_name(*rule)) == 0) return NULL;
-    return lab_no_rule(name, position < words->count ? words->rest + (name - words->memory) : "");
+    return lab_unknown_rule_error(name, position < words->count ? words->rest + (name - words->memory) : "");
 }
 
 struct error *lab_parse_choice(const char *text, const char *const *choices, size_t *choice)
@@ -219,7 +219,7 @@ bool lab_action_needs_frame(const char *line)
 }
 
 /* Appends the name, such as S2, of each member that the group refers to by a word such as "leader". */
-static void add_meant_members(const struct lab_frame *frame, char *group, struct buf *meant)
+static void append_resolved_members(const struct lab_frame *frame, char *group, struct buf *meant)
 {
     for (char *name; (name = strsep(&group, ",->")) != NULL;) {
         int member = condition_member(name, frame);
@@ -228,7 +228,7 @@ static void add_meant_members(const struct lab_frame *frame, char *group, struct
     }
 }
 
-static void add_meant_message(const struct lab_frame *frame, const char *name, struct buf *meant)
+static void append_resolved_message(const struct lab_frame *frame, const char *name, struct buf *meant)
 {
     uint64_t number = 0;
     error_free(lab_parse_message(frame, name, &number));
@@ -244,8 +244,8 @@ void lab_action_text(const struct lab_frame *frame, const char *line, char text[
     lab_words_split(line, &words);
     if (!lab_action_needs_frame(line)) words.count = 0;
     bool has_key = is_command(line, "get") || strchr(lab_word(&words, 0), '=') != NULL;
-    if (is_about_message(line)) add_meant_message(frame, lab_word(&words, 0), &meant);
-    for (size_t i = has_key; i < words.count; i++) add_meant_members(frame, words.items[i], &meant);
+    if (is_about_message(line)) append_resolved_message(frame, lab_word(&words, 0), &meant);
+    for (size_t i = has_key; i < words.count; i++) append_resolved_members(frame, words.items[i], &meant);
     for (enum lab_rule i = 0; i < LAB_RULES && is_command(line, "rule"); i++)
         if (strcmp(words.rest, lab_rule_name(i)) == 0)
             buf_append_string(&meant, (frame->rules_off >> i & 1) != 0 ? "on" : "off");

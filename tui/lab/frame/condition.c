@@ -23,7 +23,7 @@ static bool is_awake(const struct lab_member *member)
     return member->life == LAB_UP;
 }
 
-static bool has_majority_around(const struct lab_frame *frame, size_t center)
+static bool reaches_majority(const struct lab_frame *frame, size_t center)
 {
     size_t near = 0;
     for (size_t i = 0; i < frame->members; i++)
@@ -37,7 +37,7 @@ static int find_leader(const struct lab_frame *frame, bool needs_majority)
     for (size_t i = 0; i < frame->members; i++) {
         const struct lab_member *member = &frame->member[i];
         if (!is_awake(member) || member->role != RAFT_LEADER) continue;
-        if (needs_majority && !has_majority_around(frame, i)) continue;
+        if (needs_majority && !reaches_majority(frame, i)) continue;
         if (leader == LAB_NOBODY || member->term > frame->member[leader].term) leader = (int)i;
     }
     return leader;
@@ -112,7 +112,7 @@ static bool has_checksums(const char *wanted, struct lab_checksums checksums)
 
 /* Whether `text` matches the condition's argument. "x=" matches every value of x. A frame truncates long texts, so
  * those are compared by checksum. */
-static bool is_text(const struct query *query, const char *text, struct lab_checksums checksums)
+static bool matches_text_argument(const struct query *query, const char *text, struct lab_checksums checksums)
 {
     const char *wanted = query->text;
     size_t size = strlen(wanted);
@@ -130,7 +130,7 @@ static bool leads(const struct query *query)
 static bool has_majority(const struct query *query)
 {
     for (size_t i = 0; i < query->frame->members; i++)
-        if (is_awake(&query->frame->member[i]) && has_majority_around(query->frame, i)) return true;
+        if (is_awake(&query->frame->member[i]) && reaches_majority(query->frame, i)) return true;
     return false;
 }
 
@@ -272,7 +272,7 @@ static bool has_applied(const struct query *query)
         if (key->key[0] == 0) break;
         snprintf(pair, sizeof(pair), "%s=%s", key->key, key->value);
         if (lab_is_shortened(key->key, query->text) ? has_checksums(query->text, key->checksums)
-                                                    : is_text(query, pair, key->checksums))
+                                                    : matches_text_argument(query, pair, key->checksums))
             return true;
     }
     return false;
@@ -285,7 +285,7 @@ static bool has_logged(const struct query *query)
         if (!concerns(query, i)) continue;
         for (size_t k = 0; k < LAB_ENTRIES_MAX; k++)
             if (member->entries[k].term != 0 &&
-                is_text(query, member->entries[k].text, member->entries[k].checksums))
+                matches_text_argument(query, member->entries[k].text, member->entries[k].checksums))
                 return true;
     }
     return false;
@@ -301,10 +301,10 @@ static bool is_committed(const struct query *query)
             bool is_known = frame->behaviour == LAB_PAPER ? entry->is_known_committed
                                                           : frame->first_entry + k <= frame->member[i].commit;
             if (entry->term == 0 || !is_known) continue;
-            if (is_text(query, entry->text, entry->checksums)) return true;
+            if (matches_text_argument(query, entry->text, entry->checksums)) return true;
         }
     for (size_t i = 0; i < frame->older_count; i++)
-        if (is_text(query, frame->older[i].text, frame->older[i].checksums)) return true;
+        if (matches_text_argument(query, frame->older[i].text, frame->older[i].checksums)) return true;
     return false;
 }
 
@@ -324,12 +324,12 @@ static bool waits(const struct query *query)
     return false;
 }
 
-static bool has_told(const struct query *query)
+static bool has_acknowledged_put(const struct query *query)
 {
     for (size_t i = 0; i < query->frame->call_count; i++) {
         const struct lab_call *call = &query->frame->calls[i];
         if (call->state == LAB_CALL_OK && strncmp(call->asked, "put ", 4) == 0 &&
-            is_text(query, call->asked + 4, call->checksums))
+            matches_text_argument(query, call->asked + 4, call->checksums))
             return true;
     }
     return false;
@@ -433,7 +433,7 @@ static bool has_voters(const struct query *query)
     return leader != LAB_NOBODY && lab_voter_count(query->frame) == strtoull(query->text, NULL, 10);
 }
 
-static bool is_learning(const struct query *query)
+static bool is_a_learner(const struct query *query)
 {
     return query->frame->member[query->member].is_learner;
 }
@@ -620,7 +620,7 @@ static const struct condition {
     COUNTABLE("frozen", "M", is_frozen, FROZEN),
     COUNTABLE("fenced", "M", is_fenced, FENCED),
     COUNTABLE("removed", "M", is_removed, REMOVED),
-    COUNTABLE("learner", "M", is_learning, LEARNER),
+    COUNTABLE("learner", "M", is_a_learner, LEARNER),
     CONDITION("voters", "N", has_voters, VOTERS),
     CONDITION("joint", "", is_joint, JOINT),
     COUNTABLE("cut", "mo", is_cut, CUT),
@@ -634,7 +634,7 @@ static const struct condition {
     COUNTABLE("uncommitted", "m", has_uncommitted, UNCOMMITTED),
     COUNTABLE("waits", "m", waits, WAITS),
     COUNTABLE("answered", "mT", is_answered, ANSWERED),
-    CONDITION("told", "K", has_told, TOLD),
+    CONDITION("told", "K", has_acknowledged_put, TOLD),
     CONDITION("term", "N", has_term, TERM),
     CONDITION("snapshot", "", is_sending_snapshot, SNAPSHOT),
     CONDITION("pre-vote", "", has_pre_vote, PRE_VOTE),
@@ -757,7 +757,7 @@ static struct error *read_text(struct part *part, char kind, const char *text)
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++)
         is_known = is_known || (kind == 'p' && strcmp(text, lab_properties[i].name) == 0);
     part->query.text = text;
-    if (!is_known) return kind == 'r' ? lab_no_rule(text, text) : lab_no_property(text);
+    if (!is_known) return kind == 'r' ? lab_unknown_rule_error(text, text) : lab_unknown_property_error(text);
     return isupper((unsigned char)kind) && *text == 0
                ? lab_error(ERROR_INVALID, SAY_NEEDS_TEXT, part->condition->name)
                : NULL;
@@ -827,7 +827,7 @@ static bool part_holds(const struct part *part)
                                     : comparison->if_more) != part->is_negated;
 }
 
-static const char *said_member(const char *name, enum lab_text otherwise)
+static const char *member_in_words(const char *name, enum lab_text otherwise)
 {
     if (name == NULL) return lab_text(otherwise);
     if (numbered_member(name) != LAB_NOBODY) return lab_name(numbered_member(name));
@@ -872,12 +872,12 @@ static void say_part(const struct part *part, struct buf *out)
     if (part->counts && !is_none)
         lab_say(&who, are_many ? SAY_SO_MANY_MEMBERS : SAY_ONE_MEMBER, buf_string(&amount));
     else
-        buf_append_string(&who, said_member(part->member,
-                                            is_denied || is_none ? SAY_NO_MEMBER_AT_ALL : SAY_A_MEMBER));
+        buf_append_string(&who, member_in_words(part->member,
+                                                is_denied || is_none ? SAY_NO_MEMBER_AT_ALL : SAY_A_MEMBER));
     say_text(part, &text);
 
     const struct lab_value values[] = {{"member", buf_string(&who)},
-                                       {"other", said_member(part->other, SAY_ANOTHER)},
+                                       {"other", member_in_words(part->other, SAY_ANOTHER)},
                                        {"text", buf_string(&text)},
                                        {"amount", buf_string(&amount)}};
     lab_fill(out,

@@ -224,7 +224,7 @@ static void check_elections(struct findings *findings, int number)
 
 /* Whether the leader that wrote this entry could have committed it. A majority must have the entry. If that
  * leader still leads, its commitIndex must also cover the entry. */
-static bool could_be_counted(const struct lab_frame *frame, int holder, uint64_t index)
+static bool could_be_committed(const struct lab_frame *frame, int holder, uint64_t index)
 {
     uint64_t term = log_term(frame, holder, index);
     unsigned copies = 0;
@@ -242,7 +242,8 @@ bool lab_has_committer(const struct lab_frame *frame, int member)
     for (int i = 0; i < (int)frame->members && commit > 0; i++) {
         if (log_term(frame, i, commit) != log_term(frame, member, commit)) continue;
         for (uint64_t index = commit; index <= frame->member[i].last; index++)
-            if (log_term(frame, i, index) <= frame->member[member].term && could_be_counted(frame, i, index))
+            if (log_term(frame, i, index) <= frame->member[member].term &&
+                could_be_committed(frame, i, index))
                 return true;
     }
     return commit == 0;

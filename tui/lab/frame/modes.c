@@ -24,7 +24,7 @@ static void add(struct lab_modes *modes, enum lab_text text, const char *value, 
     snprintf(mode->undo, sizeof(mode->undo), "%.*s", (int)sizeof(mode->undo) - 1, undo);
 }
 
-static void add_of_paper(const struct lab_settings *set, struct lab_modes *modes)
+static void add_paper_modes(const struct lab_settings *set, struct lab_modes *modes)
 {
     const struct lab_settings *usual = &lab_default_settings;
     if (set->is_without_raft) add(modes, SAY_RULE_IS_OFF, "Raft", "behaviour paper");
@@ -46,7 +46,7 @@ static void add_of_paper(const struct lab_settings *set, struct lab_modes *modes
 }
 
 /* Adds etcd's non-default settings. Members read them at startup, so undoing them restarts the cluster. */
-static void add_of_etcd(const struct lab_frame *frame, struct lab_modes *modes)
+static void add_etcd_modes(const struct lab_frame *frame, struct lab_modes *modes)
 {
     if (!frame->pre_vote && !frame->check_quorum)
         add(modes, SAY_MODE_NO_EXTENSIONS, NULL, "extensions on");
@@ -70,9 +70,9 @@ void lab_find_modes(const struct lab_frame *frame, struct lab_modes *modes)
 
     if (frame->has_fast_link) add(modes, SAY_MODE_FAST_LINKS, NULL, "heal");
     if (is_paper)
-        add_of_paper(&frame->settings, modes);
+        add_paper_modes(&frame->settings, modes);
     else
-        add_of_etcd(frame, modes);
+        add_etcd_modes(frame, modes);
     if (frame->snapshot_count != 0)
         add(modes, SAY_MODE_SNAPSHOTS, LAB_NUMBER(frame->snapshot_count), "snapshots 0");
     if (frame->one_by_one) add(modes, SAY_MODE_ONE_BY_ONE, NULL, "one-by-one off");

@@ -65,7 +65,7 @@ const char *lab_rule_name(enum lab_rule rule)
     return rules[rule].name;
 }
 
-struct error *lab_no_rule(const char *word, const char *phrase)
+struct error *lab_unknown_rule_error(const char *word, const char *phrase)
 {
     static const char *const settings[] = {"pre-vote", "check-quorum", "timers", "extensions"};
     for (size_t i = 0; i < ARRAY_COUNT(settings); i++)
@@ -84,7 +84,7 @@ const char *lab_rule_text(enum lab_rule rule)
     return lab_text(rules[rule].text);
 }
 
-struct error *lab_no_property(const char *phrase)
+struct error *lab_unknown_property_error(const char *phrase)
 {
     struct lab_guess guess = {.word = phrase, .phrase = phrase};
     for (enum lab_property i = 0; i < LAB_PROPERTIES; i++) lab_guess_offer(&guess, lab_properties[i].name);
@@ -232,7 +232,7 @@ struct lab_string lab_message_heading(const struct lab_message *message, const c
 }
 
 /* Returns a remark on how the Raft paper handles this message differently; SAY_NOTHING if there is no difference. */
-static enum lab_text difference_of(const struct lab_message *message)
+static enum lab_text paper_difference_remark(const struct lab_message *message)
 {
     static const enum lab_text of_etcd[LAB_VERDICTS] = {
         [LAB_NOT_VERIFIED] = SAY_PAPER_HAS_NO_CHECK,
@@ -299,8 +299,8 @@ struct lab_string lab_explain(const struct lab_message *message)
         if (outcome->is_joint && outcome->voters > 0) lab_say(&out, SAY_TWO_MAJORITIES);
     }
 
-    if (difference_of(message) != SAY_NOTHING)
-        lab_say(&out, difference_of(message));
+    if (paper_difference_remark(message) != SAY_NOTHING)
+        lab_say(&out, paper_difference_remark(message));
     else if (source != NULL)
         lab_say(&out, strncmp(source, "§", strlen("§")) == 0 ? SAY_IN_PAPER : SAY_IN_THESIS, source);
     return lab_string_take(&out);
@@ -394,7 +394,7 @@ struct lab_string lab_note_text(const struct lab_frame *frame, const struct lab_
 /* ---- summary of the cluster ---- */
 
 /* Identifies a member's network partition by the lowest member that it can reach. */
-static size_t part_of(const struct lab_frame *frame, size_t member)
+static size_t partition_of(const struct lab_frame *frame, size_t member)
 {
     size_t first = 0;
     while (!lab_are_linked(frame, first, member)) first++;
@@ -407,7 +407,8 @@ struct lab_string lab_cuts(const struct lab_frame *frame)
     bool has_parts = true;
     for (size_t a = 0; a < frame->members; a++)
         for (size_t b = a + 1; b < frame->members; b++) {
-            has_parts = has_parts && lab_are_linked(frame, a, b) == (part_of(frame, a) == part_of(frame, b));
+            has_parts = has_parts &&
+                        lab_are_linked(frame, a, b) == (partition_of(frame, a) == partition_of(frame, b));
             if (lab_are_linked(frame, a, b)) continue;
 
             bool is_one_way = !lab_is_cut_both_ways(frame, a, b);
@@ -421,7 +422,7 @@ struct lab_string lab_cuts(const struct lab_frame *frame)
     buf_clear(&text);
     for (size_t part = 0; part < frame->members; part++)
         for (size_t i = 0; i < frame->members; i++)
-            if (part_of(frame, i) == part)
+            if (partition_of(frame, i) == part)
                 buf_printf(&text, "%sS%zu", i == 0 ? "" : i == part ? " | " : " ", i + 1);
     return lab_string_take(&text);
 }

@@ -36,7 +36,8 @@ struct lab_string lab_cuts(const struct lab_frame *frame);
 /* Returns the name of a rule in commands and conditions, such as "one-vote". */
 const char *lab_rule_name(enum lab_rule rule);
 /* Returns the error for an unknown rule `word`. `phrase` is that word and the rest of the line, for a suggestion. */
-struct error *lab_no_rule(const char *word, const char *phrase) __attribute__((warn_unused_result));
+struct error *lab_unknown_rule_error(const char *word, const char *phrase)
+    __attribute__((warn_unused_result));
 const char *lab_rule_text(enum lab_rule rule);
 
 struct lab_property_words {
@@ -45,7 +46,7 @@ struct lab_property_words {
 };
 extern const struct lab_property_words lab_properties[LAB_PROPERTIES];
 /* Returns the error for an unknown property, with a suggestion. */
-struct error *lab_no_property(const char *phrase) __attribute__((warn_unused_result));
+struct error *lab_unknown_property_error(const char *phrase) __attribute__((warn_unused_result));
 /* Says how the property is broken, or why it cannot be judged. Empty if it holds. */
 struct lab_string lab_violation_text(const struct lab_frame *frame, enum lab_property property);
 

@@ -189,7 +189,7 @@ static uint64_t shared_by(const struct search *search, struct prefix one, struct
     return one.source == other.source ? length : MIN(length, search->shared[one.source][other.source]);
 }
 
-static bool leads_or_may(const struct lab_frame *frame, int number)
+static bool leads_or_may_win_election(const struct lab_frame *frame, int number)
 {
     const struct lab_member *member = &frame->member[number];
     if (member->life > LAB_FROZEN) return false;
@@ -238,7 +238,7 @@ static bool is_any_threatened(const struct search *search)
 
 /* Whether an entry that no winner has had so far might still be committed. It cannot if it contradicts a safe one.
  * This is meaningful only once no safe entry is threatened. */
-static bool is_any_open(const struct search *search)
+static bool is_any_still_committable(const struct search *search)
 {
     for (int i = 0; i < search->members; i++) {
         bool is_open = search->viable[i] < search->frame->member[i].last;
@@ -326,7 +326,7 @@ static void explore(struct search *search, const struct future *future)
 }
 
 /* Whether the frame has what the search needs: every message that may arrive, and the terms where logs diverge. */
-static bool shows_enough(const struct lab_frame *frame)
+static bool frame_suffices_for_search(const struct lab_frame *frame)
 {
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
         if (is_late_append(frame, &frame->messages[i]) && source_of(frame, &frame->messages[i]) == LAB_NOBODY)
@@ -366,14 +366,14 @@ static struct lab_safe committed_entries(const struct lab_frame *frame)
 /* Explores futures until the safe entries are known, and if `wants_doomed` until the doomed ones are, too. */
 static struct lab_fates search_fates(const struct lab_frame *frame, bool wants_doomed)
 {
-    if (!shows_enough(frame))
+    if (!frame_suffices_for_search(frame))
         return (struct lab_fates){.safe = committed_entries(frame), .is_uncertain = true};
 
     struct search search = {.frame = frame, .members = (int)frame->members, .count = 1};
     search.futures = mem_zalloc(FUTURES_MAX, sizeof(*search.futures));
     for (int i = 0; i < search.members; i++) {
         for (int k = 0; k < search.members; k++) search.shared[i][k] = log_shared(frame, i, k);
-        search.leaders |= (unsigned)leads_or_may(frame, i) << i;
+        search.leaders |= (unsigned)leads_or_may_win_election(frame, i) << i;
         search.futures[0].logs[i] = whole_log(&search, i);
         search.safe.up_to[i] = frame->member[i].last;
         search.safe.rival[i] = LAB_NOBODY;
@@ -382,7 +382,7 @@ static struct lab_fates search_fates(const struct lab_frame *frame, bool wants_d
     size_t explored = 0;
     do explore(&search, &search.futures[explored++]);
     while (explored < search.count && !search.is_cut_short &&
-           (is_any_threatened(&search) || (wants_doomed && is_any_open(&search))));
+           (is_any_threatened(&search) || (wants_doomed && is_any_still_committable(&search))));
     free(search.futures);
 
     /* After an incomplete search, entries that might still be overwritten do not count as safe. */
@@ -394,7 +394,7 @@ static struct lab_fates search_fates(const struct lab_frame *frame, bool wants_d
         if (search.safe.up_to[i] > search.safe.last) search.safe.last = search.safe.up_to[i];
 
     struct lab_fates fates = {.safe = search.safe,
-                              .is_uncertain = search.is_cut_short && is_any_open(&search)};
+                              .is_uncertain = search.is_cut_short && is_any_still_committable(&search)};
     memcpy(fates.viable, search.viable, sizeof(fates.viable));
     return fates;
 }

@@ -152,7 +152,7 @@ static void choose(struct inference *search, struct choice choice, int value)
     }
 }
 
-static void reopen(struct inference *search, struct choice choice)
+static void unassign(struct inference *search, struct choice choice)
 {
     choose(search, choice, choice.kind == VOTE ? LAB_ANYBODY : FAR_FUTURE);
 }
@@ -210,7 +210,7 @@ static bool is_dead_end(struct inference *search, size_t next)
     for (size_t i = next + 1; i < search->count && search->choices[i].kind == search->choices[next].kind;
          i++) {
         size_t weight = choose_best(search, search->choices[i], 0);
-        reopen(search, search->choices[i]);
+        unassign(search, search->choices[i]);
         if (weight > 0) return true;
     }
     return false;
@@ -230,7 +230,7 @@ static bool solve(struct inference *search, size_t next)
         if (solve(search, next + 1)) return true;
     }
 
-    reopen(search, choice);
+    unassign(search, choice);
     search->has_backtracked = true;
     return false;
 }

@@ -70,7 +70,7 @@ static void skip_separators(const char **at)
     *at += strspn(*at, SEPARATORS ":=");
 }
 
-static bool take_word(const char **at, const char *word)
+static bool accept_word(const char **at, const char *word)
 {
     size_t size = strlen(word);
     if (strncasecmp(*at, word, size) != 0 || isalpha((unsigned char)(*at)[size])) return false;
@@ -79,10 +79,10 @@ static bool take_word(const char **at, const char *word)
     return true;
 }
 
-static enum keyword take_keyword(const char **at)
+static enum keyword read_keyword(const char **at)
 {
     for (size_t i = 0; i < ARRAY_COUNT(keywords); i++)
-        if (take_word(at, keywords[i].word)) return keywords[i].keyword;
+        if (accept_word(at, keywords[i].word)) return keywords[i].keyword;
     return NO_KEYWORD;
 }
 
@@ -91,14 +91,14 @@ static bool is_at_member(const char *at)
     return (*at == 'S' || *at == 's') && isdigit((unsigned char)at[1]);
 }
 
-bool state_parser_begins(const char *line)
+bool state_parser_is_state_line(const char *line)
 {
     line += strspn(line, " ");
-    take_keyword(&line);
+    read_keyword(&line);
     return is_at_member(line);
 }
 
-static void take_text(struct reader *reader, const char *ends, char text[LAB_TEXT])
+static void read_text(struct reader *reader, const char *ends, char text[LAB_TEXT])
 {
     size_t size = strcspn(reader->at, ends);
     lab_shorten(text, LAB_TEXT, bytes_of(reader->at, size));
@@ -109,19 +109,19 @@ static void take_text(struct reader *reader, const char *ends, char text[LAB_TEX
 static struct error *not_understood(struct reader *reader)
 {
     char word[LAB_TEXT];
-    take_text(reader, " ", word);
+    read_text(reader, " ", word);
     return lab_error(ERROR_INVALID, *word == 0 ? SAY_STATE_ENDS_EARLY : SAY_NO_STATE, word);
 }
 
-static struct error *take_member(struct reader *reader, size_t *member)
+static struct error *read_member(struct reader *reader, size_t *member)
 {
     char name[LAB_TEXT];
     if (*reader->at == 0) return not_understood(reader);
-    take_text(reader, SEPARATORS ":=", name);
+    read_text(reader, SEPARATORS ":=", name);
     return lab_parse_member(reader->frame, name, member);
 }
 
-static struct error *take_number(struct reader *reader, uint64_t least, uint64_t most, uint64_t *number)
+static struct error *read_number(struct reader *reader, uint64_t least, uint64_t most, uint64_t *number)
 {
     char *end;
     if (!isdigit((unsigned char)*reader->at)) return not_understood(reader);
@@ -153,7 +153,7 @@ static bool is_at_digits(const struct reader *reader)
     return end > reader->at && !is_one_term && strchr(" ,;]", *end) != NULL && !is_at_entry(next);
 }
 
-static struct error *take_entry(struct reader *reader, struct lab_entry *entry)
+static struct error *read_entry(struct reader *reader, struct lab_entry *entry)
 {
     if (is_at_gap(reader->at)) {
         reader->at++;
@@ -161,7 +161,7 @@ static struct error *take_entry(struct reader *reader, struct lab_entry *entry)
     }
 
     reader->at += !isdigit((unsigned char)*reader->at);
-    TRY(take_number(reader, 1, TYPED_NUMBER_MAX, &entry->term));
+    TRY(read_number(reader, 1, TYPED_NUMBER_MAX, &entry->term));
     if (*reader->at == '-' && isdigit((unsigned char)reader->at[1])) reader->at++;
     if (*reader->at != ':' && *reader->at != '(') return NULL;
 
@@ -169,11 +169,11 @@ static struct error *take_entry(struct reader *reader, struct lab_entry *entry)
     reader->at++;
     if (isdigit((unsigned char)*reader->at) || *reader->at == ' ')
         return lab_error(ERROR_INVALID, SAY_ENTRY_IS_TERM);
-    take_text(reader, SEPARATORS, entry->text);
+    read_text(reader, SEPARATORS, entry->text);
     return NULL;
 }
 
-static struct error *take_entries(struct reader *reader, uint64_t first, bool has_digits)
+static struct error *read_entries(struct reader *reader, uint64_t first, bool has_digits)
 {
     struct typed_state *state = reader->state;
     if (state->first != 0) return not_understood(reader);
@@ -186,37 +186,37 @@ static struct error *take_entries(struct reader *reader, uint64_t first, bool ha
         if (has_digits)
             entry->term = (uint64_t)(*reader->at++ - '0');
         else
-            TRY(take_entry(reader, entry));
+            TRY(read_entry(reader, entry));
     }
     return NULL;
 }
 
-static struct error *take_change(struct reader *reader, uint64_t first)
+static struct error *read_log_change(struct reader *reader, uint64_t first)
 {
     skip_separators(&reader->at);
-    return is_at_entry(reader->at) ? take_entries(reader, first, false) : not_understood(reader);
+    return is_at_entry(reader->at) ? read_entries(reader, first, false) : not_understood(reader);
 }
 
 /* ---- a whole line ---- */
 
-static struct error *take_vote(struct reader *reader)
+static struct error *read_vote(struct reader *reader)
 {
     static const char *const nobody[] = {"none", "null", "nil", "nobody", "-1", "-"};
     size_t member = 0;
     reader->state->has_vote = true;
     reader->state->vote = LAB_NOBODY;
     for (size_t i = 0; i < ARRAY_COUNT(nobody); i++)
-        if (take_word(&reader->at, nobody[i])) return NULL;
+        if (accept_word(&reader->at, nobody[i])) return NULL;
 
-    if (take_word(&reader->at, "self"))
+    if (accept_word(&reader->at, "self"))
         member = reader->state->member;
     else
-        TRY(take_member(reader, &member));
+        TRY(read_member(reader, &member));
     reader->state->vote = (int)member;
     return NULL;
 }
 
-static struct error *take_part(struct reader *reader, enum keyword keyword)
+static struct error *read_part(struct reader *reader, enum keyword keyword)
 {
     struct typed_state *state = reader->state;
     uint64_t index = 0;
@@ -227,23 +227,23 @@ static struct error *take_part(struct reader *reader, enum keyword keyword)
     case LOG:
     case EMPTY:
         state->keep = 0;
-        return is_at_entry(reader->at) ? take_entries(reader, 1, is_at_digits(reader)) : NULL;
+        return is_at_entry(reader->at) ? read_entries(reader, 1, is_at_digits(reader)) : NULL;
     case APPEND:
         index = reader->frame->member[state->member].last;
-        return take_change(reader, (state->keep < index ? state->keep : index) + 1);
+        return read_log_change(reader, (state->keep < index ? state->keep : index) + 1);
     case ENTRY:
-        TRY(take_number(reader, 1, LAB_ENTRIES_MAX, &index));
-        return take_change(reader, index);
+        TRY(read_number(reader, 1, LAB_ENTRIES_MAX, &index));
+        return read_log_change(reader, index);
     case KEEP:
-        return take_number(reader, 0, TYPED_NUMBER_MAX, &state->keep);
+        return read_number(reader, 0, TYPED_NUMBER_MAX, &state->keep);
     case TERM:
         state->has_term = true;
-        return take_number(reader, 0, TYPED_NUMBER_MAX, &state->term);
+        return read_number(reader, 0, TYPED_NUMBER_MAX, &state->term);
     case VOTE:
-        return take_vote(reader);
+        return read_vote(reader);
     case COMMIT:
         state->has_commit = true;
-        return take_number(reader, 0, TYPED_NUMBER_MAX, &state->commit);
+        return read_number(reader, 0, TYPED_NUMBER_MAX, &state->commit);
     case LEADER:
     case CANDIDATE:
     case FOLLOWER:
@@ -294,14 +294,14 @@ struct error *state_parser_parse(const struct lab_frame *frame, const char *text
     *state = (struct typed_state){.keep = UINT64_MAX};
 
     /* The member may follow the first keyword, as in "term S1 3". */
-    enum keyword first = state_parser_begins(plain) ? take_keyword(&reader.at) : NO_KEYWORD;
+    enum keyword first = state_parser_is_state_line(plain) ? read_keyword(&reader.at) : NO_KEYWORD;
     if (isdigit((unsigned char)*reader.at)) return not_understood(&reader);
-    TRY(take_member(&reader, &state->member));
+    TRY(read_member(&reader, &state->member));
     if (first == LOG && *reader.at == 0) return not_understood(&reader);
-    TRY(take_part(&reader, first != NO_KEYWORD ? first : take_keyword(&reader.at)));
+    TRY(read_part(&reader, first != NO_KEYWORD ? first : read_keyword(&reader.at)));
 
     for (skip_separators(&reader.at); *reader.at != 0; skip_separators(&reader.at))
-        TRY(take_part(&reader, take_keyword(&reader.at)));
+        TRY(read_part(&reader, read_keyword(&reader.at)));
 
     /* A member that is down has no role or commit index. But accept "leader down" for a crashed leader. */
     bool is_down = (state->has_life ? state->life : frame->member[state->member].life) == LAB_DOWN;

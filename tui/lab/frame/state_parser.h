@@ -35,6 +35,6 @@ struct error *state_parser_parse(const struct lab_frame *frame, const char *text
 void state_parser_join_digits(const char *text, const struct typed_state *state, struct buf *out);
 /* Whether the line is a member's state typed without the command's name, so that it begins like "S1" or "term
  * S1". */
-bool state_parser_begins(const char *line);
+bool state_parser_is_state_line(const char *line);
 
 #endif

@@ -25,7 +25,7 @@ struct sockets {
 };
 
 /* Copies a member's descriptor into this process. *own is -1 if the member has closed it meanwhile. */
-static struct error *borrow(const struct process *process, int fd, int *own)
+static struct error *duplicate_member_fd(const struct process *process, int fd, int *own)
 {
     int member = (int)syscall(SYS_pidfd_open, process->pid, 0);
     *own = member < 0 ? -1 : (int)syscall(__NR_pidfd_getfd, member, fd, 0);
@@ -66,7 +66,7 @@ static struct error *find_sockets(const struct process *process, int owner, stru
         struct stat status;
         if (fstatat(dirfd(folder), entry->d_name, &status, 0) != 0 || !S_ISSOCK(status.st_mode)) continue;
         int own, fd = (int)strtol(entry->d_name, NULL, 10);
-        error = borrow(process, fd, &own);
+        error = duplicate_member_fd(process, fd, &own);
         if (own < 0) continue;
 
         const struct link_socket found = {port_of(own, false), port_of(own, true), owner, fd};
@@ -96,7 +96,7 @@ static struct error *set_filter(const struct process *process, int fd, bool drop
     struct sock_filter nothing = {.code = BPF_RET | BPF_K};
     const struct sock_fprog filter = {.len = 1, .filter = &nothing};
     int unused = 0, own;
-    TRY(borrow(process, fd, &own));
+    TRY(duplicate_member_fd(process, fd, &own));
     if (own < 0) return NULL;
 
     int result = drops ? setsockopt(own, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter))

@@ -21,10 +21,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define POLL_INTERVAL (300 * MILLISECOND)
-#define TURN          (5 * MILLISECOND)
-#define ANSWER_TIME   (2 * SECOND)  /* the timeout for polling a member's state */
-#define CLIENT_TIME   (10 * SECOND) /* the timeout for the user's requests */
+#define POLL_INTERVAL   (300 * MILLISECOND)
+#define LOOP_RUN_TIME   (5 * MILLISECOND)
+#define POLL_TIMEOUT    (2 * SECOND)  /* the timeout for polling a member's state */
+#define REQUEST_TIMEOUT (10 * SECOND) /* the timeout for the user's requests */
 
 struct live;
 
@@ -35,7 +35,7 @@ struct live_member {
     struct lab_member shown;
     uint64_t first_entry;   /* index of shown.entries[0] */
     uint64_t answered_term; /* the term in the last status, which also gave shown.role and shown.leader */
-    bool asks_status, asks_keys;
+    bool awaits_status, awaits_keys;
     bool is_frozen; /* the laboratory has sent it SIGSTOP */
 };
 
@@ -47,7 +47,7 @@ struct live {
     size_t count;
     int64_t began, next_poll;
     struct lab_notes notes;
-    unsigned numbers; /* the counter that supplies a value to puts without one */
+    unsigned last_auto_value; /* the counter that supplies a value to puts without one */
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX];
     bool has_cut; /* at least one link is cut */
     uint64_t committed;
@@ -65,14 +65,14 @@ static struct lab_note *note(struct live *live, enum lab_note_kind kind, int mem
 
 /* ---- reading the members' logs from disk ---- */
 
-static int place_of(const struct live *live, uint64_t id)
+static int member_index_of(const struct live *live, uint64_t id)
 {
     for (size_t i = 0; id != 0 && i < live->count; i++)
         if (live->members[i].id == id) return (int)i;
     return LAB_NOBODY;
 }
 
-static void show_log(struct live_member *member, const struct wal_content *content)
+static void update_shown_log(struct live_member *member, const struct wal_content *content)
 {
     struct lab_member *shown = &member->shown;
     const struct raft_entries *entries = &content->entries;
@@ -89,7 +89,7 @@ static void show_log(struct live_member *member, const struct wal_content *conte
         shown->last_term = entries->items[entries->count - 1].term;
     }
     shown->term = content->hard_state.term;
-    shown->vote = place_of(member->live, content->hard_state.vote);
+    shown->vote = member_index_of(member->live, content->hard_state.vote);
     shown->commit = content->hard_state.commit;
 }
 
@@ -110,7 +110,7 @@ static void read_log(struct live_member *member)
         error = wal_read(&options, directory, newest == NULL ? 0 : newest->index,
                          newest == NULL ? 0 : newest->term, &content);
     }
-    if (error == NULL) show_log(member, &content);
+    if (error == NULL) update_shown_log(member, &content);
     error_free(error);
     wal_content_deinit(&content);
     wal_snapshots_deinit(&snapshots);
@@ -131,13 +131,13 @@ static void on_status(void *context, struct client_reply *reply)
     struct live *live = member->live;
     const Etcdserverpb__StatusResponse *status = (const void *)reply->response;
     int self = (int)(member - live->members), leader = LAB_NOBODY;
-    member->asks_status = false;
+    member->awaits_status = false;
     if (status != NULL) {
         member->id = status->header->member_id;
         member->answered_term = status->raftterm;
         member->shown.applied = status->raftappliedindex;
         member->shown.is_learner = status->islearner;
-        leader = place_of(live, status->leader);
+        leader = member_index_of(live, status->leader);
     }
     enum raft_role role = leader == self ? RAFT_LEADER : RAFT_FOLLOWER;
     if (role == RAFT_LEADER && member->shown.role != RAFT_LEADER)
@@ -151,7 +151,7 @@ static void on_keys(void *context, struct client_reply *reply)
 {
     struct live_member *member = context;
     const Etcdserverpb__RangeResponse *range = (const void *)reply->response;
-    member->asks_keys = false;
+    member->awaits_keys = false;
     if (range == NULL) return;
     memset(member->shown.keys, 0, sizeof(member->shown.keys));
     member->shown.key_count = (size_t)range->count;
@@ -161,20 +161,20 @@ static void on_keys(void *context, struct client_reply *reply)
     }
 }
 
-static void ask(struct live_member *member)
+static void request_status_and_keys(struct live_member *member)
 {
-    struct client_call_options options = call_options(member, ANSWER_TIME);
-    if (!member->asks_status) {
+    struct client_call_options options = call_options(member, POLL_TIMEOUT);
+    if (!member->awaits_status) {
         Etcdserverpb__StatusRequest status = ETCDSERVERPB__STATUS_REQUEST__INIT;
-        member->asks_status = true;
+        member->awaits_status = true;
         client_call(member->live->client, CLIENT_STATUS, &status.base, &options, on_status, member);
     }
-    if (!member->asks_keys) {
+    if (!member->awaits_keys) {
         Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
         range.key = range.range_end = message_binary(bytes_of("\0", 1));
         range.limit = LAB_KEYS_MAX;
         range.serializable = true;
-        member->asks_keys = true;
+        member->awaits_keys = true;
         client_call(member->live->client, CLIENT_RANGE, &range.base, &options, on_keys, member);
     }
 }
@@ -188,7 +188,7 @@ static void poll_members(struct live *live)
         member->shown.life = process_life(member->process);
         read_log(member);
         if (member->shown.commit > committed) committed = member->shown.commit;
-        if (member->shown.life == LAB_UP) ask(member);
+        if (member->shown.life == LAB_UP) request_status_and_keys(member);
         if (member->shown.life == LAB_DOWN) member->shown.role = RAFT_FOLLOWER;
     }
     /* Apply the cuts again, because restarted members have new sockets. */
@@ -198,14 +198,15 @@ static void poll_members(struct live *live)
     live->committed = committed;
 }
 
-static void let_pass(struct live *live)
+static void poll_and_run_loop(struct live *live)
 {
     int64_t now = clock_monotonic();
     if (now >= live->next_poll) {
         live->next_poll = now + POLL_INTERVAL;
         poll_members(live);
     }
-    for (int64_t end = now + TURN; now < end; now = clock_monotonic()) loop_run_once(live->loop, end - now);
+    for (int64_t end = now + LOOP_RUN_TIME; now < end; now = clock_monotonic())
+        loop_run_once(live->loop, end - now);
 }
 
 /* ---- attaching and detaching ---- */
@@ -254,7 +255,7 @@ void live_free(struct live *live)
 
 /* Reconciles the member's WAL with its status, which were read at different moments. If the WAL has the older
  * term, its vote is discarded. If the status has the older term, its role and leader are discarded. */
-static void show_newest_term(struct lab_member *shown, uint64_t answered_term)
+static void keep_newest_term(struct lab_member *shown, uint64_t answered_term)
 {
     if (answered_term > shown->term) {
         shown->term = answered_term;
@@ -286,7 +287,7 @@ void live_observe(const struct live *live, struct lab_frame *frame)
         const struct live_member *member = &live->members[i];
         struct lab_member *shown = &frame->member[i];
         *shown = member->shown;
-        show_newest_term(shown, member->answered_term);
+        keep_newest_term(shown, member->answered_term);
         memset(shown->entries, 0, sizeof(shown->entries));
         for (uint64_t k = 0; k < LAB_ENTRIES_MAX; k++) {
             uint64_t index = frame->first_entry + k;
@@ -381,7 +382,7 @@ static void send_request(struct live_member *member, enum client_rpc rpc, const 
                          const char *asked)
 {
     struct pending_call *call = mem_zalloc(1, sizeof(*call));
-    struct client_call_options options = call_options(member, CLIENT_TIME);
+    struct client_call_options options = call_options(member, REQUEST_TIMEOUT);
     call->live = member->live;
     call->member = (int)(member - member->live->members);
     snprintf(call->asked, sizeof(call->asked), "%.*s", LAB_ANSWER - 1, asked);
@@ -401,7 +402,7 @@ static struct error *run_request(struct live *live, struct lab_words *words)
     put.key = range.key = message_binary(bytes_from_string(request.key));
     if (request.is_put) {
         char digits[LAB_DIGITS];
-        if (request.value == NULL) request.value = lab_digits(digits, ++live->numbers);
+        if (request.value == NULL) request.value = lab_digits(digits, ++live->last_auto_value);
         put.value = message_binary(bytes_from_string(request.value));
         send_request(member, CLIENT_PUT, &put.base, lab_request_text(&request).text);
     } else {
@@ -460,6 +461,6 @@ struct error *live_do(struct live *live, const char *name, const char *line)
         memcpy(note(live, LAB_NOTE_ACTION, 0)->text, text, sizeof(text));
         lab_notes_move_back(&live->notes, live->frame.notes_in_all);
     }
-    let_pass(live);
+    poll_and_run_loop(live);
     return error;
 }

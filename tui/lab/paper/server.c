@@ -5,7 +5,7 @@
 
 #include <sys/param.h>
 
-static void fire(struct paper_server *server, enum lab_step step)
+static void record_step(struct paper_server *server, enum lab_step step)
 {
     server->outcome.fired |= 1u << step;
 }
@@ -16,14 +16,14 @@ static bool is_off(const struct paper_server *server, enum lab_rule rule)
 }
 
 /* Records that a rule which is switched off would have changed the outcome. */
-static void miss(struct paper_server *server, enum lab_rule rule)
+static void record_missed_rule(struct paper_server *server, enum lab_rule rule)
 {
     server->outcome.rules_missed |= 1u << rule;
 }
 
-bool paper_breaks(struct paper_server *server, enum lab_rule rule)
+bool paper_breaks_rule(struct paper_server *server, enum lab_rule rule)
 {
-    if (is_off(server, rule)) miss(server, rule);
+    if (is_off(server, rule)) record_missed_rule(server, rule);
     return is_off(server, rule);
 }
 
@@ -58,7 +58,7 @@ void paper_server_compact(struct paper_server *server)
     }
 }
 
-static void name_entry(struct paper_server *server, uint64_t index)
+static void set_outcome_entry(struct paper_server *server, uint64_t index)
 {
     server->outcome.index = index;
     server->outcome.index_term = paper_server_term_at(server, index);
@@ -67,7 +67,7 @@ static void name_entry(struct paper_server *server, uint64_t index)
 void paper_server_apply(struct paper_server *server)
 {
     while (server->last_applied < server->commit_index && server->last_applied < server->last) {
-        fire(server, LAB_STEP_APPLY);
+        record_step(server, LAB_STEP_APPLY);
         server->world->apply(server->world->context, server->id, ++server->last_applied);
     }
 }
@@ -112,14 +112,14 @@ bool paper_server_may_campaign(const struct paper_server *server)
 
 /* Whether the bit set `servers` is a quorum. If the rule `majority` is off, one voter short of a majority is
  * enough. */
-static bool are_enough(struct paper_server *server, unsigned servers)
+static bool is_quorum(struct paper_server *server, unsigned servers)
 {
     const unsigned *quorums = newest_config(server)->quorums;
     if (lab_is_majority(quorums, servers))
-        return (quorums[0] & ~servers) == 0 || !paper_breaks(server, LAB_RULE_ANY_MAJORITY);
+        return (quorums[0] & ~servers) == 0 || !paper_breaks_rule(server, LAB_RULE_ANY_MAJORITY);
 
     unsigned count = lab_count(servers & quorums[0]);
-    return count > 0 && count >= lab_count(quorums[0]) / 2 && paper_breaks(server, LAB_RULE_MAJORITY);
+    return count > 0 && count >= lab_count(quorums[0]) / 2 && paper_breaks_rule(server, LAB_RULE_MAJORITY);
 }
 
 static void count_voters(struct paper_server *server, unsigned servers)
@@ -144,7 +144,7 @@ void paper_server_reset_timer(struct paper_server *server)
                           : world->settings.timeout_min + (int64_t)rng_below(&world->rng, spread + 1));
 }
 
-void paper_server_take_role(struct paper_server *server, enum raft_role role)
+void paper_server_set_role(struct paper_server *server, enum raft_role role)
 {
     bool keeps_timer = role == RAFT_FOLLOWER && server->role != RAFT_LEADER;
     server->role = role;
@@ -164,7 +164,7 @@ void paper_server_start(struct paper_server *server)
     if (is_off(server, LAB_RULE_VOTE_ON_DISK)) server->voted_for = LAB_NOBODY;
     server->commit_index = paper_server_snapshot_index(server);
     server->last_applied = 0;
-    paper_server_take_role(server, RAFT_FOLLOWER);
+    paper_server_set_role(server, RAFT_FOLLOWER);
     paper_server_reset_timer(server);
 }
 
@@ -213,7 +213,7 @@ static void send_entries(struct paper_server *server, int to, size_t batch)
     for (; previous + message.count < server->last && message.count < batch; message.count++)
         message.entries[message.count] = server->log[previous + message.count];
 
-    fire(server, message.count > 0 ? LAB_STEP_SEND_ENTRIES : LAB_STEP_HEARTBEAT);
+    record_step(server, message.count > 0 ? LAB_STEP_SEND_ENTRIES : LAB_STEP_HEARTBEAT);
     send_to(server, to, &message);
 }
 
@@ -239,10 +239,10 @@ static bool advance_commit_index(struct paper_server *server)
     for (uint64_t index = server->last; index > server->commit_index; index--) {
         bool is_own = paper_server_term_at(server, index) == server->current_term;
         if (!is_own && !is_off(server, LAB_RULE_OWN_TERM)) continue;
-        if (!are_enough(server, holders_of(server, index))) continue;
+        if (!is_quorum(server, holders_of(server, index))) continue;
 
-        if (!is_own) miss(server, LAB_RULE_OWN_TERM);
-        fire(server, LAB_STEP_COMMIT);
+        if (!is_own) record_missed_rule(server, LAB_RULE_OWN_TERM);
+        record_step(server, LAB_STEP_COMMIT);
         server->commit_index = index;
         return true;
     }
@@ -265,8 +265,8 @@ static void leave_joint_config(struct paper_server *server)
 
 /* Lowers nextIndex after a refusal: by one, or as far as the refusal's hint allows. §5.3 only sketches the hint; this
  * is the form in the "Students' Guide to Raft". */
-static enum lab_verdict back_up(const struct paper_server *server, const struct paper_message *refusal,
-                                uint64_t *next)
+static enum lab_verdict lower_next_index(const struct paper_server *server,
+                                         const struct paper_message *refusal, uint64_t *next)
 {
     *next = refusal->index;
     if (refusal->conflict_index == 0) return LAB_DECREMENTS;
@@ -287,9 +287,9 @@ static enum lab_verdict on_append_refused(struct paper_server *server, const str
     uint64_t *next = &server->next_index[message->from];
     if (message->index + 1 != *next || *next == 1) return LAB_KNEW_THAT;
 
-    enum lab_verdict verdict = back_up(server, message, next);
-    fire(server, LAB_STEP_BACK_UP);
-    name_entry(server, *next);
+    enum lab_verdict verdict = lower_next_index(server, message, next);
+    record_step(server, LAB_STEP_BACK_UP);
+    set_outcome_entry(server, *next);
     send_entries(server, message->from, server->world->batch);
     return verdict;
 }
@@ -299,8 +299,8 @@ static uint64_t confirmed_index(struct paper_server *server, const struct paper_
 {
     uint64_t index = message->index + message->count;
     uint64_t by_next = MIN(server->next_index[message->from] + message->count - 1, server->last);
-    if (by_next > index && paper_breaks(server, LAB_RULE_MATCH_NOT_NEXT)) return by_next;
-    return server->last > index && paper_breaks(server, LAB_RULE_MATCH_NOT_LAST) ? server->last : index;
+    if (by_next > index && paper_breaks_rule(server, LAB_RULE_MATCH_NOT_NEXT)) return by_next;
+    return server->last > index && paper_breaks_rule(server, LAB_RULE_MATCH_NOT_LAST) ? server->last : index;
 }
 
 static enum lab_verdict on_append_reply(struct paper_server *server, const struct paper_message *message)
@@ -313,7 +313,7 @@ static enum lab_verdict on_append_reply(struct paper_server *server, const struc
     bool is_news = index > *match, moves_on = index >= *next;
     if (is_news) *match = index;
     if (moves_on) *next = index + 1;
-    if (is_news || moves_on) fire(server, LAB_STEP_ADVANCE);
+    if (is_news || moves_on) record_step(server, LAB_STEP_ADVANCE);
 
     bool commits = advance_commit_index(server);
     bool has_probed = server->world->settings.has_empty_heartbeats && message->count == 0;
@@ -323,7 +323,7 @@ static enum lab_verdict on_append_reply(struct paper_server *server, const struc
     if (!commits && index <= server->commit_index) return LAB_COMMITTED_BEFORE;
     if (!commits && !lab_has(paper_voters(newest_config(server)), message->from)) return LAB_COPY_OF_LEARNER;
 
-    name_entry(server, commits ? server->commit_index : index);
+    set_outcome_entry(server, commits ? server->commit_index : index);
     count_voters(server, holders_of(server, server->outcome.index));
     if (commits) return LAB_COMMITS;
     bool can_count = server->outcome.index_term == server->current_term || is_off(server, LAB_RULE_OWN_TERM);
@@ -335,10 +335,10 @@ static enum lab_verdict on_append_reply(struct paper_server *server, const struc
 static bool win_if_elected(struct paper_server *server)
 {
     static const struct paper_command no_op = {.text = "new"};
-    if (!are_enough(server, server->granted)) return false;
+    if (!is_quorum(server, server->granted)) return false;
 
-    fire(server, LAB_STEP_WIN);
-    paper_server_take_role(server, RAFT_LEADER);
+    record_step(server, LAB_STEP_WIN);
+    paper_server_set_role(server, RAFT_LEADER);
     if (server->world->settings.has_no_op)
         paper_server_append(server, (struct paper_entry){server->current_term, &no_op});
     send_to_all(server, server->world->batch);
@@ -357,11 +357,11 @@ void paper_server_ask_for_votes(struct paper_server *server)
 
 static void campaign(struct paper_server *server)
 {
-    fire(server, server->role == RAFT_CANDIDATE ? LAB_STEP_CAMPAIGN_AGAIN : LAB_STEP_TIME_OUT);
-    fire(server, LAB_STEP_CAMPAIGN);
+    record_step(server, server->role == RAFT_CANDIDATE ? LAB_STEP_CAMPAIGN_AGAIN : LAB_STEP_TIME_OUT);
+    record_step(server, LAB_STEP_CAMPAIGN);
     server->current_term++;
     server->voted_for = server->id;
-    paper_server_take_role(server, RAFT_CANDIDATE);
+    paper_server_set_role(server, RAFT_CANDIDATE);
     paper_server_ask_for_votes(server);
 }
 
@@ -387,63 +387,63 @@ static enum lab_verdict on_request_vote(struct paper_server *server, const struc
     bool is_up_to_date =
         message->log_term != last_term ? message->log_term > last_term : message->index >= server->last;
     if (is_free && is_up_to_date != (message->index >= server->last) &&
-        paper_breaks(server, LAB_RULE_LAST_TERM))
+        paper_breaks_rule(server, LAB_RULE_LAST_TERM))
         is_up_to_date = !is_up_to_date;
     bool may_vote = is_free || (is_off(server, LAB_RULE_ONE_VOTE) && before != server->id);
     bool grants = may_vote && (is_up_to_date || is_off(server, LAB_RULE_UP_TO_DATE));
 
-    fire(server, LAB_STEP_DECIDE_VOTE);
-    name_entry(server, server->last);
+    record_step(server, LAB_STEP_DECIDE_VOTE);
+    set_outcome_entry(server, server->last);
     reply(server, message, grants);
     if (!grants) return may_vote ? LAB_HAS_NEWER_LOG : LAB_HAS_VOTED;
 
-    if (!is_free) miss(server, LAB_RULE_ONE_VOTE);
-    if (!is_up_to_date) miss(server, LAB_RULE_UP_TO_DATE);
+    if (!is_free) record_missed_rule(server, LAB_RULE_ONE_VOTE);
+    if (!is_up_to_date) record_missed_rule(server, LAB_RULE_UP_TO_DATE);
     server->voted_for = message->from;
     paper_server_reset_timer(server);
     return before == message->from ? LAB_VOTES_AGAIN : LAB_VOTES;
 }
 
 /* Appends the message's new entries. The log is truncated only at a conflict, not because the message is shorter. */
-static enum lab_verdict take_entries(struct paper_server *server, const struct paper_message *message)
+static enum lab_verdict accept_entries(struct paper_server *server, const struct paper_message *message)
 {
     enum lab_verdict verdict = LAB_NOTHING_NEW;
     for (size_t i = 0; i < message->count; i++) {
         uint64_t index = message->index + 1 + i;
         if (index <= server->last && paper_server_term_at(server, index) != message->entries[i].term) {
-            fire(server, LAB_STEP_TRUNCATE);
-            name_entry(server, index);
+            record_step(server, LAB_STEP_TRUNCATE);
+            set_outcome_entry(server, index);
             paper_server_truncate(server, index - 1);
             verdict = LAB_REPLACES;
         }
         if (index <= server->last) continue;
 
-        fire(server, LAB_STEP_APPEND);
+        record_step(server, LAB_STEP_APPEND);
         paper_server_append(server, message->entries[i]);
         if (verdict != LAB_REPLACES) verdict = LAB_APPENDS;
     }
 
     uint64_t last_new = message->index + message->count;
-    if (server->last > last_new && paper_breaks(server, LAB_RULE_KEEP_ENTRIES))
+    if (server->last > last_new && paper_breaks_rule(server, LAB_RULE_KEEP_ENTRIES))
         paper_server_truncate(server, last_new);
 
     /* Advance the commit index, but never let a delayed message lower it. */
     uint64_t commit = message->leader_commit;
-    if (commit > MAX(last_new, server->commit_index) && !paper_breaks(server, LAB_RULE_COMMIT_MIN))
+    if (commit > MAX(last_new, server->commit_index) && !paper_breaks_rule(server, LAB_RULE_COMMIT_MIN))
         commit = last_new;
     if (commit <= server->commit_index) return verdict;
-    fire(server, LAB_STEP_LEARN_COMMIT);
+    record_step(server, LAB_STEP_LEARN_COMMIT);
     server->commit_index = commit;
     if (verdict != LAB_NOTHING_NEW) return verdict;
-    name_entry(server, commit);
+    set_outcome_entry(server, commit);
     return LAB_LEARNS_COMMIT;
 }
 
 static void follow(struct paper_server *server, int leader)
 {
-    if (server->outcome.was == RAFT_CANDIDATE) fire(server, LAB_STEP_YIELD);
+    if (server->outcome.was == RAFT_CANDIDATE) record_step(server, LAB_STEP_YIELD);
     if (server->role != RAFT_LEADER) {
-        paper_server_take_role(server, RAFT_FOLLOWER);
+        paper_server_set_role(server, RAFT_FOLLOWER);
         paper_server_reset_timer(server);
         server->leader = leader;
     }
@@ -453,8 +453,8 @@ static bool passes_consistency_check(struct paper_server *server, const struct p
 {
     bool has_previous = message->index <= server->last;
     if (has_previous && paper_server_term_at(server, message->index) == message->log_term) return true;
-    if (message->count == 0 && paper_breaks(server, LAB_RULE_HEARTBEAT_CHECK)) return true;
-    return paper_breaks(server, has_previous ? LAB_RULE_PREVIOUS_ENTRY : LAB_RULE_MISSING_ENTRY);
+    if (message->count == 0 && paper_breaks_rule(server, LAB_RULE_HEARTBEAT_CHECK)) return true;
+    return paper_breaks_rule(server, has_previous ? LAB_RULE_PREVIOUS_ENTRY : LAB_RULE_MISSING_ENTRY);
 }
 
 /* Adds the hint for fast backtracking to a refusal. */
@@ -476,13 +476,13 @@ static enum lab_verdict on_append_entries(struct paper_server *server, const str
     struct paper_message answer = reply_to(message, accepts);
     if (!accepts && server->world->settings.backtracks_fast) locate_conflict(server, &answer);
     send_to(server, message->from, &answer);
-    if (!accepts && !paper_breaks(server, LAB_RULE_REPLY_FALSE)) {
-        fire(server, LAB_STEP_MISMATCH);
-        name_entry(server, message->index);
+    if (!accepts && !paper_breaks_rule(server, LAB_RULE_REPLY_FALSE)) {
+        record_step(server, LAB_STEP_MISMATCH);
+        set_outcome_entry(server, message->index);
         return message->index <= server->last ? LAB_HAS_OTHER_PREVIOUS : LAB_LACKS_PREVIOUS;
     }
 
-    enum lab_verdict verdict = take_entries(server, message);
+    enum lab_verdict verdict = accept_entries(server, message);
     if (verdict != LAB_NOTHING_NEW || message->count > 0 || server->role == RAFT_LEADER) return verdict;
     return knows_leader ? LAB_WAITS_ANEW : LAB_FINDS_LEADER;
 }
@@ -508,33 +508,33 @@ static enum lab_verdict on_install_snapshot(struct paper_server *server, const s
     return LAB_INSTALLS;
 }
 
-static void take_term(struct paper_server *server, const struct paper_message *message)
+static void adopt_term(struct paper_server *server, const struct paper_message *message)
 {
     bool refuses_leader = server->role == RAFT_LEADER && message->type == RAFT_APP_RESP;
-    fire(server, LAB_STEP_NEWER_TERM);
+    record_step(server, LAB_STEP_NEWER_TERM);
     server->current_term = message->term;
-    if (server->voted_for != LAB_NOBODY && !paper_breaks(server, LAB_RULE_CLEAR_VOTE))
+    if (server->voted_for != LAB_NOBODY && !paper_breaks_rule(server, LAB_RULE_CLEAR_VOTE))
         server->voted_for = LAB_NOBODY;
-    if (refuses_leader && paper_breaks(server, LAB_RULE_STEP_DOWN)) return;
+    if (refuses_leader && paper_breaks_rule(server, LAB_RULE_STEP_DOWN)) return;
 
     server->outcome.raises_term = true;
-    paper_server_take_role(server, RAFT_FOLLOWER);
+    paper_server_set_role(server, RAFT_FOLLOWER);
 }
 
 static enum lab_verdict on_message(struct paper_server *server, const struct paper_message *message)
 {
-    if (message->term > server->current_term) take_term(server, message);
+    if (message->term > server->current_term) adopt_term(server, message);
 
     if (message->type == RAFT_VOTE_RESP || message->type == RAFT_APP_RESP) {
         if (server->outcome.raises_term) return LAB_ONLY_TERM;
-        if (message->request_term != server->current_term && !paper_breaks(server, LAB_RULE_STALE_REPLY))
+        if (message->request_term != server->current_term && !paper_breaks_rule(server, LAB_RULE_STALE_REPLY))
             return LAB_STALE_REPLY;
         return message->type == RAFT_VOTE_RESP ? on_vote_reply(server, message)
                                                : on_append_reply(server, message);
     }
 
     if (message->term < server->current_term) {
-        fire(server, message->type == RAFT_VOTE ? LAB_STEP_STALE_VOTE : LAB_STEP_STALE_APPEND);
+        record_step(server, message->type == RAFT_VOTE ? LAB_STEP_STALE_VOTE : LAB_STEP_STALE_APPEND);
         reply(server, message, false);
         return LAB_STALE_ANSWERED;
     }
@@ -556,12 +556,12 @@ static void end_event(struct paper_server *server)
     if (server->role == RAFT_LEADER) {
         advance_commit_index(server);
         leave_joint_config(server);
-        if (!paper_server_may_campaign(server)) paper_server_take_role(server, RAFT_FOLLOWER);
+        if (!paper_server_may_campaign(server)) paper_server_set_role(server, RAFT_FOLLOWER);
     }
 
     bool has_grown = (server->outcome.fired & (1U << LAB_STEP_APPEND | 1U << LAB_STEP_TAKE_COMMAND)) != 0;
     if (server->last_applied >= server->commit_index ||
-        (!has_grown && paper_breaks(server, LAB_RULE_APPLY_AT_ONCE)))
+        (!has_grown && paper_breaks_rule(server, LAB_RULE_APPLY_AT_ONCE)))
         return;
     paper_server_apply(server);
     uint64_t every = server->world->snapshot_count;
@@ -572,7 +572,7 @@ static void end_event(struct paper_server *server)
 void paper_server_time_out(struct paper_server *server)
 {
     begin_event(server);
-    bool keeps_waiting = server->role == RAFT_CANDIDATE && paper_breaks(server, LAB_RULE_RETRY_ELECTION);
+    bool keeps_waiting = server->role == RAFT_CANDIDATE && paper_breaks_rule(server, LAB_RULE_RETRY_ELECTION);
     if (server->role == RAFT_LEADER)
         send_to_all(server, server->world->settings.has_empty_heartbeats ? 0 : server->world->batch);
     else if (paper_server_may_campaign(server) && !keeps_waiting)
@@ -587,14 +587,14 @@ void paper_server_receive(struct paper_server *server, const struct paper_messag
     begin_event(server);
     server->outcome.verdict = on_message(server, message);
     bool keeps_timer = server->role != RAFT_LEADER && server->timer_began != server->world->now;
-    if (keeps_timer && paper_breaks(server, LAB_RULE_TIMER_RESET)) paper_server_reset_timer(server);
+    if (keeps_timer && paper_breaks_rule(server, LAB_RULE_TIMER_RESET)) paper_server_reset_timer(server);
     end_event(server);
 }
 
 void paper_server_propose(struct paper_server *server, const struct paper_command *command)
 {
     begin_event(server);
-    fire(server, LAB_STEP_TAKE_COMMAND);
+    record_step(server, LAB_STEP_TAKE_COMMAND);
     paper_server_append(server, (struct paper_entry){server->current_term, command});
     advance_commit_index(server);
     send_to_all(server, server->world->batch);

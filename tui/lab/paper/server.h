@@ -114,7 +114,7 @@ void paper_server_ask_for_votes(struct paper_server *server);
 
 /* Returns whether `rule` is switched off, and if so, records it in the outcome's `rules_missed`. Call this
  * only where the rule would change what the server does. */
-bool paper_breaks(struct paper_server *server, enum lab_rule rule);
+bool paper_breaks_rule(struct paper_server *server, enum lab_rule rule);
 
 /* ---- reading the state ---- */
 
@@ -135,7 +135,7 @@ void paper_server_append(struct paper_server *server, struct paper_entry entry);
 void paper_server_truncate(struct paper_server *server, uint64_t last);
 /* Replaces the applied entries by a snapshot. */
 void paper_server_compact(struct paper_server *server);
-void paper_server_take_role(struct paper_server *server, enum raft_role role);
+void paper_server_set_role(struct paper_server *server, enum raft_role role);
 void paper_server_reset_timer(struct paper_server *server);
 void paper_server_apply(struct paper_server *server);
 

@@ -27,7 +27,7 @@ struct paper_command *paper_command_new(enum paper_operation operation, const ch
 }
 
 /* Returns the key's position in the sorted array, or where to insert it. */
-static size_t place_of(const struct paper_machine *machine, const char *key)
+static size_t key_position(const struct paper_machine *machine, const char *key)
 {
     size_t place = 0;
     while (place < machine->key_count && strcmp(machine->keys[place].key, key) < 0) place++;
@@ -36,14 +36,14 @@ static size_t place_of(const struct paper_machine *machine, const char *key)
 
 const struct paper_key *paper_machine_find(const struct paper_machine *machine, const char *key)
 {
-    size_t place = place_of(machine, key);
+    size_t place = key_position(machine, key);
     return place < machine->key_count && strcmp(machine->keys[place].key, key) == 0 ? &machine->keys[place]
                                                                                     : NULL;
 }
 
 static void write_key(struct paper_machine *machine, const struct paper_command *command)
 {
-    size_t place = place_of(machine, command->key);
+    size_t place = key_position(machine, command->key);
     if (paper_machine_find(machine, command->key) == NULL) {
         machine->keys = array_grow(NULL, machine->keys, machine->key_count, sizeof(*machine->keys));
         memmove(&machine->keys[place + 1], &machine->keys[place],

@@ -35,7 +35,8 @@ static struct lab_string named_votes(const struct lab_frame *frame, const struct
 }
 
 /* Draws whom the member follows. This replaces the timer bar for real processes, whose timers are unknown. */
-static void draw_live(const struct lab_member *member, struct canvas *canvas, int x, int columns, int y)
+static void draw_followed_leader(const struct lab_member *member, struct canvas *canvas, int x, int columns,
+                                 int y)
 {
     bool has_leader = member->leader != LAB_NOBODY;
     enum lab_text text = has_leader ? SAY_FOLLOWS : SAY_HEARS_NO_LEADER;
@@ -68,8 +69,8 @@ static void draw_timer(const struct lab_picture *picture, const struct lab_membe
 }
 
 /* Draws the member's keys and values, and the members that it cannot reach. */
-static void draw_last_row(const struct lab_frame *frame, size_t number, struct canvas *canvas, int x,
-                          int columns, int y)
+static void draw_keys_and_cut_links(const struct lab_frame *frame, size_t number, struct canvas *canvas,
+                                    int x, int columns, int y)
 {
     const struct lab_member *member = &frame->member[number];
     struct buf keys = {0}, cut = {0};
@@ -105,10 +106,10 @@ static void draw_member(const struct lab_picture *picture, size_t number, struct
     if (member->vote != LAB_NOBODY) lab_say(&text, SAY_VOTED_FOR, lab_name(member->vote));
     center(canvas, x, columns, y + 1, STYLE_NORMAL, lab_string_take(&text).text);
     if (picture->frame->is_live)
-        draw_live(member, canvas, x, columns, y + 2);
+        draw_followed_leader(member, canvas, x, columns, y + 2);
     else
         draw_timer(picture, member, canvas, x, columns, y + 2);
-    draw_last_row(picture->frame, number, canvas, x, columns, y + 3);
+    draw_keys_and_cut_links(picture->frame, number, canvas, x, columns, y + 3);
 }
 
 /* ---- messages ---- */
@@ -119,7 +120,7 @@ static int life_line(int column, size_t member)
 }
 
 /* Whether all links are cut between the members numbered below `right` and the rest. */
-static bool is_wall(const struct lab_frame *frame, size_t right)
+static bool is_partition_boundary(const struct lab_frame *frame, size_t right)
 {
     for (size_t a = 0; a < right; a++)
         for (size_t b = right; b < frame->members; b++)
@@ -135,7 +136,8 @@ static void draw_life_lines(const struct lab_frame *frame, struct canvas *canvas
             bool is_up = frame->member[i].life == LAB_UP;
             canvas_text(canvas, life_line(column, i), y + row, is_up ? STYLE_BORDER : STYLE_BAD,
                         is_up ? signs->life_line : ":");
-            if (is_wall(frame, i)) canvas_text(canvas, column * (int)i, y + row, STYLE_BAD, signs->wall);
+            if (is_partition_boundary(frame, i))
+                canvas_text(canvas, column * (int)i, y + row, STYLE_BAD, signs->wall);
         }
 }
 
@@ -148,7 +150,7 @@ static void draw_message(const struct lab_picture *picture, const struct lab_mes
     bool to_right = message->to > message->from;
     int from = life_line(column, (size_t)message->from), to = life_line(column, (size_t)message->to);
     int left = (to_right ? from : to) + 1, length = (to_right ? to - from : from - to) - 1;
-    int done = (int)(length * draw_way_gone(picture, message));
+    int done = (int)(length * draw_fraction_travelled(picture, message));
     int start = to_right ? left : left + length - done;
     canvas_fill(canvas, left, y, length, STYLE_DIM, signs->way);
     canvas_fill(canvas, start, y, done, STYLE_GRAPH, signs->gone);

@@ -6,7 +6,7 @@
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/lab/picture/paragraph.h"
 
-enum { TOP_ROWS = 2, WHY_ROWS = 2, BORDER_ROWS = 2, NOTICES_SHORT = 26 };
+enum { TOP_ROWS = 2, EXPLANATION_ROWS = 2, BORDER_ROWS = 2, SHORT_NOTICES_SIZE = 26 };
 
 const struct signs *signs_of(const struct canvas *canvas)
 {
@@ -43,7 +43,7 @@ double draw_time_left(const struct lab_frame *frame, const struct lab_member *me
     return (double)lab_time_left(frame, member) / (double)lab_longest_timeout(frame);
 }
 
-double draw_way_gone(const struct lab_picture *picture, const struct lab_message *message)
+double draw_fraction_travelled(const struct lab_picture *picture, const struct lab_message *message)
 {
     int64_t whole = message->arrives - message->sent_at, gone = picture->clock - message->sent_at;
     return whole <= 0 || gone >= whole ? 1 : gone <= 0 ? 0 : (double)gone / (double)whole;
@@ -108,7 +108,7 @@ void draw_box(struct canvas *canvas, struct area box, enum style style, bool is_
     }
 }
 
-static void draw_rule(struct canvas *canvas, int y, const char *title)
+static void draw_separator(struct canvas *canvas, int y, const char *title)
 {
     canvas_fill(canvas, 0, y, canvas->width, STYLE_BORDER, canvas->glyphs->horizontal);
     if (title != NULL) canvas_printf(canvas, 1, y, STYLE_HEADING, " %s ", title);
@@ -166,7 +166,8 @@ static void write_notices(const struct lab_picture *picture, struct buf *out)
     }
     if (picture->frame->is_live) return;
 
-    if (out->size < NOTICES_SHORT) lab_say(out, picture->shows_variables ? SAY_TO_SUMMARY : SAY_TO_VARIABLES);
+    if (out->size < SHORT_NOTICES_SIZE)
+        lab_say(out, picture->shows_variables ? SAY_TO_SUMMARY : SAY_TO_VARIABLES);
 }
 
 /* Draws the time line and returns its width. The past is bold, and events that the user has rewound are thin. A
@@ -244,20 +245,20 @@ static void draw_no_message(const struct lab_picture *picture, struct canvas *ca
     const struct lab_frame *frame = picture->frame;
     bool has_leader = condition_newest_leader(frame) != LAB_NOBODY;
     bool folds = picture->is_plain && !picture->shows_heartbeats && (has_leader || frame->message_count > 0);
-    draw_rule(canvas, y,
-              lab_text(frame->is_live ? SAY_MESSAGES_UNSEEN
-                       : folds        ? SAY_HEARTBEATS_FOLDED
-                                      : SAY_NO_MESSAGE_UNDER_WAY));
+    draw_separator(canvas, y,
+                   lab_text(frame->is_live ? SAY_MESSAGES_UNSEEN
+                            : folds        ? SAY_HEARTBEATS_FOLDED
+                                           : SAY_NO_MESSAGE_UNDER_WAY));
     if (picture->is_plain && picture->panel_count > 0)
-        draw_notes(picture, canvas, y + 1, WHY_ROWS);
+        draw_notes(picture, canvas, y + 1, EXPLANATION_ROWS);
     else if (picture->advice != NULL)
-        paragraph_draw(canvas, y + 1, WHY_ROWS, STYLE_WARNING, picture->advice);
+        paragraph_draw(canvas, y + 1, EXPLANATION_ROWS, STYLE_WARNING, picture->advice);
     else if (!frame->is_live && !picture->is_plain)
         canvas_left(canvas, 1, y + 1, canvas->width - 2, STYLE_DIM,
                     lab_note_text(frame, &frame->last_event).text);
 }
 
-static void draw_why(const struct lab_picture *picture, struct canvas *canvas, int y)
+static void draw_message_explanation(const struct lab_picture *picture, struct canvas *canvas, int y)
 {
     const struct lab_message *message = lab_explained(picture);
     if (message == NULL) {
@@ -269,8 +270,8 @@ static void draw_why(const struct lab_picture *picture, struct canvas *canvas, i
     int64_t milliseconds = max_int64(message->arrives - picture->clock + MILLISECOND / 2, 0) / MILLISECOND;
     buf_append_string(&heading, lab_message_heading(message, canvas->glyphs->arrow).text);
     if (!picture->is_plain) lab_say(&heading, SAY_ARRIVES_IN, LAB_NUMBER(milliseconds));
-    draw_rule(canvas, y, lab_string_take(&heading).text);
-    paragraph_draw(canvas, y + 1, WHY_ROWS, STYLE_NORMAL, lab_explain(message).text);
+    draw_separator(canvas, y, lab_string_take(&heading).text);
+    paragraph_draw(canvas, y + 1, EXPLANATION_ROWS, STYLE_NORMAL, lab_explain(message).text);
 }
 
 int draw_panel_rows(const struct lab_picture *picture, const struct canvas *canvas)
@@ -316,10 +317,10 @@ static void draw_slide(const struct lab_picture *picture, struct canvas *canvas,
 /* Draws the horizontal line above the text panel. The line carries picture->aside if that is set, else the
  * safety properties, else the keys that open other views. `has_properties` says that the picture above
  * already shows the properties. */
-static void draw_panel_rule(const struct lab_picture *picture, struct canvas *canvas, int y,
-                            bool has_properties)
+static void draw_panel_separator(const struct lab_picture *picture, struct canvas *canvas, int y,
+                                 bool has_properties)
 {
-    draw_rule(canvas, y, picture->aside);
+    draw_separator(canvas, y, picture->aside);
     if (picture->aside != NULL) return;
     if (picture->shows_properties && !has_properties) {
         draw_properties(picture->frame, canvas, y);
@@ -343,10 +344,10 @@ static int cluster_rows(const struct lab_picture *picture, const struct canvas *
 
 static void draw_screen(const struct lab_picture *picture, struct canvas *canvas, struct lab_places *places)
 {
-    int rows = canvas->height - TOP_ROWS - (1 + WHY_ROWS) - 1 - 1,
+    int rows = canvas->height - TOP_ROWS - (1 + EXPLANATION_ROWS) - 1 - 1,
         cluster = cluster_rows(picture, canvas, rows);
     struct area area = {.y = TOP_ROWS, .width = canvas->width, .height = cluster};
-    int why = TOP_ROWS + cluster, panel = why + 1 + WHY_ROWS;
+    int why = TOP_ROWS + cluster, panel = why + 1 + EXPLANATION_ROWS;
     *places = (struct lab_places){.time_line = 1,
                                   .pointed = picture->pointed,
                                   .text_top = panel + 1,
@@ -363,8 +364,8 @@ static void draw_screen(const struct lab_picture *picture, struct canvas *canvas
     else
         detailed_draw(picture, canvas, area, places);
 
-    draw_why(picture, canvas, why);
-    draw_panel_rule(picture, canvas, panel, has_properties);
+    draw_message_explanation(picture, canvas, why);
+    draw_panel_separator(picture, canvas, panel, has_properties);
     draw_panel(picture, canvas, panel + 1, rows - cluster);
 }
 

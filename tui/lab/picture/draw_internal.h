@@ -6,7 +6,7 @@
 #include "tui/lab/picture/draw.h"
 #include "tui/lab/picture/placement.h"
 
-enum { LOG_LABEL = 5, CELL_MIN = 6, CELL_WIDE = 8, CLIENTS_NARROW = 19, CLIENTS_WIDE = 34 };
+enum { LOG_LABEL_WIDTH = 5, CELL_MIN = 6, CELL_WIDE = 8, CLIENTS_NARROW = 19, CLIENTS_WIDE = 34 };
 
 /* The symbols that the laboratory needs in addition to the canvas's glyphs. */
 struct signs {
@@ -23,7 +23,7 @@ const char *draw_short_role(const struct lab_member *member);
 /* Returns the rest of a member's election timer as a fraction of the longest timeout; negative if no timer runs. */
 double draw_time_left(const struct lab_frame *frame, const struct lab_member *member);
 /* Returns the fraction of its path that the message has travelled. */
-double draw_way_gone(const struct lab_picture *picture, const struct lab_message *message);
+double draw_fraction_travelled(const struct lab_picture *picture, const struct lab_message *message);
 /* Returns a sign for each voter's answer to this candidate. */
 struct lab_string draw_votes(const struct lab_frame *frame, const struct lab_member *member,
                              const struct signs *signs);

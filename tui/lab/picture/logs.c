@@ -8,7 +8,7 @@
 #include <sys/param.h>
 
 /* When the logs do not fit, this many of the newest entries still show their content. */
-enum { ALWAYS_WIDE = 3 };
+enum { MIN_WIDE_ENTRIES = 3 };
 
 /* The range of log indexes on the screen. */
 struct columns {
@@ -60,8 +60,8 @@ static int width_of(const struct lab_frame *frame, const struct canvas *canvas, 
     return width;
 }
 
-static bool fit(const struct lab_frame *frame, const struct canvas *canvas, const struct columns *columns,
-                int room)
+static bool columns_fit(const struct lab_frame *frame, const struct canvas *canvas,
+                        const struct columns *columns, int room)
 {
     for (uint64_t index = columns->first; index <= columns->last && room >= 0;) {
         struct column column = column_at(frame, columns, index);
@@ -76,7 +76,7 @@ static struct columns choose_columns(const struct lab_picture *picture, const st
 {
     const struct lab_frame *frame = picture->frame;
     uint64_t first = frame->first_entry > 0 ? frame->first_entry : 1,
-             kept = picture->shows_variables ? 0 : ALWAYS_WIDE;
+             kept = picture->shows_variables ? 0 : MIN_WIDE_ENTRIES;
     struct columns columns = {.first = first, .last = first, .first_wide = first, .wide = wide};
     for (size_t i = 0; i < frame->members; i++)
         if (frame->member[i].last > columns.last + picture->scrolled)
@@ -84,10 +84,11 @@ static struct columns choose_columns(const struct lab_picture *picture, const st
 
     struct columns narrow = columns;
     narrow.first_wide = columns.last + 1;
-    columns.is_folded = narrow.is_folded = picture->is_projected && !fit(frame, canvas, &narrow, room);
-    if (fit(frame, canvas, &narrow, room)) kept = 0;
+    columns.is_folded = narrow.is_folded =
+        picture->is_projected && !columns_fit(frame, canvas, &narrow, room);
+    if (columns_fit(frame, canvas, &narrow, room)) kept = 0;
 
-    while (columns.first < columns.last && !fit(frame, canvas, &columns, room))
+    while (columns.first < columns.last && !columns_fit(frame, canvas, &columns, room))
         if (columns.first_wide + kept <= columns.last)
             columns.first_wide++;
         else
@@ -174,7 +175,7 @@ void draw_logs(const struct lab_picture *picture, struct canvas *canvas, struct 
                struct lab_places *places)
 {
     const struct lab_frame *frame = picture->frame;
-    int room = MAX(area.width - LOG_LABEL, 0), left = area.x + LOG_LABEL;
+    int room = MAX(area.width - LOG_LABEL_WIDTH, 0), left = area.x + LOG_LABEL_WIDTH;
     const struct columns columns = choose_columns(picture, canvas, room, cell_width);
     places->has_earlier_entries = columns.first > frame->first_entry;
     if (!picture->shows_variables) canvas_text(canvas, area.x, area.y, STYLE_DIM, lab_text(SAY_LOG));

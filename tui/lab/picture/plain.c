@@ -59,7 +59,7 @@ bool plain_draw(const struct lab_picture *picture, struct canvas *canvas, struct
     if (!picture->shows_properties || rest.height < LAB_SAFETY_PROPERTIES) return false;
 
     for (enum lab_property i = 0; i < LAB_SAFETY_PROPERTIES; i++)
-        draw_property(picture->frame, i, false, canvas, side.x + LOG_LABEL,
+        draw_property(picture->frame, i, false, canvas, side.x + LOG_LABEL_WIDTH,
                       area.y + area.height - LAB_SAFETY_PROPERTIES + (int)i);
     return true;
 }

@@ -10,7 +10,7 @@ enum {
      * every text. */
     SENTENCE_ROWS = 2,
     LESSON_ROWS = 4,
-    MEMBERS_WITH_CORNER = 4,
+    MAX_MEMBERS_FOR_FREE_CORNER = 4,
     MARK_COLUMNS = 3,   /* the width of a safety property's tick or cross, plus the spaces around its title */
     COLUMNS_PER_ROW = 7 /* the ring's maximum width per row of height; a flatter ring would not look round */
 };
@@ -86,7 +86,8 @@ static void draw_stacked(const struct lab_picture *picture, struct canvas *canva
     struct area ring = {(area.width - width) / 2, area.y, width, rows},
                 logs = {ring.x, area.y + rows, width, log_rows};
     bool has_free_corner =
-        (picture->frame->members <= MEMBERS_WITH_CORNER && picture->seating.groups == 1) || log_rows == 0;
+        (picture->frame->members <= MAX_MEMBERS_FOR_FREE_CORNER && picture->seating.groups == 1) ||
+        log_rows == 0;
     ring_draw(picture, canvas, ring, has_free_corner, places);
     if (log_rows == 0) return;
 

@@ -8,7 +8,7 @@ enum {
     BOX_WIDTH = 14,
     BOX_WIDTH_LARGE = 18,
     BOX_HEIGHT = 3,
-    LARGE_FROM = 72 /* a ring at least this many columns wide uses BOX_WIDTH_LARGE */
+    LARGE_BOXES_MIN_WIDTH = 72 /* a ring at least this many columns wide uses BOX_WIDTH_LARGE */
 };
 
 /* ---- geometry ---- */
@@ -35,7 +35,7 @@ static void seat_members(struct ring *ring, struct area area)
     }
 
     bool is_flat = area.height < ring_rows_wanted(ring->picture->frame);
-    int width = area.width >= LARGE_FROM ? BOX_WIDTH_LARGE : BOX_WIDTH;
+    int width = area.width >= LARGE_BOXES_MIN_WIDTH ? BOX_WIDTH_LARGE : BOX_WIDTH;
     for (size_t i = 0; i < count; i++) {
         double x = (area.width - width) * (1 + across[i] / widest) / 2;
         double y = (area.height - BOX_HEIGHT) * (1 + down[i]) / (1 + lowest);
@@ -98,7 +98,7 @@ static enum style write_state(const struct ring *ring, const struct lab_member *
 }
 
 /* Draws a member as its clients see it, without a term or a timer. */
-static void draw_server(struct ring *ring, int number)
+static void draw_member_without_raft(struct ring *ring, int number)
 {
     const struct lab_key *key = &ring->picture->frame->member[number].keys[0];
     struct area box = ring->boxes[number];
@@ -181,7 +181,7 @@ void ring_draw(const struct lab_picture *picture, struct canvas *canvas, struct 
     for (int i = 0; i < (int)frame->members; i++) {
         const struct area *box = &ring.boxes[i];
         if (frame->member[i].life == LAB_UP && (picture->is_large || frame->settings.is_without_raft))
-            draw_server(&ring, i);
+            draw_member_without_raft(&ring, i);
         else
             draw_member(&ring, i);
         draw_add_place(places, (struct lab_place){box->x, box->y, box->width, box->height, i, 0});

@@ -107,7 +107,7 @@ static bool draw_label(struct ring *ring, const struct bundle *bundle)
     int width = canvas_text_width(ring->canvas, bytes_from_string(text.text));
 
     /* Keep the label in the middle part of its link, because many links meet near a member. */
-    double fraction = 0.35 + 0.4 * draw_way_gone(ring->picture, message);
+    double fraction = 0.35 + 0.4 * draw_fraction_travelled(ring->picture, message);
     struct point middle = ring_point_on(ring_link_of(ring, message->from, message->to), fraction);
     struct area label = {middle.x - width / 2, middle.y, width, 1};
     if (!placement_claim(&ring->placement, &label, LABEL_REACH)) return false;

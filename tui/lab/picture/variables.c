@@ -5,7 +5,7 @@
 #include "tui/lab/picture/draw_internal.h"
 #include "tui/lab/picture/paragraph.h"
 
-enum { HEADING_ROWS = 2, OWN_VARIABLES = 4, TABLE_WIDTH = 40, PANEL_ROWS = 3 };
+enum { HEADING_ROWS = 2, PER_MEMBER_VARIABLES = 4, TABLE_WIDTH = 40, PANEL_ROWS = 3 };
 
 /* The column headings. Each is split over two rows, so that twelve log entries fit beside them in 80 columns. */
 static const struct {
@@ -23,7 +23,7 @@ static void write_fields(const struct lab_field *fields, size_t count, struct bu
     }
 }
 
-static void draw_fired(const struct lab_frame *frame, struct canvas *canvas, struct area *area)
+static void draw_fired_rules(const struct lab_frame *frame, struct canvas *canvas, struct area *area)
 {
     /* Draw the rules that have fired in reverse order. Later rules are more specific, so they matter more if
      * rows run out. */
@@ -37,11 +37,11 @@ static void draw_values(const struct lab_frame *frame, size_t number, struct can
 {
     struct lab_field fields[LAB_FIELDS_MAX];
     size_t count = lab_member_fields(frame, number, fields);
-    for (size_t i = 0; i < OWN_VARIABLES; x += variables[i++].width)
+    for (size_t i = 0; i < PER_MEMBER_VARIABLES; x += variables[i++].width)
         canvas_right(canvas, x, y, variables[i].width, STYLE_NORMAL,
                      i < count ? fields[i].value : canvas->glyphs->none);
 
-    int leader = condition_newest_leader(frame), width = variables[OWN_VARIABLES].width;
+    int leader = condition_newest_leader(frame), width = variables[PER_MEMBER_VARIABLES].width;
     if (leader == LAB_NOBODY || leader == (int)number) return;
     canvas_right(canvas, x, y, width, STYLE_ACCENT, LAB_NUMBER(frame->member[leader].progress[number].next));
     canvas_right(canvas, x + width, y, width, STYLE_ACCENT,
@@ -92,5 +92,5 @@ void variables_draw(const struct lab_picture *picture, struct canvas *canvas, st
     if (rest.height > 2 || frame->fired == 0)
         draw_wrapped(canvas, &rest, STYLE_DIM,
                      lab_format(SAY_LOGS_LEGEND, signs->yes, signs->commit, signs->match, signs->next).text);
-    draw_fired(frame, canvas, &rest);
+    draw_fired_rules(frame, canvas, &rest);
 }

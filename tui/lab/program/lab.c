@@ -86,8 +86,9 @@ static struct error *begin_run(struct session *session, const struct lab_options
 }
 
 /* Fails if the lesson or the file has overridden a command-line option. */
-static struct error *check_effect(const struct session *session, const struct controller *controller,
-                                  const struct lab_options *options)
+static struct error *check_options_not_overridden(const struct session *session,
+                                                  const struct controller *controller,
+                                                  const struct lab_options *options)
 {
     const struct stage_options *set = &session_journal(session)->options;
     const struct lesson *lesson = controller_lesson_open(controller);
@@ -118,7 +119,7 @@ static struct error *begin(struct session *session, struct controller *controlle
         error = controller_open_lesson(controller, options->lesson);
     if (warning != NULL) controller_warn(controller, warning->text);
     error_free(warning);
-    return error != NULL ? error : check_effect(session, controller, options);
+    return error != NULL ? error : check_options_not_overridden(session, controller, options);
 }
 
 /* Plays the lesson to its end, in a session of its own. */
@@ -167,7 +168,7 @@ static void draw(void *context)
 static void schedule_frame(struct program *program)
 {
     bool is_set = loop_timer_is_set(&program->frame_timer);
-    if (is_set || !controller_plays(program->controller)) return;
+    if (is_set || !controller_is_playing(program->controller)) return;
     program->last = clock_monotonic();
     loop_timer_set(program->loop, &program->frame_timer, program->last + FRAME_TIME);
 }
@@ -244,7 +245,7 @@ static struct error *run(const struct lab_options *options, struct session *sess
     struct program program = {.session = session, .controller = controller};
     const struct terminal_handler handler = {&program, on_input, on_draw, on_end, NULL};
     TRY(screen_open(options->colour));
-    screen_mark_pastes();
+    screen_enable_bracketed_paste();
     program.loop = loop_new();
     program.frame_timer.run = on_frame;
     terminal_open(&program.terminal, program.loop, &handler);

@@ -13,9 +13,9 @@
 #define QUICKSTART_FOLDER ".run/cluster"
 
 enum {
-    EXPORTS = LAB_MODE_SCREENCAST | LAB_MODE_PAGE,
-    PLAYS = LAB_MODE_SCREEN | EXPORTS | LAB_MODE_CHECK,
-    DRAWS = LAB_MODE_SCREEN | LAB_MODE_ATTACH | LAB_MODE_SCREENCAST,
+    EXPORT_MODES = LAB_MODE_SCREENCAST | LAB_MODE_PAGE,
+    SIMULATING_MODES = LAB_MODE_SCREEN | EXPORT_MODES | LAB_MODE_CHECK,
+    TERMINAL_DRAWING_MODES = LAB_MODE_SCREEN | LAB_MODE_ATTACH | LAB_MODE_SCREENCAST,
 };
 
 static const struct option {
@@ -23,17 +23,21 @@ static const struct option {
     enum lab_text help;
     unsigned modes;
 } table[] = {
-    {{"lesson", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_LESSON, PLAYS | LAB_MODE_GRADE},
-    {{"members", 0, FLAG_INT, "3", "", NULL}, SAY_OPTION_MEMBERS, PLAYS},
-    {{"seed", 0, FLAG_UINT, "1", "", NULL}, SAY_OPTION_SEED, PLAYS},
-    {{"language", 0, FLAG_STRING, "", "", "en zh"}, SAY_OPTION_LANGUAGE, PLAYS | DRAWS | LAB_MODE_GRADE},
+    {{"lesson", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_LESSON, SIMULATING_MODES | LAB_MODE_GRADE},
+    {{"members", 0, FLAG_INT, "3", "", NULL}, SAY_OPTION_MEMBERS, SIMULATING_MODES},
+    {{"seed", 0, FLAG_UINT, "1", "", NULL}, SAY_OPTION_SEED, SIMULATING_MODES},
+    {{"language", 0, FLAG_STRING, "", "", "en zh"},
+     SAY_OPTION_LANGUAGE,
+     SIMULATING_MODES | TERMINAL_DRAWING_MODES | LAB_MODE_GRADE},
     {{"attach", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_ATTACH, LAB_MODE_ATTACH},
-    {{"export", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_EXPORT, EXPORTS},
+    {{"export", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_EXPORT, EXPORT_MODES},
     {{"recording", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_RECORDING, LAB_MODE_PAGE},
-    {{"check", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_CHECK, EXPORTS | LAB_MODE_CHECK},
+    {{"check", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_CHECK, EXPORT_MODES | LAB_MODE_CHECK},
     {{"grade", 0, FLAG_STRING, "", "", NULL}, SAY_OPTION_GRADE, LAB_MODE_GRADE},
-    {{"theme", 0, FLAG_STRING, "dark", "", "dark light mono colour-blind"}, SAY_OPTION_THEME, DRAWS},
-    {{"ascii", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_ASCII, DRAWS},
+    {{"theme", 0, FLAG_STRING, "dark", "", "dark light mono colour-blind"},
+     SAY_OPTION_THEME,
+     TERMINAL_DRAWING_MODES},
+    {{"ascii", 0, FLAG_BOOL, "false", "", NULL}, SAY_OPTION_ASCII, TERMINAL_DRAWING_MODES},
 };
 
 enum { OPTIONS = ARRAY_COUNT(table), HELP_INDENT = 19 };
@@ -80,7 +84,7 @@ static void complete_attach(struct words *words)
 }
 
 /* Refuses a repeated option, of which the flag parser would silently keep the last value. */
-static struct error *check_once(const struct words *words, const char *name)
+static struct error *check_not_repeated(const struct words *words, const char *name)
 {
     size_t count = 0, size = strlen(name);
     for (size_t i = 0; i < words->count; i++) {
@@ -100,7 +104,7 @@ static const char *choose_mode(struct lab_options *options, struct arena *arena)
                     : options->export[0] != 0                     ? LAB_MODE_SCREENCAST
                     : options->check                              ? LAB_MODE_CHECK
                                                                   : LAB_MODE_SCREEN;
-    if ((options->mode & EXPORTS) != 0) return arena_printf(arena, "--export %s", options->export);
+    if ((options->mode & EXPORT_MODES) != 0) return arena_printf(arena, "--export %s", options->export);
     return options->mode == LAB_MODE_ATTACH  ? "--attach"
            : options->mode == LAB_MODE_GRADE ? "--grade"
                                              : "--check";
@@ -113,7 +117,7 @@ static struct error *check_options(const struct lab_options *options, const char
         const struct flag_value *value = flag_find(set, table[i].flag.name);
         const char *name = value->flag->name;
         if (!value->changed || (value->flag->type == FLAG_BOOL && !value->boolean)) continue;
-        TRY(check_once(words, name));
+        TRY(check_not_repeated(words, name));
         if (value->flag->type == FLAG_STRING &&
             (value->string[0] == 0 || strncmp(value->string, "--", 2) == 0))
             return lab_error(ERROR_INVALID, SAY_OPTION_NEEDS_VALUE, name);
@@ -122,7 +126,7 @@ static struct error *check_options(const struct lab_options *options, const char
     }
 
     if (options->check && options->lesson[0] == 0) return lab_error(ERROR_INVALID, SAY_CHECK_NEEDS_LESSON);
-    if (options->file[0] != 0 && (options->check || (options->mode & PLAYS) == 0))
+    if (options->file[0] != 0 && (options->check || (options->mode & SIMULATING_MODES) == 0))
         return lab_error(ERROR_INVALID, SAY_FILE_WITHOUT_EFFECT, options->file,
                          options->check ? "--check" : mode);
 
@@ -136,8 +140,8 @@ static struct error *check_options(const struct lab_options *options, const char
 
 /* Sorts the positional arguments into lessons, the run to open, and files to grade. With a shell glob after
  * --grade, only the first name is the option's value, and the others arrive in `rest`. */
-static struct error *take_files(struct lab_options *options, struct arena *arena, const char *grade,
-                                const struct words *rest)
+static struct error *assign_file_arguments(struct lab_options *options, struct arena *arena,
+                                           const char *grade, const struct words *rest)
 {
     options->file = "";
     if (grade[0] != 0) words_add(&options->graded, arena, bytes_of(grade, strlen(grade)));
@@ -161,7 +165,7 @@ static struct error *take_files(struct lab_options *options, struct arena *arena
     return NULL;
 }
 
-static struct error *take_looks(struct lab_options *options, const struct flag_set *set)
+static struct error *apply_appearance_options(struct lab_options *options, const struct flag_set *set)
 {
     const char *no_colour = getenv("NO_COLOR");
     const struct theme *theme = theme_find(flag_string(set, "theme"));
@@ -211,9 +215,9 @@ struct error *lab_options_read(struct lab_options *options, struct arena *arena,
     if (options->export[0] != 0) options->exports = export_files_of(arena, options->export);
     options->page.is_recording = flag_bool(&set, "recording") || !page_can_be_live();
     options->page.has_language = flag_changed(&set, "language");
-    TRY(take_files(options, arena, flag_string(&set, "grade"), &rest));
+    TRY(assign_file_arguments(options, arena, flag_string(&set, "grade"), &rest));
     TRY(check_options(options, choose_mode(options, arena), &set, &words));
     options->page.has_run = options->file[0] != 0 || options->has_members || options->has_seed;
     if (options->mode == LAB_MODE_PAGE) lab_set_frontend(LAB_BROWSER);
-    return take_looks(options, &set);
+    return apply_appearance_options(options, &set);
 }

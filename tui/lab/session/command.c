@@ -36,7 +36,7 @@ static bool is_paper(struct player *player)
     return player_history(player)->journal.options.behaviour == LAB_PAPER;
 }
 
-static struct error *check_etcd(struct player *player, const char *what)
+static struct error *require_etcd_behaviour(struct player *player, const char *what)
 {
     return is_paper(player) ? lab_error(ERROR_INVALID, SAY_ONLY_IN_ETCD, what) : NULL;
 }
@@ -94,7 +94,7 @@ static struct error *run_log(struct player *player, struct lab_words *words)
     struct stage_options options = player_history(player)->journal.options;
     size_t log;
     TRY(lab_parse_choice(lab_word(words, 0), journal_logs, &log));
-    if (log == LAB_LOG_FULL) TRY(check_etcd(player, "log full"));
+    if (log == LAB_LOG_FULL) TRY(require_etcd_behaviour(player, "log full"));
     if (!is_paper(player)) options.log = (enum lab_log)log;
     return player_begin(player, &options);
 }
@@ -112,7 +112,7 @@ static struct error *run_extensions(struct player *player, struct lab_words *wor
 {
     struct stage_options options = player_history(player)->journal.options;
     TRY(lab_parse_switch(lab_word(words, 0), options.pre_vote, &options.pre_vote));
-    if (options.pre_vote) TRY(check_etcd(player, "extensions"));
+    if (options.pre_vote) TRY(require_etcd_behaviour(player, "extensions"));
     options.check_quorum = options.pre_vote;
     return player_begin(player, &options);
 }
@@ -268,7 +268,7 @@ static struct error *run_to(struct player *player, struct lab_words *words)
 
 /* Runs until the time `until`, or until the condition ("": none) holds. The condition is tested after each visible
  * change. */
-static struct error *go_on(struct player *player, int64_t until, const char *condition, bool *holds)
+static struct error *advance_until(struct player *player, int64_t until, const char *condition, bool *holds)
 {
     struct stage *stage = player_stage(player);
     bool is_new = true;
@@ -285,7 +285,7 @@ static struct error *run_run(struct player *player, struct lab_words *words)
     int64_t time;
     bool holds;
     TRY(lab_parse_time(lab_word(words, 0), 1000 * MILLISECOND, &time));
-    return go_on(player, stage_now(player_stage(player)) + time, "", &holds);
+    return advance_until(player, stage_now(player_stage(player)) + time, "", &holds);
 }
 
 /* Runs the simulation up to an absolute time in nanoseconds. The user interface sends this command repeatedly
@@ -296,14 +296,14 @@ static struct error *run_time(struct player *player, struct lab_words *words)
     bool holds;
     TRY(lab_parse_number(lab_word(words, 0), 0, &until));
     const char *condition = words->rest + strcspn(words->rest, " ");
-    return go_on(player, (int64_t)(until & INT64_MAX), condition + strspn(condition, " "), &holds);
+    return advance_until(player, (int64_t)(until & INT64_MAX), condition + strspn(condition, " "), &holds);
 }
 
 static struct error *run_until(struct player *player, struct lab_words *words)
 {
     bool holds = false;
     if (words->count == 0) return lab_error(ERROR_INVALID, SAY_NEEDS_CONDITION);
-    TRY(go_on(player, stage_now(player_stage(player)) + WAIT_MAX, words->rest, &holds));
+    TRY(advance_until(player, stage_now(player_stage(player)) + WAIT_MAX, words->rest, &holds));
     if (holds) return NULL;
     const struct lab_frame *frame = player_frame(player);
     struct buf situation = {0};
@@ -335,7 +335,7 @@ static struct error *run_joint(struct player *player, struct lab_words *words)
 
 static struct error *run_transfer(struct player *player, struct lab_words *words)
 {
-    TRY(check_etcd(player, "transfer"));
+    TRY(require_etcd_behaviour(player, "transfer"));
     return with_member(player, words, stage_transfer);
 }
 
@@ -351,7 +351,7 @@ static struct error *run_safeguard(struct player *player, struct lab_words *word
     const struct lab_frame *frame = player_frame(player);
     bool on = strcmp(words->command, "pre-vote") == 0 ? frame->pre_vote : frame->check_quorum;
     TRY(lab_parse_switch(lab_word(words, 0), on, &on));
-    if (on) TRY(check_etcd(player, words->command));
+    if (on) TRY(require_etcd_behaviour(player, words->command));
     if (!is_paper(player)) stage_set_safeguard(player_stage(player), words->command, on);
     return NULL;
 }
@@ -587,10 +587,12 @@ static const struct lab_command commands[] = {
 enum { COMMANDS = ARRAY_COUNT(commands) };
 
 /* Names that users know from other programs, each with the command to suggest instead. */
-static const char *const other_names[][2] = {{"q", "quit"},        {"exit", "quit"},     {"kill", "crash"},
-                                             {"stop", "crash"},    {"start", "restart"}, {"wake", "restart"},
-                                             {"partition", "cut"}, {"isolate", "cut"},   {"set", "put"},
-                                             {"wait", "run"},      {"sleep", "run"},     {"undo", "back"}};
+static const char *const suggested_synonyms[][2] = {{"q", "quit"},        {"exit", "quit"},
+                                                    {"kill", "crash"},    {"stop", "crash"},
+                                                    {"start", "restart"}, {"wake", "restart"},
+                                                    {"partition", "cut"}, {"isolate", "cut"},
+                                                    {"set", "put"},       {"wait", "run"},
+                                                    {"sleep", "run"},     {"undo", "back"}};
 
 size_t lab_command_count(void)
 {
@@ -604,7 +606,7 @@ const struct lab_command *lab_command_at(size_t position)
 
 struct error *lab_command_find(const char *line, const struct lab_command **command)
 {
-    if (state_parser_begins(line)) line = "state";
+    if (state_parser_is_state_line(line)) line = "state";
     while (*line == ' ') line++;
     size_t size = strcspn(line, " ");
     for (size_t i = 0; i < COMMANDS; i++) {
@@ -619,8 +621,8 @@ struct error *lab_command_find(const char *line, const struct lab_command **comm
     snprintf(name, sizeof(name), "%.*s", (int)size, line);
     struct lab_guess guess = {.word = name, .phrase = line};
     for (size_t i = 0; i < COMMANDS; i++) lab_guess_offer(&guess, commands[i].name);
-    for (size_t i = 0; i < ARRAY_COUNT(other_names); i++)
-        if (strcmp(name, other_names[i][0]) == 0) guess.nearest = other_names[i][1];
+    for (size_t i = 0; i < ARRAY_COUNT(suggested_synonyms); i++)
+        if (strcmp(name, suggested_synonyms[i][0]) == 0) guess.nearest = suggested_synonyms[i][1];
     return lab_guess_error(&guess, SAY_NO_COMMAND);
 }
 

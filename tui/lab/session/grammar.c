@@ -9,28 +9,28 @@
 
 enum { WIDE_SPACE = 0x3000, FIRST_WIDE = 0xff01, LAST_WIDE = 0xff5e };
 
-uint32_t grammar_narrow_key(uint32_t key)
+uint32_t grammar_full_width_key_to_ascii(uint32_t key)
 {
     if (key == WIDE_SPACE) return ' ';
     return key >= FIRST_WIDE && key <= LAST_WIDE ? key - FIRST_WIDE + '!' : key;
 }
 
-static bool comes_before_file(struct bytes start)
+static bool is_file_command_prefix(struct bytes start)
 {
     return bytes_equal(start, BYTES_LITERAL("save ")) || bytes_equal(start, BYTES_LITERAL("lesson ")) ||
            bytes_equal(start, BYTES_LITERAL("task "));
 }
 
-void grammar_narrow(char *line)
+void grammar_full_width_to_ascii(char *line)
 {
     const char *at = line, *end = line + strlen(line);
     size_t size = 0;
     bool is_value = false, is_text = false;
-    while (at < end && !comes_before_file(bytes_of(line, size))) {
+    while (at < end && !is_file_command_prefix(bytes_of(line, size))) {
         uint32_t code = 0;
         size_t taken = text_utf8_decode(bytes_of(at, (size_t)(end - at)), &code);
         if (taken == 0) break;
-        uint32_t narrow = grammar_narrow_key(code);
+        uint32_t narrow = grammar_full_width_key_to_ascii(code);
         if (code == ' ' || (narrow == ' ' && !is_value)) is_value = is_text = false;
         is_value |= code == '=';
         is_text |= is_value || narrow > '~';
@@ -163,7 +163,7 @@ static struct error *check_links(const struct lab_command *command, const struct
                                                              : NULL;
 }
 
-static struct error *check_damage(const struct lab_frame *frame)
+static struct error *check_something_to_heal(const struct lab_frame *frame)
 {
     bool is_changed = condition_holds(frame, "cut") || frame->has_slow_link || frame->has_fast_link;
     return is_changed || frame->is_live ? NULL : lab_error(ERROR_EXISTS, SAY_NOTHING_TO_HEAL);
@@ -285,7 +285,7 @@ struct error *grammar_check_command(const char *line, const struct lab_frame *fr
     if (lab_command_is(command, "until")) return grammar_check_condition(words.rest, count_members(frame));
     if (frame == NULL) return NULL;
     if (is_setting(command)) return check_setting(frame);
-    if (words.count == 0) return lab_command_is(command, "heal") ? check_damage(frame) : NULL;
+    if (words.count == 0) return lab_command_is(command, "heal") ? check_something_to_heal(frame) : NULL;
     if (lab_command_is(command, "drop") && strcmp(words.rest, "reply") != 0 && frame->message_count == 0 &&
         !frame->is_live)
         return lab_error(ERROR_EXISTS, SAY_NO_MESSAGE_UNDER_WAY);

@@ -10,10 +10,10 @@
 
 /* Converts a full-width character from a Chinese input method, such as ： or １, to ASCII. Returns other characters
  * unchanged. */
-uint32_t grammar_narrow_key(uint32_t key);
+uint32_t grammar_full_width_key_to_ascii(uint32_t key);
 /* Converts full-width characters in a command or condition to ASCII, and removes leading spaces. File names are not
  * converted, nor is the rest of a word after "=" or a Chinese character. */
-void grammar_narrow(char *line);
+void grammar_full_width_to_ascii(char *line);
 /* Cuts off a comment, which starts at a word that begins with #. The second word does not start a comment if
  * it may be the name of a key in the store, as in "get #a". */
 void grammar_strip_comment(char *line);

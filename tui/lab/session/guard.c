@@ -37,14 +37,14 @@ static struct guard {
     int64_t deadline;
 } * innermost;
 
-static enum error_kind kind;
+static enum error_kind failure_kind;
 static char failure_message[512];
 static uint64_t budget;
 static bool is_over_budget;
 
 static __attribute__((noreturn)) void abandon(enum error_kind why)
 {
-    kind = why;
+    failure_kind = why;
     longjmp(innermost->way_out, 1);
 }
 
@@ -88,14 +88,15 @@ bool guard_is_over_budget(void)
 struct error *guard_run(void (*run)(void *context), void *context, int64_t timeout)
 {
     struct guard guard = {.deadline = clock_read(CLOCK_MONOTONIC) + timeout}, *outer = innermost;
-    kind = ERROR_CORRUPT;
+    failure_kind = ERROR_CORRUPT;
     failure_message[0] = 0;
     innermost = &guard;
     bool has_returned = try(guard.way_out, run, context);
     innermost = outer;
     if (has_returned) return NULL;
     region_leave(false);
-    if (kind == ERROR_TIMEOUT) return lab_error(kind, SAY_NO_ANSWER, LAB_NUMBER(timeout / SECOND));
-    return failure_message[0] != 0 ? error_new(kind, "%s", failure_message)
-                                   : lab_error(kind, SAY_PROCESS_ENDED);
+    if (failure_kind == ERROR_TIMEOUT)
+        return lab_error(failure_kind, SAY_NO_ANSWER, LAB_NUMBER(timeout / SECOND));
+    return failure_message[0] != 0 ? error_new(failure_kind, "%s", failure_message)
+                                   : lab_error(failure_kind, SAY_PROCESS_ENDED);
 }

@@ -215,7 +215,7 @@ bool history_continues(const struct history *history, uint64_t event, const char
     return continues;
 }
 
-static const char *first_start_in(const char *text)
+static const char *find_first_run(const char *text)
 {
     for (const char *at = strstr(text, "members "); at != NULL; at = strstr(at + 1, "members ")) {
         char head[128];
@@ -233,19 +233,19 @@ bool history_has_first_format(const char *text)
 {
     int size = 0;
     sscanf(text, "members %*[0-9] seed %*[0-9]%n", &size);
-    return size > 0 && strstr(text, "\nto ") != NULL && first_start_in(text) == NULL;
+    return size > 0 && strstr(text, "\nto ") != NULL && find_first_run(text) == NULL;
 }
 
-const char *history_second_in(const char *text)
+const char *history_find_second_run(const char *text)
 {
-    const char *first = first_start_in(text);
-    return first == NULL ? NULL : first_start_in(first + strcspn(first, "\n"));
+    const char *first = find_first_run(text);
+    return first == NULL ? NULL : find_first_run(first + strcspn(first, "\n"));
 }
 
-const char *history_start_in(const char *text)
+const char *history_find_last_run(const char *text)
 {
-    for (const char *next; (next = history_second_in(text)) != NULL;) text = next;
-    return first_start_in(text);
+    for (const char *next; (next = history_find_second_run(text)) != NULL;) text = next;
+    return find_first_run(text);
 }
 
 void bookmark_write(const struct bookmark *bookmark, struct buf *out)
@@ -256,7 +256,8 @@ void bookmark_write(const struct bookmark *bookmark, struct buf *out)
 
 const char *bookmark_read(const char *text, struct bookmark *bookmark)
 {
-    const char *start = history_start_in(text), *line = strstr(start != NULL ? start : text, BOOKMARK_START);
+    const char *start = history_find_last_run(text),
+               *line = strstr(start != NULL ? start : text, BOOKMARK_START);
     int size = 0;
     if (line != NULL && sscanf(line, BOOKMARK_START "%3u.%1u of %8x %n", &bookmark->page, &bookmark->part,
                                &bookmark->checksum, &size) == 3) {

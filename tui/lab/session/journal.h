@@ -110,11 +110,11 @@ void history_write(const struct history *history, uint64_t event, struct buf *ou
 bool history_continues(const struct history *history, uint64_t event, const char *text);
 /* Returns the line at which the last saved run (see history_write) begins in `text`, or NULL for a
  * hand-written script. */
-const char *history_start_in(const char *text);
+const char *history_find_last_run(const char *text);
 /* Whether `text` is a saved run in format 1, which has no `format` line. */
 bool history_has_first_format(const char *text);
 /* Returns the line at which a second saved run begins in the text, or NULL. */
-const char *history_second_in(const char *text);
+const char *history_find_second_run(const char *text);
 
 /* Where in a lesson a run was saved. It is a comment at the end of the file, so earlier releases skip it. */
 struct bookmark {

@@ -83,7 +83,7 @@ static void restart(struct replay *replay, unsigned rules_off)
 }
 
 /* Replays the next action or event. Returns false at the end of the run. */
-static bool take_step(struct replay *replay)
+static bool replay_step(struct replay *replay)
 {
     const struct journal *journal = replay->journal;
     struct stage *stage = player_stage(replay->player);
@@ -117,7 +117,7 @@ static struct difference find_difference(struct replay *replay, unsigned rules_o
                                          const struct moments *faulty)
 {
     restart(replay, rules_off);
-    for (size_t step = 0; step < faulty->count && take_step(replay); step++) {
+    for (size_t step = 0; step < faulty->count && replay_step(replay); step++) {
         struct moment moment = observe(replay);
         for (int i = 0; i < LAB_MEMBERS_MAX; i++)
             if (moment.digests[i] != faulty->items[step].digests[i]) return (struct difference){step + 1, i};
@@ -127,8 +127,8 @@ static struct difference find_difference(struct replay *replay, unsigned rules_o
 
 /* Finds the rule to blame for the difference after `steps` steps: switches the rules in `rules_off` back on
  * one by one, and returns the first after which the run differs from `faulty` at that step. */
-static enum lab_rule blame(struct replay *replay, unsigned rules_off, const struct moments *faulty,
-                           size_t steps)
+static enum lab_rule find_responsible_rule(struct replay *replay, unsigned rules_off,
+                                           const struct moments *faulty, size_t steps)
 {
     enum lab_rule rule = 0;
     for (;; rule++) {
@@ -142,7 +142,7 @@ static size_t variables_at(struct replay *replay, unsigned rules_off, struct dif
                            struct lab_field fields[LAB_FIELDS_MAX])
 {
     restart(replay, rules_off);
-    for (size_t i = 0; i < difference.steps; i++) take_step(replay);
+    for (size_t i = 0; i < difference.steps; i++) replay_step(replay);
     return lab_member_fields(player_frame(replay->player), (size_t)difference.member, fields);
 }
 
@@ -186,12 +186,12 @@ struct error *mistake_mark(struct history *history, unsigned rules_off)
     struct error *error = player_new(replay.history, &replay.player);
     if (error == NULL) {
         restart(&replay, rules_off);
-        while (take_step(&replay)) ARRAY_ADD(faulty.items, faulty.count, observe(&replay));
+        while (replay_step(&replay)) ARRAY_ADD(faulty.items, faulty.count, observe(&replay));
 
         struct difference difference = find_difference(&replay, 0, &faulty);
         if (difference.member != LAB_NOBODY)
             insert_mark(&history->journal, &replay, rules_off, difference,
-                        blame(&replay, rules_off, &faulty, difference.steps));
+                        find_responsible_rule(&replay, rules_off, &faulty, difference.steps));
     }
 
     player_free(replay.player);

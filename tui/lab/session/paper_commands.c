@@ -36,7 +36,7 @@ static const struct paper_figure figures[] = {
      SAY_FIGURE_8E, false},
 };
 
-static bool is_first_state(const struct journal *journal, size_t action)
+static bool is_initial_state_action(const struct journal *journal, size_t action)
 {
     return action < journal->count && journal->actions[action].event == 0 &&
            lab_begins_with_name(journal->actions[action].line, "state");
@@ -46,7 +46,7 @@ const struct paper_figure *paper_figure_of(const struct journal *journal)
 {
     const struct paper_figure *figure = NULL;
     struct buf logs = {0};
-    for (size_t i = 0; is_first_state(journal, i); i++) {
+    for (size_t i = 0; is_initial_state_action(journal, i); i++) {
         char start[LAB_TEXT];
         const char *line = journal->actions[i].line;
         size_t size = (size_t)snprintf(start, sizeof(start), "state S%zu ", i + 1);
@@ -62,7 +62,7 @@ const struct paper_figure *paper_figure_of(const struct journal *journal)
 struct stage_options paper_options_without_state(const struct journal *journal)
 {
     struct stage_options options = journal->options;
-    if (is_first_state(journal, 0)) options.holds_timers = false;
+    if (is_initial_state_action(journal, 0)) options.holds_timers = false;
     if (paper_figure_of(journal) != NULL) options.one_by_one = false;
     return options;
 }
@@ -78,7 +78,7 @@ struct error *paper_run_behaviour(struct player *player, struct lab_words *words
 
 /* Resolves ambiguous digits in the `state` commands in `lines`. If any log has a two-digit term, "11" in the
  * other logs is rewritten to mean one entry of term 11, not two entries of term 1. */
-static struct error *read_alike(const struct lab_frame *frame, char lines[][JOURNAL_LINE_MAX])
+static struct error *resolve_ambiguous_terms(const struct lab_frame *frame, char lines[][JOURNAL_LINE_MAX])
 {
     const size_t start = strlen("state ");
     struct typed_state state;
@@ -105,7 +105,7 @@ static struct error *read_alike(const struct lab_frame *frame, char lines[][JOUR
 
 /* Restarts the cluster from `text`, which has the members' states separated by "/". Changes nothing if a state
  * cannot be parsed. */
-static struct error *begin_with(struct player *player, const char *text, bool one_by_one)
+static struct error *begin_with_logs(struct player *player, const char *text, bool one_by_one)
 {
     struct lab_frame frame = {.members = 0};
     char lines[LAB_MEMBERS_MAX][JOURNAL_LINE_MAX];
@@ -117,7 +117,7 @@ static struct error *begin_with(struct player *player, const char *text, bool on
         int size = (int)strcspn(at, separator);
         while (size > 0 && at[size - 1] == ' ') size--;
 
-        bool is_named = state_parser_begins(at) && tolower((unsigned char)*at) == 's';
+        bool is_named = state_parser_is_state_line(at) && tolower((unsigned char)*at) == 's';
         if (snprintf(lines[frame.members], JOURNAL_LINE_MAX, "state %s%s%.*s%s",
                      is_named ? "" : lab_name((int)frame.members), is_named ? "" : " ", size, at,
                      size == 0 ? "empty" : "") >= JOURNAL_LINE_MAX)
@@ -126,7 +126,7 @@ static struct error *begin_with(struct player *player, const char *text, bool on
         at += strcspn(at, separator);
     }
     if (frame.members == 0) return lab_error(ERROR_INVALID, SAY_STATE_ENDS_EARLY);
-    TRY(read_alike(&frame, lines));
+    TRY(resolve_ambiguous_terms(&frame, lines));
 
     struct stage_options options = player_history(player)->journal.options;
     journal_set_behaviour(&options, LAB_PAPER);
@@ -140,8 +140,8 @@ static struct error *begin_with(struct player *player, const char *text, bool on
 
 struct error *paper_run_logs(struct player *player, struct lab_words *words)
 {
-    return begin_with(player, words->rest,
-                      paper_options_without_state(&player_history(player)->journal).one_by_one);
+    return begin_with_logs(player, words->rest,
+                           paper_options_without_state(&player_history(player)->journal).one_by_one);
 }
 
 struct error *paper_run_figure(struct player *player, struct lab_words *words)
@@ -153,7 +153,7 @@ struct error *paper_run_figure(struct player *player, struct lab_words *words)
 
     /* For figure 8, send one entry per message: an old entry must arrive without the new entry after it. */
     TRY(lab_parse_choice(strcmp(name, "8") == 0 ? "8c" : name, figure_names, &figure));
-    return begin_with(player, figures[figure].logs, name[0] == '8');
+    return begin_with_logs(player, figures[figure].logs, name[0] == '8');
 }
 
 /* ---- editing a member's state ---- */

@@ -31,7 +31,7 @@ struct player {
     struct lab_frame frame; /* the result of player_frame */
     /* running ahead: these events will be undone, and only the messages' outcomes are kept */
     bool looks_ahead;
-    size_t done; /* number of journal actions that were carried out */
+    size_t actions_done; /* number of journal actions that were carried out */
 };
 
 /* The player whose cluster is currently loaded in the memory region (stage/region.h). */
@@ -69,19 +69,19 @@ static struct error *check_room(const struct player *player, const char *line)
 {
     if (strlen(line) >= JOURNAL_LINE_MAX)
         return lab_error(ERROR_LIMIT, SAY_ACTION_TOO_LONG, LAB_NUMBER(JOURNAL_LINE_MAX - 1));
-    if (player->done < JOURNAL_ACTIONS_MAX) return NULL;
+    if (player->actions_done < JOURNAL_ACTIONS_MAX) return NULL;
     return lab_error(ERROR_LIMIT, SAY_TOO_MANY_ACTIONS, LAB_NUMBER(JOURNAL_ACTIONS_MAX));
 }
 
 static void add_action(struct player *player, const char *line)
 {
     struct journal *journal = player->journal;
-    if (player->done < journal->count || stage_event(player_stage(player)) < journal->end)
+    if (player->actions_done < journal->count || stage_event(player_stage(player)) < journal->end)
         history_branch(player->history);
-    struct journal_action *action = &journal->actions[player->done];
+    struct journal_action *action = &journal->actions[player->actions_done];
     *action = (struct journal_action){.event = stage_event(player_stage(player))};
     snprintf(action->line, sizeof(action->line), "%.*s", (int)sizeof(action->line) - 1, line);
-    journal->count = ++player->done;
+    journal->count = ++player->actions_done;
     journal->end = action->event;
 }
 
@@ -113,24 +113,25 @@ static void replay_due_actions(void *context)
     guard_spend(1);
     if (!player->looks_ahead) player->history->reached = event;
     if (event % CHECKPOINT_EVERY == 0 && event > 0 && journal->options.external == NULL) {
-        bool has_acted = player->done > 0 && journal->actions[player->done - 1].event == event;
+        bool has_acted =
+            player->actions_done > 0 && journal->actions[player->actions_done - 1].event == event;
         if (!has_acted && !player->looks_ahead && !player->history->is_replay)
             checkpoints_add(&player->checkpoints, journal, event);
         guard_check_timeout();
     }
-    while (player->done < journal->count && journal->actions[player->done].event <= event)
-        error_free(act(player, journal->actions[player->done++].line));
+    while (player->actions_done < journal->count && journal->actions[player->actions_done].event <= event)
+        error_free(act(player, journal->actions[player->actions_done++].line));
 }
 
 /* Replays the next action now if it is the `mistake` marker for the current event. Other actions are replayed
  * just before the next event, but the marker must show together with the event that it describes. */
 static void replay_due_mark(struct player *player)
 {
-    if (player->done == player->journal->count) return;
-    const struct journal_action *next = &player->journal->actions[player->done];
+    if (player->actions_done == player->journal->count) return;
+    const struct journal_action *next = &player->journal->actions[player->actions_done];
     if (next->event != stage_event(player_stage(player)) || !mistake_is_mark(next->line)) return;
 
-    player->done++;
+    player->actions_done++;
     error_free(act(player, next->line));
 }
 
@@ -142,7 +143,7 @@ struct error *player_restart(struct player *player)
     options.outcomes = player->history->has_outcomes ? &player->history->outcomes : NULL;
     guard_spend(COST_OF_RESTART);
     activate(player);
-    player->done = 0;
+    player->actions_done = 0;
     return stage_new(&options, &player->stage);
 }
 
@@ -193,7 +194,7 @@ struct error *player_go(struct player *player, uint64_t event)
     const struct checkpoint *point = checkpoints_find(&player->checkpoints, player->journal, event);
     if (point != NULL && (event < now || point->event > now)) {
         load(player, &point->image);
-        player->done = point->actions;
+        player->actions_done = point->actions;
     } else if (event < now) {
         TRY(player_restart(player));
     }
@@ -213,10 +214,10 @@ struct error *player_go_until(struct player *player, uint64_t event, const char 
     return NULL;
 }
 
-static struct error *change(struct player *player, const char *typed)
+static struct error *run_and_record_action(struct player *player, const char *typed)
 {
     char line[LAB_LINE_MAX];
-    snprintf(line, sizeof(line), "%s%s", state_parser_begins(typed) ? "state " : "", typed);
+    snprintf(line, sizeof(line), "%s%s", state_parser_is_state_line(typed) ? "state " : "", typed);
     replay_due_actions(player);
     TRY(check_room(player, line));
 
@@ -236,7 +237,7 @@ static struct error *change_to_paper(struct player *player, const char *name, co
 
     journal_set_behaviour(&options, LAB_PAPER);
     TRY(player_begin(player, &options));
-    struct error *error = change(player, line);
+    struct error *error = run_and_record_action(player, line);
     if (error != NULL) error_free(player_begin(player, &before));
     return error;
 }
@@ -259,7 +260,7 @@ struct error *player_do(struct player *player, const char *line)
         if ((command->needs_paper || is_papers_rule) && player->journal->options.behaviour != LAB_PAPER)
             TRY(change_to_paper(player, is_papers_rule ? lab_rule_name(rule) : command->name, line));
         else
-            TRY(change(player, line));
+            TRY(run_and_record_action(player, line));
     } else {
         error = lab_command_act(player, line); /* time may advance even if this fails */
         replay_due_mark(player);
@@ -285,20 +286,20 @@ static void try_ahead(void (*run)(void *attempt), struct attempt *attempt)
 {
     struct player *player = attempt->player;
     struct buf present = {0};
-    size_t done = player->done;
+    size_t actions_done = player->actions_done;
     if (player->journal->options.external != NULL) return;
     player_stage(player);
     region_save(&present);
     player->looks_ahead = true;
     error_free(guard_run(run, attempt, LOOK_AHEAD_TIMEOUT));
     player->looks_ahead = false;
-    player->done = done;
+    player->actions_done = actions_done;
     load(player, &present);
     buf_deinit(&present);
 }
 
 /* Runs until a second after the last message in flight has arrived, so that the next messages get outcomes too. */
-static void let_arrive(void *attempt)
+static void run_until_messages_arrive(void *attempt)
 {
     struct player *player = ((struct attempt *)attempt)->player;
     const struct lab_frame *frame = player_frame(player);
@@ -310,7 +311,7 @@ static void let_arrive(void *attempt)
 
 void player_look_ahead(struct player *player)
 {
-    try_ahead(let_arrive, &(struct attempt){.player = player});
+    try_ahead(run_until_messages_arrive, &(struct attempt){.player = player});
 }
 
 static void run_line(void *context)

@@ -14,17 +14,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TICK_AND_VOTE  (180 * MILLISECOND)
-#define ROUND_TRIPS    (400 * MILLISECOND)
-#define POLL_INTERVAL  (50 * MILLISECOND) /* real time between two checks for cancellation */
-#define SEARCH_TIMEOUT (600 * SECOND)
-#define MOMENT         (10 * MILLISECOND)
+#define ELECTION_WAIT    (180 * MILLISECOND)
+#define REPLICATION_WAIT (400 * MILLISECOND)
+#define POLL_INTERVAL    (50 * MILLISECOND) /* real time between two checks for cancellation */
+#define SEARCH_TIMEOUT   (600 * SECOND)
+#define SHORT_WAIT       (10 * MILLISECOND)
 
-enum { MEMBERS = SEARCH_MEMBERS, ATTEMPTS = 3, MOVES_OF_A_STATE_MAX = 40, RANDOM_RUNS = 4000 };
+enum { MEMBERS = SEARCH_MEMBERS, ELECTION_ATTEMPTS = 3, MOVES_OF_A_STATE_MAX = 40, RANDOM_RUNS = 4000 };
 
 enum move_kind {
-    MOVE_ELECT,  /* run an election until the member leads */
-    MOVE_SETTLE, /* run an election, and continue until the member commits */
+    MOVE_ELECT,            /* run an election until the member leads */
+    MOVE_ELECT_AND_COMMIT, /* run an election, and continue until the member commits */
     MOVE_PUT,
     MOVE_LATE_APPEND, /* two puts, and then a copy of the first append arrives */
     MOVE_GET,
@@ -82,8 +82,8 @@ static bool has_applied(const struct stage_member *member, uint64_t index)
 }
 
 /* Runs until the member has reached the goal, a property fails, or the time is over. */
-static bool reach(struct stage *stage, size_t member, bool (*goal)(const struct stage_member *, uint64_t),
-                  uint64_t index, int64_t time)
+static bool run_until_goal(struct stage *stage, size_t member,
+                           bool (*goal)(const struct stage_member *, uint64_t), uint64_t index, int64_t time)
 {
     int64_t until = stage_now(stage) + time;
     while (stage_is_safe(stage) && !goal(stage_member(stage, member), index))
@@ -91,9 +91,9 @@ static bool reach(struct stage *stage, size_t member, bool (*goal)(const struct 
     return true;
 }
 
-static void let_pass(struct stage *stage, int64_t time)
+static void advance_time(struct stage *stage, int64_t time)
 {
-    reach(stage, 0, has_applied, UINT64_MAX, time);
+    run_until_goal(stage, 0, has_applied, UINT64_MAX, time);
 }
 
 /* Isolates whoever takes no part in the move. `cut` tracks the isolated member; MEMBERS: none. */
@@ -110,7 +110,7 @@ static void set_network(struct player *player, const struct move *move, size_t *
 /* Crashes and restarts a member, after giving its log time to reach the disk. */
 static void restart(struct player *player, size_t member)
 {
-    let_pass(player_stage(player), MOMENT);
+    advance_time(player_stage(player), SHORT_WAIT);
     act(player, "crash S%zu", member + 1);
     act(player, "restart S%zu", member + 1);
 }
@@ -120,9 +120,9 @@ static void restart(struct player *player, size_t member)
 static bool elect(struct player *player, size_t member)
 {
     if (stage_member(player_stage(player), member)->role == RAFT_LEADER) restart(player, member);
-    for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
+    for (int attempt = 0; attempt < ELECTION_ATTEMPTS; attempt++) {
         act(player, "timeout S%zu", member + 1);
-        if (reach(player_stage(player), member, leads, 0, TICK_AND_VOTE)) return true;
+        if (run_until_goal(player_stage(player), member, leads, 0, ELECTION_WAIT)) return true;
     }
     return false;
 }
@@ -135,14 +135,14 @@ static void append_late(struct player *player, const struct move *move)
     size_t from = move->member + 1, to = move->helper + 1;
     uint64_t last = stage_member(stage, move->member)->last;
     act(player, "put S%zu", from);
-    let_pass(stage, MOMENT);
+    advance_time(stage, SHORT_WAIT);
     act(player, "duplicate S%zu>S%zu", from, to);
     act(player, "delay S%zu>S%zu 200ms", from, to);
 
     act(player, "put S%zu", from);
-    reach(stage, move->helper, has_logged, last + 2, ROUND_TRIPS);
+    run_until_goal(stage, move->helper, has_logged, last + 2, REPLICATION_WAIT);
     act(player, "cut S%zu>S%zu", from, to);
-    let_pass(stage, ROUND_TRIPS);
+    advance_time(stage, REPLICATION_WAIT);
     act(player, "heal S%zu>S%zu", from, to);
 }
 
@@ -162,25 +162,25 @@ static bool make_move(struct player *player, const struct move *move, size_t *cu
     switch (move->kind) {
     case MOVE_ELECT:
         return elect(player, move->member);
-    case MOVE_SETTLE:
+    case MOVE_ELECT_AND_COMMIT:
         return elect(player, move->member) &&
-               reach(stage, move->member, has_committed, member->commit + 1, ROUND_TRIPS);
+               run_until_goal(stage, move->member, has_committed, member->commit + 1, REPLICATION_WAIT);
     case MOVE_PUT:
         act(player, "put S%zu", number);
-        return reach(stage, move->member, has_applied, last + 1,
-                     move->helper == move->member ? MOMENT : ROUND_TRIPS) ||
+        return run_until_goal(stage, move->member, has_applied, last + 1,
+                              move->helper == move->member ? SHORT_WAIT : REPLICATION_WAIT) ||
                move->helper == move->member;
     case MOVE_LATE_APPEND:
         append_late(player, move);
         return has_committed(member, last + 2);
     case MOVE_GET:
         act(player, "get x S%zu", number);
-        let_pass(stage, MOMENT);
+        advance_time(stage, SHORT_WAIT);
         return true;
     default:
         act(player, "remove S%zu", MEMBERS - move->member - move->helper + 1);
         act(player, "remove S%zu", move->helper + 1);
-        return reach(stage, move->member, has_applied, last + 2, ROUND_TRIPS);
+        return run_until_goal(stage, move->member, has_applied, last + 2, REPLICATION_WAIT);
     }
 }
 
@@ -223,7 +223,7 @@ static size_t list_moves(const struct search_state *state, unsigned rules_off, s
         for (size_t helper = 0; helper < MEMBERS; helper++) {
             if (helper == member) continue;
             if (may_run && !is_last) moves[count++] = (struct move){MOVE_ELECT, member, helper};
-            if (may_run) moves[count++] = (struct move){MOVE_SETTLE, member, helper};
+            if (may_run) moves[count++] = (struct move){MOVE_ELECT_AND_COMMIT, member, helper};
             if (is_leader && !is_last) moves[count++] = (struct move){MOVE_PUT, member, helper};
             if (is_leader && !is_last) moves[count++] = (struct move){MOVE_SHRINK, member, helper};
             if (is_leader && !is_last && lab_has(rules_off, LAB_RULE_KEEP_ENTRIES))
@@ -278,11 +278,11 @@ static void enqueue(struct search_progress *search, struct player *player, struc
 
 /* Whether the user has cancelled the search. Polls at most once per POLL_INTERVAL; *looked is the time of the
  * last poll. */
-static bool is_stopped(struct search_progress *search, int64_t *looked)
+static bool is_stopped(struct search_progress *search, int64_t *polled_at)
 {
-    if (search->is_stopped != NULL && clock_read(CLOCK_MONOTONIC) > *looked + POLL_INTERVAL) {
+    if (search->is_stopped != NULL && clock_read(CLOCK_MONOTONIC) > *polled_at + POLL_INTERVAL) {
         search->was_stopped = search->is_stopped(search->context);
-        *looked = clock_read(CLOCK_MONOTONIC);
+        *polled_at = clock_read(CLOCK_MONOTONIC);
     }
     return search->was_stopped;
 }
@@ -294,8 +294,9 @@ static bool find(struct search_progress *search, struct player *player, struct s
     play(player, state, search->behaviour, search->rules_off);
     enqueue(search, player, state);
 
-    for (int64_t looked = clock_read(CLOCK_MONOTONIC); search->followed < search->count; search->followed++) {
-        if (is_stopped(search, &looked)) return false;
+    for (int64_t polled_at = clock_read(CLOCK_MONOTONIC); search->followed < search->count;
+         search->followed++) {
+        if (is_stopped(search, &polled_at)) return false;
         struct move moves[MOVES_OF_A_STATE_MAX];
         size_t count = list_moves(&search->states[search->followed], search->rules_off, moves);
         for (size_t i = 0; i < count; i++) {
@@ -333,8 +334,8 @@ static void shorten(struct player *player, unsigned rules_off, struct random_run
 
 static bool find_at_random(struct search_progress *search, struct player *player, struct random_run *run)
 {
-    for (int64_t looked = clock_read(CLOCK_MONOTONIC);
-         search->random_runs < RANDOM_RUNS && !is_stopped(search, &looked);) {
+    for (int64_t polled_at = clock_read(CLOCK_MONOTONIC);
+         search->random_runs < RANDOM_RUNS && !is_stopped(search, &polled_at);) {
         search->runs++;
         clear_timeline(player, LAB_PAPER, search->rules_off);
         random_run_generate(player, ++search->random_runs, run);

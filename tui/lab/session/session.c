@@ -199,7 +199,7 @@ void session_watch_search(struct session *session, bool (*is_stopped)(void *cont
     session->shared->history.search.context = context;
 }
 
-static struct error *ask(struct session *session, enum request request, const char *line)
+static struct error *request_with_recovery(struct session *session, enum request request, const char *line)
 {
     struct shared *shared = session->shared;
     struct journal *journal = &shared->history.journal;
@@ -228,7 +228,7 @@ static struct error *ask(struct session *session, enum request request, const ch
 
 struct error *session_do(struct session *session, const char *line)
 {
-    return ask(session, REQUEST_DO, line);
+    return request_with_recovery(session, REQUEST_DO, line);
 }
 
 void session_want_loose_delays(struct session *session, bool wants)
@@ -239,7 +239,7 @@ void session_want_loose_delays(struct session *session, bool wants)
 struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
 {
     session->shared->target = event;
-    return ask(session, REQUEST_GO_UNTIL, condition);
+    return request_with_recovery(session, REQUEST_GO_UNTIL, condition);
 }
 
 void session_look_ahead(struct session *session)
@@ -248,7 +248,7 @@ void session_look_ahead(struct session *session)
     bool is_known = true;
     for (size_t i = 0; i < lab_messages_shown(frame); i++)
         is_known = is_known && frame->messages[i].outcome.verdict != LAB_UNKNOWN;
-    if (!is_known) error_free(ask(session, REQUEST_LOOK_AHEAD, "foresee"));
+    if (!is_known) error_free(request_with_recovery(session, REQUEST_LOOK_AHEAD, "foresee"));
 }
 
 struct lab_note session_note_at(struct session *session, uint64_t number)
@@ -258,14 +258,15 @@ struct lab_note session_note_at(struct session *session, uint64_t number)
     if (age < shared->frame.note_count) return shared->frame.notes[age];
     shared->target = number;
     shared->note = (struct lab_note){.kind = LAB_NOTE_NONE};
-    error_free(ask(session, REQUEST_RECALL, "recall"));
+    error_free(request_with_recovery(session, REQUEST_RECALL, "recall"));
     return shared->note;
 }
 
 bool session_would_reach(struct session *session, const char *condition)
 {
     session->shared->would_reach = false;
-    if (!session->shared->frame.is_live) error_free(ask(session, REQUEST_WOULD_REACH, condition));
+    if (!session->shared->frame.is_live)
+        error_free(request_with_recovery(session, REQUEST_WOULD_REACH, condition));
     return session->shared->would_reach;
 }
 
@@ -357,7 +358,7 @@ static enum place place_of(const struct session *session, const char *line, cons
 }
 
 /* Whether the line is prose around a saved run, such as a name or a greeting. Prose may begin like a command. */
-static bool is_outside_text(const char *line, enum place place, bool is_paper)
+static bool is_surrounding_prose(const char *line, enum place place, bool is_paper)
 {
     if (place == PLACE_WITHIN) return false;
     const struct lab_command *command = lab_command_of_line(line);
@@ -373,8 +374,8 @@ struct error *session_read_with_warning(struct session *session, const char *tex
                                         struct error **first_warning)
 {
     struct bookmark bookmark;
-    const char *first = history_start_in(text), *last = bookmark_read(text, &bookmark);
-    bool has_several = history_second_in(text) != NULL;
+    const char *first = history_find_last_run(text), *last = bookmark_read(text, &bookmark);
+    bool has_several = history_find_second_run(text) != NULL;
     struct reading reading = {.has_rules = false};
     session_want_loose_delays(session, false); /* delays are exact unless the text names an old format */
     struct error *error = history_has_first_format(text) ? session_do(session, "format 1") : NULL;
@@ -386,12 +387,13 @@ struct error *session_read_with_warning(struct session *session, const char *tex
         char *line = mem_printf("%.*s", (int)strcspn(text + start, "\r\n"), text + start);
         enum place place = place_of(session, text, first, last);
         struct error *warning = NULL;
-        grammar_narrow(line);
+        grammar_full_width_to_ascii(line);
         if (strncmp(line, "task ", strlen("task ")) != 0)
             grammar_strip_comment(line); /* a task's name may contain # */
         if (*line != 0 && has_several && place == PLACE_ABOVE)
             warning = lab_error(ERROR_INVALID, SAY_SEVERAL_RUNS);
-        else if (*line != 0 && is_outside_text(line, place, session_frame(session)->behaviour == LAB_PAPER))
+        else if (*line != 0 &&
+                 is_surrounding_prose(line, place, session_frame(session)->behaviour == LAB_PAPER))
             warning = lab_error(ERROR_INVALID, SAY_OUTSIDE_RUN);
         else if (*line != 0)
             error = read_line(session, &reading, line, number, &warning);

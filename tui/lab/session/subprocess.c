@@ -110,7 +110,7 @@ struct error *subprocess_call(struct subprocess *subprocess, int64_t timeout)
 }
 
 /* Waits up to two seconds for the process to exit. */
-static bool has_ended(pid_t process)
+static bool wait_for_exit(pid_t process)
 {
     const struct timespec pause = {.tv_nsec = 10 * MILLISECOND};
     for (int i = 0; i < 200; i++) {
@@ -124,7 +124,7 @@ void subprocess_stop(struct subprocess *subprocess)
 {
     if (subprocess->process == 0) return;
     close(subprocess->channel);
-    if (subprocess->end == NULL || !has_ended(subprocess->process)) {
+    if (subprocess->end == NULL || !wait_for_exit(subprocess->process)) {
         kill(subprocess->process, SIGKILL);
         waitpid(subprocess->process, NULL, 0);
     }

@@ -137,7 +137,7 @@ static size_t value_after(struct search *search, const struct step *write, size_
 
 /* Updates the counts of unplaced calls and the hash. `change` is -1 when the call is placed in the order, and
  * +1 when it is taken out. */
-static void count_outside(struct search *search, const struct step *step, int change)
+static void update_unplaced_counts(struct search *search, const struct step *step, int change)
 {
     if (step->operation == CALL_PUT) {
         search->values[step->value].puts += (size_t)change;
@@ -154,18 +154,18 @@ static void place(struct search *search, size_t position)
 {
     search->steps[position].is_placed = true;
     search->order[search->placed++] = position;
-    count_outside(search, &search->steps[position], -1);
+    update_unplaced_counts(search, &search->steps[position], -1);
     while (search->first < search->count && search->steps[search->first].is_placed) search->first++;
 }
 
-static void take_back(struct search *search, size_t placed)
+static void backtrack_to(struct search *search, size_t placed)
 {
     while (search->placed > placed) {
         size_t position = search->order[--search->placed];
         struct step *step = &search->steps[position];
         search->first = MIN(search->first, position);
         step->is_placed = false;
-        count_outside(search, step, +1);
+        update_unplaced_counts(search, step, +1);
     }
 }
 
@@ -241,7 +241,7 @@ static bool complete_order(struct search *search, size_t value)
         bool is_best_start = has_only_puts && search->values[after].gets == 0;
         if (complete_order(search, after)) return true;
 
-        take_back(search, placed);
+        backtrack_to(search, placed);
         if (is_best_start) break;
     }
 
@@ -268,7 +268,7 @@ static void add_steps(struct search *search, const struct call_history *history,
                                 .began = record->began,
                                 .ended = record->ended,
                                 .hash = rng_next(&rng)});
-        count_outside(search, &search->steps[search->count - 1], +1);
+        update_unplaced_counts(search, &search->steps[search->count - 1], +1);
     }
 }
 

@@ -53,7 +53,7 @@ void stage_note_mistake(struct stage *stage, size_t member, enum lab_rule rule, 
     lab_notes_move_back(&stage->notes, place);
 }
 
-void stage_tell(struct stage *stage, const char *text)
+void stage_note_text(struct stage *stage, const char *text)
 {
     snprintf(stage_note(stage, LAB_NOTE_TOLD, 0)->text, LAB_ANSWER, "%s", text);
 }
@@ -259,7 +259,7 @@ static void record_arrival(struct stage *stage, const struct stage_flight *fligh
     outcomes->items[place].outcome = stage->outcome;
 }
 
-static int free_row(const struct stage *stage, size_t left, size_t right)
+static int find_free_row(const struct stage *stage, size_t left, size_t right)
 {
     for (int row = 0; row < STAGE_ROWS_MAX; row++) {
         bool is_free = true;
@@ -273,7 +273,8 @@ static int free_row(const struct stage *stage, size_t left, size_t right)
 }
 
 /* Returns the lowest-numbered message that is not tracked in stage->flights yet, or NULL. */
-static const struct sim_packet *next_new(const struct stage *stage, const struct sim_network *network)
+static const struct sim_packet *next_untracked_packet(const struct stage *stage,
+                                                      const struct sim_network *network)
 {
     const struct sim_packet *next = NULL;
     for (size_t i = 0; i < sim_network_count(network); i++) {
@@ -298,7 +299,7 @@ static bool compare_messages(struct stage *stage)
     stage->flight_count = kept;
 
     const struct sim_packet *packet;
-    while ((packet = next_new(stage, network)) != NULL) {
+    while ((packet = next_untracked_packet(stage, network)) != NULL) {
         is_new = true;
         stage->newest_flight = packet->number;
         if (packet->type == RAFT_SNAP && !stage->engine->is_routine(stage, packet))
@@ -309,7 +310,7 @@ static bool compare_messages(struct stage *stage)
         const struct stage_flight flight = {.number = packet->number,
                                             .left = left,
                                             .right = right,
-                                            .row = free_row(stage, left, right),
+                                            .row = find_free_row(stage, left, right),
                                             .is_routine = stage->engine->is_routine(stage, packet)};
         stage->flights[stage->flight_count++] = flight;
         stage->is_notable = stage->is_notable || !flight.is_routine;

@@ -29,7 +29,8 @@ void decision_begin(struct decision *decision, const struct raft *raft, const st
     }
 }
 
-static const struct raft_message *first_for(const struct raft_messages *messages, size_t from, uint64_t to)
+static const struct raft_message *first_message_to(const struct raft_messages *messages, size_t from,
+                                                   uint64_t to)
 {
     for (size_t i = from; i < messages->count; i++)
         if (messages->items[i].to == to) return &messages->items[i];
@@ -46,7 +47,7 @@ static bool has_committed(const struct step *step)
     return step->raft->log.committed > step->before->log.committed;
 }
 
-static void name_entry(const struct step *step, uint64_t index)
+static void set_outcome_entry(const struct step *step, uint64_t index)
 {
     step->outcome->index = index;
     step->outcome->index_term = raft_term_at(step->raft, index);
@@ -57,7 +58,7 @@ static void name_entry(const struct step *step, uint64_t index)
 static void count_copies(const struct step *step, uint64_t index)
 {
     const struct raft_members *members = &step->raft->members;
-    name_entry(step, index);
+    set_outcome_entry(step, index);
     for (size_t i = 0; i < members->count; i++) {
         if (!raft_members_is_voter(members, members->items[i].id)) continue;
         step->outcome->voters++;
@@ -67,7 +68,7 @@ static void count_copies(const struct step *step, uint64_t index)
 
 /* ---- verdicts for election messages ---- */
 
-static enum lab_verdict of_vote_request(const struct step *step)
+static enum lab_verdict verdict_of_vote_request(const struct step *step)
 {
     if (step->reply == NULL) return LAB_HEARS_LEADER;
     if (!step->reply->reject) {
@@ -76,11 +77,11 @@ static enum lab_verdict of_vote_request(const struct step *step)
                                                                                         : LAB_VOTES;
     }
     if (!step->seen->compared_logs) return step->raft->vote != RAFT_NONE ? LAB_HAS_VOTED : LAB_HAS_LEADER;
-    name_entry(step, step->seen->last);
+    set_outcome_entry(step, step->seen->last);
     return LAB_HAS_NEWER_LOG;
 }
 
-static enum lab_verdict of_vote(const struct step *step)
+static enum lab_verdict verdict_of_vote(const struct step *step)
 {
     const struct decision *seen = step->seen;
     uint64_t voters[RAFT_MEMBERS_MAX];
@@ -95,24 +96,24 @@ static enum lab_verdict of_vote(const struct step *step)
 
 /* ---- verdicts for log replication messages ---- */
 
-static enum lab_verdict of_append(const struct step *step)
+static enum lab_verdict verdict_of_append(const struct step *step)
 {
     const struct decision *seen = step->seen;
-    name_entry(step, step->raft->log.committed);
+    set_outcome_entry(step, step->raft->log.committed);
     if (!seen->checked_previous) return LAB_IS_AHEAD;
     if (step->reply->reject) {
-        name_entry(step, step->message->index);
+        set_outcome_entry(step, step->message->index);
         return seen->previous_term == 0 ? LAB_LACKS_PREVIOUS : LAB_HAS_OTHER_PREVIOUS;
     }
     if (seen->conflict != 0) {
-        name_entry(step, seen->conflict);
+        set_outcome_entry(step, seen->conflict);
         return LAB_REPLACES;
     }
     if (raft_log_last_index(&step->raft->log) > seen->last) return LAB_APPENDS;
     return has_committed(step) ? LAB_LEARNS_COMMIT : LAB_NOTHING_NEW;
 }
 
-static enum lab_verdict of_acknowledgement(const struct step *step)
+static enum lab_verdict verdict_of_acknowledgement(const struct step *step)
 {
     const struct raft_progress *sender = raft_members_find(&step->raft->members, step->message->from);
     if (step->raft->role != RAFT_LEADER) return LAB_DOES_NOT_LEAD;
@@ -129,7 +130,7 @@ static enum lab_verdict of_acknowledgement(const struct step *step)
     return is_old ? LAB_OLD_TERM : LAB_TOO_FEW_COPIES;
 }
 
-static enum lab_verdict of_snapshot(const struct step *step)
+static enum lab_verdict verdict_of_snapshot(const struct step *step)
 {
     return has_committed(step) && step->raft->log.unstable.has_snapshot ? LAB_INSTALLS
                                                                         : LAB_NEEDS_NO_SNAPSHOT;
@@ -137,33 +138,33 @@ static enum lab_verdict of_snapshot(const struct step *step)
 
 /* ---- verdicts for heartbeats and client requests ---- */
 
-static enum lab_verdict of_heartbeat(const struct step *step)
+static enum lab_verdict verdict_of_heartbeat(const struct step *step)
 {
     if (step->raft->role == RAFT_LEADER) return LAB_NO_EFFECT;
     if (step->before->lead != step->message->from || step->outcome->raises_term) return LAB_FINDS_LEADER;
-    name_entry(step, step->raft->log.committed);
+    set_outcome_entry(step, step->raft->log.committed);
     if (has_committed(step)) return LAB_LEARNS_COMMIT;
     return blob_bytes(step->message->context).size > 0 ? LAB_CONFIRMS_LEADER : LAB_WAITS_ANEW;
 }
 
-static enum lab_verdict of_heartbeat_reply(const struct step *step)
+static enum lab_verdict verdict_of_heartbeat_reply(const struct step *step)
 {
     if (step->raft->role != RAFT_LEADER) return LAB_DOES_NOT_LEAD;
     if (step->raft->read_only.confirmed > step->before->read_only.confirmed) return LAB_READ_CONFIRMED;
     return step->reply != NULL ? LAB_SENDS_MISSING : LAB_IS_FOLLOWED;
 }
 
-static enum lab_verdict of_request(const struct step *step)
+static enum lab_verdict verdict_of_request(const struct step *step)
 {
     if (step->raft->role != RAFT_LEADER) return has_sent(step) ? LAB_FORWARDS : LAB_DROPS_REQUEST;
-    name_entry(step, raft_log_last_index(&step->raft->log));
+    set_outcome_entry(step, raft_log_last_index(&step->raft->log));
     if (step->outcome->index > step->seen->last) return LAB_TAKES_REQUEST;
     if (step->message->type == RAFT_PROP) return LAB_DROPS_REQUEST;
     if (step->raft->pending_reads.count > step->before->pending_reads.count) return LAB_READ_WAITS;
     return step->raft->read_only.count > step->before->read_only.count ? LAB_READ_ASKS : LAB_READ_ANSWERED;
 }
 
-static enum lab_verdict of_message(const struct step *step)
+static enum lab_verdict verdict_of_message(const struct step *step)
 {
     const struct raft_message *message = step->message;
     if (message->term != 0 && message->term < step->before->term)
@@ -175,23 +176,23 @@ static enum lab_verdict of_message(const struct step *step)
     switch (message->type) {
     case RAFT_VOTE:
     case RAFT_PRE_VOTE:
-        return of_vote_request(step);
+        return verdict_of_vote_request(step);
     case RAFT_VOTE_RESP:
     case RAFT_PRE_VOTE_RESP:
-        return of_vote(step);
+        return verdict_of_vote(step);
     case RAFT_APP:
-        return step->reply == NULL ? LAB_NO_EFFECT : of_append(step);
+        return step->reply == NULL ? LAB_NO_EFFECT : verdict_of_append(step);
     case RAFT_APP_RESP:
-        return of_acknowledgement(step);
+        return verdict_of_acknowledgement(step);
     case RAFT_SNAP:
-        return of_snapshot(step);
+        return verdict_of_snapshot(step);
     case RAFT_HEARTBEAT:
-        return of_heartbeat(step);
+        return verdict_of_heartbeat(step);
     case RAFT_HEARTBEAT_RESP:
-        return of_heartbeat_reply(step);
+        return verdict_of_heartbeat_reply(step);
     case RAFT_PROP:
     case RAFT_READ_INDEX:
-        return of_request(step);
+        return verdict_of_request(step);
     case RAFT_READ_INDEX_RESP:
         return step->raft->read_states.count > step->before->read_states.count ? LAB_MAY_READ : LAB_NO_EFFECT;
     case RAFT_TIMEOUT_NOW:
@@ -256,15 +257,17 @@ struct lab_outcome decision_end(const struct decision *decision, const struct ra
 
     struct step step = {
         .seen = decision, .before = before, .raft = raft, .message = message, .outcome = &outcome};
-    step.reply = first_for(&raft->messages_after_append, before->messages_after_append.count, message->from);
-    if (step.reply == NULL) step.reply = first_for(&raft->messages, before->messages.count, message->from);
+    step.reply =
+        first_message_to(&raft->messages_after_append, before->messages_after_append.count, message->from);
+    if (step.reply == NULL)
+        step.reply = first_message_to(&raft->messages, before->messages.count, message->from);
 
     if (result == RAFT_LOG_LOST || result == RAFT_LOG_DIVERGED)
         outcome.verdict = LAB_FENCES;
     else if (result == RAFT_STEP_PEER_NOT_FOUND)
         outcome.verdict = LAB_FROM_STRANGER;
     else if (result == RAFT_OK || result == RAFT_PROPOSAL_DROPPED)
-        outcome.verdict = of_message(&step);
+        outcome.verdict = verdict_of_message(&step);
     else
         outcome.verdict = is_from_second_leader(before, message) ? LAB_SECOND_LEADER : LAB_CONTRADICTS;
     outcome.fired = steps_of(&step);

@@ -86,8 +86,8 @@ void stage_on_reply(void *context, size_t member, struct node_request *request)
 
 /* ---- requests ---- */
 
-static void ask(struct stage *stage, size_t member, enum node_operation operation,
-                const ProtobufCMessage *message, const char *asked)
+static void submit_request(struct stage *stage, size_t member, enum node_operation operation,
+                           const ProtobufCMessage *message, const char *asked)
 {
     struct arena *arena = arena_new();
     struct stage_call *call = arena_zalloc(arena, sizeof(*call));
@@ -115,10 +115,10 @@ void etcd_request(struct stage *stage, size_t member, const struct lab_request *
     put.key = range.key = message_binary(bytes_from_string(request->key));
     if (request->is_put) {
         put.value = message_binary(bytes_from_string(request->value));
-        ask(stage, member, NODE_PUT, &put.base, lab_request_text(request).text);
+        submit_request(stage, member, NODE_PUT, &put.base, lab_request_text(request).text);
     } else {
         range.serializable = request->serializable;
-        ask(stage, member, NODE_RANGE, &range.base, lab_request_text(request).text);
+        submit_request(stage, member, NODE_RANGE, &range.base, lab_request_text(request).text);
     }
     LIST_FIRST(&stage->calls)->checked = checked;
 }
@@ -131,12 +131,12 @@ static struct error *id_of(const struct stage *stage, size_t member, uint64_t *i
 }
 
 /* Sends the leader a request about a member. `id` points to the message's field that receives the member's id. */
-static struct error *ask_about(struct stage *stage, size_t leader, size_t member,
-                               enum node_operation operation, const ProtobufCMessage *message, uint64_t *id,
-                               const char *what)
+static struct error *submit_member_request(struct stage *stage, size_t leader, size_t member,
+                                           enum node_operation operation, const ProtobufCMessage *message,
+                                           uint64_t *id, const char *what)
 {
     TRY(id_of(stage, member, id));
-    ask(stage, leader, operation, message, lab_printf("%s S%zu", what, member + 1).text);
+    submit_request(stage, leader, operation, message, lab_printf("%s S%zu", what, member + 1).text);
     return NULL;
 }
 
@@ -145,19 +145,21 @@ struct error *stage_transfer(struct stage *stage, size_t to)
     Etcdserverpb__MoveLeaderRequest move = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
     size_t leader = 0;
     TRY(stage_find_leader(stage, &leader));
-    return ask_about(stage, leader, to, NODE_MOVE_LEADER, &move.base, &move.targetid, "transfer");
+    return submit_member_request(stage, leader, to, NODE_MOVE_LEADER, &move.base, &move.targetid, "transfer");
 }
 
 struct error *etcd_promote(struct stage *stage, size_t leader, size_t member)
 {
     Etcdserverpb__MemberPromoteRequest promote = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
-    return ask_about(stage, leader, member, NODE_MEMBER_PROMOTE, &promote.base, &promote.id, "promote");
+    return submit_member_request(stage, leader, member, NODE_MEMBER_PROMOTE, &promote.base, &promote.id,
+                                 "promote");
 }
 
 struct error *etcd_remove(struct stage *stage, size_t leader, size_t member)
 {
     Etcdserverpb__MemberRemoveRequest removal = ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
-    return ask_about(stage, leader, member, NODE_MEMBER_REMOVE, &removal.base, &removal.id, "remove");
+    return submit_member_request(stage, leader, member, NODE_MEMBER_REMOVE, &removal.base, &removal.id,
+                                 "remove");
 }
 
 bool stage_awaits_read(const struct stage *stage)
@@ -186,7 +188,7 @@ struct error *etcd_add_learner(struct stage *stage, size_t leader)
     add.n_peerurls = 1;
     add.peerurls = urls;
     add.islearner = true;
-    ask(stage, leader, NODE_MEMBER_ADD, &add.base, lab_printf("add S%zu", next + 1).text);
+    submit_request(stage, leader, NODE_MEMBER_ADD, &add.base, lab_printf("add S%zu", next + 1).text);
     return NULL;
 }
 
@@ -223,7 +225,7 @@ struct error *stage_compact(struct stage *stage, int64_t revision)
     struct node_status status;
     node_status(sim_member_node(sim_cluster_member(stage->cluster, leader)), &status);
     compact.revision = revision != 0 ? revision : status.revision;
-    ask(stage, leader, NODE_COMPACT, &compact.base,
-        lab_printf("compact %lld", (long long)compact.revision).text);
+    submit_request(stage, leader, NODE_COMPACT, &compact.base,
+                   lab_printf("compact %lld", (long long)compact.revision).text);
     return NULL;
 }

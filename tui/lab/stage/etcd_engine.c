@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-enum { LOG_SEGMENT = 1 << 16 };
+enum { WAL_SEGMENT_BYTES = 1 << 16 };
 
 int stage_member_of(const struct stage *stage, uint64_t id)
 {
@@ -118,7 +118,7 @@ static struct error *bootstrap(struct stage *stage)
         .link = {.delay = lab_default_settings.latency, .jitter = lab_default_settings.jitter},
         .snapshot_count = options->snapshot_count,
         .catch_up_entries = options->snapshot_count,
-        .wal_segment_size = LOG_SEGMENT,
+        .wal_segment_size = WAL_SEGMENT_BYTES,
         .limits = &stage->limits,
         .has_disks_on_heap = true,
         .never_heals = true,

@@ -101,7 +101,7 @@ void etcd_describe(const struct stage *stage, const struct sim_packet *packet, s
 
 /* ---- members ---- */
 
-static unsigned set_of(const struct stage *stage, const struct raft_ids *ids)
+static unsigned member_bits_of(const struct stage *stage, const struct raft_ids *ids)
 {
     unsigned set = 0;
     for (size_t i = 0; i < ids->count; i++) {
@@ -129,8 +129,8 @@ static void observe_roles(const struct stage *stage, const struct raft *raft, st
     bool leads = shown->role == RAFT_LEADER;
     shown->waits = TICK * (leads ? 1 : status.randomized_election_timeout);
     shown->has_waited = TICK * (leads ? status.heartbeat_elapsed : status.election_elapsed);
-    shown->quorums[0] = set_of(stage, &raft->members.config.voters);
-    shown->quorums[1] = set_of(stage, &raft->members.config.voters_outgoing);
+    shown->quorums[0] = member_bits_of(stage, &raft->members.config.voters);
+    shown->quorums[1] = member_bits_of(stage, &raft->members.config.voters_outgoing);
     for (size_t i = 0; i < raft_progress_count(raft); i++) {
         struct raft_progress_status progress = raft_progress_at(raft, i);
         int place = stage_member_of(stage, progress.id);
@@ -298,8 +298,8 @@ struct stage_member etcd_member(const struct stage *stage, size_t member)
     return (struct stage_member){
         .is_up = true,
         .is_joint = raft_members_is_joint(&raft->members),
-        .quorums = {set_of(stage, &raft->members.config.voters),
-                    set_of(stage, &raft->members.config.voters_outgoing)},
+        .quorums = {member_bits_of(stage, &raft->members.config.voters),
+                    member_bits_of(stage, &raft->members.config.voters_outgoing)},
         .role = status.soft_state.role,
         .leader = stage_member_of(stage, status.soft_state.lead),
         .term = status.hard_state.term,

@@ -38,7 +38,7 @@ static bool is_off(enum lab_rule rule)
 }
 
 /* Records that a rule which is switched off would have changed the outcome. */
-static void miss(enum lab_rule rule)
+static void record_missed_rule(enum lab_rule rule)
 {
     if (decision != NULL) decision->rules_missed |= 1u << rule;
 }
@@ -66,7 +66,7 @@ void hook_raft_handle_vote_request(struct raft *raft, const struct raft_message 
     uint64_t vote = raft->vote;
     bool is_second = vote != RAFT_NONE && vote != message->from && vote != raft->id;
     if (is_off(LAB_RULE_ONE_VOTE) && is_second && message->type == RAFT_VOTE) {
-        miss(LAB_RULE_ONE_VOTE);
+        record_missed_rule(LAB_RULE_ONE_VOTE);
         raft->vote = message->from;
         size_t sent = raft->messages_after_append.count;
         real_raft_handle_vote_request(raft, message);
@@ -81,7 +81,7 @@ bool hook_raft_log_is_up_to_date(const struct raft_log *log, uint64_t term, uint
     bool is_up_to_date = real_raft_log_is_up_to_date(log, term, index);
     if (decision != NULL) decision->compared_logs = true;
     if (is_up_to_date || !is_off(LAB_RULE_UP_TO_DATE)) return is_up_to_date;
-    miss(LAB_RULE_UP_TO_DATE);
+    record_missed_rule(LAB_RULE_UP_TO_DATE);
     return true;
 }
 
@@ -117,14 +117,14 @@ enum raft_append_result hook_raft_log_maybe_append(struct raft_log *log, uint64_
     uint64_t own = is_off(LAB_RULE_PREVIOUS_ENTRY) ? raft_log_term_or_zero(log, index) : 0;
     if (decision != NULL) decision->checked_previous = true;
     if (own != 0 && own != term) {
-        miss(LAB_RULE_PREVIOUS_ENTRY);
+        record_missed_rule(LAB_RULE_PREVIOUS_ENTRY);
         term = own;
     }
 
     bool has_all = count > 0 && raft_log_matches(log, index, term) &&
                    raft_log_matches(log, index + count, items[count - 1].term);
     if (is_off(LAB_RULE_KEEP_ENTRIES) && has_all && raft_log_last_index(log) > index + count) {
-        miss(LAB_RULE_KEEP_ENTRIES);
+        record_missed_rule(LAB_RULE_KEEP_ENTRIES);
         raft_log_append(log, &items[count - 1], 1);
     }
     return real_raft_log_maybe_append(log, index, term, items, count, commit, last_new);
@@ -138,13 +138,13 @@ bool hook_raft_log_maybe_commit(struct raft_log *log, uint64_t index, uint64_t t
         if (decision != NULL) decision->not_committed = index;
         return false;
     }
-    miss(LAB_RULE_OWN_TERM);
+    record_missed_rule(LAB_RULE_OWN_TERM);
     return real_raft_log_maybe_commit(log, index, raft_log_term_or_zero(log, index));
 }
 
 /* ---- quorums: with the rule `majority` off, one voter short of a majority is enough ---- */
 
-static size_t too_few(const struct raft_conf_state *config)
+static size_t weakened_quorum(const struct raft_conf_state *config)
 {
     return config->voters.count > 1 ? config->voters.count / 2 : 1;
 }
@@ -157,8 +157,8 @@ enum raft_vote_result hook_raft_joint_vote(const struct raft_conf_state *config,
     if (result == RAFT_VOTE_WON || !is_off(LAB_RULE_MAJORITY)) return result;
     for (size_t i = 0; i < config->voters.count; i++)
         votes += vote_of(context, config->voters.items[i]) == RAFT_VOTE_YES;
-    if (votes < too_few(config)) return result;
-    miss(LAB_RULE_MAJORITY);
+    if (votes < weakened_quorum(config)) return result;
+    record_missed_rule(LAB_RULE_MAJORITY);
     return RAFT_VOTE_WON;
 }
 
@@ -171,9 +171,9 @@ uint64_t hook_raft_joint_committed(const struct raft_conf_state *config, raft_ac
         size_t copies = 0;
         for (size_t k = 0; k < config->voters.count; k++)
             copies += acked(context, config->voters.items[k]) >= index;
-        if (copies >= too_few(config) && index > highest) highest = index;
+        if (copies >= weakened_quorum(config) && index > highest) highest = index;
     }
-    if (highest > by_majority) miss(LAB_RULE_MAJORITY);
+    if (highest > by_majority) record_missed_rule(LAB_RULE_MAJORITY);
     return highest;
 }
 
@@ -186,7 +186,7 @@ static bool may_overlap(const struct raft *raft, const struct raft_message *mess
 {
     if (!is_off(LAB_RULE_ONE_CHANGE) || message->type != RAFT_PROP) return false;
     bool leaves = message->entries.count == 1 && message->entries.items[0].type == RAFT_ENTRY_CONF_CHANGE_V2;
-    return joint_is_ahead(raft) == leaves;
+    return joint_is_active_after_apply(raft) == leaves;
 }
 
 enum raft_result hook_raft_step_leader(struct raft *raft, const struct raft_message *message)
@@ -194,11 +194,12 @@ enum raft_result hook_raft_step_leader(struct raft *raft, const struct raft_mess
     if (hooks == NULL) return real_raft_step_leader(raft, message);
     bool trusts_itself = is_off(LAB_RULE_CONFIRM_READ) && message->type == RAFT_READ_INDEX;
     size_t waiting = raft->pending_reads.count;
-    if (message->type == RAFT_PROP && message->entries.count == 1) joint_fill_in(&message->entries.items[0]);
+    if (message->type == RAFT_PROP && message->entries.count == 1)
+        joint_fill_leave_entry(&message->entries.items[0]);
     raft->config.read_only_option = trusts_itself ? RAFT_READ_ONLY_LEASE_BASED : RAFT_READ_ONLY_SAFE;
     raft->config.disable_conf_change_validation = may_overlap(raft, message);
     enum raft_result result = real_raft_step_leader(raft, message);
-    if (trusts_itself && raft->pending_reads.count == waiting) miss(LAB_RULE_CONFIRM_READ);
+    if (trusts_itself && raft->pending_reads.count == waiting) record_missed_rule(LAB_RULE_CONFIRM_READ);
     return result;
 }
 

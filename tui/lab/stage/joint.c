@@ -22,7 +22,7 @@ enum raft_result joint_propose(struct raft *leader, const struct raft_ids *voter
     return raft_propose_conf_change_v2(leader, &change);
 }
 
-void joint_fill_in(struct raft_entry *entry)
+void joint_fill_leave_entry(struct raft_entry *entry)
 {
     struct buf data = {0};
     if (entry->type != RAFT_ENTRY_CONF_CHANGE_V2 || entry->data != NULL) return;
@@ -31,7 +31,7 @@ void joint_fill_in(struct raft_entry *entry)
     buf_deinit(&data);
 }
 
-bool joint_is_ahead(const struct raft *raft)
+bool joint_is_active_after_apply(const struct raft *raft)
 {
     struct raft_entries entries = {0};
     bool is_joint = raft_members_is_joint(&raft->members);

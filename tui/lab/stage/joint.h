@@ -21,9 +21,9 @@ struct joint_history {
 enum raft_result joint_propose(struct raft *leader, const struct raft_ids *voters);
 /* raft leaves a joint configuration with an entry that has no data, which the write-ahead log would mistake
  * for corruption. If `entry` is such an entry, this gives it equivalent, non-empty data. */
-void joint_fill_in(struct raft_entry *entry);
+void joint_fill_leave_entry(struct raft_entry *entry);
 /* Whether the configuration is joint once the member has applied all its entries. */
-bool joint_is_ahead(const struct raft *raft);
+bool joint_is_active_after_apply(const struct raft *raft);
 struct error *joint_apply(struct raft *raft, const struct raft_entry *entry)
     __attribute__((warn_unused_result));
 /* Records the configuration for joint_restore. Call this after a member has applied any membership change. */

@@ -76,7 +76,7 @@ static void mark_committed(const struct stage *stage, struct lab_frame *frame)
     }
 }
 
-static void observe_older(const struct stage *stage, struct lab_frame *frame)
+static void observe_older_committed_entries(const struct stage *stage, struct lab_frame *frame)
 {
     uint64_t end = frame->first_entry;
     for (size_t i = 0; i < frame->members; i++)
@@ -129,7 +129,7 @@ static void observe_properties(const struct stage *stage, struct lab_frame *fram
 
 /* ---- renumbering, so that the first visible entry has index 1 ---- */
 
-static void shift(uint64_t *index, uint64_t hidden)
+static void subtract_hidden(uint64_t *index, uint64_t hidden)
 {
     *index = *index > hidden ? *index - hidden : 0;
 }
@@ -137,10 +137,10 @@ static void shift(uint64_t *index, uint64_t hidden)
 static void renumber_message(struct lab_message *message, uint64_t hidden)
 {
     uint64_t last = message->index + message->entries;
-    shift(&last, hidden);
-    shift(&message->index, hidden);
-    shift(&message->commit, hidden);
-    shift(&message->outcome.index, hidden);
+    subtract_hidden(&last, hidden);
+    subtract_hidden(&message->index, hidden);
+    subtract_hidden(&message->commit, hidden);
+    subtract_hidden(&message->outcome.index, hidden);
     if (message->type == RAFT_APP) message->entries = last - message->index;
     if (message->outcome.verdict == LAB_APPENDS && message->index == 0)
         message->outcome.verdict = LAB_APPENDS_FIRST;
@@ -148,29 +148,29 @@ static void renumber_message(struct lab_message *message, uint64_t hidden)
 
 static void renumber(struct lab_frame *frame, uint64_t hidden)
 {
-    shift(&frame->first_entry, hidden);
-    shift(&frame->committed, hidden);
-    shift(&frame->known_committed, hidden);
+    subtract_hidden(&frame->first_entry, hidden);
+    subtract_hidden(&frame->committed, hidden);
+    subtract_hidden(&frame->known_committed, hidden);
     for (size_t i = 0; i < frame->members; i++) {
         struct lab_member *member = &frame->member[i];
         uint64_t *indexes[] = {&member->first, &member->last, &member->commit, &member->applied,
                                &member->stored};
-        for (size_t k = 0; k < ARRAY_COUNT(indexes); k++) shift(indexes[k], hidden);
+        for (size_t k = 0; k < ARRAY_COUNT(indexes); k++) subtract_hidden(indexes[k], hidden);
         for (size_t k = 0; k < frame->members; k++) {
-            shift(&member->progress[k].match, hidden);
-            shift(&member->progress[k].next, hidden);
+            subtract_hidden(&member->progress[k].match, hidden);
+            subtract_hidden(&member->progress[k].next, hidden);
         }
     }
     for (size_t i = 0; i < lab_messages_shown(frame); i++) renumber_message(&frame->messages[i], hidden);
-    for (size_t i = 0; i < frame->note_count; i++) shift(&frame->notes[i].index, hidden);
-    for (size_t i = 0; i < LAB_PROPERTIES; i++) shift(&frame->violations[i].index, hidden);
+    for (size_t i = 0; i < frame->note_count; i++) subtract_hidden(&frame->notes[i].index, hidden);
+    for (size_t i = 0; i < LAB_PROPERTIES; i++) subtract_hidden(&frame->violations[i].index, hidden);
 }
 
 struct lab_note stage_note_at(const struct stage *stage, uint64_t number)
 {
     const struct lab_note *kept = lab_notes_at(&stage->notes, number);
     struct lab_note note = kept != NULL ? *kept : (struct lab_note){.kind = LAB_NOTE_NONE};
-    shift(&note.index, stage_hidden_entries(stage));
+    subtract_hidden(&note.index, stage_hidden_entries(stage));
     return note;
 }
 
@@ -206,7 +206,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
 
     stage->engine->observe(stage, frame);
     mark_committed(stage, frame);
-    observe_older(stage, frame);
+    observe_older_committed_entries(stage, frame);
     observe_links(stage, frame);
     observe_messages(stage, frame);
     lab_notes_show(&stage->notes, frame);

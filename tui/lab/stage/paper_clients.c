@@ -56,7 +56,7 @@ void paper_end_calls(struct stage *stage, size_t member)
 
 /* Reports a write to the linearizability checker (safety.h), after the member has applied its entry `index`
  * with this effect. */
-static void check_write(struct stage *stage, int member, uint64_t index, enum paper_effect effect)
+static void report_applied_write(struct stage *stage, int member, uint64_t index, enum paper_effect effect)
 {
     if (effect == PAPER_NO_WRITE) return;
 
@@ -82,11 +82,11 @@ void paper_on_apply(void *context, int member, uint64_t index)
     if (index == 1) paper_machine_clear(machine);
 
     if (paper_machine_is_duplicate(machine, command) &&
-        !paper_breaks(server_of(stage, (size_t)member), LAB_RULE_DUPLICATE_CHECK))
+        !paper_breaks_rule(server_of(stage, (size_t)member), LAB_RULE_DUPLICATE_CHECK))
         lab_notes_add(&stage->answers,
                       (struct lab_note){.kind = LAB_NOTE_REPEATED, .member = member, .index = index});
     else
-        check_write(stage, member, index, paper_machine_apply(machine, command));
+        report_applied_write(stage, member, index, paper_machine_apply(machine, command));
 
     if (command->operation == PAPER_CONFIGURE && index > cluster->config_index) {
         cluster->config = command->config;
@@ -100,7 +100,7 @@ void paper_on_apply(void *context, int member, uint64_t index)
         bool is_displaced =
             call->member == (size_t)member && call->index == index && call->command != command;
         if (is_displaced && !call->is_over &&
-            paper_breaks(server_of(stage, call->member), LAB_RULE_SAME_COMMAND))
+            paper_breaks_rule(server_of(stage, call->member), LAB_RULE_SAME_COMMAND))
             answer(stage, i);
     }
 }
@@ -183,8 +183,8 @@ void paper_run_call(struct stage *stage, size_t number)
 /* ---- requests ---- */
 
 /* Sends a client's request. The returned pointer is valid until the next request. */
-static struct paper_call *ask(struct stage *stage, size_t member, struct paper_command *command,
-                              const char *asked)
+static struct paper_call *send_call(struct stage *stage, size_t member, struct paper_command *command,
+                                    const char *asked)
 {
     size_t number = stage->call_count;
     command->call = number + 1;
@@ -193,9 +193,9 @@ static struct paper_call *ask(struct stage *stage, size_t member, struct paper_c
                                   .asked = asked,
                                   .checked = SAFETY_UNCHECKED,
                                   .member = member,
-                                  .arrives = stage_now(stage) + PAPER_REACTION,
+                                  .arrives = stage_now(stage) + PAPER_REACTION_DELAY,
                                   .expires = stage_now(stage) + REQUEST_TIMEOUT});
-    stage->action_delay = PAPER_REACTION;
+    stage->action_delay = PAPER_REACTION_DELAY;
     stage_show_call(stage, number, member, asked);
     return &stage->paper->calls[number];
 }
@@ -220,7 +220,7 @@ void paper_request(struct stage *stage, size_t member, const struct lab_request 
     struct paper_command *command = request->is_put
                                         ? new_write(stage, PAPER_PUT, request->key, request->value)
                                         : paper_command_new(PAPER_GET, request->key, NULL);
-    struct paper_call *call = ask(stage, member, command, mem_strdup(lab_request_text(request).text));
+    struct paper_call *call = send_call(stage, member, command, mem_strdup(lab_request_text(request).text));
     call->is_local = request->serializable;
     call->checked = checked;
 }
@@ -229,7 +229,7 @@ struct error *stage_increment(struct stage *stage, size_t member, const char *ke
 {
     TRY(stage_check_up(stage, member, SAY_NOBODY_ANSWERS));
     struct paper_call *call =
-        ask(stage, member, new_write(stage, PAPER_INCREMENT, key, NULL), mem_printf("incr %s", key));
+        send_call(stage, member, new_write(stage, PAPER_INCREMENT, key, NULL), mem_printf("incr %s", key));
     call->checked = safety_call(stage->safety, (struct call_request){CALL_INCREMENT, (int)member, key, NULL});
     return NULL;
 }
@@ -243,7 +243,8 @@ struct error *stage_retry(struct stage *stage, size_t member)
 
     const struct paper_call first = stage->paper->calls[number];
     if (!first.is_over) end_call(stage, number, LAB_CALL_TIMEOUT, "request timed out");
-    struct paper_call *call = ask(stage, member, mem_dup(first.command, sizeof(*first.command)), first.asked);
+    struct paper_call *call =
+        send_call(stage, member, mem_dup(first.command, sizeof(*first.command)), first.asked);
     call->checked = first.checked;
     stage_detect_changes(stage);
     return NULL;
@@ -274,14 +275,17 @@ bool stage_awaits_progress(const struct stage *stage)
 
 void paper_pursue_progress(struct stage *stage)
 {
-    enum { TIMEOUTS = 5 }; /* the deadline, in election timeouts; the help text quotes this number */
+    enum {
+        DEADLINE_IN_TIMEOUTS = 5
+    }; /* the deadline, in election timeouts; the help text quotes this number */
     for (size_t i = 0; i < stage->paper->count; i++) {
         const struct paper_server *server = server_of(stage, i);
         if (server->role != RAFT_LEADER || server->current_term <= stage->paper->progress.term) continue;
         stage->paper->progress.term = server->current_term;
         error_free(stage_request(stage, i, (struct lab_request){.is_put = true, .key = "x"}));
     }
-    if (stage_now(stage) < stage->paper->progress.since + TIMEOUTS * stage_settings(stage).timeout_max)
+    if (stage_now(stage) <
+        stage->paper->progress.since + DEADLINE_IN_TIMEOUTS * stage_settings(stage).timeout_max)
         return;
     stage->paper->progress.is_awaited = false;
     safety_no_progress(stage->safety);

@@ -63,7 +63,7 @@ static void share_commands(struct paper_server *to, const struct paper_server *f
 
 /* ---- inferring what the user has not typed ---- */
 
-static uint64_t highest_in_log(const struct paper_server *server)
+static uint64_t highest_term_in_log(const struct paper_server *server)
 {
     uint64_t term = 0;
     for (uint64_t i = 0; i < server->last; i++) term = MAX(term, server->log[i].term);
@@ -72,7 +72,7 @@ static uint64_t highest_in_log(const struct paper_server *server)
 
 /* Infers the terms, votes and commit indexes that the user has not typed. Returns false if lab_infer_state
  * gave up its search. */
-static bool complete(struct stage *stage)
+static bool infer_untyped_variables(struct stage *stage)
 {
     struct lab_frame frame;
     stage_observe(stage, &frame);
@@ -94,7 +94,7 @@ static size_t find_flaws(struct stage *stage)
 }
 
 /* Replaces a member's vote requests in flight with ones that fit its edited state. */
-static void renew_requests(struct stage *stage, size_t member)
+static void renew_vote_requests(struct stage *stage, size_t member)
 {
     for (size_t i = 0; i < sim_network_count(stage->network);) {
         int64_t arrives;
@@ -115,11 +115,11 @@ static void set_variables(struct paper_server *server, struct lab_given *given,
 {
     bool keeps_vote = lab_has(given->votes, server->id);
     uint64_t term = typed->has_term ? typed->term : server->current_term;
-    if (!typed->has_term && !lab_has(given->terms, server->id)) term = MAX(term, highest_in_log(server));
+    if (!typed->has_term && !lab_has(given->terms, server->id)) term = MAX(term, highest_term_in_log(server));
 
     bool is_new_term = term != server->current_term;
     server->current_term = term;
-    paper_server_take_role(server, typed->has_role ? typed->role : server->role);
+    paper_server_set_role(server, typed->has_role ? typed->role : server->role);
     if (is_new_term && !keeps_vote) server->voted_for = LAB_NOBODY;
     if (server->role != RAFT_FOLLOWER && !keeps_vote) server->voted_for = server->id;
     if (typed->has_vote) server->voted_for = typed->vote;
@@ -148,7 +148,7 @@ static void rebuild(struct stage *stage, size_t number, size_t changed)
 }
 
 /* Returns the last index that the member can have acknowledged to the leader; 0 if their logs conflict. */
-static uint64_t confirmed_by(const struct paper_member *member, const struct paper_server *leader)
+static uint64_t last_acknowledged_index(const struct paper_member *member, const struct paper_server *leader)
 {
     const struct paper_server *server = &member->server;
     uint64_t term = paper_server_term_at(server, server->last);
@@ -173,13 +173,14 @@ static void infer_progress(struct stage *stage, struct paper_server *leader)
     size_t copies = 0;
     bool has_commit = false;
     for (size_t i = 0; i < cluster->count; i++) {
-        copies += confirmed_by(&cluster->members[i], leader) >= uncommitted;
+        copies += last_acknowledged_index(&cluster->members[i], leader) >= uncommitted;
         has_commit |= server_of(stage, i)->commit_index > 0;
     }
 
     bool is_new = !has_commit || paper_server_term_at(leader, leader->last) != leader->current_term;
     for (size_t i = 0; i < cluster->count; i++) {
-        uint64_t match = is_new || (int)i == leader->id ? 0 : confirmed_by(&cluster->members[i], leader);
+        uint64_t match =
+            is_new || (int)i == leader->id ? 0 : last_acknowledged_index(&cluster->members[i], leader);
         if (2 * copies > cluster->count && match >= uncommitted) match = uncommitted - 1;
         leader->match_index[i] = match;
         leader->next_index[i] = (match > 0 ? match : leader->last) + 1;
@@ -208,7 +209,7 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
 
     for (size_t i = 0; i < cluster->count; i++)
         for (size_t k = 0; k < cluster->count; k++) share_commands(server_of(stage, i), server_of(stage, k));
-    bool is_decided = has_acted || complete(stage);
+    bool is_decided = has_acted || infer_untyped_variables(stage);
     cluster->world.rules_off = stage->hooks.rules_off;
     safety_restart(stage->safety);
     for (size_t i = 0; i < cluster->count; i++) rebuild(stage, i, typed->member);
@@ -219,7 +220,7 @@ struct error *stage_set_state(struct stage *stage, const struct typed_state *typ
     if (cluster->flaw_count > 0) safety_impossible_state(stage->safety);
     cluster->is_typed = true;
     for (size_t i = 0; i < cluster->count; i++)
-        if (!has_acted || i == typed->member) renew_requests(stage, i);
+        if (!has_acted || i == typed->member) renew_vote_requests(stage, i);
     return NULL;
 }
 
@@ -306,7 +307,7 @@ struct error *stage_set_settings(struct stage *stage, const struct lab_settings 
     for (size_t i = 0; i < stage->paper->count && settings->is_without_raft != before.is_without_raft; i++) {
         const struct paper_member *member = &stage->paper->members[i];
         if (member->server.last > 0 || member->server.current_term > 0 ||
-            member->server.role != RAFT_FOLLOWER || member->prompted_at != 0)
+            member->server.role != RAFT_FOLLOWER || member->forced_timeout_at != 0)
             return lab_error(ERROR_INVALID, SAY_RAFT_COMES_FIRST);
     }
 

@@ -76,10 +76,10 @@ static void crash(struct stage *stage, size_t number)
 {
     struct paper_member *member = &stage->paper->members[number];
     member->life = LAB_DOWN;
-    member->prompted_at = 0;
+    member->forced_timeout_at = 0;
     member->inbox_count = 0;
     member->server.commit_index = member->server.last_applied = 0;
-    paper_server_take_role(&member->server, RAFT_FOLLOWER);
+    paper_server_set_role(&member->server, RAFT_FOLLOWER);
     paper_machine_clear(&member->machine);
     paper_end_calls(stage, number);
 }
@@ -110,7 +110,7 @@ static struct error *time_out(struct stage *stage, size_t member)
     if (stage->paper->world.settings.is_without_raft) return lab_error(ERROR_INVALID, SAY_RAFT_IS_OFF);
     if (!paper_server_may_campaign(server_of(stage, member)))
         return lab_error(ERROR_INVALID, SAY_IS_NO_VOTER, lab_name((int)member));
-    stage->paper->members[member].prompted_at = stage->paper->world.now + PAPER_REACTION;
+    stage->paper->members[member].forced_timeout_at = stage->paper->world.now + PAPER_REACTION_DELAY;
     return NULL;
 }
 
@@ -168,8 +168,8 @@ static struct event next_event(const struct stage *stage)
         const struct paper_member *member = &stage->paper->members[i];
         if (member->life != LAB_UP) continue;
         if (member->inbox_count > 0) keep_earlier(&next, (struct event){now, EVENT_INBOX, i});
-        if (member->prompted_at != 0)
-            keep_earlier(&next, (struct event){member->prompted_at, EVENT_TIMER, i});
+        if (member->forced_timeout_at != 0)
+            keep_earlier(&next, (struct event){member->forced_timeout_at, EVENT_TIMER, i});
         if (has_timer(stage, &member->server))
             keep_earlier(&next, (struct event){member->server.timer_ends, EVENT_TIMER, i});
     }
@@ -232,7 +232,7 @@ static void read_inbox(struct stage *stage, struct paper_member *member)
 
 static void fire_timer(struct stage *stage, struct paper_member *member)
 {
-    member->prompted_at = 0;
+    member->forced_timeout_at = 0;
     paper_server_time_out(&member->server);
     stage_note_steps(stage, member->server.id, member->server.outcome.fired);
 }
@@ -386,7 +386,7 @@ static void observe_member(const struct stage *stage, size_t number, struct lab_
     const struct paper_server *server = &member->server;
 
     shown->life = member->life;
-    shown->is_timing_out = member->prompted_at != 0;
+    shown->is_timing_out = member->forced_timeout_at != 0;
     shown->is_prompted = shown->is_timing_out || member->inbox_count > 0;
     shown->role = server->role;
     shown->term = server->current_term;

@@ -8,14 +8,14 @@
 #include "tui/lab/stage/stage_internal.h"
 
 /* The delay between a user's action and the member's reaction, which makes the reaction a separate event. */
-#define PAPER_REACTION MILLISECOND
+#define PAPER_REACTION_DELAY MILLISECOND
 
 struct paper_member {
     struct paper_server server;
     struct paper_machine machine;
     enum lab_life life;
     int64_t frozen_at;
-    int64_t prompted_at;         /* when the command `timeout` takes effect; 0: it was not given */
+    int64_t forced_timeout_at;   /* when the command `timeout` takes effect; 0: it was not given */
     struct paper_message *inbox; /* messages that arrived while the member was frozen */
     size_t inbox_count;
 };

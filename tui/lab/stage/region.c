@@ -15,7 +15,12 @@ HOOK(mem_resize);
 HOOK(mem_release);
 
 /* The allocator has four size classes per power of two. The region can be large, as untouched pages cost no memory. */
-enum { REGION_SIZE = 128 << 20, SMALLEST = 64, STEPS = 4, SIZES = 21 * STEPS };
+enum {
+    REGION_SIZE = 128 << 20,
+    SMALLEST_BLOCK = 64,
+    CLASSES_PER_DOUBLING = 4,
+    SIZE_CLASSES = 21 * CLASSES_PER_DOUBLING
+};
 
 struct block {
     _Alignas(max_align_t) size_t kind; /* the size class */
@@ -25,7 +30,7 @@ struct block {
 /* The allocator's state lies at the start of the region, so checkpoints include it. */
 static struct region {
     _Alignas(max_align_t) size_t used;
-    struct block *free[SIZES];
+    struct block *free[SIZE_CLASSES];
 } * region;
 
 static _Thread_local bool is_inside;
@@ -73,7 +78,8 @@ void region_load(const struct buf *image)
 
 static size_t size_of(size_t kind)
 {
-    return (SMALLEST + kind % STEPS * (SMALLEST / STEPS)) << kind / STEPS;
+    return (SMALLEST_BLOCK + kind % CLASSES_PER_DOUBLING * (SMALLEST_BLOCK / CLASSES_PER_DOUBLING))
+           << kind / CLASSES_PER_DOUBLING;
 }
 
 static bool is_in_region(const void *memory)
@@ -84,8 +90,8 @@ static bool is_in_region(const void *memory)
 static void *allocate(size_t size)
 {
     size_t kind = 0;
-    while (kind < SIZES && size_of(kind) - sizeof(struct block) < size) kind++;
-    if (kind == SIZES) return NULL;
+    while (kind < SIZE_CLASSES && size_of(kind) - sizeof(struct block) < size) kind++;
+    if (kind == SIZE_CLASSES) return NULL;
     struct block *block = region->free[kind];
     if (block != NULL) {
         region->free[kind] = block->next;

@@ -24,7 +24,7 @@ struct entries {
 
 struct member {
     struct entries log;
-    uint64_t leads; /* the term in which the member is leader; 0: it is no leader */
+    uint64_t leader_term; /* the term in which the member is leader; 0: it is no leader */
     uint64_t commit, applied;
     uint64_t typed_term; /* the member's term in the state that the user typed in */
 };
@@ -155,7 +155,7 @@ static uint64_t copy_log(struct safety *safety, int number, const struct stage_m
     return kept < before && kept + 1 >= state->first ? kept + 1 : 0;
 }
 
-static void check_matching(struct safety *safety, int one, int other)
+static void check_log_matching(struct safety *safety, int one, int other)
 {
     const struct entries *a = &safety->members[one].log, *b = &safety->members[other].log;
     size_t index = a->count < b->count ? a->count : b->count;
@@ -178,8 +178,8 @@ static bool had_entry(const struct safety *safety, const struct leader *leader, 
 
 /* Checks Leader Completeness for one committed entry: a leader of a later term than the commit must have had
  * the entry. */
-static void check_complete(struct safety *safety, const struct leader *leader, uint64_t index,
-                           const struct entry *entry)
+static void check_leader_completeness(struct safety *safety, const struct leader *leader, uint64_t index,
+                                      const struct entry *entry)
 {
     if (entry->in_term >= leader->term || had_entry(safety, leader, index, entry)) return;
     report(safety, LAB_COMPLETENESS,
@@ -199,9 +199,9 @@ static const struct leader *add_leader(struct safety *safety, int member, uint64
     for (size_t i = leader.shared; i < count; i++) append(&leader.rest, log[i]);
 
     for (size_t i = 0; i < safety->committed.count; i++)
-        check_complete(safety, &leader, i + 1, &safety->committed.items[i]);
+        check_leader_completeness(safety, &leader, i + 1, &safety->committed.items[i]);
     for (size_t i = 0; i < safety->rival_count; i++)
-        check_complete(safety, &leader, safety->rivals[i].index, &safety->rivals[i].entry);
+        check_leader_completeness(safety, &leader, safety->rivals[i].index, &safety->rivals[i].entry);
 
     ARRAY_ADD(safety->leaders, safety->leader_count, leader);
     return &safety->leaders[safety->leader_count - 1];
@@ -272,7 +272,7 @@ static void commit_entry(struct safety *safety, uint64_t index, struct entry ent
     else
         ARRAY_ADD(safety->rivals, safety->rival_count, (struct placed_entry){index, entry});
     for (size_t i = 0; i < safety->leader_count; i++)
-        check_complete(safety, &safety->leaders[i], index, &entry);
+        check_leader_completeness(safety, &safety->leaders[i], index, &entry);
 }
 
 /* Records that `member` has committed the log up to index `last`, in `term`. */
@@ -310,8 +310,8 @@ static struct replication *replication_of(struct safety *safety, const struct en
 
 /* Counts the member's stored log as a replica, and marks the entries as committed that are now on a majority.
  * The replica counts only if the leader that created its last entry has sent it. */
-static void count_copy(struct safety *safety, int number, const struct stage_member *state,
-                       uint64_t typed_term)
+static void count_replica(struct safety *safety, int number, const struct stage_member *state,
+                          uint64_t typed_term)
 {
     const struct entries *log = &safety->members[number].log;
     uint64_t stored = MIN(state->stored, log->count), term = stored > 0 ? log->items[stored - 1].term : 0;
@@ -371,18 +371,18 @@ void safety_check_member(struct safety *safety, int number, const struct stage_m
                          const struct safety_source *source)
 {
     struct member *member = &safety->members[number];
-    uint64_t term = state->term, led = member->leads;
+    uint64_t term = state->term, led = member->leader_term;
     uint64_t replaced = copy_log(safety, number, state, source);
-    member->leads = state->role == RAFT_LEADER ? term : 0;
-    if (replaced != 0 && led != 0 && led == member->leads)
+    member->leader_term = state->role == RAFT_LEADER ? term : 0;
+    if (replaced != 0 && led != 0 && led == member->leader_term)
         report(safety, LAB_APPEND_ONLY,
                (struct lab_violation){.member = number, .index = replaced, .term = term});
-    if (member->leads != 0 && member->leads != led) check_election(safety, number, term);
+    if (member->leader_term != 0 && member->leader_term != led) check_election(safety, number, term);
 
     commit_log(safety, &member->log, state->commit, number, source->commit_term);
-    count_copy(safety, number, state, source->typed_term);
+    count_replica(safety, number, state, source->typed_term);
     for (int other = 0; other < LAB_MEMBERS_MAX && source->has_terms; other++)
-        check_matching(safety, number, other);
+        check_log_matching(safety, number, other);
     check_applied(safety, number, state->applied);
 
     member->commit = state->commit;
@@ -391,7 +391,8 @@ void safety_check_member(struct safety *safety, int number, const struct stage_m
 
 void safety_member_down(struct safety *safety, int member)
 {
-    safety->members[member].leads = safety->members[member].commit = safety->members[member].applied = 0;
+    safety->members[member].leader_term = safety->members[member].commit = safety->members[member].applied =
+        0;
 }
 
 /* ---- states that the user has typed in ---- */

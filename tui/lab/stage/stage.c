@@ -221,7 +221,7 @@ static struct error *check_exists(const struct stage *stage, size_t member)
     return lab_error(ERROR_INVALID, SAY_NO_SUCH_MEMBER, lab_name((int)member));
 }
 
-static struct error *check_belongs(const struct stage *stage, size_t member)
+static struct error *check_not_removed(const struct stage *stage, size_t member)
 {
     TRY(check_exists(stage, member));
     if (stage->engine->life(stage, member) != LAB_REMOVED) return NULL;
@@ -232,7 +232,7 @@ struct error *stage_check_up(const struct stage *stage, size_t member, enum lab_
 {
     TRY(check_exists(stage, member));
     if (stage->known[member].is_up) return NULL;
-    TRY(check_belongs(stage, member));
+    TRY(check_not_removed(stage, member));
     return lab_error(ERROR_INVALID, stage->is_fenced[member] ? SAY_IS_FENCED : if_down,
                      lab_name((int)member));
 }
@@ -247,7 +247,7 @@ struct error *stage_crash(struct stage *stage, size_t member)
 
 struct error *stage_restart(struct stage *stage, size_t member)
 {
-    TRY(check_belongs(stage, member));
+    TRY(check_not_removed(stage, member));
     if (stage->is_fenced[member]) return lab_error(ERROR_INVALID, SAY_IS_FENCED, lab_name((int)member));
 
     bool is_frozen = stage->engine->life(stage, member) == LAB_FROZEN;
@@ -264,7 +264,7 @@ struct error *stage_restart(struct stage *stage, size_t member)
 /* Ignores an error from the restart, which fails if no running peer knows the member. The disk is wiped anyway. */
 struct error *stage_wipe(struct stage *stage, size_t member)
 {
-    TRY(check_belongs(stage, member));
+    TRY(check_not_removed(stage, member));
     stage->engine->wipe(stage, member);
     stage->may_commit_twice = true;
     stage_detect_changes(stage);

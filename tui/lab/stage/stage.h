@@ -22,7 +22,7 @@ struct typed_state;
 struct stage_external_run {
     uint64_t seed;
     /* Starts the run and returns its cluster. The run then reports its events through stage_on_event and
-     * stage_tell. */
+     * stage_note_text. */
     struct sim_cluster *(*begin)(void *context, struct stage *stage);
     /* Runs to the next event. Returns false at the end of the run. */
     bool (*step)(void *context);
@@ -199,6 +199,6 @@ void stage_drop_reply(struct stage *stage);
 /* ---- callbacks for an external run ---- */
 
 void stage_on_event(void *stage, const struct sim_event *event);
-void stage_tell(struct stage *stage, const char *text); /* Adds a note with this text. */
+void stage_note_text(struct stage *stage, const char *text); /* Adds a note with this text. */
 
 #endif

@@ -16,9 +16,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-static struct controller *controller; /* this file owns the controller and its session */
-static struct grade_lessons own;      /* the teacher's own lessons */
-static bool searches;                 /* a search is paused, and continues at the next `advance` call */
+static struct controller *controller;        /* this file owns the controller and its session */
+static struct grade_lessons teacher_lessons; /* the teacher's own lessons */
+static bool is_search_pending; /* a search is paused, and continues at the next `advance` call */
 
 /* ---- lessons and runs ---- */
 
@@ -32,7 +32,7 @@ static bool is_users_search(void *context)
 /* Returns the path of the teacher's lesson with this name, which overrides an installed lesson; otherwise `name`. */
 static const char *lesson_called(const char *name)
 {
-    const struct lesson *lesson = grade_lesson_called(&own, name);
+    const struct lesson *lesson = grade_lesson_called(&teacher_lessons, name);
     return lesson != NULL ? lesson->path : name;
 }
 
@@ -41,11 +41,11 @@ static bool has_lesson(const char *name)
     struct lesson *lesson = NULL;
     bool is_installed = call_succeeds(lesson_open_installed(name, &lesson));
     lesson_free(lesson);
-    return is_installed || grade_lesson_called(&own, name) != NULL;
+    return is_installed || grade_lesson_called(&teacher_lessons, name) != NULL;
 }
 
 /* Replaces the current session with this one, and takes ownership of it. */
-static void show(struct session *session)
+static void replace_session(struct session *session)
 {
     struct controller *old = controller;
     controller = controller_new(session, glyphs_get(false));
@@ -67,7 +67,7 @@ static struct error *open_lesson(const char *name)
 {
     struct session *session = NULL;
     TRY(session_new(NULL, &session));
-    show(session);
+    replace_session(session);
     if (*name != 0 && has_lesson(name)) return controller_open_lesson(controller, lesson_called(name));
     TRY(session_read(session, "members 5\nbehaviour paper\n"));
     return *name == 0 ? NULL : lab_error(ERROR_NOT_FOUND, SAY_RUN_OF_LESSON, name);
@@ -88,7 +88,7 @@ static struct error *resume_text(const char *text, uint64_t events)
         return error;
     }
 
-    show(session);
+    replace_session(session);
     const char *name =
         bookmark_read(text, &bookmark) != NULL ? bookmark.lesson : session_history(session)->task;
     if (warning != NULL) controller_warn(controller, warning->text);
@@ -112,7 +112,7 @@ static struct error *resume(const char *path)
     return resume_file(path, SESSION_FILE_EVENTS);
 }
 
-static struct error *follow(const char *path)
+static struct error *resume_from_link(const char *path)
 {
     return resume_file(path, SESSION_LINK_EVENTS);
 }
@@ -156,7 +156,7 @@ static struct error *continue_search(void)
 
 static struct error *advance(const char *nanoseconds)
 {
-    if (searches) return continue_search();
+    if (is_search_pending) return continue_search();
     controller_advance(controller, strtoll(nanoseconds, NULL, 10));
     return NULL;
 }
@@ -184,7 +184,7 @@ static void write_controls(struct buf *out)
         [OVERLAY_RULES] = "rules", [OVERLAY_SUMMARY] = "summary", [OVERLAY_QUESTIONS] = "questions"};
     const struct history *history = session_history(controller->session);
     const struct lab_frame *frame = session_frame(controller->session);
-    const struct lab_message *explained = controller_explained(controller);
+    const struct lab_message *explained = controller_explained_message(controller);
 
     buf_printf(json_key(out, "clock"), "%.3f", (double)controller->clock / 1e6);
     json_add_uint(out, "position", frame->event);
@@ -196,7 +196,7 @@ static void write_controls(struct buf *out)
     json_add_uint(out, "branch", history->branch + 1);
     json_add_uint(out, "branches", history->branch_count);
     json_add_uint(out, "rulesOff", frame->rules_off);
-    json_add_int(out, "searches", searches);
+    json_add_int(out, "searches", is_search_pending);
     json_add_int(out, "isSolved", controller_is_solved(controller));
     json_add_int(out, "isBad", controller->status_is_error);
     json_add_hex(out, "trace", frame->trace);
@@ -230,8 +230,8 @@ static void act(struct error *(*run)(const char *argument), const char *argument
     struct error *error = run(argument);
     if (error != NULL) controller_warn(controller, error->text);
     const struct search_progress *search = &session_history(controller->session)->search;
-    searches = error == NULL && is_users_search(NULL) && search->was_stopped;
-    if (searches) controller_tell(controller, SAY_SEARCHING, LAB_NUMBER(search->runs));
+    is_search_pending = error == NULL && is_users_search(NULL) && search->was_stopped;
+    if (is_search_pending) controller_tell(controller, SAY_SEARCHING, LAB_NUMBER(search->runs));
     controller->is_plain = true;
     json_add_int(out, "failed", error != NULL);
     json_open(out, "moment", '[');
@@ -249,22 +249,23 @@ static void write_lesson(const struct lesson *lesson, struct buf *out)
     json_add_int(out, "isHomework", lesson->is_homework != 0);
     json_add_go_string(out, "name", lesson->name);
     if (!lesson->is_installed) json_add_go_string(out, "path", lesson->path);
-    json_add_go_string(out, "title", lesson_say(&lesson->title));
+    json_add_go_string(out, "title", lesson_phrase_text(&lesson->title));
     json_close(out, '}');
 }
 
-static void write_fixed(struct buf *out)
+static void write_static_data(struct buf *out)
 {
     struct installed_lessons installed = {.count = 0};
     struct buf text = {0};
     scene_write_words(out);
     json_open(out, "lessons", '[');
-    for (size_t i = 0; i < own.count; i++) write_lesson(own.items[i], out);
+    for (size_t i = 0; i < teacher_lessons.count; i++) write_lesson(teacher_lessons.items[i], out);
     installed_lessons(&installed);
     for (size_t i = 0; i < installed.count; i++) {
         struct lesson *lesson = NULL;
         error_free(lesson_open(LAB_NUMBER(strtoul(installed.files[i], NULL, 10)), &lesson));
-        if (lesson != NULL && grade_lesson_called(&own, lesson->name) == NULL) write_lesson(lesson, out);
+        if (lesson != NULL && grade_lesson_called(&teacher_lessons, lesson->name) == NULL)
+            write_lesson(lesson, out);
         lesson_free(lesson);
     }
     json_close(out, ']');
@@ -303,7 +304,7 @@ static void answer_language(const char *name, struct buf *out)
     lab_set_language(language);
     lab_set_frontend(LAB_BROWSER);
     if (controller == NULL) error_free(open_lesson(""));
-    write_fixed(out);
+    write_static_data(out);
 }
 
 static void answer_own(const char *path, struct buf *out)
@@ -312,16 +313,16 @@ static void answer_own(const char *path, struct buf *out)
     struct error *error = lesson_open(path, &lesson);
     if (error == NULL) {
         size_t at = 0;
-        while (at < own.count && strcmp(own.items[at]->name, lesson->name) != 0) at++;
-        if (at < own.count)
-            lesson_free(own.items[at]);
+        while (at < teacher_lessons.count && strcmp(teacher_lessons.items[at]->name, lesson->name) != 0) at++;
+        if (at < teacher_lessons.count)
+            lesson_free(teacher_lessons.items[at]);
         else
-            ARRAY_ADD(own.items, own.count, NULL);
-        own.items[at] = lesson;
+            ARRAY_ADD(teacher_lessons.items, teacher_lessons.count, NULL);
+        teacher_lessons.items[at] = lesson;
     }
     json_add_go_string(out, error == NULL ? "added" : "error", error == NULL ? lesson->name : error->text);
     error_free(error);
-    write_fixed(out);
+    write_static_data(out);
 }
 
 static void answer_menu(const char *target, struct buf *out)
@@ -375,7 +376,8 @@ static void answer_grade(const char *name, struct buf *out)
     struct lesson *chosen = NULL;
     if (*name != 0) error_free(lesson_open(lesson_called(name), &chosen));
     controller->command = NULL;
-    grade_file("file", "", &(const struct grade_lessons){own.items, own.count, chosen}, &table);
+    grade_file("file", "",
+               &(const struct grade_lessons){teacher_lessons.items, teacher_lessons.count, chosen}, &table);
     lesson_free(chosen);
     json_open(out, "rows", '[');
     for (size_t i = 0; i < table.count; i++) {
@@ -406,7 +408,7 @@ const char *browser_call(const char *call)
         {"grade", NULL, answer_grade},
         {"open", open_lesson, NULL},
         {"resume", resume, NULL},
-        {"follow", follow, NULL},
+        {"follow", resume_from_link, NULL},
         {"do", do_line, NULL},
         {"key", press, NULL},
         {"choose", choose, NULL},

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 /* Playback time between two samples. At the default speed it is 10 ms of simulated time, or 1 ms in slow motion. */
-#define LOOK_TIME (50 * MILLISECOND)
+#define SAMPLE_INTERVAL (50 * MILLISECOND)
 
 enum { MOMENTS_MAX = 200000 };
 
@@ -61,9 +61,9 @@ static struct error *record_run(struct recording *recording)
     TRY(controller_do(controller, "picture plain"));
     TRY(controller_do(controller, "to 0"));
     TRY(controller_do(controller, "play"));
-    while (frame->event < end && controller_plays(controller)) {
+    while (frame->event < end && controller_is_playing(controller)) {
         TRY(record(recording));
-        controller_advance(controller, LOOK_TIME);
+        controller_advance(controller, SAMPLE_INTERVAL);
     }
     TRY(controller_do(controller, LAB_GO_TO(end)));
     return record(recording);
@@ -81,8 +81,8 @@ static struct error *record_lesson(struct recording *recording)
         if (state == CONTROLLER_WAITS_FOR_TASK &&
             (page->show.count == 0 || controller_lesson_open(controller)->is_homework))
             break;
-        if (state == CONTROLLER_PLAYS_SCENE && controller_plays(controller))
-            controller_advance(controller, LOOK_TIME);
+        if (state == CONTROLLER_PLAYS_SCENE && controller_is_playing(controller))
+            controller_advance(controller, SAMPLE_INTERVAL);
         else if (controller_offers_choices(controller))
             controller_choose(controller, page->right);
         else

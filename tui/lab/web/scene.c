@@ -11,7 +11,7 @@
 #include "tui/lab/session/command.h"
 #include "tui/lab/web/menu.h"
 
-enum { NOTES_RECORDED = 8, OWN_VARIABLES = 4 };
+enum { NOTES_RECORDED = 8, PER_MEMBER_VARIABLES = 4 };
 
 struct writer {
     struct controller *controller;
@@ -44,13 +44,13 @@ static void end_part(struct writer *writer)
     writer->part.size = 1; /* keep the opening brace for the next part */
 }
 
-static const char *look_of(const struct lab_member *member)
+static const char *member_style_name(const struct lab_member *member)
 {
     if (member->life != LAB_UP) return member->life == LAB_FROZEN ? "frozen" : "down";
     return member->role == RAFT_LEADER ? "leader" : member->role == RAFT_FOLLOWER ? "follower" : "candidate";
 }
 
-static const char *look_of_entry(const struct lab_frame *frame, size_t number, uint64_t index)
+static const char *entry_style_name(const struct lab_frame *frame, size_t number, uint64_t index)
 {
     const struct lab_member *member = &frame->member[number];
     for (size_t i = 0; i < frame->flaw_count && frame->event == 0; i++) {
@@ -71,7 +71,7 @@ static void write_member(struct writer *writer, const struct lab_picture *pictur
     struct buf *out = &writer->part;
     json_add_uint(out, "seat", picture->seating.seat[number]);
     json_add_uint(out, "group", picture->seating.group[number]);
-    json_add_go_string(out, "look", look_of(member));
+    json_add_go_string(out, "look", member_style_name(member));
     json_add_go_string(out, "role", lab_role_name(member));
     json_add_go_string(&writer->part, "termText", lab_format(SAY_TERM, LAB_NUMBER(member->term)).text);
     for (size_t i = 0; i < 2 && member->keys[i].key[0] != 0; i++)
@@ -100,7 +100,7 @@ static void write_member(struct writer *writer, const struct lab_picture *pictur
         json_open(out, NULL, '[');
         json_add_uint(out, NULL, member->entries[i].term);
         json_add_go_string(out, NULL, member->entries[i].text);
-        json_add_go_string(out, NULL, look_of_entry(frame, number, frame->first_entry + i));
+        json_add_go_string(out, NULL, entry_style_name(frame, number, frame->first_entry + i));
         json_close(out, ']');
     }
     json_close(out, ']');
@@ -108,7 +108,7 @@ static void write_member(struct writer *writer, const struct lab_picture *pictur
     struct lab_field fields[LAB_FIELDS_MAX];
     size_t count = lab_member_fields(frame, number, fields);
     json_open(out, "variables", '[');
-    for (size_t i = 0; i < OWN_VARIABLES; i++)
+    for (size_t i = 0; i < PER_MEMBER_VARIABLES; i++)
         json_add_go_string(out, NULL, i < count ? fields[i].value : "");
     json_close(out, ']');
     end_part(writer);

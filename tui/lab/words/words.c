@@ -72,7 +72,7 @@ void lab_choose_wording(char *text)
 }
 
 /* Returns the English text. The order of its {names} sets the order of the values in all languages. */
-static const char *original(enum lab_text text)
+static const char *english_text(enum lab_text text)
 {
     return current_frontend == LAB_BROWSER && in_browser[LAB_ENGLISH][text] != NULL
                ? in_browser[LAB_ENGLISH][text]
@@ -144,7 +144,7 @@ void lab_say_list(struct buf *out, enum lab_text text, const char *const *values
     char names[VALUES_MAX][NAME_SIZE];
     struct lab_value named[VALUES_MAX];
     size_t count = 0;
-    for (const char *at = strchr(original(text), '{'); at != NULL; at = strchr(at + 1, '{')) {
+    for (const char *at = strchr(english_text(text), '{'); at != NULL; at = strchr(at + 1, '{')) {
         if (count == VALUES_MAX || values[count] == NULL || value_at(at, named, count) != NULL) continue;
         snprintf(names[count], NAME_SIZE, "%.*s", (int)strcspn(at + 1, "}"), at + 1);
         named[count] = (struct lab_value){.name = names[count], .text = values[count]};
@@ -195,7 +195,7 @@ struct error *lab_error_in_list(struct error *error, enum lab_text place, const 
     return error;
 }
 
-static int plain_letter(char letter)
+static int fold_case_and_hyphen(char letter)
 {
     return letter == '-' ? ' ' : tolower((unsigned char)letter);
 }
@@ -203,7 +203,7 @@ static int plain_letter(char letter)
 bool lab_begins_with_name(const char *phrase, const char *name)
 {
     for (; *name != 0; name++, phrase++)
-        if (plain_letter(*phrase) != plain_letter(*name)) return false;
+        if (fold_case_and_hyphen(*phrase) != fold_case_and_hyphen(*name)) return false;
     return *phrase == 0 || *phrase == ' ';
 }
 

@@ -22,28 +22,28 @@
 
 enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 
-#define USUAL_TIMEOUT (COLLECT_TIMEOUT_SECONDS * SECOND)
+#define DEFAULT_CALL_TIMEOUT (COLLECT_TIMEOUT_SECONDS * SECOND)
 /* stalls of this program that add up to less are not reported to the user */
-#define DELAY_TOLD        (2 * SECOND)
-#define ADVERTISED_PERIOD (10 * SECOND)
+#define OWN_DELAY_REPORT_MIN (2 * SECOND)
+#define ADVERTISED_PERIOD    (10 * SECOND)
 /* Hashing reads the whole key space, so it is rare and skipped for large databases. */
 #define HASH_PERIOD    (60 * SECOND)
 #define HASH_BYTES_MAX (64 * 1024 * 1024)
 /* The usage query sums up the space used under each prefix. It scans every version of every key, so it runs
- * only once per USAGE_PERIOD. A one-shot diagnosis (model.is_glance) waits USAGE_PATIENCE for the answer. */
-#define USAGE_PERIOD      (60 * SECOND)
-#define USAGE_PATIENCE    (10 * SECOND)
-#define TRAFFIC_PERIOD    (15 * SECOND)
-#define TRAFFIC_BYTES_MAX (16 * 1024 * 1024)
+ * only once per USAGE_PERIOD. A one-shot diagnosis (model.is_glance) waits USAGE_GLANCE_TIMEOUT for the answer. */
+#define USAGE_PERIOD         (60 * SECOND)
+#define USAGE_GLANCE_TIMEOUT (10 * SECOND)
+#define TRAFFIC_PERIOD       (15 * SECOND)
+#define TRAFFIC_BYTES_MAX    (16 * 1024 * 1024)
 /* The longest that a round waits for the statuses and test reads before it requests the metrics. The metrics
  * come last because producing and parsing them takes time, which must not inflate the round trips of those
  * requests. */
-#define METRICS_PATIENCE (50 * MILLISECOND)
+#define METRICS_DELAY_MAX (50 * MILLISECOND)
 /* How often the connection for metrics is reopened, to see what a new client would find. An open connection
  * would hide a changed certificate, or a firewall that blocks only new connections. */
-#define RENEWAL_PERIOD (10 * SECOND)
+#define RECONNECT_PERIOD (10 * SECOND)
 /* The longest that test reads wait for the permission query, which tells them a key that they may read. */
-#define LEARN_PATIENCE (500 * MILLISECOND)
+#define ACCESS_QUERY_WAIT_MAX (500 * MILLISECOND)
 
 /* One request in flight. */
 struct question {
@@ -120,8 +120,8 @@ enum model_login collect_login(const struct client_options *options)
  * can be told apart. */
 int64_t collect_call_timeout(const struct model_intent *intent)
 {
-    int64_t timeout = intent->command_timeout > 0 ? intent->command_timeout : USUAL_TIMEOUT;
-    return intent->dial_timeout > 0 ? MAX(timeout, intent->dial_timeout + USUAL_TIMEOUT / 4) : timeout;
+    int64_t timeout = intent->command_timeout > 0 ? intent->command_timeout : DEFAULT_CALL_TIMEOUT;
+    return intent->dial_timeout > 0 ? MAX(timeout, intent->dial_timeout + DEFAULT_CALL_TIMEOUT / 4) : timeout;
 }
 
 int64_t collect_dial_timeout(const struct model_intent *intent)
@@ -150,8 +150,8 @@ int64_t collector_clock(struct collector *collector)
     LIST_FOREACH (question, &collector->questions, all) own_stalls_add(&question->delay, lost);
 
     int64_t recent = own_stalls_recent(&collector->delays).sum;
-    model->own_delay = recent >= DELAY_TOLD ? recent : 0;
-    model->slack = MAX(0, collect_call_timeout(&model->intent) - USUAL_TIMEOUT) + model->detour +
+    model->own_delay = recent >= OWN_DELAY_REPORT_MIN ? recent : 0;
+    model->slack = MAX(0, collect_call_timeout(&model->intent) - DEFAULT_CALL_TIMEOUT) + model->detour +
                    MAX(recent, own_stalls_allowance(&collector->delays));
 
     if (!collector->closed) loop_timer_set(collector->loop, &collector->delay_timer, now + DELAY_TICK);
@@ -382,8 +382,8 @@ static void notice_refused_tokens(struct collector *collector)
 
 /* Records one of our own replies, so that it can be left out of the cluster's load, and notes refusals. Test
  * reads are not counted here, because the model counts them itself. */
-static void account_for(struct collector *collector, const struct question *question,
-                        const struct client_reply *reply)
+static void record_own_reply(struct collector *collector, const struct question *question,
+                             const struct client_reply *reply)
 {
     struct model_member *member = model_member_by_serial(collector->model, question->serial);
     if (question->is_keyless && member != NULL && reply->error == NULL) member->own.keyless_reads++;
@@ -408,7 +408,7 @@ static void on_reply(void *context, struct client_reply *reply)
     enum answer_kind kind = question->kind;
     const struct model_member *member = model_member_by_serial(collector->model, question->serial);
     bool was_silent = member != NULL && !member->status.good;
-    account_for(collector, question, reply);
+    record_own_reply(collector, question, reply);
     if (reply->error == NULL) handle_reply(collector, question, reply->response);
     if (reply->error != NULL) {
         struct model_failure failure = {failure_of_call(reply->error), failure_words(reply->error)};
@@ -459,7 +459,7 @@ static struct question *ask(struct collector *collector, enum answer_kind kind, 
                                           .is_probe = kind == ANSWER_READ,
                                           .deadline = collector_deadline(collector)};
     if (kind == ANSWER_USAGE)
-        options.deadline = client_now() + (collector->model->is_glance ? USAGE_PATIENCE : USAGE_PERIOD);
+        options.deadline = client_now() + (collector->model->is_glance ? USAGE_GLANCE_TIMEOUT : USAGE_PERIOD);
 
     struct question *question = question_new(collector, kind, serial);
     question->is_keyless = kind == ANSWER_READ && method == CLIENT_MEMBER_LIST;
@@ -794,7 +794,7 @@ void collector_release_reads(struct collector *collector)
     question_free(hold);
 }
 
-static void on_learning_is_slow(struct loop *loop, struct loop_timer *timer)
+static void on_access_query_slow(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
     collector_release_reads(CONTAINER(timer, struct collector, learning.patience));
@@ -803,8 +803,8 @@ static void on_learning_is_slow(struct loop *loop, struct loop_timer *timer)
 void collector_hold_reads(struct collector *collector)
 {
     collector->learning.hold = question_new(collector, ANSWER_READ, 0);
-    collector->learning.patience.run = on_learning_is_slow;
-    loop_timer_set(collector->loop, &collector->learning.patience, clock_monotonic() + LEARN_PATIENCE);
+    collector->learning.patience.run = on_access_query_slow;
+    loop_timer_set(collector->loop, &collector->learning.patience, clock_monotonic() + ACCESS_QUERY_WAIT_MAX);
 }
 
 /* ---- Scraping metrics over HTTP ---- */
@@ -899,8 +899,8 @@ static bool probe_tls(struct collector *collector, struct question *question, co
 
 /* Fails a metrics request whose HTTP status is not 200. Go's HTTP server answers plain HTTP on a TLS port
  * with status 400, and only the body shows that the port needs TLS. */
-static void refuse_page(struct collector *collector, const struct question *question, int status,
-                        struct bytes body)
+static void fail_on_http_status(struct collector *collector, const struct question *question, int status,
+                                struct bytes body)
 {
     char why[64];
     snprintf(why, sizeof(why), WORDS_HTTP_STATUS " %d", status);
@@ -940,7 +940,7 @@ static void on_metrics_done(struct http1_client_request *request, const struct e
     } else if (!collector->closed && question->is_waiting) {
         handle_waiting(collector, question, http1_client_request_body(request));
     } else if (!collector->closed && status != 200) {
-        refuse_page(collector, question, status, http1_client_request_body(request));
+        fail_on_http_status(collector, question, status, http1_client_request_body(request));
     } else if (!collector->closed) {
         struct buf page = {0};
         buf_append_bytes(&page, http1_client_request_body(request));
@@ -1058,21 +1058,22 @@ static void on_metrics_timer(struct loop *loop, struct loop_timer *timer)
 
 /* Whether the scraper's connection seems to lead to another member, as can happen behind a load balancer. The
  * model ignores the metrics that come from there. */
-static bool is_astray(const struct model_member *member, const struct scraper *scraper)
+static bool leads_to_other_member(const struct model_member *member, const struct scraper *scraper)
 {
     return member->is_up && member->metrics.failures == 0 && member->metrics.answered < scraper->begun;
 }
 
-static bool waits_for_renewal(const struct collector *collector, const struct scraper *scraper)
+static bool should_reconnect(const struct collector *collector, const struct scraper *scraper)
 {
     const struct model_member *member = model_member_by_serial(collector->model, scraper->serial);
     bool wants_samples =
         member->late_pages != 0 ||
         (collector->model->is_glance &&
          (model_same_endpoint(member->endpoint, member->client_url) || member->advertised.failures > 0));
-    bool is_hasty = !member->metrics.good && scraper->connect_timeout < connect_timeout(collector) * 7 / 8;
-    return (is_astray(member, scraper) || is_hasty || wants_samples ||
-            clock_monotonic() - scraper->begun >= RENEWAL_PERIOD) &&
+    bool has_short_timeout =
+        !member->metrics.good && scraper->connect_timeout < connect_timeout(collector) * 7 / 8;
+    return (leads_to_other_member(member, scraper) || has_short_timeout || wants_samples ||
+            clock_monotonic() - scraper->begun >= RECONNECT_PERIOD) &&
            find_question(collector, ANSWER_METRICS, scraper->serial) == NULL;
 }
 
@@ -1084,7 +1085,7 @@ static void drop_scrapers(struct collector *collector)
     while (scraper != NULL) {
         struct scraper *next = LIST_NEXT(scraper, all);
         if (model_member_by_serial(collector->model, scraper->serial) == NULL ||
-            waits_for_renewal(collector, scraper))
+            should_reconnect(collector, scraper))
             scraper_free(scraper);
         scraper = next;
     }
@@ -1114,11 +1115,11 @@ static void log_in_at_peers(struct collector *collector)
 
 /* Cancels an overdue status request if the other members report their links to this member as cut. Timeouts
  * longer than usual are meant for slow members, and are not worth spending on an unreachable one. */
-static void give_up_on_lost(struct collector *collector, const struct model_member *member)
+static void cancel_status_if_cut_off(struct collector *collector, const struct model_member *member)
 {
     const struct model *model = collector->model;
     const struct question *status = find_question(collector, ANSWER_STATUS, member->serial);
-    if (status == NULL || clock_monotonic() - status->started - status->delay.sum <= 2 * USUAL_TIMEOUT)
+    if (status == NULL || clock_monotonic() - status->started - status->delay.sum <= 2 * DEFAULT_CALL_TIMEOUT)
         return;
 
     bool is_lost = false;
@@ -1135,10 +1136,10 @@ void collector_round(struct collector *collector)
 {
     struct model *model = collector->model;
     collector->round_begun = clock_monotonic();
-    loop_timer_set(collector->loop, &collector->metrics_timer, collector->round_begun + METRICS_PATIENCE);
+    loop_timer_set(collector->loop, &collector->metrics_timer, collector->round_begun + METRICS_DELAY_MAX);
     collector->rounds_refused <<= 1;
     drop_scrapers(collector);
-    EACH_ROW (member, model) give_up_on_lost(collector, member);
+    EACH_ROW (member, model) cancel_status_if_cut_off(collector, member);
     finish_traffic(collector);
     log_in_at_peers(collector);
     client_connect_now(collector->client);
@@ -1156,8 +1157,8 @@ void collector_read(struct collector *collector)
     EACH_ROW (member, collector->model) {
         struct scraper *scraper = find_scraper(collector, member->serial);
         ask_read(collector, member);
-        if (scraper == NULL || member->has_metrics || !is_astray(member, scraper) ||
-            !waits_for_renewal(collector, scraper))
+        if (scraper == NULL || member->has_metrics || !leads_to_other_member(member, scraper) ||
+            !should_reconnect(collector, scraper))
             continue;
         scraper_free(scraper);
         ask_metrics(collector, member);

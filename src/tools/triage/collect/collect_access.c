@@ -7,8 +7,8 @@
 #include <math.h>
 
 /* The minimum pause between two queries of the user's permissions. It is longer after a failed query. */
-#define LEARN_PAUSE        (2 * SECOND)
-#define LEARN_FAILED_PAUSE (5 * SECOND)
+#define ACCESS_QUERY_PAUSE (2 * SECOND)
+#define FAILED_QUERY_PAUSE (5 * SECOND)
 
 static void retry_refused(struct collector *collector)
 {
@@ -18,7 +18,7 @@ static void retry_refused(struct collector *collector)
     if (!collector->model->lease_list.good) collector->leases_asked = 0;
 }
 
-static void on_learnt(void *context, const struct access *learnt)
+static void on_access_result(void *context, const struct access *learnt)
 {
     struct collector *collector = context;
     bool was_known = collector->model->access.is_known;
@@ -51,7 +51,8 @@ static bool holds_back_password(struct collector *collector)
 {
     struct learning *learning = &collector->learning;
     if (collector->model->access.kind != ACCESS_LOGIN_REFUSED || learning->is_urgent) return false;
-    if (clock_monotonic() - learning->begun < LEARN_PAUSE) collector->model->auth_may_have_changed = false;
+    if (clock_monotonic() - learning->begun < ACCESS_QUERY_PAUSE)
+        collector->model->auth_may_have_changed = false;
     return learning->has_resent_password;
 }
 
@@ -74,7 +75,7 @@ void collector_learn_access(struct collector *collector)
     bool has_metrics = member->metrics.good ||
                        (member->metrics.answered != 0 && now - member->metrics.answered < ACCESS_PERIOD);
     bool sees_changes = has_metrics && !isnan(model_scrape(member, 0)->auth_revision);
-    bool has_paused = age >= (learning->has_failed ? LEARN_FAILED_PAUSE : LEARN_PAUSE);
+    bool has_paused = age >= (learning->has_failed ? FAILED_QUERY_PAUSE : ACCESS_QUERY_PAUSE);
     bool may_differ = is_first || learning->is_urgent || (has_paused && model->auth_may_have_changed) ||
                       (!sees_changes && age >= ACCESS_PERIOD);
     /* A simple token does not reveal its user's name, so retrying a failed query would not help. */
@@ -92,7 +93,8 @@ void collector_learn_access(struct collector *collector)
     learning->is_running = true;
     learning->begun = now;
     if (!learning->has_failed) collector_hold_reads(collector);
-    access_query(collector->client, member->endpoint, collector_deadline(collector), on_learnt, collector);
+    access_query(collector->client, member->endpoint, collector_deadline(collector), on_access_result,
+                 collector);
 }
 
 /* A refusal that the known permissions do not explain triggers a new query. A reply without an endpoint comes from

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* The time limit for sampling. Only one request is open at a time, so it also limits the member's work. */
-#define SAMPLE_LONGEST (3 * SECOND)
+#define SAMPLING_TIME_MAX (3 * SECOND)
 
 struct sampling {
     struct collector *collector;
@@ -61,7 +61,7 @@ void collector_sample(struct collector *collector, const struct model_member *me
                                   .sample = usage_sample_new((uint64_t)member->db_in_use,
                                                              compacted < 1e18 ? (int64_t)fmax(0, compacted)
                                                                               : INT64_MAX),
-                                  .end = clock_monotonic() + SAMPLE_LONGEST,
+                                  .end = clock_monotonic() + SAMPLING_TIME_MAX,
                                   .done = done,
                                   .context = context};
     snprintf(sampling->endpoint, sizeof(sampling->endpoint), "%s", member->endpoint);

@@ -11,14 +11,14 @@
 #include <math.h>
 #include <string.h>
 
-#define TRAFFIC_KEPT (30 * SECOND) /* how long a sample of written keys stays valid */
+#define TRAFFIC_SAMPLE_LIFETIME (30 * SECOND) /* how long a sample of written keys stays valid */
 
 /* An answer counts as fresh for two intervals plus the time that a slow answer may take. */
 enum { FRESH_SLACK_SECONDS = 2 };
 /* A new model needs two more refreshes: one to ask the members found in the member list, and one to get rates. */
 enum { START_REFRESHES = 2 };
-enum { YOUNG_SECONDS = 5, DISK_HANGS_SECONDS = 3 };
-enum { TYPICAL_LEAST = 3, LOOKS_LEAST = 4, GROWTH_LEAST_SECONDS = 60, GROWTH_STEPS_LEAST = 3 };
+enum { JUST_STARTED_SECONDS = 5, DISK_HANGS_SECONDS = 3 };
+enum { MEDIAN_SYNCS_MIN = 3, MEDIAN_SCRAPES_MIN = 4, GROWTH_LEAST_SECONDS = 60, GROWTH_STEPS_LEAST = 3 };
 
 bool model_is_fresh(const struct model *model, const struct model_fetch *fetch)
 {
@@ -122,7 +122,7 @@ int64_t model_quota_full_in(const struct model_member *member)
     return left > 0 && left < HORIZON * (double)member->growth_span ? (int64_t)left : 0;
 }
 
-static double others_read_rate(const struct scrape *before, const struct scrape *now, int64_t span)
+static double clients_read_rate(const struct scrape *before, const struct scrape *now, int64_t span)
 {
     return scrape_rate(scrape_ended(before, API_CLASS_READ), scrape_ended(now, API_CLASS_READ), span) -
            scrape_rate(before->own_reads, now->own_reads, span);
@@ -146,10 +146,10 @@ static void derive_metrics(struct model *model, struct model_member *member)
     /* Also compute the rate over two intervals, and use the lower one. We may count one of our own reads a
      * scrape earlier than the member does, which evens out over two intervals. */
     const struct scrape *before_last = model_scrape(member, member->scrape_count > 2 ? 2 : 1);
-    member->range_rate = others_read_rate(last, now, span);
+    member->range_rate = clients_read_rate(last, now, span);
     if (scrape_ended(before_last, API_CLASS_READ) <= scrape_ended(last, API_CLASS_READ) &&
-        others_read_rate(before_last, now, span) < member->range_rate)
-        member->range_rate = others_read_rate(before_last, now, span);
+        clients_read_rate(before_last, now, span) < member->range_rate)
+        member->range_rate = clients_read_rate(before_last, now, span);
     if (member->range_rate < 0) member->range_rate = 0;
 
     member->delete_rate =
@@ -168,8 +168,8 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->grant_rate = scrape_rate(first->leases_granted, now->leases_granted, now->at - first->at);
 
     /* Compute the median only from several scrapes, so that one bad second is not reported as a slow disk. */
-    bool is_long = member->scrape_count >= LOOKS_LEAST || model->is_glance;
-    if (is_long && histogram_observed(&first->fsync, &now->fsync) >= TYPICAL_LEAST)
+    bool is_long = member->scrape_count >= MEDIAN_SCRAPES_MIN || model->is_glance;
+    if (is_long && histogram_observed(&first->fsync, &now->fsync) >= MEDIAN_SYNCS_MIN)
         member->fsync_typical = histogram_quantile(&first->fsync, &now->fsync, 0.5);
     member->fsync = histogram_quantile(&first->fsync, &now->fsync, 0.99);
     member->commit = histogram_quantile(&first->commit, &now->commit, 0.99);
@@ -541,7 +541,7 @@ static void derive_connections(struct model *model)
         bool was_isolated = member->is_isolated;
         /* A member that has just started may not know the leader yet. */
         member->is_isolated = member->is_up && member->leader == 0 && model->leader != 0 &&
-                              !(model_uptime(model, member) < YOUNG_SECONDS);
+                              !(model_uptime(model, member) < JUST_STARTED_SECONDS);
         if (member->is_isolated && !was_isolated)
             model_add_event(model, MODEL_WARNING, "%s has lost the leader", model_member_label(member).text);
         if (was_isolated && member->is_up && member->leader != 0)
@@ -560,7 +560,7 @@ void model_derive(struct model *model, int64_t now, int64_t wall)
     if (model->generation++ == 0) model->watched_since = now;
 
     model_follow_endpoints(model);
-    if (model->traffic.ended != 0 && now - model->traffic.ended > TRAFFIC_KEPT)
+    if (model->traffic.ended != 0 && now - model->traffic.ended > TRAFFIC_SAMPLE_LIFETIME)
         model->traffic = (struct traffic){0};
     ring_push(&model->wall_history, (double)wall / 1e9);
 

@@ -8,16 +8,16 @@
 #include <stdlib.h>
 
 /* Times are in seconds. */
-#define HEARTBEAT_USUAL 0.1
+#define DEFAULT_HEARTBEAT 0.1
 /* the longest round trip that distance explains: that between continents. The default election timeout allows
  * for little more */
-#define TRIP_LONGEST    0.25
-#define RETRANSMISSIONS 1.5 /* the delay of a packet that is lost three times */
-#define STALLS_WINDOW   15
-#define READS_LEAST     4
+#define ROUND_TRIP_MAX       0.25
+#define RETRANSMISSION_DELAY 1.5 /* the delay of a packet that is lost three times */
+#define STALLS_WINDOW        15
+#define READS_MIN            4
 /* The factor by which etcd's average probe time may understate a call's latency. That average starts at zero,
  * and at first shows only a small part of the two round trips of a call. */
-#define PROBES_UNDERSTATE 20
+#define PROBE_CORRECTION_FACTOR 20
 
 /* ---- Latency between members ---- */
 
@@ -26,13 +26,13 @@ bool distance_is_intended(const struct model *model, const struct model_member *
     const char *setting = model_setting(member, "heartbeat-interval");
     double heartbeat = setting == NULL ? 0 : strtod(setting, NULL) / 1e3;
     return comma_list_has(model->intent.far, member->name) ||
-           (heartbeat > HEARTBEAT_USUAL && heartbeat >= round_trip / 2);
+           (heartbeat > DEFAULT_HEARTBEAT && heartbeat >= round_trip / 2);
 }
 
 bool distance_is_excessive(const struct model *model, const struct model_member *a,
                            const struct model_member *b, double round_trip)
 {
-    return round_trip >= fmin(HEARTBEAT_USUAL + 2 * fmax(0, model->spacing), TRIP_LONGEST) &&
+    return round_trip >= fmin(DEFAULT_HEARTBEAT + 2 * fmax(0, model->spacing), ROUND_TRIP_MAX) &&
            !distance_is_intended(model, a, round_trip) && !distance_is_intended(model, b, round_trip);
 }
 
@@ -43,8 +43,9 @@ static double trip_between(const struct model *model, const struct model_member 
 {
     const struct scrape_peer *peer = scrape_peer(model_scrape(from, 0), to->id);
     if (from->report != NULL) return link_of(model, from, to).round_trip;
-    return peer != NULL && peer->probe_seconds > 0 ? PROBES_UNDERSTATE * peer->probe_seconds / peer->probes
-                                                   : NAN;
+    return peer != NULL && peer->probe_seconds > 0
+               ? PROBE_CORRECTION_FACTOR * peer->probe_seconds / peer->probes
+               : NAN;
 }
 
 /* Returns the round trip within which the member reaches a majority; NAN: unknown. */
@@ -64,7 +65,7 @@ static double quorum_trip(const struct model *model, const struct model_member *
     return least;
 }
 
-static double quickest_inside(const struct model_member *member)
+static double quickest_read_without_path(const struct model_member *member)
 {
     return experience_quickest(&member->experience) - member->experience.distance.path;
 }
@@ -72,10 +73,10 @@ static double quickest_inside(const struct model_member *member)
 /* Whether only the network can explain that the member's reads take `delay` longer: enough reads were made,
  * all are about equally slow, and neither the member's CPU nor its disk is slow. Up to twice the quickest
  * time counts as equally slow, since a read may wait for the one before it. */
-static bool is_delayed_on_the_way(const struct model_member *member, double delay)
+static bool is_delayed_by_network(const struct model_member *member, double delay)
 {
     const struct experience *experience = &member->experience;
-    return member->is_up && experience->reads >= READS_LEAST && experience->reads_failed == 0 &&
+    return member->is_up && experience->reads >= READS_MIN && experience->reads_failed == 0 &&
            experience->read_typical < 2 * experience_quickest(experience) + delay / 2 &&
            member->late_answers == 0 && member->cpu < MODEL_CPU_HIGH && !(member->fsync > delay / 2);
 }
@@ -90,27 +91,28 @@ static double explained_part(const struct model *model, const struct model_membe
 /* Sets distance.inside, the latency of a call within the cluster: from the member to the leader, and from
  * there to a majority. For an original etcd, both parts are estimated from our quickest test reads, because
  * its own measurement is a rough average since its start, and misses a link that has become slow. */
-static void derive_inside(const struct model *model, struct model_member *member,
-                          const struct model_member *leader)
+static void derive_cluster_latency(const struct model *model, struct model_member *member,
+                                   const struct model_member *leader)
 {
     struct distance *distance = &member->experience.distance;
     double told_leader = member == leader ? 0 : trip_between(model, member, leader),
-           told_quorum = quorum_trip(model, leader), quickest = fmax(0, quickest_inside(member));
+           told_quorum = quorum_trip(model, leader), quickest = fmax(0, quickest_read_without_path(member));
     double to_leader = told_leader, to_quorum = told_quorum;
     distance->excess = 0;
     if (member->report == NULL) {
         /* An endpoint without metrics may be a proxy that balances single calls. Its quickest read is then
          * the leader's, so allow twice that for reads at followers. */
         if (member->metrics.answered == 0) {
-            distance->inside = quickest < 2 * TRIP_LONGEST ? 2 * fmin(quickest, TRIP_LONGEST) : 0;
+            distance->inside = quickest < 2 * ROUND_TRIP_MAX ? 2 * fmin(quickest, ROUND_TRIP_MAX) : 0;
             return;
         }
-        to_quorum = leader->is_up ? quickest_inside(leader) : fmin(quickest / 2, quorum_trip(model, member));
+        to_quorum = leader->is_up ? quickest_read_without_path(leader)
+                                  : fmin(quickest / 2, quorum_trip(model, member));
         to_leader = quickest - fmax(0, to_quorum);
 
         /* Blame the link only as far as etcd's own probes confirm the delay, unless nothing else can explain
          * it. */
-        bool is_link = is_delayed_on_the_way(member, to_leader) && is_delayed_on_the_way(leader, to_leader);
+        bool is_link = is_delayed_by_network(member, to_leader) && is_delayed_by_network(leader, to_leader);
         double proved = is_link || told_leader > to_leader ? to_leader : told_leader;
         if (distance_is_excessive(model, member, leader, proved)) distance->excess = proved;
     }
@@ -179,7 +181,7 @@ static bool is_path_unsteady(const struct model *model)
 void distance_derive(struct model *model)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    double nearest = NAN, jitter = is_path_unsteady(model) ? RETRANSMISSIONS : 0;
+    double nearest = NAN, jitter = is_path_unsteady(model) ? RETRANSMISSION_DELAY : 0;
     model->spacing = NAN;
     EACH_ROW (member, model) {
         nearest = fmin(nearest, quickest_answer(member));
@@ -191,11 +193,11 @@ void distance_derive(struct model *model)
         struct distance *distance = &member->experience.distance;
         double quickest = quickest_answer(member);
         distance->path =
-            fmax(0, is_steady(member, quickest) ? fmin(quickest, nearest + 2 * TRIP_LONGEST) : nearest);
+            fmax(0, is_steady(member, quickest) ? fmin(quickest, nearest + 2 * ROUND_TRIP_MAX) : nearest);
         distance->jitter = is_strained(member) ? 0 : jitter;
     }
     if (leader == NULL) return;
     /* For an original etcd, model->spacing so far is an upper bound for two round trips, so halve it. */
-    if (leader->report == NULL) model->spacing = fmin(model->spacing / 2, quickest_inside(leader));
-    EACH_ROW (member, model) derive_inside(model, member, leader);
+    if (leader->report == NULL) model->spacing = fmin(model->spacing / 2, quickest_read_without_path(leader));
+    EACH_ROW (member, model) derive_cluster_latency(model, member, leader);
 }

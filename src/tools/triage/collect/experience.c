@@ -7,16 +7,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define WINDOW       (10 * SECOND)
-#define RECENT       (3 * SECOND) /* a problem is over after this long without it */
-#define TIMED_OUT    1.3 /* a failed read that took this many seconds beyond the slow limit has timed out */
-#define STUCK        (3 * SECOND / 2)
-#define BAD_SHARE    0.2  /* the share of bad reads or writes that is a problem */
-#define FAILED_SHARE 0.05 /* the share of calls failing through the member's fault that is a problem */
-#define DENIED_SHARE 0.3  /* the share of calls failing through the client's fault that is a problem */
+#define WINDOW             (10 * SECOND)
+#define RECENT             (3 * SECOND) /* a problem is over after this long without it */
+#define TIMEOUT_MARGIN     1.3 /* a failed read that took this many seconds beyond the slow limit has timed out */
+#define WRITES_STUCK_AFTER (3 * SECOND / 2)
+#define BAD_SHARE          0.2  /* the share of bad reads or writes that is a problem */
+#define FAILED_SHARE       0.05 /* the share of calls failing through the member's fault that is a problem */
+#define DENIED_SHARE       0.3  /* the share of calls failing through the client's fault that is a problem */
 
 /* The minimum counts for a problem. A single slow call may be an election or chance. */
-enum { BAD_LEAST = 2, FAILED_LEAST = 3, DENIED_LEAST_PER_SECOND = 3 };
+enum { BAD_CALLS_MIN = 2, FAILED_CALLS_MIN = 3, DENIED_PER_SECOND_MIN = 3 };
 
 void experience_init(struct experience *experience)
 {
@@ -99,9 +99,9 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
     bool is_current = last != NULL && now - last->at <= RECENT + interval;
     size_t bad = experience->reads_failed + experience->reads_slow;
     bool is_recent = bad > 0 && now - last_bad <= RECENT + interval;
-    bool is_frequent = bad >= BAD_LEAST && (experience->reads_failed >= FAILED_LEAST ||
-                                            (double)bad >= BAD_SHARE * (double)count ||
-                                            (double)bad_time >= BAD_SHARE * (double)(now - begun));
+    bool is_frequent = bad >= BAD_CALLS_MIN && (experience->reads_failed >= FAILED_CALLS_MIN ||
+                                                (double)bad >= BAD_SHARE * (double)count ||
+                                                (double)bad_time >= BAD_SHARE * (double)(now - begun));
 
     experience->reads = count;
     experience->read_last = is_current ? times[0] : NAN;
@@ -110,9 +110,9 @@ static void derive_reads(struct experience *experience, int64_t now, int64_t int
         experience->read_peak = fmax(experience->read_peak, times[age]);
     experience->derived_count = experience->ring_count;
 
-    experience->cannot_read =
-        is_current && last->has_failed &&
-        (experience->read_last >= limit + TIMED_OUT || (count > 1 && read_at(experience, 1)->has_failed));
+    experience->cannot_read = is_current && last->has_failed &&
+                              (experience->read_last >= limit + TIMEOUT_MARGIN ||
+                               (count > 1 && read_at(experience, 1)->has_failed));
     experience->reads_are_bad = experience->cannot_read || (is_recent && is_frequent);
     experience->is_doubtful = bad > 0;
 
@@ -139,7 +139,7 @@ static void derive_writes(struct experience *experience, const struct scrape *co
     experience->write_p99 = histogram_quantile(&recent->write, &now->write, 0.99);
     double limit = experience_limit(experience, EXPERIENCE_CALL),
            slow = histogram_above(&first->write, &now->write, limit);
-    experience->writes_are_slow = slow >= BAD_LEAST &&
+    experience->writes_are_slow = slow >= BAD_CALLS_MIN &&
                                   slow >= BAD_SHARE * histogram_observed(&first->write, &now->write) &&
                                   histogram_above(&recent->write, &now->write, limit) > 0;
 
@@ -147,7 +147,7 @@ static void derive_writes(struct experience *experience, const struct scrape *co
     while (waiting < count && scrapes[waiting]->proposals_pending > 0 &&
            scrapes[waiting]->proposals_applied == now->proposals_applied)
         waiting++;
-    experience->writes_are_stuck = waiting > 1 && now->at - scrapes[waiting - 1]->at >= STUCK;
+    experience->writes_are_stuck = waiting > 1 && now->at - scrapes[waiting - 1]->at >= WRITES_STUCK_AFTER;
     experience->is_doubtful |= slow > 0 || waiting > 1;
 }
 
@@ -211,15 +211,15 @@ static void derive_calls(struct experience *experience, const struct scrape *con
     const struct calls calls = count_calls(experience, first, scrapes[0]),
                        earlier = count_calls(experience, scrape_before(scrapes, count, WINDOW), first);
     bool is_denied = blames_client(calls.code);
-    bool goes_on = earlier.often_fail && earlier.failed >= FAILED_LEAST;
+    bool goes_on = earlier.often_fail && earlier.failed >= FAILED_CALLS_MIN;
 
     experience->calls = calls.all;
     experience->failed_code = calls.code;
     if (!(calls.all > 0)) return;
     experience->failed_share = calls.failed / calls.all;
-    experience->calls_fail = calls.often_fail && calls.failed >= FAILED_LEAST &&
+    experience->calls_fail = calls.often_fail && calls.failed >= FAILED_CALLS_MIN &&
                              (!is_denied || goes_on ||
-                              (calls.failed >= DENIED_LEAST_PER_SECOND * calls.seconds &&
+                              (calls.failed >= DENIED_PER_SECOND_MIN * calls.seconds &&
                                fail_repeatedly(experience, scrapes, count)));
     experience->is_doubtful |=
         calls.often_fail && (!is_denied || calls.failed > 1 || calls.code == GRPC_UNAUTHENTICATED);

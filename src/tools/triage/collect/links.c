@@ -8,18 +8,18 @@
 #include <sys/param.h>
 
 /* a link that is silent for longer is cut; even idle members exchange messages every two seconds */
-#define SILENCE (3 * SECOND)
+#define SILENCE_MAX (3 * SECOND)
 /* milliseconds without a TCP acknowledgement, after which the peer's host counts as silent */
-#define UNACKNOWLEDGED 1000
+#define HOST_SILENT_AFTER_MS 1000
 /* milliseconds for which a failed test handshake counts; covers two tests that time out */
-#define HANDSHAKE_VALID 12000
-#define LOSS_HIGH       0.05
-#define BREAKS_WINDOW   30000 /* milliseconds for which a broken connection is counted */
+#define HANDSHAKE_ERROR_VALID_MS 12000
+#define LOSS_HIGH                0.05
+#define BREAKS_WINDOW_MS         30000 /* milliseconds for which a broken connection is counted */
 /* breaks within this many milliseconds count as one, since both streams of a link break at once */
-#define BREAKS_APART 1000
+#define BREAKS_APART_MS 1000
 
 enum {
-    LOST_LEAST = 4, /* the fewest lost packets that can make a link lossy */
+    LOST_PACKETS_MIN = 4, /* the fewest lost packets that can make a link lossy */
     /* this many breaks make a link lossy; one long cut causes two, at its start and its end */
     BREAKS_MANY = 3,
 };
@@ -38,7 +38,8 @@ const char *link_state_name(enum link_state state)
 /* ---- Link state from a cetcd member's report ---- */
 
 /* Returns NULL if the member has no current report of that link. */
-static const Cetcdpb__Link *told_link(const struct model_member *from, const struct model_member *to)
+static const Cetcdpb__Link *find_link_in_report(const struct model_member *from,
+                                                const struct model_member *to)
 {
     EACH_LISTED (link, from->report, links)
         if (link->peer == to->id) return link;
@@ -55,9 +56,9 @@ static size_t count_breaks(const Cetcdpb__Report *report, uint64_t peer, double 
         if (condition->peer != peer || condition->resource != CETCDPB__RESOURCE__LINK) continue;
         for (size_t k = 0; k < condition->n_recent; k++) {
             uint32_t age = condition->recent[k]->age;
-            if (age > BREAKS_WINDOW || !(age / 1e3 < peer_uptime - 5) || age < next) continue;
+            if (age > BREAKS_WINDOW_MS || !(age / 1e3 < peer_uptime - 5) || age < next) continue;
             count++;
-            next = age + BREAKS_APART;
+            next = age + BREAKS_APART_MS;
         }
         if (count > most) most = count;
     }
@@ -82,9 +83,9 @@ static struct link reported_link(const struct model *model, const struct model_m
     bool is_closed_to_us =
         is_open && sign_entry(sign)->resource == CETCDPB__RESOURCE__LINK && sign != SIGN_PEER_SILENT;
     is_closed_to_us |= is_open && sign == SIGN_NAME_UNKNOWN;
-    bool is_silent = told->silence * MILLISECOND > SILENCE && !is_closed_to_us;
+    bool is_silent = told->silence * MILLISECOND > SILENCE_MAX && !is_closed_to_us;
 
-    if (told->unacknowledged >= UNACKNOWLEDGED)
+    if (told->unacknowledged >= HOST_SILENT_AFTER_MS)
         link.host_is_silent = MODEL_YES;
     else if (is_open)
         link.host_is_silent = MODEL_NO;
@@ -93,7 +94,7 @@ static struct link reported_link(const struct model *model, const struct model_m
         link.state = LINK_CUT;
     else if (!can_dial)
         link.state = LINK_ONE_WAY;
-    else if ((told->packets_lost >= LOST_LEAST && link.loss >= LOSS_HIGH) || link.breaks >= BREAKS_MANY)
+    else if ((told->packets_lost >= LOST_PACKETS_MIN && link.loss >= LOSS_HIGH) || link.breaks >= BREAKS_MANY)
         link.state = LINK_LOSSY;
     else
         link.state = distance_is_excessive(model, from, to, link.round_trip) ? LINK_SLOW : LINK_WHOLE;
@@ -103,7 +104,7 @@ static struct link reported_link(const struct model *model, const struct model_m
     /* A recent test handshake has failed, so only older connections keep the link alive. Report it as
      * one-way. */
     if ((link.state == LINK_WHOLE || link.state == LINK_SLOW) && told->handshake_error[0] != 0 &&
-        told->handshake_age < HANDSHAKE_VALID) {
+        told->handshake_age < HANDSHAKE_ERROR_VALID_MS) {
         link.state = LINK_ONE_WAY;
         link.error = told->handshake_error;
     }
@@ -114,7 +115,7 @@ static struct link reported_link(const struct model *model, const struct model_m
 
 /* Whether `member` has received messages from the member with the id `other` in the last `span`
  * nanoseconds. */
-static enum model_answer hears(const struct model_member *member, uint64_t other, int64_t span)
+static enum model_answer has_heard_from(const struct model_member *member, uint64_t other, int64_t span)
 {
     const struct scrape *now = model_scrape(member, 0);
     const struct scrape_peer *last = other == 0 ? NULL : scrape_peer(now, other);
@@ -170,12 +171,13 @@ static bool is_only_ignored(const struct model *model, const struct model_member
                             const struct model_member *follower)
 {
     return follower->id != model->leader && follower->has_metrics &&
-           hears(follower, candidate->id, SILENCE) == MODEL_YES && !(keepalive_rate(candidate) <= 0);
+           has_heard_from(follower, candidate->id, SILENCE_MAX) == MODEL_YES &&
+           !(keepalive_rate(candidate) <= 0);
 }
 
 bool link_has_traffic(const struct model_member *from, const struct model_member *to)
 {
-    return to->has_metrics && hears(to, from->id, 0) == MODEL_YES;
+    return to->has_metrics && has_heard_from(to, from->id, 0) == MODEL_YES;
 }
 
 bool link_withholds_entries(const struct model *model, const struct model_member *follower)
@@ -194,15 +196,15 @@ bool link_withholds_entries(const struct model *model, const struct model_member
 
     /* Accept TCP acknowledgements, too, as proof that small packets arrive, since heartbeats may be queued
      * behind a large packet. */
-    const Cetcdpb__Link *back = told_link(follower, leader);
-    bool gets_small_packets = hears(follower, leader->id, stuck) == MODEL_YES ||
+    const Cetcdpb__Link *back = find_link_in_report(follower, leader);
+    bool gets_small_packets = has_heard_from(follower, leader->id, stuck) == MODEL_YES ||
                               (back != NULL && back->unacknowledged == 0 && back->dial_error[0] == 0);
 
     /* Count only messages that the leader received well after the follower got stuck. Otherwise the cause may
      * be the follower's disk, which stalled at that moment. */
     int64_t span = stuck - 3 * model->interval / 2;
-    return stuck >= SILENCE / 2 && hears(leader, follower->id, span) == MODEL_YES && gets_small_packets &&
-           scrape_peer(model_scrape(leader, 0), follower->id)->snapshots == 0;
+    return stuck >= SILENCE_MAX / 2 && has_heard_from(leader, follower->id, span) == MODEL_YES &&
+           gets_small_packets && scrape_peer(model_scrape(leader, 0), follower->id)->snapshots == 0;
 }
 
 bool link_may_be_stalled(const struct model *model, const struct model_member *member)
@@ -212,7 +214,7 @@ bool link_may_be_stalled(const struct model *model, const struct model_member *m
         const struct scrape_peer *peer =
             other->has_metrics ? scrape_peer(model_scrape(other, 0), member->id) : NULL;
         if (peer == NULL || other == member) continue;
-        if (hears(other, member->id, SILENCE / 2) == MODEL_YES) return false;
+        if (has_heard_from(other, member->id, SILENCE_MAX / 2) == MODEL_YES) return false;
         is_connected |= peer->active > 0;
     }
     return is_connected && !(keepalive_rate(member) <= 0) && member->has_metrics &&
@@ -241,15 +243,16 @@ static enum link_state scraped_state(const struct model *model, const struct mod
     if (peer == NULL || isnan(peer->active)) return LINK_UNKNOWN;
     if (peer->active == 0) return LINK_CUT;
 
-    enum model_answer heard = hears(from, to->id, SILENCE / 2);
+    enum model_answer heard = has_heard_from(from, to->id, SILENCE_MAX / 2);
     bool has_leader = from->id == model->leader || to->id == model->leader;
-    bool is_settled = model->wall - model->leader_since >= SILENCE || !model->leader_since_is_known;
+    bool is_settled = model->wall - model->leader_since >= SILENCE_MAX || !model->leader_since_is_known;
     if (has_leader && is_settled && heard == MODEL_NO) return LINK_CUT;
 
-    if (from->is_isolated && heard != MODEL_YES && hears(from, model->leader, SILENCE / 2) != MODEL_YES)
+    if (from->is_isolated && heard != MODEL_YES &&
+        has_heard_from(from, model->leader, SILENCE_MAX / 2) != MODEL_YES)
         return is_only_ignored(model, from, to) ? LINK_WHOLE : LINK_CUT;
     if (to->is_up && to->leader == 0 && !to->is_learner && model->leader == 0 &&
-        hears(from, to->id, SILENCE) == MODEL_NO)
+        has_heard_from(from, to->id, SILENCE_MAX) == MODEL_NO)
         return LINK_CUT;
 
     if (!has_leader && misses_keepalives(model, from) && misses_keepalives(model, to))
@@ -267,7 +270,7 @@ static enum link_state scraped_state(const struct model *model, const struct mod
 struct link link_of(const struct model *model, const struct model_member *from, const struct model_member *to)
 {
     struct link link = {.state = LINK_UNKNOWN, .round_trip = NAN, .loss = NAN, .error = "", .proxy = ""};
-    const Cetcdpb__Link *told = told_link(from, to);
+    const Cetcdpb__Link *told = find_link_in_report(from, to);
     if (from == to || !to->has_id || from->is_foreign) return link;
     if (told != NULL)
         link = reported_link(model, from, told, to);

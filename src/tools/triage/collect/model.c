@@ -26,7 +26,7 @@ static void set_text(char *out, size_t size, const char *text)
 
 /* Replaces control characters with '?'. A member's name may hold any bytes, and reports show it on terminals
  * and in JSON. */
-static void make_harmless(char *name)
+static void replace_control_characters(char *name)
 {
     for (size_t size; *name != 0; name += size) {
         uint32_t code = 0;
@@ -131,7 +131,7 @@ bool model_same_endpoint(const char *a, const char *b)
 
 /* Adds an empty row for an endpoint that the user gave. The caller chooses the serial, so that an endpoint
  * can keep the serial to which its open requests refer. */
-static struct model_member *add_given(struct model *model, const char *endpoint, uint64_t serial)
+static struct model_member *add_user_endpoint(struct model *model, const char *endpoint, uint64_t serial)
 {
     struct model_member *row = add_member(model);
     if (row == NULL) return NULL;
@@ -145,7 +145,7 @@ void model_add_endpoint(struct model *model, const char *endpoint)
 {
     EACH_ROW (member, model)
         if (model_same_endpoint(member->endpoint, endpoint)) return;
-    add_given(model, endpoint, model->next_serial + 1);
+    add_user_endpoint(model, endpoint, model->next_serial + 1);
 }
 
 struct model_member *model_member_by_serial(const struct model *model, uint64_t serial)
@@ -242,7 +242,7 @@ bool model_member_is_foreign(const struct model *model, const struct model_membe
  * `member` itself if there is no room for another row. */
 static struct model_member *release_endpoint(struct model *model, struct model_member *member)
 {
-    struct model_member *row = add_given(model, member->endpoint, member->serial);
+    struct model_member *row = add_user_endpoint(model, member->endpoint, member->serial);
     if (row == NULL) return member;
     row->was_ours = member->was_ours;
     if (!member->status.good) row->status = member->status;
@@ -259,7 +259,7 @@ static struct model_member *release_endpoint(struct model *model, struct model_m
     return row;
 }
 
-static bool is_replaced(const struct model *model)
+static bool is_cluster_replaced(const struct model *model)
 {
     EACH_ROW (row, model)
         if (row->from_user && row->status.good && model_member_is_foreign(model, row) &&
@@ -271,7 +271,7 @@ static bool is_replaced(const struct model *model)
 /* The reset keeps only the fields that are explicitly copied from `old` below. */
 void model_follow_endpoints(struct model *model)
 {
-    if (model->is_glance || model->member_list.answered == 0 || !is_replaced(model)) return;
+    if (model->is_glance || model->member_list.answered == 0 || !is_cluster_replaced(model)) return;
     struct model *old = mem_zalloc(1, sizeof(*old)), *blank = model_new(model->interval);
     *old = *model;
     *model = *blank;
@@ -291,8 +291,8 @@ void model_follow_endpoints(struct model *model)
     model->event_count = old->event_count;
     model->event_next = old->event_next;
     EACH_ROW (member, old)
-        if (member->from_user) add_given(model, member->endpoint, member->serial);
-    EACH_OF (alias, old->aliases, old->alias_count) add_given(model, alias->endpoint, alias->serial);
+        if (member->from_user) add_user_endpoint(model, member->endpoint, member->serial);
+    EACH_OF (alias, old->aliases, old->alias_count) add_user_endpoint(model, alias->endpoint, alias->serial);
     model_add_event(model, MODEL_ALERT, "another cluster answers in place of %" PRIx64, old->cluster_id);
     model_free(old);
 }
@@ -304,7 +304,7 @@ bool model_is_successor(const struct model *model)
 
 /* Whether the endpoint of `member` is a load balancer: it now answers as `id`, another listed member. This is
  * assumed only in a one-shot diagnosis, which is too short for the address to have changed hands. */
-static bool leads_to_several(const struct model *model, const struct model_member *member, uint64_t id)
+static bool is_load_balancer(const struct model *model, const struct model_member *member, uint64_t id)
 {
     const struct model_member *other = model_member_by_id(model, id);
     return model->is_glance && member->status.good && other != NULL && other != member && other->listed;
@@ -314,7 +314,7 @@ static bool leads_to_several(const struct model *model, const struct model_membe
  * came from the command line, else this one does. Returns the row that remains. */
 static struct model_member *identify(struct model *model, struct model_member *member, uint64_t id)
 {
-    bool is_balanced = leads_to_several(model, member, id);
+    bool is_balanced = is_load_balancer(model, member, id);
     if (is_balanced) member->status.asked = false;
     if (member->has_id && member->id != id) member = release_endpoint(model, member);
     struct model_member *other = model_member_by_id(model, id);
@@ -393,7 +393,7 @@ static bool is_impostor(const struct model_member *member, uint64_t id)
 
 /* Records in late_answers whether an answer that needs `trips` network round trips was late. Returns the
  * seconds that it took beyond those round trips. */
-static double time_answer(struct model_member *member, int64_t took, int trips)
+static double record_lateness(struct model_member *member, int64_t took, int trips)
 {
     /* Use the last status's round trip until distance.path is known, which takes a refresh that has a status.
      * For a distant member, the first refresh has none. */
@@ -423,7 +423,7 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     }
     /* A load balancer has led to another member. If that member cannot be asked directly either, keep the
      * balancer's row assigned to the member that answered first. */
-    if (leads_to_several(model, member, status->header->member_id) &&
+    if (is_load_balancer(model, member, status->header->member_id) &&
         !model_member_by_id(model, status->header->member_id)->status.good) {
         model_answered(&member->status, now);
         return;
@@ -433,7 +433,7 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     forget_advertised(member);
     member->answers_elsewhere = 0;
     /* skip the first status, which includes the handshakes */
-    if (member->status.good) time_answer(member, round_trip, 1);
+    if (member->status.good) record_lateness(member, round_trip, 1);
     model_answered(&member->status, now);
     member->local[0] = 0;
     member->cluster_id = status->header->cluster_id;
@@ -533,7 +533,7 @@ static bool adopt_metrics_port(struct model *model, struct model_member *row, ui
     return true;
 }
 
-static void count_page(struct model_member *member, bool is_good, bool is_rejected)
+static void record_metrics_outcome(struct model_member *member, bool is_good, bool is_rejected)
 {
     member->good_pages = (uint8_t)(member->good_pages << 1 | is_good);
     member->rejected_pages = (uint8_t)(member->status.good ? member->rejected_pages << 1 | is_rejected : 0);
@@ -543,7 +543,7 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
 {
     struct model_member *member = model_member_by_serial(model, serial);
     if (member == NULL || adopt_metrics_port(model, member, scrape->server_id)) return;
-    count_page(member, true, false);
+    record_metrics_outcome(member, true, false);
     /* Behind a load balancer, the page may be that of any member. */
     if (member->has_id && scrape->server_id != 0 && scrape->server_id != member->id) {
         struct model_member *sender = model_member_by_id(model, scrape->server_id);
@@ -601,7 +601,7 @@ void model_time_metrics(struct model *model, uint64_t serial, int64_t took)
      * reset late_pages. */
     bool is_silent = member->status.failures > 0 && (member->has_lapsed || !model->is_glance);
     /* TCP retries a connection after 1 s */
-    bool is_late = time_answer(member, took, DISTANCE_TRIPS_PER_PAGE) >= 0.9;
+    bool is_late = record_lateness(member, took, DISTANCE_TRIPS_PER_PAGE) >= 0.9;
     member->late_pages = (uint8_t)(is_silent ? 0 : member->late_pages << 1 | is_late);
 }
 
@@ -612,7 +612,7 @@ void model_fail_metrics(struct model *model, uint64_t serial, struct model_failu
     model_fail(&member->metrics, failure);
     bool is_rejected = failure.trouble == MODEL_TLS || failure.trouble == MODEL_EXPIRED ||
                        (failure.trouble == MODEL_OTHER_TROUBLE && member->metrics.sign != SIGN_OWN_LIMIT);
-    count_page(member, false, is_rejected);
+    record_metrics_outcome(member, false, is_rejected);
     if (is_rejected) set_text(member->rejection, sizeof(member->rejection), failure.why);
     /* Rates must not be computed across the gap. */
     member->scrape_count = 0;
@@ -663,8 +663,8 @@ static void socket_path(const char *text, char path[MODEL_TEXT])
 /* Rewrites `url` if it is a Unix socket with a relative path, which is relative to the member's working
  * directory and not to ours. That directory is inferred from a socket path that the user gave, if the path
  * ends in an advertised one. */
-static void place_socket(const struct model *model, const Etcdserverpb__MemberListResponse *list,
-                         char url[MODEL_TEXT])
+static void resolve_socket_path(const struct model *model, const Etcdserverpb__MemberListResponse *list,
+                                char url[MODEL_TEXT])
 {
     char own[MODEL_TEXT], given[MODEL_TEXT], advertised[MODEL_TEXT];
     socket_path(url, own);
@@ -682,7 +682,7 @@ static void place_socket(const struct model *model, const Etcdserverpb__MemberLi
 
 /* Returns the index, among the member's client URLs, of the endpoint that the user gave for it; SIZE_MAX if
  * there is no such URL. */
-static size_t given_position(const struct model *model, const Etcdserverpb__Member *listed)
+static size_t user_url_index(const struct model *model, const Etcdserverpb__Member *listed)
 {
     const struct model_member *member = model_member_by_id(model, listed->id);
     for (size_t i = 0; member != NULL && member->from_user && i < listed->n_clienturls; i++)
@@ -696,9 +696,9 @@ static size_t given_position(const struct model *model, const Etcdserverpb__Memb
 static const char *choose_url(const struct model *model, const Etcdserverpb__MemberListResponse *list,
                               const Etcdserverpb__Member *listed)
 {
-    size_t at = given_position(model, listed), count = listed->n_clienturls;
+    size_t at = user_url_index(model, listed), count = listed->n_clienturls;
     if (at != SIZE_MAX) return listed->clienturls[at];
-    for (size_t i = 0; i < list->n_members && at >= count; i++) at = given_position(model, list->members[i]);
+    for (size_t i = 0; i < list->n_members && at >= count; i++) at = user_url_index(model, list->members[i]);
     if (at >= count) at = 0;
     for (size_t i = 0; i < count; i++)
         if (!listening_is_loopback(listed->clienturls[(at + i) % count]))
@@ -721,7 +721,7 @@ static void record_listed(struct model *model, const Etcdserverpb__MemberListRes
     member->listed = true;
     member->is_learner = listed->islearner;
     set_text(member->name, sizeof(member->name), listed->name);
-    make_harmless(member->name);
+    replace_control_characters(member->name);
     if (listed->n_peerurls > 0) set_text(member->peer_url, sizeof(member->peer_url), listed->peerurls[0]);
     const char *url = choose_url(model, list, listed);
     if (strncmp(member->client_url, url, sizeof(member->client_url) - 1) != 0)
@@ -729,7 +729,7 @@ static void record_listed(struct model *model, const Etcdserverpb__MemberListRes
     set_text(member->client_url, sizeof(member->client_url), url);
     if (!member->from_user) {
         set_text(member->endpoint, sizeof(member->endpoint), member->client_url);
-        place_socket(model, list, member->endpoint);
+        resolve_socket_path(model, list, member->endpoint);
     }
     if (is_new && !is_first_list)
         model_add_event(model, MODEL_NOTE, "member %s joined", model_member_label(member).text);
@@ -826,7 +826,7 @@ static bool is_twin_of(const struct model_member *member, const Etcdserverpb__Me
     char name[sizeof(member->name)];
     if (listed->n_clienturls == 0 || member->client_url[0] == 0) return false;
     set_text(name, sizeof(name), listed->name);
-    make_harmless(name);
+    replace_control_characters(name);
     bool has_url = false;
     for (size_t i = 0; i < listed->n_clienturls; i++)
         has_url |= strncmp(listed->clienturls[i], member->client_url, sizeof(member->client_url) - 1) == 0;
@@ -842,7 +842,7 @@ static struct model_alias *find_alias(struct model *model, uint64_t serial)
 
 static void release_alias(struct model *model, struct model_alias *alias)
 {
-    add_given(model, alias->endpoint, alias->serial);
+    add_user_endpoint(model, alias->endpoint, alias->serial);
     *alias = model->aliases[--model->alias_count];
 }
 
@@ -964,7 +964,7 @@ static void record_report(struct model *model, const Cetcdpb__Report *report, in
 
 /* Returns the row of the waiting member, or NULL. A founding member that was started with different
  * --initial-cluster flags has computed different ids, so it is matched by name. */
-static struct model_member *listed_as(const struct model *model, const Cetcdpb__Waiting *waiting)
+static struct model_member *row_of_waiting_member(const struct model *model, const Cetcdpb__Waiting *waiting)
 {
     if (waiting->list->header->cluster_id == model->cluster_id)
         return model_member_by_id(model, waiting->report->member_id);
@@ -991,7 +991,8 @@ void model_apply_waiting(struct model *model, uint64_t serial, const Cetcdpb__Wa
         model->has_cluster_id = true;
         model_apply_members(model, waiting->list, now, wall);
     }
-    struct model_member *row = model_member_by_serial(model, serial), *listed = listed_as(model, waiting);
+    struct model_member *row = model_member_by_serial(model, serial),
+                        *listed = row_of_waiting_member(model, waiting);
     if (row == NULL || listed == NULL || (row != listed && (row->has_id || listed->from_user))) return;
     keep_report(identify(model, row, listed->id), waiting->report, now);
     sort_members(model);

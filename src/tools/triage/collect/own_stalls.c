@@ -6,12 +6,12 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#define PERIOD     (10 * SECOND)
-#define TIMER_SLOP (5 * MILLISECOND)
-#define NOTICEABLE (100 * MILLISECOND)
+#define PERIOD           (10 * SECOND)
+#define TIMER_SLOP       (5 * MILLISECOND)
+#define NOTICEABLE_STALL (100 * MILLISECOND)
 
 /* How often this process must be scheduled to get one answer: connect, TLS, HTTP/2, login, request and response. */
-enum { TURNS = 6 };
+enum { WAKEUPS_PER_ANSWER = 6 };
 
 /* The kernel's schedstat file has three numbers. The second is the time that the thread has waited for a CPU. */
 int64_t own_stalls_read_queued(void)
@@ -67,12 +67,13 @@ struct delay own_stalls_recent(const struct delay_meter *meter)
 int64_t own_stalls_allowance(const struct delay_meter *meter)
 {
     const struct delay recent = own_stalls_recent(meter);
-    if (recent.longest < NOTICEABLE) return 0;
-    return MIN(DELAY_ALLOWANCE_MAX, MIN(2 * TURNS * recent.longest, 3 * (recent.sum - recent.longest)));
+    if (recent.longest < NOTICEABLE_STALL) return 0;
+    return MIN(DELAY_ALLOWANCE_MAX,
+               MIN(2 * WAKEUPS_PER_ANSWER * recent.longest, 3 * (recent.sum - recent.longest)));
 }
 
 bool own_stalls_explains_timeout(struct delay delay, int64_t took, int64_t timeout)
 {
-    return delay.longest >= NOTICEABLE && delay.sum > took / 4 && took - delay.sum < timeout &&
-           took < timeout + TURNS * delay.longest;
+    return delay.longest >= NOTICEABLE_STALL && delay.sum > took / 4 && took - delay.sum < timeout &&
+           took < timeout + WAKEUPS_PER_ANSWER * delay.longest;
 }

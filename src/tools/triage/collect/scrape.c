@@ -81,7 +81,8 @@ static const struct {
     {"etcd_debugging_auth_revision", FIELD(auth_revision)},
 };
 
-static bool fits(const struct metrics_line *line, const char *name, const char *label, const char *value)
+static bool metric_matches(const struct metrics_line *line, const char *name, const char *label,
+                           const char *value)
 {
     if (!bytes_equal(line->name, bytes_from_string(name))) return false;
     return label == NULL || bytes_equal(metrics_label(line, label), bytes_from_string(value));
@@ -127,13 +128,14 @@ static void read_peer_line(struct scrape *scrape, const struct metrics_line *lin
         {"etcd_network_snapshot_send_inflights_total", "To", PEER_FIELD(snapshots)},
     };
     for (size_t i = 0; i < ARRAY_COUNT(sources); i++) {
-        if (!fits(line, sources[i].name, NULL, NULL)) continue;
+        if (!metric_matches(line, sources[i].name, NULL, NULL)) continue;
         struct scrape_peer *peer = find_or_add_peer(scrape, metrics_label(line, sources[i].label));
         if (peer != NULL) *(double *)(void *)((char *)peer + sources[i].at) = line->value;
     }
 
     uint64_t id;
-    if (fits(line, "etcd_server_id", NULL, NULL) && text_parse_hex(metrics_label(line, "server_id"), &id))
+    if (metric_matches(line, "etcd_server_id", NULL, NULL) &&
+        text_parse_hex(metrics_label(line, "server_id"), &id))
         scrape->server_id = id;
 }
 
@@ -161,10 +163,10 @@ static void read_calls(struct scrape *scrape, const struct metrics_line *line)
     const double largest = 1e18;
     if (!(line->value >= 0 && line->value < largest)) return;
 
-    if (fits(line, "grpc_server_handled_total", NULL, NULL)) {
+    if (metric_matches(line, "grpc_server_handled_total", NULL, NULL)) {
         scrape->has_calls = true;
         read_ended_calls(scrape, line);
-    } else if (fits(line, "grpc_server_started_total", NULL, NULL)) {
+    } else if (metric_matches(line, "grpc_server_started_total", NULL, NULL)) {
         const struct api_method *method = api_method_named(metrics_label(line, "grpc_method"));
         if (method != NULL) call_counts_begin(&scrape->calls, method, line->value);
     }
@@ -185,11 +187,14 @@ double scrape_open(const struct scrape *scrape, enum api_class class_id)
 /* The histogram to which the line belongs, or NULL. */
 static struct histogram *histogram_of(struct scrape *scrape, const struct metrics_line *line)
 {
-    if (fits(line, "etcd_disk_wal_fsync_duration_seconds_bucket", NULL, NULL)) return &scrape->fsync;
-    if (fits(line, "etcd_disk_backend_commit_duration_seconds_bucket", NULL, NULL)) return &scrape->commit;
+    if (metric_matches(line, "etcd_disk_wal_fsync_duration_seconds_bucket", NULL, NULL))
+        return &scrape->fsync;
+    if (metric_matches(line, "etcd_disk_backend_commit_duration_seconds_bucket", NULL, NULL))
+        return &scrape->commit;
 
-    bool is_of_grpc = fits(line, "grpc_server_handling_seconds_bucket", NULL, NULL);
-    if (!is_of_grpc && !fits(line, "etcd_server_request_duration_seconds_bucket", NULL, NULL)) return NULL;
+    bool is_of_grpc = metric_matches(line, "grpc_server_handling_seconds_bucket", NULL, NULL);
+    if (!is_of_grpc && !metric_matches(line, "etcd_server_request_duration_seconds_bucket", NULL, NULL))
+        return NULL;
     const struct api_method *method =
         api_method_named(metrics_label(line, is_of_grpc ? "grpc_method" : "type"));
     /* skip streams, whose duration the client decides */
@@ -240,7 +245,7 @@ static void read_version(struct scrape *scrape, const struct metrics_line *line)
  * This relies on the page listing the ages before the days left. */
 static void read_certificate_age(struct scrape *scrape, const struct metrics_line *line)
 {
-    if (!fits(line, "etcd_server_certificate_age_ratio", NULL, NULL)) return;
+    if (!metric_matches(line, "etcd_server_certificate_age_ratio", NULL, NULL)) return;
     struct bytes path = metrics_label(line, "file");
     if (1 - line->value >= VALIDITY_OVERDUE_SHARE && scrape->young_count < ARRAY_COUNT(scrape->young_files))
         scrape->young_files[scrape->young_count++] = crc32c(0, path.data, path.size);
@@ -248,7 +253,8 @@ static void read_certificate_age(struct scrape *scrape, const struct metrics_lin
 
 static void read_certificate(struct scrape *scrape, const struct metrics_line *line)
 {
-    if (!fits(line, "etcd_server_certificate_days_left", NULL, NULL) || line->value >= scrape->file_days)
+    if (!metric_matches(line, "etcd_server_certificate_days_left", NULL, NULL) ||
+        line->value >= scrape->file_days)
         return;
     struct bytes path = metrics_label(line, "file");
     for (size_t i = 0; i < scrape->young_count; i++)
@@ -265,8 +271,8 @@ static void read_certificate(struct scrape *scrape, const struct metrics_line *l
 static void read_rotation(struct scrape *scrape, const struct metrics_line *line)
 {
     static const char name[] = "etcd_server_ca_rotation_step";
-    bool is_client = fits(line, name, "connections", "client");
-    if (!is_client && !fits(line, name, "connections", "peer")) return;
+    bool is_client = metric_matches(line, name, "connections", "client");
+    if (!is_client && !metric_matches(line, name, "connections", "peer")) return;
     struct scrape_rotation rotation = {.trusts_older = line->value != TRUST_ONE,
                                        .is_reissued = line->value != TRUST_BOTH};
     if (text_parse_hex(metrics_label(line, "newest"), &rotation.newest))
@@ -277,7 +283,7 @@ static void read_line(struct scrape *scrape, const struct metrics_line *line)
 {
     char *base = (char *)scrape;
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++)
-        if (fits(line, numbers[i].name, NULL, NULL))
+        if (metric_matches(line, numbers[i].name, NULL, NULL))
             add((double *)(void *)(base + numbers[i].at), line->value);
     read_bucket(scrape, line);
     read_calls(scrape, line);

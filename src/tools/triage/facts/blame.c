@@ -18,22 +18,22 @@ bool gather_is_throttled(const struct gathering *on, const Cetcdpb__Client *clie
 {
     const struct model_clients *clients = &on->model->clients;
     EACH_OF (status, clients->rules, clients->rule_count) {
-        bool bites = status->rule->action == RULE_THROTTLE && !status->rule->observe &&
-                     status->delayed + status->refused > 0;
-        if (bites && (client == NULL || suspect_is_under(client, status->rule))) return true;
+        bool has_effect = status->rule->action == RULE_THROTTLE && !status->rule->observe &&
+                          status->delayed + status->refused > 0;
+        if (has_effect && (client == NULL || suspect_matches_rule(client, status->rule))) return true;
     }
     return false;
 }
 
 /* Whether the rule is a block for all the keys that the client uses. */
-static bool shuts_out(const Cetcdpb__RuleStatus *status, const Cetcdpb__Client *client)
+static bool blocks_client(const Cetcdpb__RuleStatus *status, const Cetcdpb__Client *client)
 {
     const Cetcdpb__Rule *rule = status->rule;
     if (rule->action != RULE_BLOCK || rule->observe || status->refused == 0) return false;
     EACH_LISTED (kind, client, requests)
         if (kind->has_keys && !rule_matches_range(rule, bytes_from_string(kind->prefix), BYTES_EMPTY))
             return false;
-    return suspect_is_under(client, rule);
+    return suspect_matches_rule(client, rule);
 }
 
 /* Adds F_BLOCKS_ALL if this rule blocks nearly all active clients. A rule that blocks a single client is
@@ -48,14 +48,14 @@ static void gather_wide_block(const struct gathering *on, const Cetcdpb__RuleSta
         bool comes_back = client->load->total->connections > 1 && client->idle_seconds <= RECENT_SECONDS;
         if (client->connection_count == 0 && !comes_back) continue;
         all++;
-        blocked += shuts_out(status, client);
+        blocked += blocks_client(status, client);
     }
     if (blocked > 1 && blocked >= SUMMARY_NEARLY_ALL * all)
         ADD_FACT(on, BLOCKS_ALL, .value = blocked / all, .text = status->rule->name);
 }
 
 /* The rules that may be holding writes back. */
-struct holders {
+struct limiting_rules {
     /* comma-separated names of the rules that refuse, and that delay calls */
     const char *refusing, *delaying;
     double refused;   /* calls that the refusing rules have refused since they were set */
@@ -74,11 +74,11 @@ static double calls_delayed(const struct gathering *on)
 /* Decides whether traffic rules now refuse or delay most of the cluster's writes, whichever clients they were
  * meant for. A rule's own counters include reads, so they are only upper bounds. A few stray writes do not
  * count, even if there are no other writes. */
-static void gather_held_writes(const struct gathering *on, const struct holders *rules)
+static void gather_held_writes(const struct gathering *on, const struct limiting_rules *rules)
 {
-    enum { STRAYS_EVER = 3, STRAYS_NOW = 1 };
+    enum { STRAY_WRITES_TOTAL = 3, STRAY_WRITES_RECENT = 1 };
     double all = 0, failed = 0, delayed = 0;
-    if (rules->refused <= STRAYS_EVER && rules->delaying == NULL) return;
+    if (rules->refused <= STRAY_WRITES_TOTAL && rules->delaying == NULL) return;
     EACH_MEMBER (each, on) {
         if (each->now == NULL) continue;
         const struct call_count before = call_counts_with(&each->first->calls, API_WRITES_KEYS),
@@ -90,9 +90,9 @@ static void gather_held_writes(const struct gathering *on, const struct holders 
 
     failed = fmin(failed, rules->refused);
     delayed = fmin(delayed, rules->throttled * (all - failed));
-    if (failed > fmax(STRAYS_NOW, all / 2))
+    if (failed > fmax(STRAY_WRITES_RECENT, all / 2))
         ADD_FACT(on, RULES_STOP_WRITES, .value = failed / all, .text = rules->refusing);
-    else if (failed + delayed > fmax(STRAYS_EVER, all / 2))
+    else if (failed + delayed > fmax(STRAY_WRITES_TOTAL, all / 2))
         ADD_FACT(on, RULES_SLOW_WRITES, .value = (failed + delayed) / all, .text = rules->delaying);
     else if (failed + rules->throttled * all >= all / 2)
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* keep watching: too few writes so far to decide */
@@ -102,7 +102,7 @@ void gather_rules(const struct gathering *on)
 {
     const struct model_clients *clients = &on->model->clients;
     const char *rules = NULL;
-    struct holders holders = {0};
+    struct limiting_rules limiting_rules = {0};
     uint64_t lacking = 0;
     EACH_OF (status, clients->rules, clients->rule_count) {
         rules = gather_join(on, rules, "; ",
@@ -113,15 +113,15 @@ void gather_rules(const struct gathering *on)
 
         double share = suspect_share_of_writes(clients->now, status->rule);
         if (status->delayed > 0 && !status->rule->observe && share > 0) {
-            holders.delaying = gather_join(on, holders.delaying, ", ", status->rule->name);
-            holders.throttled = fmin(1, holders.throttled + share);
+            limiting_rules.delaying = gather_join(on, limiting_rules.delaying, ", ", status->rule->name);
+            limiting_rules.throttled = fmin(1, limiting_rules.throttled + share);
         }
         if (!status->refuses) continue;
-        holders.refusing = gather_join(on, holders.refusing, ", ", status->rule->name);
-        holders.refused += (double)status->refused;
+        limiting_rules.refusing = gather_join(on, limiting_rules.refusing, ", ", status->rule->name);
+        limiting_rules.refused += (double)status->refused;
     }
-    gather_held_writes(on, &holders);
-    if (holders.refusing != NULL) ADD_FACT(on, RULES_REFUSE, .text = holders.refusing);
+    gather_held_writes(on, &limiting_rules);
+    if (limiting_rules.refusing != NULL) ADD_FACT(on, RULES_REFUSE, .text = limiting_rules.refusing);
     if (rules != NULL)
         ADD_FACT(on, RULES, .value = (double)clients->rule_count, .text = rules, .others = lacking);
     if (lacking != 0) ADD_FACT(on, RULES_UNEVEN);

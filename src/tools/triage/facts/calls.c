@@ -35,7 +35,7 @@ static void gather_symptoms(const struct gathering *on)
      * purpose. */
     bool has_mean =
         member->waits.source == WAITS_MEASURED && member->waits.calls >= 1 && !gather_is_throttled(on, NULL);
-    double mean = has_mean ? waits_service(&member->waits) / member->waits.calls : 0;
+    double mean = has_mean ? waits_service_time(&member->waits) / member->waits.calls : 0;
     /* Report a single long read only for a member without a report. A cetcd member records and counts such
      * waits itself. */
     if (on->report == NULL && !experience->is_bad &&
@@ -99,7 +99,7 @@ void gather_experience(const struct gathering *on)
 }
 
 /* Names the resource for which calls wait most, and the client that uses it most. */
-static void gather_time(const struct gathering *on)
+static void gather_largest_wait(const struct gathering *on)
 {
     static const enum fact_kind kinds[WAITS] = {[WAIT_ADMISSION] = F_TIME_ADMISSION,
                                                 [WAIT_PROCESSOR] = F_TIME_PROCESSOR,
@@ -110,7 +110,7 @@ static void gather_time(const struct gathering *on)
 
     const struct waits *waits = &on->member->waits;
     enum wait wait = waits_largest(waits);
-    double all = waits_service(waits);
+    double all = waits_service_time(waits);
     if (wait == WAITS || kinds[wait] == F_NONE || waits->of[wait] < SHARE_LARGE * all ||
         all < EXPERIENCE_SLOW / 4 * fmin(waits->calls, 10))
         return;
@@ -124,7 +124,7 @@ static void gather_time(const struct gathering *on)
     /* Waits for the disk or the quorum are no client's fault. */
     bool has_user = wait != WAIT_LOG && wait != WAIT_QUORUM && wait != WAIT_PAGES;
     ADD_FACT_OF_KIND(on, kinds[wait], .value = waits->of[wait] / all,
-                     .client = has_user ? gather_heaviest(on, waits_user(NULL, wait).measure)
+                     .client = has_user ? gather_heaviest(on, waits_top_client(NULL, wait).measure)
                                         : (struct fact_client){0});
 }
 
@@ -136,7 +136,7 @@ void gather_shared_slowness(const struct gathering *on)
     size_t count = (size_t)mask_count(slow);
     if (slow == 0) return;
     EACH_MEMBER (each, on)
-        if (each->now != NULL) gather_time(each);
+        if (each->now != NULL) gather_largest_wait(each);
     if (leader != on && HAS(leader, SLOW) && count > 1 && 2 * count > on->model->voters &&
         (HAS(leader, CANNOT_READ) || MEMBERS_WITH(on, CANNOT_READ) == 0))
         ADD_FACT(leader, ALL_SLOW, .others = slow, .text = FACT_OF(leader, SLOW)->text);

@@ -47,7 +47,7 @@ static bool is_worse(const struct model_certificate *a, const struct model_certi
 }
 
 /* Reports all faulty certificates in one fact, since they are renewed together. Returns whether there are any. */
-static bool gather_faults(const struct gathering *on)
+static bool gather_certificate_faults(const struct gathering *on)
 {
     const struct model_host *host = on->model->host;
     const struct model_certificate *worst = NULL;
@@ -87,7 +87,7 @@ static bool gather_faults(const struct gathering *on)
 
 /* Detects renewed certificates that the process has not loaded. The original etcd reads its CAs only at its start,
  * and any member misses a new file if the old one is mounted into its container. */
-static void gather_unused(const struct gathering *on)
+static void gather_unloaded_certificates(const struct gathering *on)
 {
     const struct model_host *host = on->model->host;
     const struct fact *started = FACT_OF(on, HOST_STARTED);
@@ -197,7 +197,7 @@ void gather_host(const struct gathering *on)
         if (each->local == NULL) continue;
 
         if (each->report != NULL) ADD_FACT(each, REPORTS);
-        if (!gather_faults(each)) gather_unused(each);
+        if (!gather_certificate_faults(each)) gather_unloaded_certificates(each);
         gather_other_hosts(each);
         gather_replacement(each);
     }

@@ -20,15 +20,17 @@
 #define ERRORS_HIGH      0.7   /* errors per second of one kind of request that suggest a retry loop */
 #define COMPACTIONS_HIGH 0.2
 enum {
-    SEVERAL = 4,      /* this many refusals in about ten seconds are worth reporting */
+    REFUSALS_MIN = 4, /* this many refusals in about ten seconds are worth reporting */
     GRANTS_HIGH = 30, /* leases granted to one client per second that count as too many */
     GRANTS_MANY = 100,
     EXPIRIES_MANY = 50,
     LOGINS_MANY = 3,
     CONNECTIONS_MANY = 15,
-    OPEN_SOME = 10, /* a client with more connections to one member than this is checked for a leak */
-    OPEN_MANY = 200,
-    PAUSE_LONGEST = 10, /* the most seconds between the heavy calls of a client that still counts as active */
+    OPEN_CONNECTIONS_MIN =
+        10, /* a client with more connections to one member than this is checked for a leak */
+    OPEN_CONNECTIONS_MANY = 200,
+    CALL_PAUSE_MAX =
+        10, /* the most seconds between the heavy calls of a client that still counts as active */
     LEAK_STEPS = 3,
     LEAK_SCRAPES = 5,
     CALLS_MANY = 1000,
@@ -36,8 +38,8 @@ enum {
     SLOW_WATCHERS_MANY = 100,
     WATCHERS_MANY = 2000,
     WATCHERS_GAINED = 50,
-    BACKLOG_SOME = 16384,   /* bytes of unsent watch events that are a reason to keep watching */
-    LOCK_WAITERS_MANY = 10, /* fewer waiters for a lock are normal, such as standby copies of a program */
+    BACKLOG_BYTES_MIN = 16384, /* bytes of unsent watch events that are a reason to keep watching */
+    LOCK_WAITERS_MANY = 10,    /* fewer waiters for a lock are normal, such as standby copies of a program */
     LOCK_HELD_LONG_MS = 10000,
 };
 
@@ -111,12 +113,12 @@ static void gather_counted_refusals(const struct gathering *on)
     double lasts = recurrence_lasts(&times, (double)on->now->at / 1e9), so_far = 0;
     for (enum grpc_code each = 0; each < GRPC_CODES; each++)
         if (sign_of_code(each) != SIGN_NONE) so_far += on->now->refused_writes[each];
-    if (lasts > 0 && on->now->refused_writes[code] >= SEVERAL) {
+    if (lasts > 0 && on->now->refused_writes[code] >= REFUSALS_MIN) {
         ADD_FACT(on, CLIENT_FAILS, .value = RATE(on, refused_writes[code]), .text = "write", .lasts = lasts);
         ADD_FACT(on->cluster, REFUSAL, .sign = sign_of_code(code),
                  .text = TEXT("%s has refused %.0f writes with %s since its start", LABEL(member),
                               on->now->refused_writes[code], grpc_code_name(code)));
-    } else if (so_far >= SEVERAL) {
+    } else if (so_far >= REFUSALS_MIN) {
         ADD_FACT(on, AWAIT_LOAD, .value = times.count > 0 ? PATIENCE_MOST : PATIENCE_SOME);
     }
 }
@@ -140,7 +142,7 @@ static void gather_refusals(const struct gathering *on)
 
     /* Refused HTTP requests appear only in the member's report. A single burst may be a scanner. */
     EACH_LISTED (refusal, on->report, refusals)
-        if (strcmp(refusal->method, "HTTP") == 0 && refusal->weight >= SEVERAL)
+        if (strcmp(refusal->method, "HTTP") == 0 && refusal->weight >= REFUSALS_MIN)
             ADD_FACT(on, HTTP_REFUSED, .value = refusal->weight, .text = refusal->error,
                      .degree = refusal->span >= LASTING_MS);
 }
@@ -153,13 +155,13 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
     enum api_class class_id = method != NULL ? method->class_id : API_CLASS_ADMIN;
 
     /* Ignore two normal kinds of failure: tools retry membership changes, and health checks accept a denied read. */
-    if (kind->load->total->errors < SEVERAL || class_id == API_CLASS_MEMBERSHIP ||
+    if (kind->load->total->errors < REFUSALS_MIN || class_id == API_CLASS_MEMBERSHIP ||
         (kind->exact_key && strcmp(kind->prefix, "health") == 0))
         return false;
     if (errors >= ERRORS_HIGH && share >= 0.4) return true;
     /* Accept a low share, since a paged list fails on one of many calls. Expired tokens and leases are routine. */
     const Cetcdpb__Refusal *most = commonest_refusal(on, kind->method, GRPC_OK);
-    return errors >= ERRORS_HIGH / 3 && share >= 0.01 && most != NULL && most->weight >= SEVERAL &&
+    return errors >= ERRORS_HIGH / 3 && share >= 0.01 && most != NULL && most->weight >= REFUSALS_MIN &&
            most->code != GRPC_UNAUTHENTICATED && class_id != API_CLASS_REVOKE;
 }
 
@@ -174,7 +176,7 @@ static bool is_leak(const struct gathering *on, struct trend trend)
 }
 
 /* Finds the entry with the id of `client` in `list`; NULL if there is none. */
-static const Cetcdpb__Client *same_client(const Cetcdpb__ClientListResponse *list,
+static const Cetcdpb__Client *find_client(const Cetcdpb__ClientListResponse *list,
                                           const Cetcdpb__Client *client)
 {
     EACH_LISTED (other, list, clients)
@@ -184,7 +186,7 @@ static const Cetcdpb__Client *same_client(const Cetcdpb__ClientListResponse *lis
 
 static bool has_new_connection(const struct model_clients *clients, const Cetcdpb__Client *client)
 {
-    const Cetcdpb__Client *before = same_client(clients->before, client);
+    const Cetcdpb__Client *before = find_client(clients->before, client);
     EACH_LISTED (connection, client, connections)
         if (connection->age_seconds <= 3) return true;
     return before != NULL && client->connection_count > before->connection_count;
@@ -196,17 +198,17 @@ static void gather_connections(const struct gathering *on)
 {
     const struct model_clients *clients = &on->model->clients;
     const struct trend open = TREND(on->member, open_files, 0);
-    uint64_t most = OPEN_SOME;
+    uint64_t most = OPEN_CONNECTIONS_MIN;
     EACH_CLIENT (each, clients->now) {
-        const Cetcdpb__Client *here = same_client(on->member->last_clients, each);
+        const Cetcdpb__Client *here = find_client(on->member->last_clients, each);
         if (here == NULL || here->connection_count <= most || !has_new_connection(clients, each)) continue;
         /* keep watching, since the client may leak in bursts */
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
         if (!is_leak(on, open)) continue;
         most = here->connection_count;
         ADD_FACT(on, CONNECTIONS_GROW, .value = (double)most, .text = units_count(open.rate).text,
-                 .degree = most > OPEN_MANY,
-                 .client = gather_blamed(on, (struct suspect){each, 1}, MEASURE_OPEN));
+                 .degree = most > OPEN_CONNECTIONS_MANY,
+                 .client = gather_blamed(on, (struct suspect){each, 1}, MEASURE_OPEN_CONNECTIONS));
     }
 }
 
@@ -275,10 +277,10 @@ static void gather_heavy_requests(const struct gathering *on, bool hurts)
      * A call is counted only when it ends, so a short observation can miss it. */
     double open = call_count_open(call_counts_with(&on->now->calls, API_READS_KEYS | API_WRITES_KEYS)),
            uptime = model_uptime(on->model, on->member);
-    bool is_in_one = open > 0 && is_working;
+    bool is_in_heavy_call = open > 0 && is_working;
     bool are_usual =
-        on->now->slow_applies > uptime / (2 * PAUSE_LONGEST) && on->now->cpu >= uptime * BUSY_SHARE / 2;
-    if (is_in_one || are_usual) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
+        on->now->slow_applies > uptime / (2 * CALL_PAUSE_MAX) && on->now->cpu >= uptime * BUSY_SHARE / 2;
+    if (is_in_heavy_call || are_usual) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 }
 
 /* Gathers facts about floods of cheap calls or watch events. It is called only while calls are slow. */
@@ -320,8 +322,9 @@ void gather_member_load(const struct gathering *on)
 
     /* Do not report the logins or connections of a client that a rule already throttles, unless calls are
      * slow. Such a client keeps reconnecting each time the rule refuses it. */
-    enum measure_id knocks = logins > 0 ? MEASURE_ADMISSION : MEASURE_CONNECTIONS;
-    const Cetcdpb__Client *client = suspect_find(on->model->clients.now, knocks, 0, on->arena).client;
+    enum measure_id attempt_measure = logins > 0 ? MEASURE_ADMISSION : MEASURE_CONNECTIONS;
+    const Cetcdpb__Client *client =
+        suspect_find(on->model->clients.now, attempt_measure, 0, on->arena).client;
     if (!hurts && client != NULL && gather_is_throttled(on, client)) return;
 
     /* Connections that stay open are a pool or a leak. Only those that are closed again are churn. */
@@ -343,7 +346,7 @@ void gather_member_load(const struct gathering *on)
  * backlog shrinks. */
 static bool keeps_lagging(const struct model_clients *clients, const Cetcdpb__Client *client)
 {
-    const Cetcdpb__Client *before = same_client(clients->before, client);
+    const Cetcdpb__Client *before = find_client(clients->before, client);
     return before != NULL && before->load->slow_watchers > 0 && client->load->slow_watchers > 0 &&
            client->load->backlog_revisions >= before->load->backlog_revisions;
 }
@@ -397,7 +400,7 @@ static bool pauses_between_large_calls(const Cetcdpb__Client *client)
 {
     const Cetcdpb__Cost *total = client->load->total;
     double calls = (double)total->calls;
-    return calls > 1 && client->idle_seconds <= PAUSE_LONGEST &&
+    return calls > 1 && client->idle_seconds <= CALL_PAUSE_MAX &&
            ((double)total->bytes_out >= calls * READ_HIGH * METER_SECONDS ||
             (double)total->node_nanoseconds / 1e9 >= calls * BUSY_SHARE * METER_SECONDS);
 }
@@ -453,7 +456,7 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
                             .text = TEXT(", by up to %s revisions; %s of events wait",
                                          units_count((double)load->backlog_revisions).text,
                                          units_bytes((double)load->backlog_bytes).text)});
-    else if (load->slow_watchers > 0 || load->backlog_bytes >= BACKLOG_SOME)
+    else if (load->slow_watchers > 0 || load->backlog_bytes >= BACKLOG_BYTES_MIN)
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
 
     /* Report a watch on a future revision only if it was already waiting at the last refresh, since a member may
@@ -509,10 +512,10 @@ static double largest_answer(const struct model_member *member)
 
 /* Returns the mean bytes per second that the member sent from its start until we began to watch; 0 if watch
  * events can explain them. */
-static double usually_sent(const struct gathering *on)
+static double average_sent_rate(const struct gathering *on)
 {
     if (on->first->watch_events * EVENT_LARGE > on->first->sent) return 0;
-    return on->first->sent / fmax(PAUSE_LONGEST, model_uptime(on->model, on->member));
+    return on->first->sent / fmax(CALL_PAUSE_MAX, model_uptime(on->model, on->member));
 }
 
 /* Finds large reads in the metrics' totals, where the per-client accounting is missing or has shown nothing. */
@@ -524,7 +527,7 @@ static void gather_sent(const struct gathering *on)
     EACH_MEMBER (each, on) {
         if (!each->member->is_up || isnan(each->member->sent_rate)) continue;
         sent += sent_to_readers(each);
-        usual += usually_sent(each);
+        usual += average_sent_rate(each);
         answers += reads_between(each->first, each->now) / gather_span(each);
         size = fmax(size, largest_answer(each->member));
         if (sender == NULL || sent_to_readers(each) > sent_to_readers(sender)) sender = each;

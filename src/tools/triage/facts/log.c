@@ -9,9 +9,9 @@
 enum {
     REPORTED_WINDOW = 60,
     REPEATED_WINDOW = 10,
-    SYNC_LATE = 1,     /* a sync this long counts as slow; etcd logs no shorter one */
-    FILES_MISSED = 35, /* a member whose files are gone stops within this time */
-    AFTERMATH = 30,    /* failed calls are remembered this long after a repair */
+    SYNC_LATE = 1,           /* a sync this long counts as slow; etcd logs no shorter one */
+    FILES_GONE_WINDOW = 35,  /* a member whose files are gone stops within this time */
+    JUST_HEALED_WINDOW = 30, /* failed calls are remembered this long after a repair */
     /* an outvoted member repeats its warning within this time, as long as it keeps its former database */
     OUTVOTED_REPEATS = 4,
     DISPUTE_REPEATS = 70, /* a member whose data still differs warns again within this time */
@@ -24,7 +24,7 @@ static size_t times_within(const Cetcdpb__Condition *condition, double seconds)
 
 /* Returns the seconds for which a recurring warning still counts as ongoing if it does not recur
  * (recurrence.h). */
-static double lasts_of(const Cetcdpb__Condition *condition)
+static double seconds_until_over(const Cetcdpb__Condition *condition)
 {
     struct recurrence times = {0};
     for (size_t i = condition->n_recent; i-- > 0;)
@@ -32,7 +32,7 @@ static double lasts_of(const Cetcdpb__Condition *condition)
     return recurrence_lasts(&times, 0);
 }
 
-static const char *words_of(const struct gathering *on, const Cetcdpb__Condition *condition)
+static const char *warning_text(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
     return TEXT("%s%s%s", condition->message, condition->detail[0] != 0 ? ": " : "", condition->detail);
 }
@@ -67,14 +67,15 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     Cetcdpb__Resource resource = sign_entry(sign)->resource != CETCDPB__RESOURCE__UNSPECIFIED
                                      ? sign_entry(sign)->resource
                                      : condition->resource;
-    bool is_news = times_within(condition, REPORTED_WINDOW) > 0, goes_on = lasts_of(condition) > 0;
+    bool is_recent = times_within(condition, REPORTED_WINDOW) > 0,
+         goes_on = seconds_until_over(condition) > 0;
 
     if (condition->is_effect)
         return condition->peer == 0 && times_within(condition, REPEATED_WINDOW) > 0 ? F_LOGGED : F_NONE;
-    if (sign == SIGN_FILES_GONE && times_within(condition, FILES_MISSED) > 0) return F_FILES_GONE;
+    if (sign == SIGN_FILES_GONE && times_within(condition, FILES_GONE_WINDOW) > 0) return F_FILES_GONE;
 
     /* Storage errors do not fix themselves, so they count for as long as the member remembers them. */
-    if (is_of_storage(sign)) return is_news || goes_on ? F_LOGS_DAMAGE : F_LOGS_NOTE;
+    if (is_of_storage(sign)) return is_recent || goes_on ? F_LOGS_DAMAGE : F_LOGS_NOTE;
     if ((resource == CETCDPB__RESOURCE__DESCRIPTORS || sign == SIGN_NO_MEMORY) &&
         times_within(condition, REPEATED_WINDOW) > 0)
         return F_LOGS_DAMAGE;
@@ -83,7 +84,7 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     if (sign == SIGN_NEW_CERTIFICATE || sign == SIGN_CONFIGURATION_REFUSED) return F_START_WILL_FAIL;
     if (sign == SIGN_CA_DROPPED) return F_CA_DROPPED;
     if (sign == SIGN_PEER_CERTIFICATE_REFUSED) return F_PEERS_WILL_REFUSE;
-    if (sign == SIGN_LOG_DROPS) return is_news ? F_LOG_DROPS : F_LOGGED;
+    if (sign == SIGN_LOG_DROPS) return is_recent ? F_LOG_DROPS : F_LOGGED;
 
     /* A port scanner or a health check triggers the same message as a misconfigured client. */
     bool may_be_stranger =
@@ -92,10 +93,10 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     if (goes_on && resource == CETCDPB__RESOURCE__LINK && condition->peer != 0) return F_LOSES_PEER;
     if (goes_on) return may_be_stranger ? F_LOGS_NOTE : F_LOGS_ERROR;
     /* A typo causes a single refusal, so only repeated ones count. An expired certificate is no typo. */
-    if (sign == SIGN_CALLER_EXPIRED && is_news) return F_LOGS_NOTE;
+    if (sign == SIGN_CALLER_EXPIRED && is_recent) return F_LOGS_NOTE;
     if (resource == CETCDPB__RESOURCE__CLIENTS || resource == CETCDPB__RESOURCE__CERTIFICATES)
         return times_within(condition, REPEATED_WINDOW) >= RECURRENCE_TIMES ? F_LOGS_NOTE : F_LOGGED;
-    return is_news ? F_LOGS_NOTE : F_LOGGED;
+    return is_recent ? F_LOGS_NOTE : F_LOGGED;
 }
 
 /* Adds the facts on a member that refuses its clients because of its database, or that has done so. */
@@ -110,7 +111,7 @@ static void gather_fitness(const struct gathering *on)
     if (report->heals > 0) ADD_FACT(on, HEALED, .value = (double)report->heals, .text = evidence);
     if (outvoted != NULL) ADD_FACT(on, OUTVOTED, .text = outvoted->detail);
     if (recurs) ADD_FACT(on, DAMAGE_RECURS);
-    if (gather_logged(on, SIGN_HEALED, AFTERMATH) != NULL) ADD_FACT(on, JUST_HEALED);
+    if (gather_logged(on, SIGN_HEALED, JUST_HEALED_WINDOW) != NULL) ADD_FACT(on, JUST_HEALED);
     if (gather_logged(on, SIGN_DATA_DISPUTED, DISPUTE_REPEATS) != NULL) ADD_FACT(on, DISPUTED);
     if (report->fitness == CETCDPB__REPORT__FITNESS__FIT || HAS(on, DOWN)) return;
 
@@ -152,15 +153,16 @@ static void add_warning(const struct gathering *on, enum fact_kind kind, enum si
              (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
                                                                 : is_of_storage(known->sign)))
         return;
-    double lasts = lasts_of(condition);
+    double lasts = seconds_until_over(condition);
     if (kind == F_LOGS_DAMAGE && is_of_storage(sign)) lasts = fmax(lasts, REPORTED_WINDOW - age);
-    ADD_FACT_OF_KIND(on, kind, .value = age, .sign = sign, .text = words_of(on, condition), .lasts = lasts,
-                     .others = peers);
+    ADD_FACT_OF_KIND(on, kind, .value = age, .sign = sign, .text = warning_text(on, condition),
+                     .lasts = lasts, .others = peers);
 }
 
 static void gather_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
-    enum sign message = gather_sign(condition), sign = sign_of_condition(condition, words_of(on, condition));
+    enum sign message = gather_sign(condition),
+              sign = sign_of_condition(condition, warning_text(on, condition));
     /* A member reports these two conditions until they are resolved, so their age is irrelevant. */
     if (message == SIGN_RESTORED_APART || message == SIGN_STARTED_EMPTY)
         ADD_FACT_OF_KIND(on, message == SIGN_STARTED_EMPTY ? F_STARTED_EMPTY : F_RESTORED_APART,
@@ -188,11 +190,11 @@ static double logged_age(const struct gathering *on, const Cetcdpb__Condition *c
 /* Whether a warning of the log says that a certificate keeps being refused between members. */
 static bool is_peer_refusal(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
-    enum sign sign = sign_of(AT_PEER, words_of(on, condition));
+    enum sign sign = sign_of(AT_PEER, warning_text(on, condition));
     return (gather_sign(condition) == SIGN_REJECTS_PEER ||
             sign_of(AT_LINE, condition->message) == SIGN_RUN_WAITS) &&
            sign != SIGN_PEER_SCHEME && sign_entry(sign)->resource == CETCDPB__RESOURCE__CERTIFICATES &&
-           lasts_of(condition) > 0 && !predates_renewal(on, logged_age(on, condition));
+           seconds_until_over(condition) > 0 && !predates_renewal(on, logged_age(on, condition));
 }
 
 /* Returns the set of members that a warning may be about, identified by the peer id, or else by the caller's
@@ -222,10 +224,10 @@ const char *gather_logged_refusal(const struct gathering *on, const struct gathe
  * skipped here, since it becomes the error of the link to that member. */
 static void gather_peer_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
-    const char *words = words_of(on, condition);
+    const char *words = warning_text(on, condition);
     bool is_alone = on->member->is_up && MEMBERS_WITH(on, LISTED) == facts_bit(on->subject);
 
-    if (sign_of(AT_CALLER, words) == SIGN_CALLER_UNKNOWN && is_alone && lasts_of(condition) > 0)
+    if (sign_of(AT_CALLER, words) == SIGN_CALLER_UNKNOWN && is_alone && seconds_until_over(condition) > 0)
         add_warning(on, F_HOST_CALLED, SIGN_NONE, condition, logged_age(on, condition));
     else if (is_peer_refusal(on, condition) && mask_count(peers_in(on, condition)) != 1)
         add_warning(on, F_HOST_PEER_TLS, sign_of(AT_PEER, words), condition, logged_age(on, condition));
@@ -270,10 +272,10 @@ void gather_log(const struct gathering *on)
 
 enum {
     PERIODS_WINDOW = 300,
-    APART = 1,       /* slow calls closer than this belong to one period */
-    FELT = 1,        /* a single wait of this length is worth a note */
-    LASTING = 5,     /* one period of this length is as bad as many */
-    AFTER_START = 5, /* slowness this soon after any member's start may be a planned restart */
+    PERIOD_GAP = 1,   /* slow calls closer than this belong to one period */
+    NOTABLE_WAIT = 1, /* a single wait of this length is worth a note */
+    LONG_PERIOD = 5,  /* one period of this length is as bad as many */
+    AFTER_START = 5,  /* slowness this soon after any member's start may be a planned restart */
     PERIODS_MAX = 256,
     PERIODS_SHOWN = 3,
 };
@@ -318,7 +320,7 @@ static size_t find_slow_periods(const struct gathering *on, struct period period
         }
     qsort(periods, count, sizeof(periods[0]), compare_ends);
     for (size_t i = 0; i < count; i++) {
-        if (kept > 0 && periods[i].ended < periods[kept - 1].began + APART)
+        if (kept > 0 && periods[i].ended < periods[kept - 1].began + PERIOD_GAP)
             join(&periods[kept - 1], &periods[i]);
         else
             periods[kept++] = periods[i];
@@ -328,7 +330,8 @@ static size_t find_slow_periods(const struct gathering *on, struct period period
 
 /* Returns the seconds for which the slow periods still count as an ongoing problem if no further one
  * occurs. */
-static double periods_last(const struct gathering *on, const struct period *periods, size_t count)
+static double periods_seconds_until_over(const struct gathering *on, const struct period *periods,
+                                         size_t count)
 {
     struct recurrence times = {0};
     double settled = INFINITY;
@@ -336,8 +339,9 @@ static double periods_last(const struct gathering *on, const struct period *peri
     for (size_t i = count; i-- > 0;)
         if (periods[i].ended < settled) recurrence_add(&times, -periods[i].began, -periods[i].ended);
 
-    bool is_long = count > 0 && fmin(periods->began, settled) - periods->ended >= LASTING + periods->longest;
-    return fmax(recurrence_lasts(&times, 0), is_long ? APART + periods->longest - periods->ended : 0);
+    bool is_long =
+        count > 0 && fmin(periods->began, settled) - periods->ended >= LONG_PERIOD + periods->longest;
+    return fmax(recurrence_lasts(&times, 0), is_long ? PERIOD_GAP + periods->longest - periods->ended : 0);
 }
 
 /* Whether the member noted `sign` during most of the slow periods, and for about as long. */
@@ -384,9 +388,9 @@ void gather_slow_periods(const struct gathering *on)
 
     struct period periods[PERIODS_MAX];
     size_t found = find_slow_periods(on, periods), count = 0;
-    double lasts = periods_last(on, periods, found);
+    double lasts = periods_seconds_until_over(on, periods, found);
     for (size_t i = 0; i < found && count < PERIODS_SHOWN; i++)
-        if (lasts > 0 || periods[i].longest >= FELT) periods[count++] = periods[i];
+        if (lasts > 0 || periods[i].longest >= NOTABLE_WAIT) periods[count++] = periods[i];
     if (count == 0) return;
 
     struct period all = periods[0];

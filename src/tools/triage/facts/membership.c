@@ -11,9 +11,9 @@
 /* a clock offset of this many seconds is reported; the Date header's resolution is one second */
 #define CLOCK_OFF 2.0
 /* for this long after an election, any member's fault may have affected all clients */
-#define AFTER_ELECTION (15 * SECOND)
-#define SUCCESSOR_NEWS (10 * MINUTE)
-enum { LEARNER_CLOSE = 1000 };
+#define AFTER_ELECTION        (15 * SECOND)
+#define SUCCESSOR_REPORT_TIME (10 * MINUTE)
+enum { LEARNER_READY_LAG = 1000 };
 
 /* Reports expiring certificates. cetcd members also report those that clients never see: peer certificates and CAs. */
 static void gather_certificates(const struct gathering *on)
@@ -59,7 +59,7 @@ void gather_identity(const struct gathering *on)
     if (member->listed && member->intruder != 0 && model->now - member->intruded_at <= MINUTE)
         ADD_FACT(on, INTRUDED, .text = TEXT("%" PRIx64, member->intruder));
     /* Require a leader, too: while nothing is written, even a learner that is cut off does not lag. */
-    if (member->is_learner && member->lag < LEARNER_CLOSE && member->leader != 0 &&
+    if (member->is_learner && member->lag < LEARNER_READY_LAG && member->leader != 0 &&
         !comma_list_has(model->intent.standby, member->name))
         ADD_FACT(on, LEARNER_READY, .value = member->lag);
 }
@@ -98,7 +98,8 @@ static void gather_foreign_members(const struct gathering *on)
                                   model->cluster_id));
     }
 
-    if (model_is_successor(model) && model->has_cluster_id && model->wall - model->renewed <= SUCCESSOR_NEWS)
+    if (model_is_successor(model) && model->has_cluster_id &&
+        model->wall - model->renewed <= SUCCESSOR_REPORT_TIME)
         ADD_FACT(on, SUCCESSOR, .text = units_clock(model->renewed).text);
 
     EACH_OF (alias, model->aliases, model->alias_count) {
@@ -223,7 +224,7 @@ static void gather_versions(const struct gathering *on)
 {
     const char *oldest = NULL, *newest = NULL;
     int cluster = 0;
-    bool is_whole = true, has_ours = false;
+    bool is_whole = true, has_cetcd = false;
     uint64_t behind = 0;
 
     EACH_MEMBER (each, on) {
@@ -234,7 +235,7 @@ static void gather_versions(const struct gathering *on)
         if (newest == NULL || strverscmp(member->version, newest) > 0) newest = member->version;
         if (member->downgrade_to[0] != 0) ADD_FACT(on, DOWNGRADE, .text = member->downgrade_to);
         if (each->now != NULL && cluster == 0) cluster = each->now->cluster_version;
-        has_ours |= each->now != NULL && !each->now->is_written_in_go;
+        has_cetcd |= each->now != NULL && !each->now->is_written_in_go;
     }
     if (oldest == NULL) return;
 
@@ -251,7 +252,7 @@ static void gather_versions(const struct gathering *on)
         gather_releases(on);
 
     /* cetcd keeps the cluster version after taking over from etcd, so that a return to etcd stays possible. */
-    bool is_on_purpose = has_ours && (cluster == 3004 || cluster == 3005) && !HAS(on, DOWNGRADE);
+    bool is_on_purpose = has_cetcd && (cluster == 3004 || cluster == 3005) && !HAS(on, DOWNGRADE);
     if (is_whole && cluster != 0 && cluster < minor_of(oldest) && !is_on_purpose)
         ADD_FACT(on, VERSION_HELD, .text = TEXT("%d.%d", cluster / 1000, cluster % 1000));
 }

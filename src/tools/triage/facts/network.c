@@ -9,7 +9,13 @@
 #include <sys/param.h>
 
 /* Times are in seconds. */
-enum { CONNECTING = 3, STARTING = 30, LAG_HIGH = 5000, ELECTIONS_MANY = 4, ELECTIONS_WINDOW = 600 };
+enum {
+    CONNECT_SECONDS = 3,
+    STARTUP_SECONDS = 30,
+    LAG_HIGH = 5000,
+    ELECTIONS_MANY = 4,
+    ELECTIONS_WINDOW = 600
+};
 
 /* ---- One member's replication and client links ---- */
 
@@ -79,7 +85,7 @@ static void gather_snapshots(const struct gathering *on, const struct gathering 
     if (peer != NULL && peer->snapshots > 0)
         ADD_FACT(on, GETS_SNAPSHOT, .value = (double)sender->member->db_size, .text = LABEL(sender->member));
     if (failure == NULL || (sender != on && failure->peer != on->member->id)) return;
-    size_t count = gather_tally(failure->recent, failure->n_recent, STARTING, 0).count;
+    size_t count = gather_tally(failure->recent, failure->n_recent, STARTUP_SECONDS, 0).count;
     if (count >= 3)
         ADD_FACT(on, SNAPSHOTS_FAIL, .value = (double)count,
                  .text = TEXT("%s: %s", failure->message, failure->detail));
@@ -141,7 +147,7 @@ void gather_replication(const struct gathering *on)
     EACH_MEMBER (each, on) gather_snapshots(on, each);
     /* A new member serves clients, and publishes its name and client URL, only after it has caught up. */
     bool is_starting =
-        on->report != NULL && !on->report->is_serving && model_uptime(model, member) < STARTING;
+        on->report != NULL && !on->report->is_serving && model_uptime(model, member) < STARTUP_SECONDS;
     if (model->leader != 0 && (!member->is_unseen || on->report != NULL) &&
         (HAS(on, GETS_SNAPSHOT) || (HAS(on, RUNS) && (member->client_url[0] == 0 || is_starting))))
         ADD_FACT(on, CATCHING_UP, .degree = HAS(on, SNAPSHOTS_FAIL) ? 0 : degree);
@@ -158,7 +164,7 @@ void gather_replication(const struct gathering *on)
         struct link link = link_of(model, member, each->member);
         nearest = fmin(nearest, link.round_trip);
         if (each != on && each->member->is_up && each->member->listed &&
-            model_uptime(model, member) < CONNECTING + 1 && link.state != LINK_WHOLE)
+            model_uptime(model, member) < CONNECT_SECONDS + 1 && link.state != LINK_WHOLE)
             ADD_FACT(on, AWAIT_PEERS, .value = PATIENCE_MOST);
     }
 
@@ -189,7 +195,7 @@ static struct complaint complaint_of(const struct gathering *from, const struct 
     if (complaint.link.error[0] == 0) complaint.link.error = gather_logged_refusal(from, to);
     complaint.sign = sign_of(AT_PEER, complaint.link.error);
     if (complaint.sign != SIGN_PEER_ALERT && complaint.sign != SIGN_PEER_HANGS_UP) return complaint;
-    const Cetcdpb__Condition *reason = gather_logged(to, SIGN_REJECTS_PEER, CONNECTING);
+    const Cetcdpb__Condition *reason = gather_logged(to, SIGN_REJECTS_PEER, CONNECT_SECONDS);
     enum sign told = reason == NULL ? SIGN_NONE : sign_of(AT_PEER, reason->detail);
     if (sign_entry(told)->resource != CETCDPB__RESOURCE__CERTIFICATES) return complaint;
     complaint.link.error = reason->detail;
@@ -206,7 +212,7 @@ static bool answers(const struct gathering *on)
 static bool is_settled(const struct gathering *on)
 {
     if (on->member->is_unseen && on->report == NULL) return on->member->client_url[0] != 0;
-    return (answers(on) || on->report != NULL) && !(model_uptime(on->model, on->member) < CONNECTING);
+    return (answers(on) || on->report != NULL) && !(model_uptime(on->model, on->member) < CONNECT_SECONDS);
 }
 
 /* Whether the called member does not listen at its peer URL. That URL may be forwarded, as into a container, so this
@@ -355,7 +361,7 @@ static void add_link_fault(const struct mesh *mesh, const struct gathering *on, 
                            uint64_t links)
 {
     const struct complaint *best = NULL, *other = NULL;
-    bool is_dialed = true, is_told = on->report != NULL;
+    bool is_dialed = true, has_report = on->report != NULL;
 
     EACH_MEMBER (each, on) {
         if ((links & facts_bit(each->subject)) == 0) continue;
@@ -366,7 +372,7 @@ static void add_link_fault(const struct mesh *mesh, const struct gathering *on, 
             other = both[!k];
         }
         is_dialed &= both[0]->link.state < LINK_ONE_WAY;
-        is_told |= each->report != NULL;
+        has_report |= each->report != NULL;
         if (both[1]->link.proxy[0] != 0) ADD_FACT(on, PROXIED, .text = both[1]->link.proxy);
         if (both[0]->about == on && listens_elsewhere(both[0]))
             ADD_FACT(on, PEERS_ELSEWHERE, .text = on->report->listen_peer_urls);
@@ -376,12 +382,12 @@ static void add_link_fault(const struct mesh *mesh, const struct gathering *on, 
     ADD_FACT_OF_KIND(on, fault, .others = links, .sign = best->sign, .text = describe(on, best));
     ADD_FACT(on, LINK_BACK, .text = describe(on, other));
     if (is_dialed) ADD_FACT(on, DIALS_NOBODY);
-    if (!is_told) ADD_FACT(on, LINKS_UNTOLD);
+    if (!has_report) ADD_FACT(on, LINKS_UNTOLD);
     uint64_t stalled = 0;
     EACH_MEMBER (each, on)
         if (link_may_be_stalled(on->model, each->member))
             stalled |= facts_bit(each->subject) & (links | facts_bit(on->subject));
-    if (!is_told && stalled != 0) ADD_FACT(on, MAY_BE_STALLED, .others = stalled);
+    if (!has_report && stalled != 0) ADD_FACT(on, MAY_BE_STALLED, .others = stalled);
     if (!is_dialed && new_peer_urls(on) != NULL) ADD_FACT(on, MOVED, .text = new_peer_urls(on));
 }
 

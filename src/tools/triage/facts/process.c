@@ -14,17 +14,17 @@
 enum {
     RESTARTS_RAPID =
         120, /* several restarts within this time leave a member unreliable, whatever their reason */
-    FAILURE_NEWS = 60, /* how long a repeated failure remains a warning */
-    YOUTH = 10,
-    RESTART_TAKES = 10,
+    FAILURE_WARNING_SECONDS = 60, /* how long a repeated failure remains a warning */
+    JUST_STARTED_SECONDS = 10,
+    PLANNED_RESTART_SECONDS = 10,
     RUN_SHORT = 20,
     CRASHES_MANY = 3,
     STOPS_MANY = 4,
     STALLS_WINDOW = 10,
     FREEZES_WINDOW = 60,
     THROTTLED_PERCENT = 50,
-    PAGE_FAULTS_MANY = 100, /* page faults per second that count as paging */
-    ETCD_RESERVE = 150,     /* descriptors that etcd keeps from its clients */
+    PAGE_FAULTS_MANY = 100,          /* page faults per second that count as paging */
+    ETCD_RESERVED_DESCRIPTORS = 150, /* descriptors that etcd keeps from its clients */
     ELECTION_LEAST_MS = 250,
     LOG_WAIT_LONG_MS = 3000,
 };
@@ -94,7 +94,7 @@ static void gather_absence(const struct gathering *on)
         bool is_back =
             !last->is_serving && last->n_runs > 0 && last->runs[0]->end == CETCDPB__RUN__END__STOPPED;
         away = fmax(away, on->report_age + (last->is_stopping ? 0 : (double)last->uptime / 1e3));
-        if (!(last->is_stopping || is_back) || away >= RESTART_TAKES) return;
+        if (!(last->is_stopping || is_back) || away >= PLANNED_RESTART_SECONDS) return;
         ADD_FACT(on, RESTARTING);
     } else if (MEMBERS_WITH(on, ORIGINAL) == 0 || !HAS(on, DOWN) || away >= LINKS_WATCH_SECONDS) {
         return;
@@ -122,7 +122,7 @@ static bool count_restart(struct restarts *restarts, double age, bool is_crash)
 }
 
 /* Counts the restarts in a report that was made `age` seconds ago, by the member or from its log. */
-static struct restarts told_restarts(const Cetcdpb__Report *report, double age)
+static struct restarts reported_restarts(const Cetcdpb__Report *report, double age)
 {
     struct restarts restarts = {.uptime = (double)report->uptime / 1e3 + age,
                                 .last = report->n_runs > 0 ? report->runs[0] : NULL};
@@ -159,8 +159,8 @@ static struct restarts seen_restarts(const struct gathering *on)
  * shows more. */
 static struct restarts restarts_of(const struct gathering *on)
 {
-    if (on->member->last_report != NULL) return told_restarts(on->member->last_report, on->report_age);
-    const struct restarts logged = told_restarts(on->recent, on->recent_age), seen = seen_restarts(on);
+    if (on->member->last_report != NULL) return reported_restarts(on->member->last_report, on->report_age);
+    const struct restarts logged = reported_restarts(on->recent, on->recent_age), seen = seen_restarts(on);
     return logged.all > 0 && logged.all >= seen.all ? logged : seen;
 }
 
@@ -196,8 +196,8 @@ static void gather_restarts(const struct gathering *on)
                  .age = restarts.span, .lasts = member->is_up ? stops_last : 0);
     else if (are_many || (member->is_up && restarts.crashes > 0))
         ADD_FACT(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span),
-                 .degree = has_reason && restarts.crashes >= 2 && uptime < FAILURE_NEWS,
-                 .lasts = FAILURE_NEWS - uptime);
+                 .degree = has_reason && restarts.crashes >= 2 && uptime < FAILURE_WARNING_SECONDS,
+                 .lasts = FAILURE_WARNING_SECONDS - uptime);
     else
         return;
 
@@ -221,13 +221,14 @@ static void gather_descriptors(const struct gathering *on)
                    : on->now != NULL ? on->now->open_files_limit
                                      : most->value;
     double clients = report != NULL ? (double)report->connections : used;
-    double allowed = report != NULL ? (double)report->connection_limit : limit - ETCD_RESERVE;
+    double allowed = report != NULL ? (double)report->connection_limit : limit - ETCD_RESERVED_DESCRIPTORS;
     bool is_full = limit > 0 && used >= NEARLY_ALL * limit;
     if (!is_full && !(allowed > 0 && clients >= NEARLY_ALL * allowed)) return;
 
-    const struct suspect holder = suspect_find(on->model->clients.now, MEASURE_OPEN,
+    const struct suspect holder = suspect_find(on->model->clients.now, MEASURE_OPEN_CONNECTIONS,
                                                SUSPECT_SHARE * (is_full ? used : clients), on->arena);
-    ADD_FACT(on, DESCRIPTORS_LOW, .value = used, .client = gather_blamed(on, holder, MEASURE_OPEN),
+    ADD_FACT(on, DESCRIPTORS_LOW, .value = used,
+             .client = gather_blamed(on, holder, MEASURE_OPEN_CONNECTIONS),
              .text = is_full ? TEXT("and its limit is %.0f", limit)
                              : TEXT("and its limit of %.0f lets clients have %.0f", limit, allowed));
 }
@@ -265,7 +266,7 @@ void gather_process(const struct gathering *on)
     if (!member->is_up && is_member && member->last_report != NULL && !HAS(on, WAITING))
         gather_end(on, member->last_report);
     if (report != NULL && report->is_stopping) ADD_FACT(on, NOT_SERVING);
-    if (model_uptime(on->model, member) < YOUTH) ADD_FACT(on, YOUNG);
+    if (model_uptime(on->model, member) < JUST_STARTED_SECONDS) ADD_FACT(on, YOUNG);
     gather_restarts(on);
     if (!member->is_up && member->listed) gather_absence(on);
     gather_descriptors(on);
@@ -296,31 +297,32 @@ void gather_process(const struct gathering *on)
 /* ---- Settings that differ between members ---- */
 
 /* The members that have the same value of a setting, and their shortest and longest uptime. */
-struct camp {
+struct setting_group {
     const char *value;
     uint64_t members;
     double newest, oldest;
 };
 
-static struct camp camp_of(const struct gathering *on, const char *name)
+static struct setting_group setting_group_of(const struct gathering *on, const char *name)
 {
-    struct camp camp = {.value = gather_setting(on, name), .newest = INFINITY};
+    struct setting_group setting_group = {.value = gather_setting(on, name), .newest = INFINITY};
     EACH_MEMBER (each, on) {
         const char *value = gather_setting(each, name);
-        if (value == NULL || camp.value == NULL || strcmp(value, camp.value) != 0) continue;
-        camp.members |= facts_bit(each->subject);
-        camp.newest = fmin(camp.newest, model_uptime(on->model, each->member));
-        camp.oldest = fmax(camp.oldest, model_uptime(on->model, each->member));
+        if (value == NULL || setting_group.value == NULL || strcmp(value, setting_group.value) != 0) continue;
+        setting_group.members |= facts_bit(each->subject);
+        setting_group.newest = fmin(setting_group.newest, model_uptime(on->model, each->member));
+        setting_group.oldest = fmax(setting_group.oldest, model_uptime(on->model, each->member));
     }
-    return camp;
+    return setting_group;
 }
 
 /* Returns the largest group of members that share a value of the setting; on a tie, the first such group. */
-static struct camp usual_camp(const struct gathering *on, const char *name)
+static struct setting_group largest_group(const struct gathering *on, const char *name)
 {
-    struct camp usual = {.members = 0};
+    struct setting_group usual = {.members = 0};
     EACH_MEMBER (each, on)
-        if (mask_count(camp_of(each, name).members) > mask_count(usual.members)) usual = camp_of(each, name);
+        if (mask_count(setting_group_of(each, name).members) > mask_count(usual.members))
+            usual = setting_group_of(each, name);
     return usual;
 }
 
@@ -338,15 +340,15 @@ static bool is_too_low(const char *name, double value, double usual)
 static void gather_differences(const struct gathering *on)
 {
     const char *values = NULL, *forward = NULL, *back = NULL;
-    struct camp own = {0}, usual = {0};
+    struct setting_group own = {0}, usual = {0};
     bool is_ahead = true, lowers = false;
     EACH_LISTED (setting, on->report, settings) {
         const char *name = setting->name;
         if (strcmp(name, "unsafe-no-fsync") == 0 ||
-            (usual_camp(on, name).members & facts_bit(on->subject)) != 0)
+            (largest_group(on, name).members & facts_bit(on->subject)) != 0)
             continue;
-        own = camp_of(on, name);
-        usual = usual_camp(on, name);
+        own = setting_group_of(on, name);
+        usual = largest_group(on, name);
         is_ahead &= own.oldest + STARTED_TOGETHER < usual.newest &&
                     !is_too_low(name, strtod(own.value, NULL), strtod(usual.value, NULL));
         lowers |= is_too_low(name, strtod(usual.value, NULL), strtod(own.value, NULL));

@@ -30,7 +30,7 @@ static struct peer_view peer_view_of(const struct gathering *on)
 
 /* Whether the peers prove that the member runs. With the original etcd, a stopped process's connections look open
  * for a while, so only actual messages outweigh our timeout. */
-static bool is_heard(const struct gathering *on, const struct peer_view *said)
+static bool is_heard_by_peers(const struct gathering *on, const struct peer_view *said)
 {
     const struct model_member *member = on->member;
     if (member->last_report == NULL)
@@ -40,7 +40,7 @@ static bool is_heard(const struct gathering *on, const struct peer_view *said)
 }
 
 /* Whether the member is behind a load balancer: several members advertise one URL, where any of them may answer. */
-static bool is_balanced(const struct gathering *on)
+static bool is_behind_balancer(const struct gathering *on)
 {
     bool is_shared = false, leads_to_one = false;
     EACH_MEMBER (each, on) {
@@ -52,13 +52,13 @@ static bool is_balanced(const struct gathering *on)
     return is_shared && leads_to_one;
 }
 
-static const char *words_of(const struct model_fetch *fetch)
+static const char *failure_text(const struct model_fetch *fetch)
 {
     return fetch->why[0] == 0 ? "no answer in time" : fetch->why;
 }
 
 /* Classifies a failed Status. If the port has never answered one, its HTTP pages may show what kind of port it is. */
-static enum sign sign_at(const struct model_member *member)
+static enum sign status_failure_sign(const struct model_member *member)
 {
     /* the member has refused our login because it is unfit */
     if (member->status.sign == SIGN_UNFIT) return SIGN_UNFIT;
@@ -84,7 +84,7 @@ static void gather_listeners(const struct gathering *on, const char *url, enum m
     if (listens == MODEL_NO && trouble == MODEL_REFUSED) ADD_FACT(on, LISTENS_NOT, .text = listeners);
 }
 
-/* Reports an advertised client URL that does not lead to the member. gather_position may later overrule this,
+/* Reports an advertised client URL that does not lead to the member. gather_out_of_reach may later overrule this,
  * if this program is outside the members' network. */
 static void gather_advertised(const struct gathering *on, const struct model_fetch *fetch)
 {
@@ -129,8 +129,8 @@ static void gather_new_connections(const struct gathering *on)
     enum model_trouble trouble = page->asked && !page->good ? page->trouble : MODEL_ANSWERS;
     int late = __builtin_popcount(member->late_pages);
     bool has_stood_still = gather_stalls(on, 15, 0.5).count > 0;
-    bool is_forwarded =
-        on->local == NULL && (is_balanced(on) || !model_same_endpoint(member->endpoint, member->client_url));
+    bool is_forwarded = on->local == NULL && (is_behind_balancer(on) ||
+                                              !model_same_endpoint(member->endpoint, member->client_url));
     if (late == 1) ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
 
     if (is_forwarded && member->good_pages != 0 && member->rejected_pages != 0) {
@@ -165,7 +165,7 @@ static void gather_answering(const struct gathering *on)
         gather_refusal(on, "to give its report", &member->conditions);
     if (!member->is_learner) gather_refusal(on, "reads", &member->read);
     if (member->listed && member->advertised.asked &&
-        !(member->advertised.good && member->advertised_id == member->id) && !is_balanced(on))
+        !(member->advertised.good && member->advertised_id == member->id) && !is_behind_balancer(on))
         gather_advertised(on, &member->advertised);
     /* Wait for two scrapes, which rates need. Behind a load balancer, a scrape may reach any member. */
     if (!member->metrics.asked || (member->metrics.good && member->scrape_count < 2))
@@ -176,7 +176,7 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
 {
     const struct model_member *member = on->member;
     enum model_trouble trouble = member->trouble;
-    bool runs = HAS(on, RUNS), is_hidden = !member->from_user && is_balanced(on);
+    bool runs = HAS(on, RUNS), is_hidden = !member->from_user && is_behind_balancer(on);
     bool is_replaced = member->advertised.good && member->advertised_id != member->id;
     bool is_refused = trouble == MODEL_REFUSED ||
                       (trouble == MODEL_UNREACHABLE && sign_of(AT_PEER, said->error) == SIGN_PEER_REFUSES);
@@ -213,7 +213,7 @@ static void gather_peer_view(const struct gathering *on, const struct peer_view 
      * balancer. */
     bool serves = member->status.answered == 0 && member->own.served != 0 && !said->is_lost &&
                   on->model->now - member->own.served < MODEL_WINDOW * on->model->interval;
-    if (serves || is_heard(on, said)) ADD_FACT(on, RUNS);
+    if (serves || is_heard_by_peers(on, said)) ADD_FACT(on, RUNS);
     if (HAS(on, RUNS) && member->trouble == MODEL_HANGS && said->receivers != 0)
         ADD_FACT(on, SENDS, .others = said->receivers);
     if (serves || (member->is_connected && member->trouble != MODEL_HANGS)) ADD_FACT(on, CONNECTED);
@@ -230,7 +230,7 @@ static void gather_silence(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     const struct peer_view said = peer_view_of(on);
-    const char *words = words_of(&member->status);
+    const char *words = failure_text(&member->status);
     enum model_trouble trouble = member->trouble;
     gather_peer_view(on, &said);
     if (trouble == MODEL_REFUSED) ADD_FACT(on, REFUSES);
@@ -239,7 +239,7 @@ static void gather_silence(const struct gathering *on)
     else if (trouble == MODEL_HANGS)
         ADD_FACT(on, HANGS);
     if (member->metrics.good) ADD_FACT(on, SERVES_METRICS);
-    if (member->status.asked) gather_error(on, sign_at(member), words);
+    if (member->status.asked) gather_error(on, status_failure_sign(member), words);
 
     if (model_member_waits(member)) {
         ADD_FACT(on, WAITING);
@@ -265,7 +265,7 @@ static void gather_silence(const struct gathering *on)
 }
 
 /* Adds the facts of a postmortem. Recordings of earlier releases have lines such as "text: m1 is down" instead. */
-static void take_postmortem(const struct gathering *on, const char *local)
+static void add_postmortem_facts(const struct gathering *on, const char *local)
 {
     static const struct {
         const char *label;
@@ -302,7 +302,7 @@ void gather_reachability(const struct gathering *on)
     gather_silence(on);
     /* Skip the postmortem of a removed member: a postmortem ignores the member list, and would advise
      * starting the member. */
-    if (member->listed || !model_has_informant(on->model)) take_postmortem(on, member->local);
+    if (member->listed || !model_has_informant(on->model)) add_postmortem_facts(on, member->local);
 }
 
 /* ---- Logins, stray endpoints, and this program's position in the network ---- */
@@ -368,7 +368,7 @@ static const struct gathering *possible_owner(const struct gathering *on)
 }
 
 /* Reports the user's endpoints that are silent and belong to no known member. */
-static void gather_strays(const struct gathering *on)
+static void gather_stray_endpoints(const struct gathering *on)
 {
     uint64_t strays = 0, voters = MEMBERS_WITH(on, VOTER);
     EACH_MEMBER (each, on) {
@@ -382,11 +382,11 @@ static void gather_strays(const struct gathering *on)
         const struct gathering *owner = possible_owner(each);
         if (owner != NULL) {
             ADD_FACT(owner, MAYBE_ADDRESS, .text = member->endpoint);
-            if (owner->member->local[0] == 0) take_postmortem(owner, member->local);
+            if (owner->member->local[0] == 0) add_postmortem_facts(owner, member->local);
             continue;
         }
 
-        strays |= facts_bit(ADD_FACT(each, STRAY, .text = words_of(&member->status))->subject);
+        strays |= facts_bit(ADD_FACT(each, STRAY, .text = failure_text(&member->status))->subject);
         if (was_removed(each)) ADD_FACT(each, WAS_REMOVED);
         if (!member->has_id && member->metrics.good)
             ADD_FACT(each, AWAIT_ANSWER, .value = PATIENCE_SOME); /* the endpoint may be a metrics port */
@@ -432,7 +432,7 @@ static bool is_at_fault(const struct gathering *on)
 /* If this program is outside the members' network, adds F_OUT_OF_REACH, so that our failure to reach a member
  * does not count as its fault. The member is then known to run only if its peers hear from it, or it has
  * served us through a load balancer; otherwise it gets F_UNVOUCHED. */
-static void gather_position(const struct gathering *on)
+static void gather_out_of_reach(const struct gathering *on)
 {
     if (!is_outside(on)) return;
     EACH_MEMBER (each, on) {
@@ -470,8 +470,8 @@ void gather_access(const struct gathering *on)
 
     if (model->own_delay > 0) ADD_FACT(on, OWN_DELAY, .value = (double)model->own_delay / 1e9);
     gather_logins(on);
-    gather_strays(on);
-    gather_position(on);
+    gather_stray_endpoints(on);
+    gather_out_of_reach(on);
 
     if (model->members_up > 0 && list->answered == 0 && !list->asked)
         ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_SOME);

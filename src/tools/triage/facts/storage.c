@@ -7,31 +7,31 @@
 #define WRITE_VERY_SLOW 0.25 /* a sync or commit of more seconds than this is very slow */
 /* seconds without a sync after which a disk hangs; must not exceed the silence after which a link is
  * blamed */
-#define WITHOUT_SYNC    1.5
-#define BUSY_SHARE      0.2 /* the share of time spent defragmenting that matters */
-#define QUOTA_NEARLY    0.95
-#define QUOTA_HALF      0.5
-#define REQUEST_LARGEST (1.5 * MIB)
-#define FREE_MUCH       0.30        /* the free share of the file that is worth a finding */
-#define FREE_WORTH      0.10        /* the free share at which defragmenting helps without a compaction */
-#define COPY_SHARE      1.125       /* the disk space that defragmenting needs, relative to the size in use */
-#define LIVE_MOSTLY     0.75        /* the share of the data at which live keys are the cause */
-#define HISTORY_WORTH   0.10        /* the share of the data at which a compaction helps */
-#define HISTORY_LARGE   0.25        /* the share of the quota at which a long history is reported */
-#define SPACE_LOW       (256 * MIB) /* less free disk space than this, four WAL segments, is reported */
-#define SPACE_LAST      (64 * MIB)
+#define DISK_HANG_SECONDS        1.5
+#define BUSY_SHARE               0.2 /* the share of time spent defragmenting that matters */
+#define QUOTA_NEARLY_FULL        0.95
+#define QUOTA_HALF               0.5
+#define REQUEST_LARGEST          (1.5 * MIB)
+#define FREE_SHARE_HIGH          0.30 /* the free share of the file that is worth a finding */
+#define FREE_WORTH_DEFRAG        0.10 /* the free share at which defragmenting helps without a compaction */
+#define COPY_SHARE               1.125 /* the disk space that defragmenting needs, relative to the size in use */
+#define LIVE_MOSTLY              0.75        /* the share of the data at which live keys are the cause */
+#define HISTORY_WORTH_COMPACTING 0.10        /* the share of the data at which a compaction helps */
+#define HISTORY_LARGE            0.25        /* the share of the quota at which a long history is reported */
+#define SPACE_LOW                (256 * MIB) /* less free disk space than this, four WAL segments, is reported */
+#define SPACE_CRITICAL           (64 * MIB)
 enum {
     /* a disk is singled out if it is this many times slower than the fastest member's */
     SLOWER_THAN_OTHERS = 3,
     HISTORY_LONG = 10000, /* more uncompacted revisions than this are a long history */
     RECORD_BYTES = 48,    /* what a version of a key takes in the file, besides key and value */
     INODES_LOW = 10000, /* fewer free inodes are low, provided that they are also under a twentieth of all */
-    INODES_LAST = 10,
+    INODES_CRITICAL = 10,
     /* The remaining limits are in seconds. */
     BULK_LOAD_LONGEST = 300,
     FULL_SOON = 600,
     ARCHIVE_LAG_MAX = 30,
-    ARCHIVE_GAP_NEWS = 3600,
+    ARCHIVE_GAP_REPORT_TIME = 3600,
     SHIP_WAIT_MAX = 900,
 };
 
@@ -105,9 +105,9 @@ static void gather_free_space(const struct gathering *on)
                                     : NAN;
     uint64_t inodes = report == NULL || report->inodes_total == 0 ? UINT64_MAX : report->inodes_available;
     if (space < SPACE_LOW)
-        ADD_FACT(on, DISK_LOW, .value = space, .text = path, .degree = space < SPACE_LAST);
-    else if (inodes < INODES_LAST || (inodes < INODES_LOW && inodes < report->inodes_total / 20))
-        ADD_FACT(on, INODES_LOW, .value = (double)inodes, .text = path, .degree = inodes < INODES_LAST);
+        ADD_FACT(on, DISK_LOW, .value = space, .text = path, .degree = space < SPACE_CRITICAL);
+    else if (inodes < INODES_CRITICAL || (inodes < INODES_LOW && inodes < report->inodes_total / 20))
+        ADD_FACT(on, INODES_LOW, .value = (double)inodes, .text = path, .degree = inodes < INODES_CRITICAL);
 
     /* Prefer the free space of the database's disk. Early releases report only the fuller of the two disks. */
     if (report != NULL && report->database_available > 0) space = (double)report->database_available;
@@ -122,7 +122,7 @@ void gather_disk(const struct gathering *on)
     double waited = member->disk_hangs ? model_log_wait(member) : seconds_without_sync(on);
     if (on->report == NULL && HAS(on, HOST_SYNC_STUCK))
         waited = fmax(waited, FACT_OF(on, HOST_SYNC_STUCK)->value);
-    if (waited >= WITHOUT_SYNC) ADD_FACT(on, DISK_HANGS, .value = waited, .age = waited);
+    if (waited >= DISK_HANG_SECONDS) ADD_FACT(on, DISK_HANGS, .value = waited, .age = waited);
     gather_free_space(on);
 
     if (now == NULL) return;
@@ -146,7 +146,7 @@ void gather_disk(const struct gathering *on)
     if (now->ship_trial_failed == 0 && now->ship_proved_at == 0) ADD_FACT(on, COPY_UNPROVED);
     if (now->archive_series_lost == 1) ADD_FACT(on, ARCHIVE_LOST);
     if (now->archive_gaps > fmax(now->archive_gaps_filled, 0) &&
-        on->wall - now->archive_since <= ARCHIVE_GAP_NEWS)
+        on->wall - now->archive_since <= ARCHIVE_GAP_REPORT_TIME)
         ADD_FACT(on, ARCHIVE_GAP, .text = units_clock((int64_t)(fmin(now->archive_since, 9e9) * 1e9)).text);
 }
 
@@ -240,7 +240,7 @@ static double free_part(const struct model_member *member)
 }
 
 /* The number of revisions that can still be read; NAN: unknown. */
-static double history_of(const struct gathering *on)
+static double retained_revisions(const struct gathering *on)
 {
     double history = NAN;
     EACH_MEMBER (each, on)
@@ -255,7 +255,8 @@ static double history_of(const struct gathering *on)
 static void gather_contents(const struct gathering *on, double room, enum measure_id grows_by)
 {
     const struct model_usage *usage = &on->model->usage;
-    double in_use = (1 - free_part(on->member)) * (double)on->member->db_size, history = history_of(on);
+    double in_use = (1 - free_part(on->member)) * (double)on->member->db_size,
+           history = retained_revisions(on);
     double live = (double)(usage->total.bytes + RECORD_BYTES * usage->total.keys),
            old = (double)(usage->total.history_bytes + RECORD_BYTES * usage->total.history);
     double whole = fmax(live + old, (double)usage->sampled), live_share = live / whole,
@@ -267,7 +268,7 @@ static void gather_contents(const struct gathering *on, double room, enum measur
                                 usage->sampled > 0 ? "a sample shows that " : "", units_bytes(live).text,
                                 units_bytes(history == 0 ? 0 : old).text));
 
-    bool old_fills = old_share > HISTORY_WORTH && (1 - old_share) * in_use < room;
+    bool old_fills = old_share > HISTORY_WORTH_COMPACTING && (1 - old_share) * in_use < room;
     if (grows_by == MEASURE_LEASES)
         ADD_FACT(on, LEASES_FILL);
     else if (grows_by != MEASURES ? grows_by == MEASURE_HISTORY : old_fills && history != 0)
@@ -305,9 +306,9 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
     gather_contents(on, room, HAS(on, FILLS) || held == MEASURE_LEASES ? held : MEASURES);
     /* Require more free pages if history is filling the database, since a few would soon be used up again. */
     if (FACT_OF(on, CONTENTS)->value < room &&
-        free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_MUCH : FREE_WORTH))
+        free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_SHARE_HIGH : FREE_WORTH_DEFRAG))
         ADD_FACT(on, PAGES_FREE, .value = free_part(member));
-    if (history_of(on) == 0) ADD_FACT(on, HISTORY_SHORT);
+    if (retained_revisions(on) == 0) ADD_FACT(on, HISTORY_SHORT);
 }
 
 static void gather_largest(const struct gathering *on)
@@ -336,7 +337,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
     const struct model_member *member = on->member;
     const char *sizes = TEXT("%s of %s, %s of it free pages", units_bytes((double)member->db_size).text,
                              units_bytes(quota_of(member)).text, units_percent(free_part(member)).text);
-    double used = member->quota_used, history = history_of(on);
+    double used = member->quota_used, history = retained_revisions(on);
     double with_room =
         fmax(0.75, fmin(0.9, 1 - REQUEST_LARGEST / quota_of(member))); /* one request must still fit */
     int64_t left = model_quota_full_in(member);
@@ -358,7 +359,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         bool may_end = used < short_from && member->growth_span < BULK_LOAD_LONGEST * SECOND;
         if (may_end) ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
         ADD_FACT(on, QUOTA_HIGH, .value = used, .text = sizes,
-                 .degree = may_end ? -1 : used >= QUOTA_NEARLY || (is_soon && left < HOUR),
+                 .degree = may_end ? -1 : used >= QUOTA_NEARLY_FULL || (is_soon && left < HOUR),
                  .client = filler.client);
         if (is_soon)
             ADD_FACT(on, FILLS, .value = (double)left / 1e9, .text = units_bytes(member->growth * 60).text);
@@ -399,7 +400,7 @@ static void gather_space(const struct gathering *on)
         /* The NOSPACE alarm is raised only by the next write, so check the sizes, too. */
         is_over &= member->is_learner || member->quota_used >= 1;
         if (member->quota_used > (fullest == NULL ? 0 : fullest->member->quota_used)) fullest = each;
-        if (free_part(member) >= FREE_MUCH && free_part(member) * (double)member->db_size >= 16 * MIB)
+        if (free_part(member) >= FREE_SHARE_HIGH && free_part(member) * (double)member->db_size >= 16 * MIB)
             emptiest = each;
     }
 

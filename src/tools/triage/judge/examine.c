@@ -11,12 +11,12 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define READ_INTERVAL (150 * MILLISECOND)
-#define WATCH_LONGEST (9 * SECOND) /* the usual time after which no further round begins */
+#define READ_INTERVAL  (150 * MILLISECOND)
+#define WATCH_TIME_MAX (9 * SECOND) /* the usual time after which no further round begins */
 /* how long a round waits for answers; later ones count for the next round */
-#define ROUND_LONGEST (400 * MILLISECOND)
-#define DELAY_MADE_UP (40 * SECOND) /* the most by which our own stalls extend the examination */
-#define WAIT_UNTOLD   (2 * SECOND)  /* after this time, the user is told what we are waiting for */
+#define ROUND_TIME_MAX        (400 * MILLISECOND)
+#define STALL_EXTENSION_MAX   (40 * SECOND) /* the most by which our own stalls extend the examination */
+#define PROGRESS_NOTICE_DELAY (2 * SECOND)  /* after this time, the user is told what we are waiting for */
 
 struct examination {
     struct loop *loop;
@@ -101,7 +101,7 @@ static void ask_members(struct examination *examination)
 {
     struct collector *collector = examination->collector;
     int64_t end = collector_clock(collector) +
-                  (examination->interval > 2 * SECOND ? examination->interval : ROUND_LONGEST);
+                  (examination->interval > 2 * SECOND ? examination->interval : ROUND_TIME_MAX);
     collector_round(collector);
     for (int64_t now; (now = collector_clock(collector)) < end && collector_is_busy(collector);)
         loop_run_once(examination->loop, end - now);
@@ -127,7 +127,7 @@ static bool has_heard_of_all(const struct model *model)
 
 /* Whether the examination can end. `informed` counts the rounds that began with the members known, and `first` is
  * when the first of those ended. That round is required: it gives rates, and asks about the whole cluster. */
-static bool is_enough(const struct examination *examination, unsigned informed, int64_t first, bool is_late)
+static bool can_finish(const struct examination *examination, unsigned informed, int64_t first, bool is_late)
 {
     const struct model *model = examination->model;
     if (is_late) return !collector_awaits(examination->collector, first, true);
@@ -141,10 +141,10 @@ static bool is_enough(const struct examination *examination, unsigned informed, 
 static int64_t time_limit(const struct examination *examination, unsigned informed, int64_t lost)
 {
     const struct model *model = examination->model;
-    int64_t limit = informed > 0 ? WATCH_LONGEST : 2 * WATCH_LONGEST + examination->interval;
+    int64_t limit = informed > 0 ? WATCH_TIME_MAX : 2 * WATCH_TIME_MAX + examination->interval;
     if (informed < 2 || !has_heard_of_all(model))
         limit += 2 * MAX(0, collect_call_timeout(&model->intent) - COLLECT_TIMEOUT_SECONDS * SECOND);
-    return limit + MIN(lost, DELAY_MADE_UP);
+    return limit + MIN(lost, STALL_EXTENSION_MAX);
 }
 
 void examine_look(struct examination *examination, const struct examine_hooks *hooks)
@@ -164,11 +164,11 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
         /* After one long wait, keep watching for a second one, which would show a recurring fault rather than
          * a single event. */
         bool awaits_repeat = facts_having(model->facts, F_WAITED) != 0 && !model->is_decided &&
-                             next - begun < 2 * WATCH_LONGEST;
+                             next - begun < 2 * WATCH_TIME_MAX;
         bool is_late = next - begun > time_limit(examination, informed, lost);
-        if (!awaits_return && !awaits_repeat && is_enough(examination, informed, first, is_late)) return;
+        if (!awaits_return && !awaits_repeat && can_finish(examination, informed, first, is_late)) return;
 
-        if (!has_told && next - begun > WAIT_UNTOLD - ROUND_LONGEST && hooks->tell != NULL) {
+        if (!has_told && next - begun > PROGRESS_NOTICE_DELAY - ROUND_TIME_MAX && hooks->tell != NULL) {
             hooks->tell(hooks->context, model->awaited[0] != 0 ? model->awaited : "the members' answers");
             has_told = true;
         }

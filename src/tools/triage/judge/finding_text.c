@@ -18,7 +18,8 @@ static void add_evidence(struct model_finding *finding, const char *line)
     snprintf(finding->evidence[finding->evidence_count++], sizeof(finding->evidence[0]), "%s", line);
 }
 
-static void show(struct model_finding *finding, const struct facts *facts, const struct fact *fact)
+static void add_fact_as_evidence(struct model_finding *finding, const struct facts *facts,
+                                 const struct fact *fact)
 {
     char line[sizeof(finding->evidence[0])];
     if (fact == NULL) return;
@@ -27,15 +28,15 @@ static void show(struct model_finding *finding, const struct facts *facts, const
 }
 
 /* Adds the facts of this kind as evidence: those of the finding's members or, for a cluster finding, of any member. */
-static void show_all(struct model_finding *finding, const struct facts *facts, const struct match *match,
-                     enum fact_kind kind)
+static void add_facts_of_kind(struct model_finding *finding, const struct facts *facts,
+                              const struct match *match, enum fact_kind kind)
 {
     enum { SHOWN = 3 };
     uint64_t left =
         facts_having(facts, kind) & (match->subject == FACTS_CLUSTER ? UINT64_MAX : match->subjects);
-    show(finding, facts, facts_get(facts, match->subject, kind));
+    add_fact_as_evidence(finding, facts, facts_get(facts, match->subject, kind));
     for (int i = 0; i < SHOWN && left != 0; i++, left &= left - 1)
-        show(finding, facts, facts_own(facts, mask_first(left), kind));
+        add_fact_as_evidence(finding, facts, facts_own(facts, mask_first(left), kind));
 }
 
 /* A brief report shows only two lines of evidence, so the deciding fact and the clients' symptom come first. */
@@ -44,21 +45,21 @@ static void write_evidence(const struct facts *facts, const struct match *match,
 {
     const struct row *row = match->row;
     char line[sizeof(finding->evidence[0])];
-    show(finding, facts, match->key);
+    add_fact_as_evidence(finding, facts, match->key);
     if (match->subject != FACTS_CLUSTER || finding->evidence_count > 0)
-        show(finding, facts, match->symptoms[0]);
+        add_fact_as_evidence(finding, facts, match->symptoms[0]);
     if (client != NULL) {
         snprintf(line, sizeof(line), "client%s%s: %s%s%s", client->id[0] != 0 ? " " : "", client->id,
                  client->name, client->requests[0] != 0 ? "; its requests: " : "", client->requests);
         add_evidence(finding, line);
     }
 
-    for (size_t i = 0; i < ROW_NEEDS_MAX; i++) show_all(finding, facts, match, row->needs[i]);
-    for (size_t i = 0; i < ROW_SHOWS_MAX; i++) show_all(finding, facts, match, row->shows[i]);
-    for (size_t i = 0; i < MATCH_SYMPTOMS_MAX; i++) show(finding, facts, match->symptoms[i]);
+    for (size_t i = 0; i < ROW_NEEDS_MAX; i++) add_facts_of_kind(finding, facts, match, row->needs[i]);
+    for (size_t i = 0; i < ROW_SHOWS_MAX; i++) add_facts_of_kind(finding, facts, match, row->shows[i]);
+    for (size_t i = 0; i < MATCH_SYMPTOMS_MAX; i++) add_fact_as_evidence(finding, facts, match->symptoms[i]);
     if (match->subject == FACTS_CLUSTER) return;
-    show(finding, facts, facts_own(facts, match->subject, F_LOGS_NOTE));
-    show(finding, facts, facts_own(facts, match->subject, F_LOGGED));
+    add_fact_as_evidence(finding, facts, facts_own(facts, match->subject, F_LOGS_NOTE));
+    add_fact_as_evidence(finding, facts, facts_own(facts, match->subject, F_LOGGED));
 }
 
 static const struct fact_client *client_of(const struct facts *facts, const struct match *match)
@@ -122,7 +123,8 @@ static struct safeguard safeguard_of(const struct phrase *phrase, const struct m
 
 /* Appends to the finding's steps, which are all in `more` until the first is split off. Returns the sentence's
  * effects. */
-static unsigned advise(struct model_finding *finding, const struct phrase *phrase, const char *sentence)
+static unsigned append_advice(struct model_finding *finding, const struct phrase *phrase,
+                              const char *sentence)
 {
     size_t used = strnlen(finding->more, sizeof(finding->more) - sizeof("..."));
     return phrase_write(finding->more + used, sizeof(finding->more) - used, phrase, sentence);
@@ -134,16 +136,17 @@ static enum next write_steps(const struct phrase *phrase, const struct model_ver
                              const struct row *row, struct model_finding *finding)
 {
     const struct facts *facts = phrase->facts;
-    unsigned first = row->effects | advise(finding, phrase, row->advice),
-             all = first | advise(finding, phrase, row->more);
+    unsigned first = row->effects | append_advice(finding, phrase, row->advice),
+             all = first | append_advice(finding, phrase, row->more);
     finding->more[0] = 0;
 
     bool has_copies = mask_count(HAVING(VOTER) & ~HAVING(UNFIT)) >= 3 && verdict->reads == MODEL_YES;
     if ((all & LOSES_DATA) != 0 &&
         (!has_copies || finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA)) {
-        advise(finding, phrase,
-               "keep a copy of its data directory and check its mounts: it is not safe to replace it now "
-               "(recovery.md)");
+        append_advice(
+            finding, phrase,
+            "keep a copy of its data directory and check its mounts: it is not safe to replace it now "
+            "(recovery.md)");
         return NEXT_NONE;
     }
 
@@ -158,16 +161,17 @@ static enum next write_steps(const struct phrase *phrase, const struct model_ver
                            later = safeguard_of(phrase, verdict, all);
     bool must_wait = now.step != NULL && now.lead_in == NULL;
 
-    advise(finding, &(struct phrase){.facts = facts, .key = &forced},
-           "[take --force-new-cluster out of the settings of {others} first: a start with it founds a second "
-           "cluster]\n");
-    advise(finding, &about_missing, must_wait ? now.step : NULL);
-    advise(finding, phrase, must_wait ? "\n" : now.lead_in);
-    advise(finding, phrase, row->advice);
-    advise(finding, phrase, "\n");
-    advise(finding, &about_missing, now.step == NULL ? later.step : NULL);
-    advise(finding, phrase, "\n");
-    advise(finding, phrase, row->more);
+    append_advice(
+        finding, &(struct phrase){.facts = facts, .key = &forced},
+        "[take --force-new-cluster out of the settings of {others} first: a start with it founds a second "
+        "cluster]\n");
+    append_advice(finding, &about_missing, must_wait ? now.step : NULL);
+    append_advice(finding, phrase, must_wait ? "\n" : now.lead_in);
+    append_advice(finding, phrase, row->advice);
+    append_advice(finding, phrase, "\n");
+    append_advice(finding, &about_missing, now.step == NULL ? later.step : NULL);
+    append_advice(finding, phrase, "\n");
+    append_advice(finding, phrase, row->more);
 
     finding->advice_effects = later.step != NULL || must_wait ? 0 : all;
     return must_wait || forced.others != 0 ? NEXT_NONE : now.lead_in != NULL ? now.next : row->next;
@@ -241,7 +245,7 @@ static bool write_command(const struct phrase *phrase, const struct model_verdic
                    lacks_root && words[0] != '-' ? "--user=root " : "", words);
         if (line.size < sizeof(finding->command)) memcpy(finding->command, buf_string(&line), line.size + 1);
         finding->command_effects = entry->effects;
-        if (lacks_root) show(finding, facts, facts_own(facts, FACTS_CLUSTER, F_LACKS_ROOT));
+        if (lacks_root) add_fact_as_evidence(finding, facts, facts_own(facts, FACTS_CLUSTER, F_LACKS_ROOT));
     }
     buf_deinit(&line);
     return finding->command[0] != 0;
@@ -251,7 +255,7 @@ static void write_advice(const struct phrase *phrase, const struct model_verdict
                          const struct row *row, struct model_finding *finding)
 {
     enum next next = write_steps(phrase, verdict, row, finding);
-    advise(finding, phrase, "\n[`etcdctl client get {$client}` shows all that the client does]");
+    append_advice(finding, phrase, "\n[`etcdctl client get {$client}` shows all that the client does]");
     phrase_fold(finding->more);
 
     /* If the faulty member is the leader, advise moving the leadership first; the repair becomes a later

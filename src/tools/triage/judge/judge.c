@@ -181,7 +181,7 @@ static bool came_later(const struct fact *cause, const struct fact *effect)
 }
 
 /* Marks the matches that others explain. It goes from symptoms to root causes, so `hurts` passes up each chain. */
-static void explain(struct judge_state *state)
+static void mark_explained(struct judge_state *state)
 {
     struct match *end = state->matches + state->count;
     if (state->count > 1) qsort(state->matches, state->count, sizeof(state->matches[0]), compare_depths);
@@ -212,7 +212,7 @@ static bool is_only_alarmed(const struct judge_state *state)
 }
 
 /* Raises the severity of a match that affects clients, according to the cluster's verdict. */
-static void weigh(const struct judge_state *state, struct match *match)
+static void adjust_severity(const struct judge_state *state, struct match *match)
 {
     const struct model_verdict *verdict = state->verdict;
     bool may_block = verdict->writes != MODEL_YES && !is_only_alarmed(state);
@@ -308,7 +308,7 @@ static void write_findings(struct judge_state *state, struct judgement *judgemen
 {
     struct match *end = state->matches + state->count;
     for (struct match *match = state->matches; match < end; match++) {
-        weigh(state, match);
+        adjust_severity(state, match);
         match->rank = rank_of(state, match);
     }
     if (state->count > 1) qsort(state->matches, state->count, sizeof(state->matches[0]), compare_ranks);
@@ -375,7 +375,7 @@ void judge(struct facts *facts, struct judgement *judgement)
         EACH_BIT (member, facts_having(facts, row->needs[0])) try_row(&state, row, member);
     }
 
-    explain(&state);
+    mark_explained(&state);
     write_findings(&state, judgement);
     conclude(&state, judgement);
     judgement->broken = invariants_enforce(facts, judgement);

@@ -64,43 +64,44 @@ static struct unit_text number_of(const struct fact *fact)
     }
 }
 
-static bool is(struct bytes name, const char *word)
+static bool name_is(struct bytes name, const char *word)
 {
     return bytes_equal(name, bytes_from_string(word));
 }
 
 static void append_for_manual(struct buf *out, struct bytes name)
 {
-    if (is(name, "meaning") || is(name, "remedy"))
-        buf_append_string(out, is(name, "meaning") ? "WHAT THE ERROR MEANS" : "ITS REMEDY");
-    else if (is(name, "who") || is(name, "HOST_NAME"))
+    if (name_is(name, "meaning") || name_is(name, "remedy"))
+        buf_append_string(out, name_is(name, "meaning") ? "WHAT THE ERROR MEANS" : "ITS REMEDY");
+    else if (name_is(name, "who") || name_is(name, "HOST_NAME"))
         buf_append_string(out, "NAME");
     else
-        buf_append_string(out, is(name, "n") || name.data[0] == '#'                             ? "N"
-                               : is(name, "names") || is(name, "others") || name.data[0] == '@' ? "NAMES"
-                                                                                                : "...");
+        buf_append_string(out, name_is(name, "n") || name.data[0] == '#' ? "N"
+                               : name_is(name, "names") || name_is(name, "others") || name.data[0] == '@'
+                                   ? "NAMES"
+                                   : "...");
 }
 
 static void append_value(struct buf *out, const struct phrase *phrase, struct bytes name)
 {
-    const struct fact *fact = is(name, "others") && phrase->lead != NULL ? phrase->lead : phrase->key;
+    const struct fact *fact = name_is(name, "others") && phrase->lead != NULL ? phrase->lead : phrase->key;
     bool is_shared = mask_count(phrase->subjects) > 1;
-    uint8_t part = is(name, "n") ? '#' : is(name, "others") ? '@' : name.data[0];
+    uint8_t part = name_is(name, "n") ? '#' : name_is(name, "others") ? '@' : name.data[0];
 
-    if (is(name, "who") || is(name, "names")) {
-        buf_append_string(out, phrase->subject == FACTS_CLUSTER ? "a member"
-                               : is_shared && is(name, "who")   ? "each of "
-                                                                : "");
+    if (name_is(name, "who") || name_is(name, "names")) {
+        buf_append_string(out, phrase->subject == FACTS_CLUSTER    ? "a member"
+                               : is_shared && name_is(name, "who") ? "each of "
+                                                                   : "");
         append_names(out, phrase->facts, phrase->subjects | facts_bit(phrase->subject));
         return;
     }
-    if (is(name, "meaning") || is(name, "client")) {
-        const char *text = is(name, "meaning") ? sign_entry(fact->sign)->meaning : phrase->client;
+    if (name_is(name, "meaning") || name_is(name, "client")) {
+        const char *text = name_is(name, "meaning") ? sign_entry(fact->sign)->meaning : phrase->client;
         buf_append_string(out, text == NULL ? "" : text);
         return;
     }
 
-    if (!is(name, "n") && !is(name, "others") && !is(name, "text")) {
+    if (!name_is(name, "n") && !name_is(name, "others") && !name_is(name, "text")) {
         size_t skipped = part == '#' || part == '@';
         enum fact_kind kind = fact_kind_named(bytes_skip(name, skipped));
         assert(kind != F_NONE);
@@ -129,9 +130,9 @@ static bool holds(const struct phrase *phrase, enum fact_kind kind)
 static struct step find_step(const struct phrase *phrase, struct bytes name)
 {
     for (const struct step *step = steps; name.data[0] == '>' && step < steps + ARRAY_COUNT(steps); step++)
-        if (is(name, step->name) && holds(phrase, step->needs[0]) && holds(phrase, step->needs[1]))
+        if (name_is(name, step->name) && holds(phrase, step->needs[0]) && holds(phrase, step->needs[1]))
             return *step;
-    if (!is(name, "remedy") || phrase->key == NULL)
+    if (!name_is(name, "remedy") || phrase->key == NULL)
         return (struct step){.sentence = name.data[0] == '>' ? "" : NULL};
     const struct sign_entry *sign = sign_entry(phrase->key->sign);
     return (struct step){.effects = sign->effects, .sentence = sign->remedy};

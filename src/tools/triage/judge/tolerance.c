@@ -14,7 +14,7 @@ static int quorum_of(const struct facts *facts)
 
 /* Returns the voters that count, leaving out those in `without`. They all reach each other, so they can elect a leader
  * whichever others fail. To find them, it drops the member with the most bad links until no bad link remains. */
-static uint64_t counting(const struct facts *facts, uint64_t without, bool trusts_unknown)
+static uint64_t reliable_voters(const struct facts *facts, uint64_t without, bool trusts_unknown)
 {
     uint64_t among = HAVING(VOTER) & ~verdict_missing(facts) & ~without;
     for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
@@ -39,16 +39,16 @@ static uint64_t counting(const struct facts *facts, uint64_t without, bool trust
 
 int tolerance_spare(const struct facts *facts)
 {
-    int certain = mask_count(counting(facts, 0, false)) - quorum_of(facts),
-        possible = mask_count(counting(facts, 0, true)) - quorum_of(facts);
+    int certain = mask_count(reliable_voters(facts, 0, false)) - quorum_of(facts),
+        possible = mask_count(reliable_voters(facts, 0, true)) - quorum_of(facts);
     return certain > 0 ? certain : possible > 0 ? -1 : 0;
 }
 
 /* ---- Deciding whether members may be stopped ---- */
 
 /* Adds a sentence about a member. The fact `why`, which may be NULL, follows as evidence. */
-static void say(const struct facts *facts, struct words *list, size_t member, const char *sentence,
-                const struct fact *why, struct arena *arena)
+static void add_sentence(const struct facts *facts, struct words *list, size_t member, const char *sentence,
+                         const struct fact *why, struct arena *arena)
 {
     char claim[MODEL_TEXT * 2], evidence[MODEL_TEXT * 3] = "";
     const struct fact key = {.subject = member, .text = ""};
@@ -76,11 +76,11 @@ static void explain(const struct facts *facts, struct words *list, size_t member
         : (HAVING(ANSWERS) & bit) == 0
             ? "{who} cannot be asked from here; add it to --endpoints"
             : "{who} is not known to reach all others[; its links to {@LINKS_UNSOUND} are bad]";
-    say(facts, list, member, sentence, why, arena);
+    add_sentence(facts, list, member, sentence, why, arena);
 }
 
 /* Returns what would keep a member from rejoining the `remaining` ones, or NULL. */
-static const struct fact *obstacle_of(const struct facts *facts, size_t member, uint64_t remaining)
+static const struct fact *rejoin_problem(const struct facts *facts, size_t member, uint64_t remaining)
 {
     static const enum fact_kind obstacles[] = {F_START_WILL_FAIL, F_PEERS_WILL_REFUSE, F_CA_DROPPED,
                                                F_FILES_GONE};
@@ -98,15 +98,17 @@ static void check_handshakes(const struct facts *facts, struct tolerance_answer 
 {
     const struct fact *tested = facts_own(facts, member, F_LINKS_TESTED);
     if (facts_own(facts, member, F_ANSWERS) == NULL) {
-        say(facts, &answer->unchecked, member, "new connections from {who}, which cannot be asked", NULL,
-            arena);
+        add_sentence(facts, &answer->unchecked, member, "new connections from {who}, which cannot be asked",
+                     NULL, arena);
     } else if (tested == NULL) {
         if (mask_count(HAVING(ANSWERS)) > 1)
-            say(facts, &answer->unchecked, member,
-                "new connections from {who}; etcd and our releases before 0.6 do not test them", NULL, arena);
+            add_sentence(facts, &answer->unchecked, member,
+                         "new connections from {who}; etcd and our releases before 0.6 do not test them",
+                         NULL, arena);
     } else if (tested->value > watched) {
         answer->awaits_links = true;
-        say(facts, &answer->reasons, member, "{who} has not finished testing its links", NULL, arena);
+        add_sentence(facts, &answer->reasons, member, "{who} has not finished testing its links", NULL,
+                     arena);
         if (answer->may_stop == MODEL_YES) answer->may_stop = MODEL_NOT_KNOWN;
     }
 }
@@ -119,11 +121,11 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
     if (verdict->reads != MODEL_YES || verdict_is_split(facts) || !HOLDS(MEMBERS_KNOWN)) return answer;
 
     /* Count only on members that answer or report; nobody knows whether the others have caught up. */
-    answer.remaining = counting(facts, stopped | ~(HAVING(ANSWERS) | HAVING(LINKS_TESTED)), false);
+    answer.remaining = reliable_voters(facts, stopped | ~(HAVING(ANSWERS) | HAVING(LINKS_TESTED)), false);
     answer.quorum = quorum_of(facts);
-    answer.may_stop = mask_count(answer.remaining) >= answer.quorum                 ? MODEL_YES
-                      : mask_count(counting(facts, stopped, true)) >= answer.quorum ? MODEL_NOT_KNOWN
-                                                                                    : MODEL_NO;
+    answer.may_stop = mask_count(answer.remaining) >= answer.quorum                        ? MODEL_YES
+                      : mask_count(reliable_voters(facts, stopped, true)) >= answer.quorum ? MODEL_NOT_KNOWN
+                                                                                           : MODEL_NO;
     answer.awaits_links = answer.may_stop == MODEL_NOT_KNOWN && HOLDS(AWAIT_LINKS);
 
     uint64_t leaving = stopped & (HAVING(ANSWERS) | HAVING(CONNECTED)) & ~verdict_missing(facts);
@@ -134,9 +136,10 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
         else if (((HAVING(VOTER) | stopped) & bit) != 0)
             explain(facts, &answer.reasons, i, arena);
 
-        const struct fact *obstacle = (leaving & bit) != 0 ? obstacle_of(facts, i, answer.remaining) : NULL;
+        const struct fact *obstacle =
+            (leaving & bit) != 0 ? rejoin_problem(facts, i, answer.remaining) : NULL;
         if (obstacle == NULL) continue;
-        say(facts, &answer.reasons, i, "{who} could not come back", obstacle, arena);
+        add_sentence(facts, &answer.reasons, i, "{who} could not come back", obstacle, arena);
         answer.may_stop = MODEL_NO;
     }
     return answer;
@@ -146,8 +149,8 @@ void tolerance_confirm(const struct facts *facts, uint64_t storing, struct toler
                        struct arena *arena)
 {
     EACH_BIT (member, answer->remaining & ~storing)
-        say(facts, &answer->reasons, member,
-            "{who} was not seen to store a test entry in its log; its disk may hang", NULL, arena);
+        add_sentence(facts, &answer->reasons, member,
+                     "{who} was not seen to store a test entry in its log; its disk may hang", NULL, arena);
     answer->remaining &= storing;
     if (answer->may_stop == MODEL_YES && mask_count(answer->remaining) < answer->quorum)
         answer->may_stop = MODEL_NOT_KNOWN;

@@ -12,7 +12,7 @@
 
 enum { NAME_MAX_SIZE = 63, URL_MAX_SIZE = 255 };
 
-#define DISORDER (2 * SECOND) /* threads write their lines at most this far out of order */
+#define LINE_DISORDER_MAX (2 * SECOND) /* threads write their lines at most this far out of order */
 
 /* ---- Identifying writers while the lines are read ---- */
 
@@ -134,7 +134,7 @@ static struct writer *learn_id(struct writers *writers, struct writer *writer, c
     if (writer->id != 0 && writer->id != id) writer = find_writer(writers, line, id);
     if (writer == NULL) return NULL;
     bool alternates = writer != former && writer->id == id && !former->is_starting &&
-                      llabs(line->wall - former->last) < DISORDER;
+                      llabs(line->wall - former->last) < LINE_DISORDER_MAX;
     writer->is_mixed |= alternates;
     if (former->is_starting && writer->name[0] == 0) writer->name = former->name;
     former->is_starting = false;
@@ -177,7 +177,7 @@ struct writer *attribution_read(struct writers *writers, const struct log_line *
     if (writer == NULL || line->author != LOG_AUTHOR_MEMBER) return writer;
 
     /* If time goes back, another log was appended. A log in reverse order is exempt: it has no before_pause. */
-    if (line->wall != 0 && line->wall < writer->last - DISORDER && writer->before_pause != 0)
+    if (line->wall != 0 && line->wall < writer->last - LINE_DISORDER_MAX && writer->before_pause != 0)
         writer = begin_writer(writers, line);
     if (writer != NULL && clue == CLUE_SETTINGS) writer = learn_settings(writers, writer, line);
     if (writer != NULL) writer = learn_id(writers, writer, line, clue, event);
@@ -285,7 +285,7 @@ static bool are_simultaneous(const struct writer *a, const struct writer *b)
 {
     const struct writer *earlier = a->first <= b->first ? a : b, *later = earlier == a ? b : a;
     int64_t overlap = earlier->last - later->first;
-    return overlap > DISORDER && overlap > (earlier->last - earlier->first) / 10;
+    return overlap > LINE_DISORDER_MAX && overlap > (earlier->last - earlier->first) / 10;
 }
 
 /* The evidence that two writers are the same member, from none to the strongest. */
@@ -350,7 +350,7 @@ static void match(struct writers *writers, struct writer *writer)
 }
 
 /* Returns the pass in which a writer is matched. The best identified writers go first. */
-static int turn_of(const struct writer *writer)
+static int matching_pass(const struct writer *writer)
 {
     return writer->id != 0 ? 0 : writer->name[0] != 0 ? 1 : writer->is_etcd ? 2 : 3;
 }
@@ -374,7 +374,7 @@ void attribution_match(struct writers *writers)
     EACH_IN (writer, *writers) writer->member = FACTS_CLUSTER;
     for (int turn = 0; turn <= 3; turn++)
         EACH_IN (writer, *writers)
-            if (turn_of(writer) == turn) match(writers, writer);
+            if (matching_pass(writer) == turn) match(writers, writer);
 
     EACH_IN (writer, *writers) {
         if (writer->member == FACTS_CLUSTER) continue;

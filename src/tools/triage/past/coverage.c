@@ -7,11 +7,11 @@
  * goes through coverage_qualify_fact. */
 #include "tools/triage/past/history_internal.h"
 
-#define EDGE_UNSEEN MINUTE /* the shortest gap that is reported */
+#define REPORTED_GAP_MIN MINUTE /* the shortest gap that is reported */
 /* Two files of a member that are closer than this continue each other. A busy etcd logs at least every five minutes. */
-#define FILES_APART (10 * MINUTE)
-#define STOP_TAKES  (10 * SECOND) /* the first lines of a log may be the rest of a shutdown or of a start */
-#define SAMPLE_LAG  (2 * SECOND)  /* a recording ends up to this long before its process */
+#define FILE_GAP_MAX  (10 * MINUTE)
+#define STOP_DURATION (10 * SECOND) /* the first lines of a log may be the rest of a shutdown or of a start */
+#define SAMPLE_LAG    (2 * SECOND)  /* a recording ends up to this long before its process */
 
 void coverage_find(struct history *history)
 {
@@ -25,7 +25,7 @@ void coverage_find(struct history *history)
         history->seen = span_join(history->seen, span);
         ARRAY_ADD_IN(history->arena, spans->items, spans->count, span);
     }
-    for (size_t i = 0; i < FACTS_SUBJECTS; i++) (void)history_unite(&history->covered[i], FILES_APART);
+    for (size_t i = 0; i < FACTS_SUBJECTS; i++) (void)history_unite(&history->covered[i], FILE_GAP_MAX);
 }
 
 int64_t coverage_reach(const struct history *history, size_t member, int64_t time)
@@ -42,13 +42,13 @@ bool coverage_includes(const struct history *history, size_t member, struct span
 {
     int64_t time = span.begin + span_length(span) / 2;
     const struct event *serves =
-        history_last(history, EVENT_SERVES, member, ANY_MEMBER, time - STOP_TAKES, time - 1);
+        history_last(history, EVENT_SERVES, member, ANY_MEMBER, time - STOP_DURATION, time - 1);
     return history_is_complete(history, member) &&
-           coverage_reach(history, member, serves != NULL ? serves->end : time - STOP_TAKES) >= time;
+           coverage_reach(history, member, serves != NULL ? serves->end : time - STOP_DURATION) >= time;
 }
 
 /* Whether the member came back at this time, or had been removed. */
-static bool is_awaited_no_more(const struct history *history, size_t member, int64_t time)
+static bool is_back_or_removed(const struct history *history, size_t member, int64_t time)
 {
     int64_t soon = time + SAMPLE_LAG;
     return history->listed[member].end <= soon || history_has(history, EVENT_SERVES, member, time, soon) ||
@@ -66,7 +66,8 @@ static bool fits_restart(const struct history *history, const struct timed_fact 
     if (kind == F_WAS_KILLED || kind == F_LINK_FAILED || span_length(timed->span) >= RESTART_DURATION_MAX)
         return false;
     /* Check the quorum only if the logs are long enough to have named all members. */
-    bool knows_members = begin > history->seen.begin + EDGE_UNSEEN || history->events[EVENT_STARTS].count > 0;
+    bool knows_members =
+        begin > history->seen.begin + REPORTED_GAP_MIN || history->events[EVENT_STARTS].count > 0;
     if (kind == F_WAS_STOPPED) return !knows_members || downtime_of_quorum(history, timed->span) < 0;
     if (kind != F_WAS_MISSED ||
         history_first(history, EVENT_PEER_CLOSES, ANY_MEMBER, member, begin, begin) == NULL)
@@ -86,7 +87,7 @@ void coverage_qualify_fact(const struct history *history, struct timed_fact *tim
     size_t member = timed->fact.subject;
     enum fact_kind kind = timed->fact.kind;
     bool is_away = (fact_type(kind)->traits & (MEMBER_DOWN | IN_TRANSIT)) != 0 || kind == F_HAD_NO_LEADER;
-    timed->has_ended |= is_away ? is_awaited_no_more(history, member, max_int64(span.end, span.begin + 1))
+    timed->has_ended |= is_away ? is_back_or_removed(history, member, max_int64(span.end, span.begin + 1))
                                 : timed->context == F_FIT_AGAIN;
     if (timed->event == NULL || !needs_evidence[kind]) return;
 
@@ -120,7 +121,7 @@ static void find_gaps(struct timeline *timeline, size_t member)
         const struct span gap = {max_int64(since, i > 0 ? spans->items[i - 1].end : life.begin),
                                  min_int64(history->wanted.end,
                                            i < spans->count ? spans->items[i].begin : life.end)};
-        if (span_length(gap) - max_int64(0, downtime_within(history, member, gap, 0)) > EDGE_UNSEEN)
+        if (span_length(gap) - max_int64(0, downtime_within(history, member, gap, 0)) > REPORTED_GAP_MIN)
             ARRAY_ADD_IN(history->arena, timeline->gaps, timeline->gap_count,
                          (struct timeline_gap){gap, member});
     }

@@ -44,7 +44,7 @@ struct run {
 };
 
 /* Returns a peer's first complaint about the member since the member was last seen up, or NULL. */
-static const struct event *first_missed(const struct run *run, int64_t begin, int64_t end)
+static const struct event *first_peer_complaint(const struct run *run, int64_t begin, int64_t end)
 {
     const struct history *history = run->history;
     size_t member = run->member;
@@ -86,7 +86,7 @@ static bool has_sample_at(const struct run *run, int64_t time)
 
 /* Returns when the member served clients again after this start. Returns the time of the start itself if the
  * member did not come up directly, as when it had to wait for a quorum. */
-static int64_t time_back(const struct history *history, const struct event *start)
+static int64_t serving_again_at(const struct history *history, const struct event *start)
 {
     const struct event *serves = history_first(history, EVENT_SERVES, start->member, ANY_MEMBER, start->end,
                                                start->end + START_DURATION_MAX);
@@ -129,7 +129,7 @@ static void end_run(const struct run *run, const struct event *next)
     if (end == NULL) {
         if (alive == 0) return;
         bool is_recorded = has_sample_at(run, alive);
-        const struct event *missed = first_missed(run, alive, until);
+        const struct event *missed = first_peer_complaint(run, alive, until);
         absence.span.begin = missed != NULL                               ? missed->begin
                              : until - alive < START_BURST || is_recorded ? alive
                                                                           : until;
@@ -145,14 +145,14 @@ static void end_run(const struct run *run, const struct event *next)
     } else if (end->kind == EVENT_STOPS) {
         absence.kind = F_WAS_STOPPED;
     } else if (end->kind == EVENT_PANICS && (run->end.has_served || run->start == NULL)) {
-        const struct event *missed = first_missed(run, run->ended, until);
+        const struct event *missed = first_peer_complaint(run, run->ended, until);
         if (missed != NULL) absence.span.begin = missed->begin;
     }
 
     int64_t gone = clamp_int64(last_line, absence.span.begin, absence.span.begin + START_BURST);
     const struct event *up =
         next != NULL ? NULL : history_first(history, EVENT_PEER_UP, ANY_MEMBER, run->member, gone, until);
-    absence.span.end = next != NULL ? time_back(history, next) : up != NULL ? up->end : until;
+    absence.span.end = next != NULL ? serving_again_at(history, next) : up != NULL ? up->end : until;
     absence.has_ended |= up != NULL;
     if (up == NULL && !history_is_complete(history, run->member)) absence.span.end = absence.span.begin;
     add_absence(history, absence);
@@ -282,7 +282,7 @@ static void note_missing(const struct history *history, const struct event *even
     ARRAY_ADD(found->items, found->count, absence);
 }
 
-static void find_unseen(struct history *history)
+static void infer_absences_from_peers(struct history *history)
 {
     struct absence_list found = {0};
     EACH_IN (event, history->events[EVENT_PEER_CLOSES]) note_missing(history, event, &found);
@@ -337,7 +337,7 @@ static size_t count_rolling(const struct history *history, const struct absence 
     return taken >= 2 && has_stop ? taken : 0;
 }
 
-static void conclude(struct history *history, const struct absence *absence, enum fact_kind kind)
+static void add_absence_fact(struct history *history, const struct absence *absence, enum fact_kind kind)
 {
     /* follow_membership has added this fact */
     if (kind == F_MEMBER_WENT && history->listed[absence->member].end != INT64_MAX) return;
@@ -370,7 +370,7 @@ void downtime_conclude(struct history *history)
         if (timed->fact.kind == F_STOOD_STILL)
             add_absence(history, (struct absence){timed->span, timed->fact.subject, .kind = F_STOOD_STILL});
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++) SORT_BY_SPAN(history->absences[i]);
-    find_unseen(history);
+    infer_absences_from_peers(history);
     for (size_t i = 0; i < MODEL_MEMBERS_MAX; i++)
         EACH_IN (absence, history->absences[i])
             if (absence->kind != F_STOOD_STILL) ARRAY_ADD(all.items, all.count, *absence);
@@ -379,7 +379,8 @@ void downtime_conclude(struct history *history)
     const struct absence *absences = all.items;
     for (size_t left = all.count, rolling = 0; left > 0; left--) {
         if (rolling == 0) rolling = count_rolling(history, absences, left);
-        conclude(history, &absences[left - 1], rolling > 0 ? F_ROLLING_RESTART : absences[left - 1].kind);
+        add_absence_fact(history, &absences[left - 1],
+                         rolling > 0 ? F_ROLLING_RESTART : absences[left - 1].kind);
         rolling -= rolling > 0;
     }
     free(all.items);

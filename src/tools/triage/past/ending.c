@@ -18,7 +18,7 @@ static enum weight weight_of(const struct event *event)
     return (sign_entry(event->sign)->places & AT_UNIT) != 0 ? BY_HOST : EXIT_STATUS;
 }
 
-static bool tells_more(const struct event *event, const struct event *earlier)
+static bool is_more_informative(const struct event *event, const struct event *earlier)
 {
     if (earlier == NULL) return true;
     /* Let a later error replace a fatal one only after a pause: it then comes from a new start that was not
@@ -34,7 +34,7 @@ static bool tells_more(const struct event *event, const struct event *earlier)
 void ending_add(struct ending *run, const struct event *event)
 {
     run->has_served |= event->kind == EVENT_SERVES;
-    if (weight_of(event) != NOTHING && tells_more(event, run->record)) run->record = event;
+    if (weight_of(event) != NOTHING && is_more_informative(event, run->record)) run->record = event;
 
     /* An unknown logged error may be fatal only before the member serves; afterwards such messages are
      * common. */

@@ -24,8 +24,8 @@ enum {
     LARGE_READ_KEYS = 10000,
 };
 
-#define MILD_SECONDS  1.0   /* shorter delays are mild; equals the default election timeout */
-#define DELAY_LONGEST 86400 /* cap, in seconds, on a delay read from a log line */
+#define MILD_SECONDS      1.0   /* shorter delays are mild; equals the default election timeout */
+#define DELAY_MAX_SECONDS 86400 /* cap, in seconds, on a delay read from a log line */
 /* etcd logs that a peer does not answer only after it has waited for about this long. */
 #define STREAM_TIMEOUT  (4 * SECOND)
 #define REQUEST_TIMEOUT (7 * SECOND)
@@ -69,7 +69,7 @@ void classifier_free(struct classifier *classifier)
 
 /* ---- Matching messages against patterns ---- */
 
-static bool has(const char *text, const char *patterns)
+static bool matches_any(const char *text, const char *patterns)
 {
     size_t length = strlen(text);
     for (const char *at = patterns; *at != 0;) {
@@ -83,7 +83,7 @@ static bool has(const char *text, const char *patterns)
 
 /* Hashes the text with FNV-1a. Skips numbers of more than three digits, such as ports and revisions, since no
  * pattern contains them. */
-static uint64_t key_of(const char *text, unsigned salt)
+static uint64_t cache_key_of(const char *text, unsigned salt)
 {
     uint64_t key = UINT64_C(0xcbf29ce484222325) + ((uint64_t)salt << 32), before_number = key;
     for (size_t digits = 0; *text != 0; text++) {
@@ -112,12 +112,13 @@ static const struct message *find_message(struct classifier *classifier, const s
         if (messages[i].code == code) return &messages[i];
 
     const char *text = line->message;
-    uint64_t key = key_of(text, 0);
+    uint64_t key = cache_key_of(text, 0);
     struct cached *cached = &classifier->cache[(key >> 32) % CACHE_SIZE];
     if (cached->key != key) {
         const struct message *row = messages;
         while (row < messages + MESSAGES &&
-               !has(text, row->patterns != NULL ? row->patterns : sign_entry(row->patterns_of)->patterns))
+               !matches_any(text,
+                            row->patterns != NULL ? row->patterns : sign_entry(row->patterns_of)->patterns))
             row++;
         *cached = (struct cached){key, (unsigned)(row - messages)};
     }
@@ -126,7 +127,7 @@ static const struct message *find_message(struct classifier *classifier, const s
 
 static enum sign find_sign(struct classifier *classifier, unsigned places, const char *text)
 {
-    uint64_t key = key_of(text, places);
+    uint64_t key = cache_key_of(text, places);
     struct cached *cached = &classifier->cache[(key >> 32) % CACHE_SIZE];
     if (cached->key != key) *cached = (struct cached){key, sign_of(places, text)};
     return (enum sign)cached->result;
@@ -196,7 +197,7 @@ static void read_delay(struct classifier *classifier, const struct log_line *lin
 {
     event->value = longest_duration(FIELD(after_request(line->message), "took", "time spent",
                                           "exceeded-duration", "retry-timeout", "timeout"));
-    event->begin -= (int64_t)(fmin(event->value, DELAY_LONGEST) * 1e9);
+    event->begin -= (int64_t)(fmin(event->value, DELAY_MAX_SECONDS) * 1e9);
     event->is_mild = event->value < MILD_SECONDS;
 }
 
@@ -211,9 +212,9 @@ static double number_after(const char *text, const char *label)
 /* Classifies a call's error. Returns EVENT_NONE if the call has not failed in a way that matters. */
 static enum event_kind kind_of_failure(struct classifier *classifier, const char *error, enum sign *sign)
 {
-    if (has(error, "etcdserver: no space|database space exceeded")) return EVENT_QUOTA;
-    if (has(error, "corrupt cluster")) return EVENT_CORRUPT;
-    if (has(error, "deadline exceeded|context canceled|request timed out|leader changed|no leader"))
+    if (matches_any(error, "etcdserver: no space|database space exceeded")) return EVENT_QUOTA;
+    if (matches_any(error, "corrupt cluster")) return EVENT_CORRUPT;
+    if (matches_any(error, "deadline exceeded|context canceled|request timed out|leader changed|no leader"))
         return EVENT_FAILED_CALL;
     *sign = find_sign(classifier, AT_CALL, error);
     return *sign != SIGN_NONE ? EVENT_REFUSED_CALL : EVENT_NONE;
@@ -245,18 +246,19 @@ static void read_slow_call(struct classifier *classifier, const struct log_line 
 
 static void read_peer_failure(struct classifier *classifier, const char *error, struct event *event)
 {
-    event->sign =
-        has(error, "closed by the other") ? SIGN_PEER_HANGS_UP : find_sign(classifier, AT_PEER, error);
+    event->sign = matches_any(error, "closed by the other") ? SIGN_PEER_HANGS_UP
+                                                            : find_sign(classifier, AT_PEER, error);
     bool has_timed_out =
-        has(error, "timeout|Timeout|timed out|deadline exceeded") || event->sign == SIGN_PEER_SILENT;
-    if (has_timed_out) event->begin -= has(error, "Client.Timeout") ? REQUEST_TIMEOUT : STREAM_TIMEOUT;
+        matches_any(error, "timeout|Timeout|timed out|deadline exceeded") || event->sign == SIGN_PEER_SILENT;
+    if (has_timed_out)
+        event->begin -= matches_any(error, "Client.Timeout") ? REQUEST_TIMEOUT : STREAM_TIMEOUT;
 
-    if (has(error, "too many open files")) {
+    if (matches_any(error, "too many open files")) {
         event->kind = EVENT_ERROR;
         event->sign = SIGN_NO_DESCRIPTORS;
-    } else if (has(error, "proxyconnect")) {
+    } else if (matches_any(error, "proxyconnect")) {
         event->kind = EVENT_PROXY_FAILS;
-    } else if (has(error, "dial tcp|lookup |no route to host") && !has(error, "canceled")) {
+    } else if (matches_any(error, "dial tcp|lookup |no route to host") && !matches_any(error, "canceled")) {
         event->kind = EVENT_DIAL_FAILS;
     } else if (has_timed_out) {
         event->kind = EVENT_PEER_SILENT;
@@ -264,7 +266,8 @@ static void read_peer_failure(struct classifier *classifier, const char *error, 
     } else if (event->sign == SIGN_PEER_FOREIGN ||
                sign_entry(event->sign)->resource == CETCDPB__RESOURCE__CERTIFICATES) {
         event->kind = EVENT_PEER_REFUSES;
-    } else if (event->sign != SIGN_PEER_HANGS_UP || has(error, "failed to write|failed to heartbeat")) {
+    } else if (event->sign != SIGN_PEER_HANGS_UP ||
+               matches_any(error, "failed to write|failed to heartbeat")) {
         event->kind = EVENT_NONE; /* ignore it: a write notices a closed connection only seconds later */
     } else if (event->kind == EVENT_DIAL_FAILS) {
         event->kind = EVENT_PEER_SILENT;
@@ -290,7 +293,8 @@ static bool is_learner(struct classifier *classifier, const struct log_line *lin
 {
     char decimal[24];
     snprintf(decimal, sizeof(decimal), "%" PRIu64, id);
-    return has(FIELD("", "added-peer-is-learner"), "true") || has(buf_string(&classifier->learners), decimal);
+    return matches_any(FIELD("", "added-peer-is-learner"), "true") ||
+           matches_any(buf_string(&classifier->learners), decimal);
 }
 
 static void read_details(struct classifier *classifier, const struct log_line *line, const char *error,
@@ -315,7 +319,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         break;
     case EVENT_QUOTA:
     case EVENT_QUOTA_ENDS:
-        if (has(FIELD(line->message, "alarm"), "CORRUPT"))
+        if (matches_any(FIELD(line->message, "alarm"), "CORRUPT"))
             event->kind = event->kind == EVENT_QUOTA ? EVENT_CORRUPT : EVENT_CORRUPT_ENDS;
         break;
     case EVENT_UNFIT:
@@ -336,7 +340,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         break;
     case EVENT_PEER_REFUSES:
         event->sign = SIGN_PEER_FOREIGN;
-        if (!has(line->message, "got ")) /* a message with "got" has cluster IDs, not a peer's */
+        if (!matches_any(line->message, "got ")) /* a message with "got" has cluster IDs, not a peer's */
             event->peer_id = peer_of(classifier, line);
         break;
     case EVENT_REJECTS:
@@ -344,10 +348,10 @@ static void read_details(struct classifier *classifier, const struct log_line *l
     case EVENT_REJECTS_CLIENT:
         /* Ignore a caller that just hangs up, since it was not refused. A caller without a certificate is
          * only a mild event, since it may be a health check or a scanner. */
-        event->sign =
-            has(error, "does not match any") ? SIGN_PEER_NAME_MISSING : find_sign(classifier, AT_PEER, error);
-        event->is_mild = event->sign == SIGN_PEER_SCHEME || has(error, "didn't provide");
-        if (sign_entry(event->sign)->resource != CETCDPB__RESOURCE__CERTIFICATES || has(error, "EOF"))
+        event->sign = matches_any(error, "does not match any") ? SIGN_PEER_NAME_MISSING
+                                                               : find_sign(classifier, AT_PEER, error);
+        event->is_mild = event->sign == SIGN_PEER_SCHEME || matches_any(error, "didn't provide");
+        if (sign_entry(event->sign)->resource != CETCDPB__RESOURCE__CERTIFICATES || matches_any(error, "EOF"))
             event->kind = EVENT_NONE;
         break;
     case EVENT_CLOCK_DRIFT:
@@ -366,7 +370,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
     }
     case EVENT_LEARNERS:
         buf_clear(&classifier->learners);
-        if (has(line->message, "learners="))
+        if (matches_any(line->message, "learners="))
             buf_append_string(&classifier->learners, strstr(line->message, "learners="));
         event->kind = EVENT_NONE;
         break;
@@ -410,7 +414,7 @@ static void read_unknown(struct classifier *classifier, const struct log_line *l
         "rror|ailed|panic|unsupported|cannot|ould not|couldn't|nable to|invalid|denied|must "
         "|conflicting|mismatch|no such|"
         "already been|already in use|out of range|not found|not defined|too many|no space|read-only file";
-    if (error == line->message && line->level < LOG_ERROR && !has(error, failure)) return;
+    if (error == line->message && line->level < LOG_ERROR && !matches_any(error, failure)) return;
     event->sign = sign_of_end(classifier, line, error);
     if (event->sign != SIGN_FAILED || line->level >= LOG_WARN || line->is_bare)
         event->kind = EVENT_OTHER_ERROR;
@@ -449,13 +453,14 @@ static enum event_clue read_member(struct classifier *classifier, const struct l
 /* Classifies what an API server or another client has logged about its calls. */
 static void read_client(struct classifier *classifier, const struct log_line *line, struct event *event)
 {
-    if (!has(line->message, "etcdserver: |unary invoker failed")) return;
+    if (!matches_any(line->message, "etcdserver: |unary invoker failed")) return;
     const char *error =
         field_of(line, (const char *const[]){"error", NULL}, &classifier->error, line->message);
     event->kind = kind_of_failure(classifier, error, &event->sign);
-    if (event->sign == SIGN_COMPACTED || has(error, "context canceled"))
+    if (event->sign == SIGN_COMPACTED || matches_any(error, "context canceled"))
         event->kind = EVENT_NONE; /* compactions and cancellations are routine */
-    if (!has(error, "authentication handshake failed") || !has(error, "x509|certificate")) return;
+    if (!matches_any(error, "authentication handshake failed") || !matches_any(error, "x509|certificate"))
+        return;
     event->kind = EVENT_REJECTS_CLIENT;
     event->sign = find_sign(classifier, AT_PEER, error);
 }
@@ -471,16 +476,17 @@ static void read_host(const struct log_line *line, struct event *event)
 {
     const char *text = line->message;
     if (line->author == LOG_AUTHOR_SYSTEMD &&
-        has(text, "^etcd.service|^etcd@|^etcd-member.service|^k3s.service|^etcd3.service")) {
+        matches_any(text, "^etcd.service|^etcd@|^etcd-member.service|^k3s.service|^etcd3.service")) {
         event_read_exit(text, event);
         if (event->sign == SIGN_EXIT_SUCCESS) event->kind = EVENT_STOPS;
-    } else if (line->author == LOG_AUTHOR_KERNEL && has(text, "Killed process") && has(text, "(etcd)|(k3s")) {
+    } else if (line->author == LOG_AUTHOR_KERNEL && matches_any(text, "Killed process") &&
+               matches_any(text, "(etcd)|(k3s")) {
         event->kind = EVENT_EXITS;
         event->sign = SIGN_NO_MEMORY;
-    } else if (line->author == LOG_AUTHOR_KERNEL && has(text, "task etcd:") &&
-               has(text, "blocked for more than")) {
+    } else if (line->author == LOG_AUTHOR_KERNEL && matches_any(text, "task etcd:") &&
+               matches_any(text, "blocked for more than")) {
         event->kind = EVENT_SLOW_SYNC;
-        event->value = fmin(number_after(text, "more than "), DELAY_LONGEST);
+        event->value = fmin(number_after(text, "more than "), DELAY_MAX_SECONDS);
         event->begin -= (int64_t)event->value * SECOND;
     }
 }
@@ -496,7 +502,7 @@ enum event_clue classifier_read(struct classifier *classifier, const struct log_
         read_host(line, event);
     } else if (line->author == LOG_AUTHOR_OTHER) {
         read_client(classifier, line, event);
-    } else if (line->level == LOG_FATAL || has(line->message, "^out of memory: ")) {
+    } else if (line->level == LOG_FATAL || matches_any(line->message, "^out of memory: ")) {
         event->kind = EVENT_PANICS;
         event->sign = sign_of_end(classifier, line, line->message);
     }

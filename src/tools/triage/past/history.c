@@ -11,18 +11,18 @@
 enum {
     EVENTS_MAX = 80000,
     EVENTS_OF_KIND_MAX = 20000,
-    EVENTS_EXACT = 1000, /* the gap for merging lines doubles with each 1000 events of a kind */
+    EVENTS_PER_DOUBLING = 1000, /* the gap for merging lines doubles with each 1000 events of a kind */
     NOTES_MAX = 100,
     LOOSE_LINES_MAX = 1000,
 };
 
 /* repeated lines up to this far apart merge; etcd repeats most complaints every five to seven seconds */
-#define JOIN_GAP    (10 * SECOND)
-#define THINNED_GAP (90 * SECOND) /* the gap between repeated lines that a flight recorder keeps */
-#define SAME_MOMENT (300 * MILLISECOND)
-#define ZONE_STEP   (15 * MINUTE)
-#define ZONES_APART (26 * HOUR)
-#define WALL_LATEST (INT64_MAX / 2) /* keeps sums of times from overflowing */
+#define JOIN_GAP            (10 * SECOND)
+#define THINNED_GAP         (90 * SECOND) /* the gap between repeated lines that a flight recorder keeps */
+#define SAME_MOMENT         (300 * MILLISECOND)
+#define ZONE_STEP           (15 * MINUTE)
+#define ZONE_DIFFERENCE_MAX (26 * HOUR)
+#define WALL_TIME_MAX       (INT64_MAX / 2) /* keeps sums of times from overflowing */
 
 struct history *history_new(struct span wanted)
 {
@@ -31,8 +31,8 @@ struct history *history_new(struct span wanted)
     history->classifier = classifier_new();
     for (size_t i = 0; i < FACTS_SUBJECTS; i++) history->listed[i].end = INT64_MAX;
     history->wanted =
-        (struct span){wanted.begin > 0 ? min_int64(wanted.begin, WALL_LATEST) : -WALL_LATEST / 2,
-                      min_int64(wanted.end, WALL_LATEST)};
+        (struct span){wanted.begin > 0 ? min_int64(wanted.begin, WALL_TIME_MAX) : -WALL_TIME_MAX / 2,
+                      min_int64(wanted.end, WALL_TIME_MAX)};
     return history;
 }
 
@@ -84,7 +84,7 @@ void history_expect(struct history *history, uint64_t id, const char *name)
 void history_add_member(struct history *history, uint64_t id, const char *name, struct span ran)
 {
     assert(!history->is_closed);
-    if (ran.begin < 0 || ran.end > WALL_LATEST) return;
+    if (ran.begin < 0 || ran.end > WALL_TIME_MAX) return;
     attribution_add(&history->writers, (struct writer){.file = name,
                                                        .origin = "",
                                                        .id = id,
@@ -99,7 +99,7 @@ void history_add_member(struct history *history, uint64_t id, const char *name, 
 
 void history_add_end(struct history *history, int64_t time)
 {
-    if (time <= WALL_LATEST) history->collected = max_int64(history->collected, time);
+    if (time <= WALL_TIME_MAX) history->collected = max_int64(history->collected, time);
 }
 
 static bool are_alike(const struct event *a, const struct event *b)
@@ -115,7 +115,7 @@ static bool are_alike(const struct event *a, const struct event *b)
 static bool continues(const struct history *history, const struct event *earlier, const struct event *event,
                       bool is_thinned)
 {
-    size_t doublings = history->events[event->kind].count / EVENTS_EXACT;
+    size_t doublings = history->events[event->kind].count / EVENTS_PER_DOUBLING;
     int64_t gap = event->kind == EVENT_NO_LEADER ? JOIN_GAP / 4 : JOIN_GAP;
     if (!are_alike(earlier, event)) return false;
     if (event->kind < EVENT_FIRST_REPEATING) return llabs(event->end - earlier->begin) < SAME_MOMENT;
@@ -159,7 +159,8 @@ static void add_event(struct history *history, struct event *event, const struct
         if (!extend(earlier, event)) return;
         free(earlier->quote);
         earlier->quote = event_quote(line);
-    } else if (count == EVENTS_OF_KIND_MAX || (history->event_count >= EVENTS_MAX && count >= EVENTS_EXACT)) {
+    } else if (count == EVENTS_OF_KIND_MAX ||
+               (history->event_count >= EVENTS_MAX && count >= EVENTS_PER_DOUBLING)) {
         history->events_dropped++;
     } else {
         *open = (uint32_t)count;
@@ -198,7 +199,7 @@ void history_add_line(struct history *history, const struct log_line *line)
 {
     struct event event;
     assert(!history->is_closed);
-    if (line->wall < 0 || line->wall > WALL_LATEST) return;
+    if (line->wall < 0 || line->wall > WALL_TIME_MAX) return;
     enum event_clue clue = classifier_read(history->classifier, line, &event);
     history->has_member_lines |= line->author == LOG_AUTHOR_MEMBER;
     if (event.kind == EVENT_NONE && !history->has_member_lines) read_loose(history, line, &event);
@@ -215,7 +216,7 @@ void history_add_line(struct history *history, const struct log_line *line)
         history_add_note(history, "%s names no year; the last one that fits was assumed", line->file);
     history->lacks_year |= line->lacks_year;
 
-    int64_t margin = line->lacks_zone ? ZONES_APART : HISTORY_LEAD_IN;
+    int64_t margin = line->lacks_zone ? ZONE_DIFFERENCE_MAX : HISTORY_LEAD_IN;
     /* Keep state changes outside the wanted span too: a state may begin long before it, and end long after. */
     bool is_edge = (event.kind < EVENT_FIRST_REPEATING || event.is_state) &&
                    history->events[event.kind].count < EVENTS_OF_KIND_MAX / 4;
@@ -259,7 +260,7 @@ static void compare_zones(struct history *history, const struct event *events, s
         int64_t apart = reference->begin + writers[reference->writer].shift - event->begin;
         int64_t zones = llround((double)apart / (double)ZONE_STEP) * ZONE_STEP;
         if (!writer->lacks_zone || is_placed[event->writer] || event->writer == reference->writer ||
-            event->peer_id != reference->peer_id || llabs(zones) > ZONES_APART ||
+            event->peer_id != reference->peer_id || llabs(zones) > ZONE_DIFFERENCE_MAX ||
             llabs(apart - zones) > 3 * SECOND)
             continue;
         is_placed[event->writer] = true;
@@ -294,7 +295,7 @@ int history_compare_events(const void *first, const void *second)
 }
 
 /* Returns an earlier duplicate of the event, or NULL. A log and a recorder, or two copies of a log, share lines. */
-static struct event *find_copy(struct event *kept, size_t count, const struct event *event)
+static struct event *find_duplicate(struct event *kept, size_t count, const struct event *event)
 {
     for (size_t i = count;
          i-- > 0 && count - i <= MODEL_MEMBERS_MAX && event->begin - kept[i].begin < SAME_MOMENT;)
@@ -334,7 +335,7 @@ static void close_kind(struct history *history, enum event_kind kind)
 
         if ((kind == EVENT_PANICS || events[i].is_loose) && writer->member != FACTS_CLUSTER)
             history->writers.members[writer->member].has_lines = true;
-        struct event *copy = find_copy(events, kept, &events[i]);
+        struct event *copy = find_duplicate(events, kept, &events[i]);
         history->longest[kind] =
             max_int64(history->longest[kind], events[i].end - events[i].begin + SAME_MOMENT);
         if (events[i].end > 0)

@@ -1,8 +1,8 @@
 /* leaders: finds the changes of leader in the logs, and the times in which a member had none. */
 #include "tools/triage/past/history_internal.h"
 
-#define TRANSFER_TAKES (2 * SECOND)  /* the longest time from a leadership transfer to the election */
-#define CAMPAIGN_PAUSE (15 * SECOND) /* the longest gap between the lines of a member without a leader */
+#define TRANSFER_DURATION_MAX (2 * SECOND) /* the longest time from a leadership transfer to the election */
+#define CAMPAIGN_PAUSE        (15 * SECOND) /* the longest gap between the lines of a member without a leader */
 
 size_t leaders_at(const struct history *history, int64_t time)
 {
@@ -12,8 +12,8 @@ size_t leaders_at(const struct history *history, int64_t time)
 
 static bool is_transfer(const struct history *history, int64_t time)
 {
-    return history_has(history, EVENT_TRANSFER, ANY_MEMBER, time - TRANSFER_TAKES,
-                       time + TRANSFER_TAKES / 10);
+    return history_has(history, EVENT_TRANSFER, ANY_MEMBER, time - TRANSFER_DURATION_MAX,
+                       time + TRANSFER_DURATION_MAX / 10);
 }
 
 /* Whether the member has not had a leader since a recent start. */
@@ -62,7 +62,8 @@ static void conclude_leaderless(struct history *history, const struct event *eve
         return;
     bool is_young = event->value == FIRST_TERM - 1 || is_starting(history, event->member, span.end);
     if (is_young && found != NULL && span_length(span) < START_DURATION_MAX) return;
-    if (found == NULL && downtime_within(history, event->member, span, TRANSFER_TAKES) >= span_length(span))
+    if (found == NULL &&
+        downtime_within(history, event->member, span, TRANSFER_DURATION_MAX) >= span_length(span))
         return;
 
     struct timed_fact *timed = history_conclude(history, F_HAD_NO_LEADER, event, span);

@@ -4,9 +4,9 @@
 
 #include <stdlib.h>
 
-#define ECHO       (8 * SECOND)  /* how long peers may still log old errors after a member is back */
-#define SAME_FAULT (35 * SECOND) /* the longest gap between two complaints about one fault */
-#define LASTING    (3 * SECOND)
+#define STALE_ERROR_TIME (8 * SECOND)  /* how long peers may still log old errors after a member is back */
+#define SAME_FAULT_GAP   (35 * SECOND) /* the longest gap between two complaints about one fault */
+#define LASTING_MIN      (3 * SECOND)
 
 struct complaint {
     struct span span;
@@ -21,11 +21,11 @@ struct complaint_list {
 };
 
 /* Whether the member's downtime explains a complaint with this span. */
-static bool is_of_absence(const struct history *history, size_t member, struct span span)
+static bool is_explained_by_downtime(const struct history *history, size_t member, struct span span)
 {
-    return downtime_within(history, member, span, ECHO) >= 0 &&
+    return downtime_within(history, member, span, STALE_ERROR_TIME) >= 0 &&
            span_length(span) - max_int64(0, downtime_within(history, member, span, 2 * SECOND)) <
-               ECHO - 2 * SECOND;
+               STALE_ERROR_TIME - 2 * SECOND;
 }
 
 static enum fact_kind kind_of(const struct event *event)
@@ -46,7 +46,7 @@ static const struct event *campaign_in(const struct history *history, size_t mem
 {
     const struct event *event =
         history_last(history, EVENT_NO_LEADER, member, ANY_MEMBER, span.begin, span.end);
-    return event != NULL && span_length(span_of(event)) >= LASTING ? event : NULL;
+    return event != NULL && span_length(span_of(event)) >= LASTING_MIN ? event : NULL;
 }
 
 static void add_complaint(const struct history *history, const struct event *event,
@@ -65,22 +65,22 @@ static void add_complaint(const struct history *history, const struct event *eve
     /* Downtime cannot explain a refused certificate or cluster ID, or a clock offset: they need a running peer. */
     bool needs_both = complaint.kind != F_WAS_FOREIGN && complaint.kind != F_PEER_TLS_FAILED &&
                       complaint.kind != F_CLOCKS_DIFFERED;
-    if (needs_both && (is_of_absence(history, event->peer, complaint.span) ||
-                       is_of_absence(history, event->member, complaint.span)))
+    if (needs_both && (is_explained_by_downtime(history, event->peer, complaint.span) ||
+                       is_explained_by_downtime(history, event->member, complaint.span)))
         return;
     if ((complaint.kind == F_PORT_REFUSED || complaint.kind == F_LINK_BROKE) &&
         !coverage_includes(history, event->peer, complaint.span))
         return;
 
     const struct event *up = history_first(history, EVENT_PEER_UP, event->member, event->peer,
-                                           event->end - SECOND, event->end + SAME_FAULT / 2);
+                                           event->end - SECOND, event->end + SAME_FAULT_GAP / 2);
     if (up != NULL) complaint.span.end = max_int64(up->end, complaint.span.end);
 
     /* Date a cut link by the time that the complaining member had no leader, if there is one. Failed probes
      * are logged rarely and late. */
     const struct event *campaign = campaign_in(history, event->member, span_of(event));
     if (complaint.kind == F_LINK_FAILED && campaign != NULL) {
-        if (campaign->begin > event->begin - SAME_FAULT)
+        if (campaign->begin > event->begin - SAME_FAULT_GAP)
             complaint.span.begin = min_int64(event->begin, campaign->begin);
         if (up == NULL) complaint.span.end = max_int64(complaint.span.end, campaign->end);
     }
@@ -92,10 +92,10 @@ static void add_complaint(const struct history *history, const struct event *eve
 
 /* Whether the member was the leader without interruption just before `time`. A deposed leader may be elected
  * again, and its followers then lose their leader although their links are good. */
-static bool was_in_office(const struct history *history, size_t member, int64_t time)
+static bool was_steady_leader(const struct history *history, size_t member, int64_t time)
 {
     return leaders_at(history, time - SECOND) == member &&
-           !history_has(history, EVENT_NO_LEADER, member, time - LASTING, time);
+           !history_has(history, EVENT_NO_LEADER, member, time - LASTING_MIN, time);
 }
 
 /* Infers a bad link to the leader if a member campaigns while the leader stays the same. etcd 3.6 logs little else
@@ -105,10 +105,11 @@ static void add_campaign(const struct history *history, const struct event *even
 {
     struct span late = {event->end - span_length(span_of(event)) / 2, event->end};
     size_t leader = leaders_at(history, late.begin);
-    bool recurs = history_has(history, EVENT_NO_LEADER, event->member, event->end + 1, event->end + ECHO) &&
-                  was_in_office(history, leader, event->begin) &&
-                  leaders_at(history, event->end + ECHO) == leader;
-    if ((span_length(span_of(event)) < LASTING && !recurs) || leader == event->member ||
+    bool recurs =
+        history_has(history, EVENT_NO_LEADER, event->member, event->end + 1, event->end + STALE_ERROR_TIME) &&
+        was_steady_leader(history, leader, event->begin) &&
+        leaders_at(history, event->end + STALE_ERROR_TIME) == leader;
+    if ((span_length(span_of(event)) < LASTING_MIN && !recurs) || leader == event->member ||
         !coverage_includes(history, leader, late) || downtime_within(history, leader, late, 0) >= 0 ||
         downtime_within(history, event->member, late, 0) > 0 ||
         history_has(history, EVENT_NO_LEADER, leader, late.begin, late.end - SECOND))
@@ -151,13 +152,14 @@ static void join(struct group *group, const struct complaint *complaint)
     group->writers |= facts_bit(event->member);
     /* Count the member as awake only if it complained throughout the fault. A paused member complains too,
      * but only once it resumes. */
-    bool lasts = complaint->span.end - event->end > LASTING || span_length(span_of(event)) > ECHO;
-    if (event->kind == EVENT_NO_LEADER || (lasts && event->begin < group->span.begin + LASTING))
+    bool lasts =
+        complaint->span.end - event->end > LASTING_MIN || span_length(span_of(event)) > STALE_ERROR_TIME;
+    if (event->kind == EVENT_NO_LEADER || (lasts && event->begin < group->span.begin + LASTING_MIN))
         group->awake |= facts_bit(event->member);
     group->has_dial |= event->kind == EVENT_DIAL_FAILS;
 }
 
-static int blame_of(const struct group *group, size_t member)
+static int blame_score(const struct group *group, size_t member)
 {
     return 4 * mask_count(group->partners[member]) + 2 * mask_count(group->accusers[member]) +
            ((group->writers & facts_bit(member)) != 0);
@@ -177,7 +179,7 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
     if (group->event == NULL) return;
     size_t blamed = group->event->member;
     for (size_t i = 0; i < history->writers.member_count; i++)
-        if (blame_of(group, i) > (blamed == FACTS_CLUSTER ? 0 : blame_of(group, blamed))) blamed = i;
+        if (blame_score(group, i) > (blamed == FACTS_CLUSTER ? 0 : blame_score(group, blamed))) blamed = i;
 
     /* If the ports refuse only this one caller, blame its network path and not the ports. */
     if (kind == F_PORT_REFUSED && group->accusers[blamed] == 0) kind = F_LINK_FAILED;
@@ -206,13 +208,13 @@ static void conclude(struct history *history, enum fact_kind kind, struct group 
 
 /* Whether one end of a network fault from a recorder was down at the time. That refutes the fault, since for
  * a moment a restart looks like a cut link. */
-static bool lacks_an_end(const struct history *history, const struct timed_fact *timed)
+static bool was_one_end_down(const struct history *history, const struct timed_fact *timed)
 {
     enum layer layer = fact_type(timed->fact.kind)->layer;
     if (layer != LAYER_LINK && layer != LAYER_PATH && layer != LAYER_SILENCE) return false;
     bool is_alone = timed->fact.others != 0;
-    EACH_BIT (member, timed->fact.others) is_alone &= is_of_absence(history, member, timed->span);
-    return is_alone || is_of_absence(history, timed->fact.subject, timed->span);
+    EACH_BIT (member, timed->fact.others) is_alone &= is_explained_by_downtime(history, member, timed->span);
+    return is_alone || is_explained_by_downtime(history, timed->fact.subject, timed->span);
 }
 
 void link_faults_conclude(struct history *history)
@@ -221,7 +223,7 @@ void link_faults_conclude(struct history *history)
                                             EVENT_PEER_SILENT, EVENT_PEER_REFUSES, EVENT_REJECTS_PEER,
                                             EVENT_CLOCK_DRIFT};
     struct complaint_list complaints = {0};
-    EACH_IN (timed, history->facts) timed->is_contradicted = lacks_an_end(history, timed);
+    EACH_IN (timed, history->facts) timed->is_contradicted = was_one_end_down(history, timed);
     for (size_t i = 0; i < ARRAY_COUNT(heard); i++)
         EACH_IN (event, history->events[heard[i]]) add_complaint(history, event, &complaints);
     EACH_IN (event, history->events[EVENT_REJECTS])
@@ -233,7 +235,7 @@ void link_faults_conclude(struct history *history)
         struct group group = {0};
         EACH_IN (complaint, complaints) {
             if (complaint->kind != kind) continue;
-            if (complaint->span.begin > group.span.end + ECHO) conclude(history, kind, &group);
+            if (complaint->span.begin > group.span.end + STALE_ERROR_TIME) conclude(history, kind, &group);
             join(&group, complaint);
         }
         conclude(history, kind, &group);
@@ -243,7 +245,7 @@ void link_faults_conclude(struct history *history)
 
 bool link_faults_is_of_peer(const struct history *history, const struct event *rejection)
 {
-    int64_t begin = rejection->begin - SAME_FAULT, end = rejection->end + SAME_FAULT;
+    int64_t begin = rejection->begin - SAME_FAULT_GAP, end = rejection->end + SAME_FAULT_GAP;
     bool is_from_peer = rejection->peer != FACTS_CLUSTER && rejection->peer != rejection->member;
     return rejection->sign == SIGN_PEER_NAME_MISSING ||
            history_has(history, EVENT_PEER_REFUSES, ANY_MEMBER, begin, end) ||

@@ -9,7 +9,7 @@
 
 enum { RECORDED_MAX = 20000 };
 
-#define FLICKER (5 * SECOND)
+#define MERGE_GAP (5 * SECOND)
 
 struct step {
     struct history *history;
@@ -107,7 +107,7 @@ void history_add_model(struct history *history, const struct model *model, int64
 
     size_t kept = 0;
     for (size_t i = 0; i < history->ongoing_count; i++)
-        if (history->facts.items[history->ongoing[i]].span.end >= step.span.begin - FLICKER)
+        if (history->facts.items[history->ongoing[i]].span.end >= step.span.begin - MERGE_GAP)
             history->ongoing[kept++] = history->ongoing[i];
     history->ongoing_count = kept;
 

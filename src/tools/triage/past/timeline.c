@@ -9,13 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NOTICED_LATE (10 * SECOND) /* a cause may show this long after its effect */
-#define AFTERMATH    (6 * SECOND)  /* an effect may begin this long after its cause has ended */
-#define ONSET        (30 * SECOND) /* while a fault is this new, it may reach all members */
-#define RECURS       (5 * MINUTE)  /* a cause that is back within this time is the same episode */
-#define ROLLS_ON     (15 * MINUTE) /* the longest pause between two steps of a rolling restart */
-#define ELECTION     (3 * SECOND)  /* how long one election may take */
-#define CALL_TIMEOUT 5.0           /* seconds after which clients usually give up */
+#define DETECTION_DELAY   (10 * SECOND) /* a cause may show this long after its effect */
+#define AFTERMATH         (6 * SECOND)  /* an effect may begin this long after its cause has ended */
+#define ONSET             (30 * SECOND) /* while a fault is this new, it may reach all members */
+#define SAME_EPISODE_GAP  (5 * MINUTE)  /* a cause that is back within this time is the same episode */
+#define ROLLING_PAUSE_MAX (15 * MINUTE) /* the longest pause between two steps of a rolling restart */
+#define ELECTION_DURATION (3 * SECOND)  /* how long one election may take */
+#define CALL_TIMEOUT      5.0           /* seconds after which clients usually give up */
 
 enum { CANDIDATES_MAX = 256, NEIGHBOURS = 64, NEW_ERRORS_MAX = 3 };
 
@@ -92,7 +92,7 @@ static struct phrase phrase_of(struct builder *builder, const struct timed_fact 
                            .key = facts_add(facts, timed->fact)};
 }
 
-static const char *say(struct builder *builder, const struct phrase *phrase, const char *sentence)
+static const char *expand_sentence(struct builder *builder, const struct phrase *phrase, const char *sentence)
 {
     char text[MODEL_TEXT * 4];
     phrase_write(text, sizeof(text), phrase, sentence);
@@ -119,11 +119,11 @@ static void drop_contradicted(struct history *history)
 static bool fits_in_time(const struct node *cause, const struct node *effect)
 {
     struct span a = cause->timed->span, b = effect->timed->span;
-    if (b.begin > a.end + AFTERMATH || b.end < a.begin - NOTICED_LATE / 2) return false;
+    if (b.begin > a.end + AFTERMATH || b.end < a.begin - DETECTION_DELAY / 2) return false;
     /* a mild effect has no clear beginning, so overlap is enough */
     if (is_mild(effect) && 2 * span_overlap(a, b) > span_length(b)) return true;
     bool is_dated = effect->timed->event != NULL && !is_guess(cause) && !is_of_link(effect);
-    int64_t lateness = is_dated ? judge_lateness(fact_of(cause)->kind) * SECOND : NOTICED_LATE;
+    int64_t lateness = is_dated ? judge_lateness(fact_of(cause)->kind) * SECOND : DETECTION_DELAY;
 
     /* An effect that lasts much longer than this cause must have another cause. Downtime is the exception: a member
      * stays down after whatever ended it. */
@@ -141,7 +141,7 @@ static bool explains(const struct builder *builder, const struct node *cause, co
     if (is_guess(cause) && !is_guess(effect) && layer_of(effect) < LAYER_ELECTIONS) return false;
 
     uint64_t leaders = facts_bit(leaders_at(builder->history, began)) |
-                       facts_bit(leaders_at(builder->history, began - NOTICED_LATE));
+                       facts_bit(leaders_at(builder->history, began - DETECTION_DELAY));
     uint64_t down = downtime_voters(builder->history, began) & ~facts_bit(fact_of(cause)->subject);
     bool any_fault_spreads = down != 0 || began < cause->timed->span.begin + ONSET ||
                              (layer_of(effect) == LAYER_LAG && !is_mild(effect)) ||
@@ -187,7 +187,7 @@ static void find_causes(struct builder *builder)
         size_t kept = 0;
         for (size_t i = 0; i < open_count; i++) {
             struct node *other = open[i];
-            if (other->timed->span.end + NOTICED_LATE < node->timed->span.begin) continue;
+            if (other->timed->span.end + DETECTION_DELAY < node->timed->span.begin) continue;
             open[kept++] = other;
             if (is_closer(other, node->cause, node) && explains(builder, other, node)) node->cause = other;
             if (is_closer(node, other->cause, other) && explains(builder, node, other)) other->cause = node;
@@ -216,9 +216,9 @@ static bool is_same_episode(const struct node *first, const struct node *node)
         strcmp(a->text, b->text) != 0)
         return false;
     if (a->kind == F_ROLLING_RESTART || b->kind == F_ROLLING_RESTART)
-        return a->kind == b->kind && !is_known_member && pause < ROLLS_ON;
+        return a->kind == b->kind && !is_known_member && pause < ROLLING_PAUSE_MAX;
     if (first->row == node->row && a->sign == b->sign)
-        return is_known_member || is_guess(node) ? pause < RECURS : pause < AFTERMATH;
+        return is_known_member || is_guess(node) ? pause < SAME_EPISODE_GAP : pause < AFTERMATH;
 
     /* Merge different facts about one member or link: a log and a recorder describe one fault differently. */
     bool is_same_link = (a->others & facts_bit(b->subject)) != 0 && (b->others & facts_bit(a->subject)) != 0;
@@ -238,7 +238,7 @@ static void find_episodes(struct builder *builder)
         node->first = node;
         node->causes_span = node->timed->span;
         for (size_t i = 0; i < open_count; i++) {
-            if (open[i]->causes_span.end + ROLLS_ON < node->timed->span.begin) continue;
+            if (open[i]->causes_span.end + ROLLING_PAUSE_MAX < node->timed->span.begin) continue;
             open[kept++] = open[i];
             if (is_same_episode(open[i], node)) node->first = open[i];
         }
@@ -298,7 +298,7 @@ static void add_harm(const struct history *history, struct episode *episode, con
     if ((traits & MEMBER_DOWN) != 0) {
         episode->absent |= facts_bit(fact->subject);
         failing.end = failing.begin + downtime_of_quorum(history, failing);
-        fails = span_length(failing) >= NOTICED_LATE;
+        fails = span_length(failing) >= DETECTION_DELAY;
     }
     if (!fails) return;
     if (!episode->has_failures) episode->missing = downtime_voters(history, episode->cause_span.begin);
@@ -357,7 +357,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     bool is_planned =
         first->row->severity == MODEL_NOTE && (episode->absent != 0 || fact_of(first)->kind == F_MEMBER_WENT);
     bool is_routine = (is_planned || may_be_routine) && !has_crash && repeats < 3 &&
-                      episode->failed_for < (is_planned ? NOTICED_LATE : ELECTION);
+                      episode->failed_for < (is_planned ? DETECTION_DELAY : ELECTION_DURATION);
     bool are_all_down = builder->history->writers.member_count == 1 && episode->absent != 0;
     episode->severity = is_routine                              ? MODEL_NOTE
                         : episode->has_failures || are_all_down ? MODEL_ALERT
@@ -425,8 +425,8 @@ static void write_step(struct builder *builder, const struct node *worst, uint64
 
     const struct phrase phrase = phrase_of(builder, timed, subjects);
 
-    step->text =
-        event != NULL ? say(builder, &phrase, fact_type(timed->fact.kind)->sentence) : timed->evidence;
+    step->text = event != NULL ? expand_sentence(builder, &phrase, fact_type(timed->fact.kind)->sentence)
+                               : timed->evidence;
     step->file = event != NULL ? builder->history->writers.items[event->writer].file : "";
     step->quote = event != NULL ? event->quote : "";
     step->line = event != NULL ? event->line : 0;
@@ -510,17 +510,17 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
     const struct row *row = draft->lead->row;
     const struct phrase phrase =
         phrase_of(builder, timed, timed->fact.subject == FACTS_CLUSTER ? 0 : episode.members);
-    episode.title = timed->title != NULL ? timed->title : say(builder, &phrase, row->text);
-    episode.cause = timed->title != NULL ? timed->cause : say(builder, &phrase, row->cause);
+    episode.title = timed->title != NULL ? timed->title : expand_sentence(builder, &phrase, row->text);
+    episode.cause = timed->title != NULL ? timed->cause : expand_sentence(builder, &phrase, row->cause);
     /* from LAYER_PROBE on, the cause is a quoted error */
     if (episode.is_symptom && layer_of(draft->lead) < LAYER_PROBE)
         episode.cause =
             arena_printf(builder->history->arena, "%s; nothing that was seen shows the cause", episode.cause);
     episode.is_advice_for_later = !episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE);
-    char *steps = timed->title != NULL
-                      ? arena_strdup(builder->history->arena, timed->advice)
-                      : arena_printf(builder->history->arena, "%s\n%s", say(builder, &phrase, row->advice),
-                                     say(builder, &phrase, row->more));
+    char *steps = timed->title != NULL ? arena_strdup(builder->history->arena, timed->advice)
+                                       : arena_printf(builder->history->arena, "%s\n%s",
+                                                      expand_sentence(builder, &phrase, row->advice),
+                                                      expand_sentence(builder, &phrase, row->more));
     phrase_fold(steps);
     episode.advice = steps;
 
@@ -528,7 +528,7 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
      * seconds. */
     episode.is_calm = true;
     EACH_IN (span, builder->failures)
-        episode.is_calm &= span_overlap(*span, episode.span) < -NOTICED_LATE / 2;
+        episode.is_calm &= span_overlap(*span, episode.span) < -DETECTION_DELAY / 2;
     EACH_OF (node, builder->nodes, builder->count)
         if (span_overlap(node->timed->span, episode.span) >= 0)
             episode.is_calm &= layer_of(node) != LAYER_FAILS && layer_of(node) != LAYER_WAITS;

@@ -3,19 +3,20 @@
 
 #include <string.h>
 
-enum { REPEATED = 3 }; /* a typo causes fewer refusals than this */
+enum { REFUSALS_MIN = 3 }; /* a typo causes fewer refusals than this */
 
-#define PASSING (10 * SECOND)
+#define TRANSIENT_TIME (10 * SECOND)
 
 /* Whether the problem was temporary, because the log also covers a time without it. This is false for a short excerpt,
  * such as a few lines pasted into a ticket. */
-static bool has_passed(const struct history *history, const struct event *event)
+static bool was_temporary(const struct history *history, const struct event *event)
 {
     struct span seen = history->seen;
     if (event->member != FACTS_CLUSTER) seen = history->writers.members[event->member].seen;
     bool may_be_last_words = event->kind == EVENT_OTHER_ERROR && event->sign != SIGN_FAILED;
-    return seen.end > event->end + PASSING || (!may_be_last_words && seen.begin < event->begin - PASSING) ||
-           history_has(history, EVENT_SERVES, event->member, event->end + 1, event->end + PASSING);
+    return seen.end > event->end + TRANSIENT_TIME ||
+           (!may_be_last_words && seen.begin < event->begin - TRANSIENT_TIME) ||
+           history_has(history, EVENT_SERVES, event->member, event->end + 1, event->end + TRANSIENT_TIME);
 }
 
 /* An alarm lasts until it is disarmed or, if that is not logged, for as long as refused writes are logged. */
@@ -81,8 +82,8 @@ static void conclude_rejection(struct history *history, const struct event *even
                          : F_NONE;
     timed->fact.others = 0;
     timed->fact.degree =
-        -(int)(event->is_mild ||
-               (event->count < REPEATED && timed->context != F_DATES_WRONG && has_passed(history, event)));
+        -(int)(event->is_mild || (event->count < REFUSALS_MIN && timed->context != F_DATES_WRONG &&
+                                  was_temporary(history, event)));
 }
 
 /* Errors are normal while a member stops. Otherwise a known error matters if it ends the log or keeps recurring. */
@@ -95,8 +96,8 @@ static void conclude_error(struct history *history, const struct event *event)
         downtime_within(history, event->member, (struct span){span.end, span.end}, SECOND) >= 0)
         return;
 
-    bool is_proved = is_shortage || span_length(span) >= PASSING;
-    bool matters = event->sign != SIGN_FAILED && (is_proved || !has_passed(history, event));
+    bool is_proved = is_shortage || span_length(span) >= TRANSIENT_TIME;
+    bool matters = event->sign != SIGN_FAILED && (is_proved || !was_temporary(history, event));
     struct timed_fact *timed =
         history_conclude(history, matters ? F_LOGGED_ERROR : F_LOGGED_OTHER, event, span);
     timed->lacks_evidence = !is_proved;
@@ -104,7 +105,7 @@ static void conclude_error(struct history *history, const struct event *event)
         !is_proved && event->sign == SIGN_PEER_UNLISTED && history_is_complete(history, event->member);
     if (!matters) {
         timed->fact.sign = SIGN_NONE;
-        timed->fact.degree = -(int)has_passed(history, event);
+        timed->fact.degree = -(int)was_temporary(history, event);
     }
 }
 
@@ -112,7 +113,7 @@ static void conclude_error(struct history *history, const struct event *event)
  * logs all those that it has stored. */
 static bool is_repeated_by_start(const struct history *history, const struct event *change)
 {
-    if (!history_has(history, EVENT_STARTS, change->member, change->begin - PASSING, change->begin))
+    if (!history_has(history, EVENT_STARTS, change->member, change->begin - TRANSIENT_TIME, change->begin))
         return false;
     for (const struct event *earlier = change; earlier > history->events[change->kind].items;) {
         earlier--;
@@ -141,12 +142,13 @@ static void conclude_plain(struct history *history, const struct event *event, e
     struct span span = span_of(event);
     bool is_about_peer = kind == F_DROPPED_MESSAGES || kind == F_SNAPSHOT_FAILED;
     if (kind == F_COMPACTED && event->is_mild) return;
-    if (is_about_peer && downtime_within(history, event->peer, span, PASSING) >= span_length(span)) return;
+    if (is_about_peer && downtime_within(history, event->peer, span, TRANSIENT_TIME) >= span_length(span))
+        return;
 
     struct timed_fact *timed = history_conclude(history, kind, event, span);
     timed->has_ended = event->name != 0 && has_rule_changed(history, event);
     if (kind == F_DEFRAGMENTED) timed->fact.value = (double)span_length(span) / 1e9;
-    if ((kind == F_REFUSED_CALLS && event->count < REPEATED && has_passed(history, event)) ||
+    if ((kind == F_REFUSED_CALLS && event->count < REFUSALS_MIN && was_temporary(history, event)) ||
         (kind == F_DEFRAGMENTED && span_length(span) < SECOND / 2))
         timed->fact.degree = -1;
     if (is_about_peer && event->peer != FACTS_CLUSTER) {

@@ -91,7 +91,7 @@ bool manual_explain(const char *code, struct buf *out)
 }
 
 /* Whether this row represents its id: it is the row without a variant, or else the first in order of codes. */
-static bool is_foremost(const struct row *row)
+static bool represents_its_id(const struct row *row)
 {
     for (size_t i = 0; i < catalogue_size(); i++)
         if (has_id(catalogue_row(i), row->code, catalogue_id_size(row->code)) &&
@@ -105,7 +105,7 @@ void manual_table(struct buf *out)
     buf_append_string(out, "| finding | first line |\n|---|---|\n");
     for (size_t i = 0; i < catalogue_size(); i++) {
         const struct row *row = catalogue_row(i);
-        if (!is_foremost(row)) continue;
+        if (!represents_its_id(row)) continue;
         buf_printf(out, "| %.*s | ", catalogue_id_size(row->code), row->code);
         say(out, row->text);
         buf_append_string(out, " |\n");

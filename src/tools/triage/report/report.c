@@ -164,7 +164,7 @@ static void say_verdict(const struct model *model, struct buf *out)
     if (refusing != NULL) buf_printf(out, "rules that refuse calls: %s\n", refusing->text);
 }
 
-static void say_occasion(const struct model *model, struct buf *out)
+static void say_time_and_cluster(const struct model *model, struct buf *out)
 {
     buf_printf(out, "at %s", iso_time(model->wall, ISO_UTC).text);
     if (model->has_cluster_id) buf_printf(out, ", cluster %016" PRIx64, model->cluster_id);
@@ -270,7 +270,7 @@ static void say_certificates(const struct model *model, struct buf *out)
 static void say_all(const struct model *model, const struct report_program *program, struct buf *out)
 {
     say_verdict(model, out);
-    say_occasion(model, out);
+    say_time_and_cluster(model, out);
 
     buf_printf(out, "\nfindings (%zu)\n", model->finding_count);
     for (size_t i = 0; i < model->finding_count; i++) {
@@ -303,7 +303,7 @@ void report_text(const struct model *model, const struct report_program *program
 }
 
 /* Lists the findings after the first by id, so that none is hidden from a reader or from grep. */
-static void say_rest(const struct model *model, struct buf *out)
+static void say_other_findings(const struct model *model, struct buf *out)
 {
     for (size_t i = 1; i < model->finding_count; i++) {
         const struct model_member *member = model_member_by_serial(model, model->findings[i].member);
@@ -337,7 +337,7 @@ void report_brief(const struct model *model, const struct report_program *progra
     if (model->finding_count > 0) {
         say_briefly(finding, program, &text);
         if (finding->resource == CETCDPB__RESOURCE__CERTIFICATES) say_certificates(model, &text);
-        say_rest(model, &text);
+        say_other_findings(model, &text);
     } else {
         buf_printf(&text, "nothing is wrong that can be seen from here; %zu of %zu voters answer\n",
                    model->voters_up, model->voters);

@@ -20,14 +20,14 @@ static json_t *text_of(const char *text)
 }
 
 /* Turns the buffer into a JSON string, and empties it. */
-static json_t *take(struct buf *text)
+static json_t *json_from_buffer(struct buf *text)
 {
     json_t *value = text_of(buf_string(text));
     buf_deinit(text);
     return value;
 }
 
-static json_t *object_for(struct span span)
+static json_t *span_object(struct span span)
 {
     if (span.begin <= 0 || span.end < span.begin) return json_pack("{snsn}", "begin", "end");
     return json_pack("{ssss}", "begin", iso_time(span.begin, ISO_UTC).text, "end",
@@ -52,7 +52,7 @@ static json_t *step_json(const struct episode_step *step)
         {"line", step->line != 0 ? json_integer((json_int_t)step->line) : json_null()},
         {"quote", text_of(step->quote)},
     };
-    return JSON_WITH_FIELDS(object_for(step->span), fields);
+    return JSON_WITH_FIELDS(span_object(step->span), fields);
 }
 
 static json_t *episode_json(const struct timeline *timeline, const struct episode *episode)
@@ -74,12 +74,12 @@ static json_t *episode_json(const struct timeline *timeline, const struct episod
         {"is_guess", json_boolean(episode->is_guess)},
         {"text", text_of(episode->title)},
         {"cause", text_of(episode->cause)},
-        {"advice", take(&advice)},
-        {"clients", take(&harm)},
+        {"advice", json_from_buffer(&advice)},
+        {"clients", json_from_buffer(&harm)},
         {"failed_seconds", json_real((double)episode->failed_for / 1e9)},
         {"steps", steps},
     };
-    return JSON_WITH_FIELDS(object_for(episode->span), fields);
+    return JSON_WITH_FIELDS(span_object(episode->span), fields);
 }
 
 json_t *timeline_report_json(const struct timeline *timeline)
@@ -89,14 +89,14 @@ json_t *timeline_report_json(const struct timeline *timeline)
     EACH_OF (episode, timeline->episodes, timeline->episode_count)
         json_array_append_new(episodes, episode_json(timeline, episode));
     EACH_OF (member, timeline->members, timeline->member_count) {
-        json_t *item = object_for(member->seen);
+        json_t *item = span_object(member->seen);
         if (member->id != 0) buf_printf(&text, "%" PRIx64, member->id);
         json_object_set_new(item, "name", text_of(member->name));
-        json_object_set_new(item, "id", take(&text));
+        json_object_set_new(item, "id", json_from_buffer(&text));
         json_array_append_new(members, item);
     }
     for (size_t i = 0; timeline_write_limit(timeline, i, &text); i++)
-        json_array_append_new(limits, take(&text));
+        json_array_append_new(limits, json_from_buffer(&text));
 
     const struct json_field fields[] = {
         {"incidents", timeline->has_seen ? json_integer((json_int_t)timeline->incident_count) : json_null()},
@@ -106,5 +106,5 @@ json_t *timeline_report_json(const struct timeline *timeline)
         {"lines", json_integer((json_int_t)timeline->reading.lines)},
         {"lines_not_understood", json_integer((json_int_t)timeline->reading.unknown)},
     };
-    return JSON_WITH_FIELDS(object_for(timeline->span), fields);
+    return JSON_WITH_FIELDS(span_object(timeline->span), fields);
 }

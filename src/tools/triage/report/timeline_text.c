@@ -23,7 +23,7 @@ enum {
 
 /* ---- pieces of text that reports are built from ---- */
 
-static void say_length(int64_t length, struct buf *out)
+static void write_duration(int64_t length, struct buf *out)
 {
     text_go_duration(out, length < SECOND ? SECOND : (length + SECOND / 2) / SECOND * SECOND);
 }
@@ -51,7 +51,7 @@ void timeline_write_span(const struct timeline *timeline, struct span span, stru
     say_range(span, timeline->span.end, out);
 }
 
-static void say_dated(struct span span, struct buf *out)
+static void write_dated_span(struct span span, struct buf *out)
 {
     struct tm time;
     time_t seconds = (time_t)(span.end / SECOND);
@@ -67,18 +67,18 @@ void timeline_write_summary(const struct timeline *timeline, struct buf *out)
             out, timeline->seen.end > 0
                      ? "Nothing is known of that time. The sources have lines"
                      : "Nothing is known: no flight recorder was found, and no line that reads as etcd's");
-        if (timeline->seen.end > 0) say_dated(timeline->seen, out);
+        if (timeline->seen.end > 0) write_dated_span(timeline->seen, out);
         return;
     }
     if (timeline->incident_count == 0)
         buf_append_string(out, "No incident in what was seen");
     else
         buf_printf(out, "%zu incident%s", timeline->incident_count, timeline->incident_count == 1 ? "" : "s");
-    if (timeline->span.begin > 0) say_dated(timeline->span, out);
+    if (timeline->span.begin > 0) write_dated_span(timeline->span, out);
     if (timeline->failed_for < SECOND) return;
 
     buf_append_string(out, "; calls failed during ");
-    say_length(timeline->failed_for, out);
+    write_duration(timeline->failed_for, out);
     buf_append_string(out, " of it");
 }
 
@@ -90,7 +90,7 @@ void timeline_write_impact(const struct timeline *timeline, const struct episode
         say_names(timeline, episode->failing, out);
         if (episode->failed_for >= SECOND) {
             buf_append_string(out, " for ");
-            say_length(episode->failed_for, out);
+            write_duration(episode->failed_for, out);
         }
     } else if (episode->has_election) {
         buf_append_string(out, "calls waited for an election");
@@ -235,7 +235,7 @@ static void write_lanes(struct page *page, const struct episode *episode)
     lines_add(page->out, "    %s", TIMELINE_LEGEND);
 }
 
-static void write_others(struct page *page, size_t from)
+static void write_other_episodes(struct page *page, size_t from)
 {
     struct episode listed[EPISODES_LISTED];
     size_t left = page->timeline->episode_count - from,
@@ -282,7 +282,7 @@ void timeline_report_text(const struct timeline *timeline, bool is_verbose, stru
         write_episode(&page, &timeline->episodes[shown]);
         if (shown == 0) write_lanes(&page, &timeline->episodes[0]);
     }
-    write_others(&page, shown);
+    write_other_episodes(&page, shown);
     write_limits(&page);
     buf_deinit(&page.line);
 }
