@@ -5,7 +5,13 @@
 #include "node/node_internal.h"
 
 /* The node's own work that reads rows, as opposed to clients' requests. */
-enum node_scan { NODE_SCAN_COMPACTION, NODE_SCAN_WATCHERS, NODE_SCAN_ENTRY, NODE_SCANS };
+enum node_scan {
+    NODE_SCAN_COMPACTION,
+    NODE_SCAN_WATCHERS,
+    NODE_SCAN_ENTRY,   /* the dry run of the next entry to apply */
+    NODE_SCAN_BACKLOG, /* the dry runs of the committed entries that wait behind that entry */
+    NODE_SCANS
+};
 
 /* Work that needs all its pages at once gets at most this many fetches. If the page cache still cannot hold
  * the pages, the node's own thread waits for the disk after all. */

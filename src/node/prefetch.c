@@ -1,9 +1,10 @@
 /* An entry cannot stop halfway, and all later ones wait for it. So it should find its rows in the page cache: those that
  * it compares, keeps a part of or returns, and the previous values that watchers want. A dry run looks for these rows
- * and changes nothing (mvcc/kv_dry_run.h). A write gets up to three dry runs:
+ * and changes nothing (mvcc/kv_dry_run.h). A write gets dry runs at up to four stages:
  *
  *     before it is proposed   on its client's member. It waits by itself, and other writes overtake it.
  *     while it is saved       on every member whose cache is cold. Nobody waits, and the disk works meanwhile.
+ *     while it is queued      behind an entry that waits for pages, so that a backlog waits once for the disk.
  *     before it is applied    on every member. Later entries wait too, but the node does all its other work.
  *
  * Only the last one is needed; the others make it unlikely to miss. None of them decides anything but when an entry is
@@ -23,17 +24,19 @@
 #include "node/queuing.h"
 #include "node/snapshot.h"
 
+#include <sys/param.h>
+
 enum {
-    /* The dry runs before proposing and while saving may run on an I/O thread, so they skip writes with more
-     * rows than this. */
+    /* The early dry runs may run on an I/O thread. So they skip writes with more rows than this, and stop for
+     * this run of the node once they have looked for as many. */
     EARLY_ROWS_MAX = 4096,
-    AHEAD_ENTRIES_MAX = 256, /* the most entries that node_prefetch_ahead looks at in one run */
+    ROWS_PER_ENTRY = 16, /* what decoding an entry counts as, towards that limit */
 };
 
 struct node_prefetch {
-    uint64_t entry;    /* the index of the entry that is next to be applied */
-    unsigned fetches;  /* fetches made for that entry so far */
-    uint64_t ahead_to; /* node_prefetch_ahead has seen the entries up to this index */
+    uint64_t entry;          /* the index of the entry that is next to be applied */
+    unsigned fetches;        /* fetches made for that entry so far */
+    uint64_t backlog_cached; /* dry runs have found the pages of the waiting entries up to this index */
 };
 
 void node_prefetch_init(struct node *node)
@@ -153,52 +156,80 @@ enum node_entry_pages node_prefetch_entry(struct node *node, const struct node_a
 /* ---- while entries are being saved or wait to be applied ---- */
 
 /* Makes a dry run of an entry that is not next to be applied. Earlier entries may still change which rows it
- * reads, but that causes no miss: the rows that they write are in memory. */
-static void prefetch_early(struct node *node, const struct raft_entry *entry)
+ * reads, but that causes no miss: the rows that they write are in memory. Returns about how many rows it has
+ * looked for. */
+static uint64_t prefetch_early(struct node *node, const struct raft_entry *entry)
 {
     struct node_entry_view view;
-    if (entry->type != RAFT_ENTRY_NORMAL || !node_view_entry(blob_bytes(entry->data), &view)) return;
+    if (entry->type != RAFT_ENTRY_NORMAL || !node_view_entry(blob_bytes(entry->data), &view)) return 0;
     const struct kind *kind = kind_of(view.field);
-    if (kind == NULL) return;
+    if (kind == NULL) return 0;
 
     arena_reset(node->arena);
     struct node_request request = {.operation = kind->operation};
     request.message = message_borrow(kind->descriptor, view.message, node->arena, NULL);
-    if (request.message == NULL) return;
-    if (node_entry_refusal(node, view.field, request.message, &view.identity) != API_OK) return;
+    if (request.message == NULL) return 0;
+    if (node_entry_refusal(node, view.field, request.message, &view.identity) != API_OK) return 0;
 
     request.node.demand = node_demand_of(node, &request);
-    if (node_rows_of(&request) <= EARLY_ROWS_MAX) dry_run_write(node, view.field, request.message, false);
+    uint64_t rows = node_rows_of(&request);
+    if (rows > EARLY_ROWS_MAX) return 0;
+    dry_run_write(node, view.field, request.message, false);
+    return rows;
+}
+
+/* The consecutive entries that get dry runs at one time. */
+struct window {
+    uint64_t last; /* the index of the last entry that has had its dry run, or needs none */
+    uint64_t rows; /* the rows of the dry runs so far */
+};
+
+static bool is_full(const struct window *window)
+{
+    return window->rows >= EARLY_ROWS_MAX;
 }
 
 static void prefetch_entries(struct node *node, const struct raft_entry *entries, size_t count,
-                             size_t *budget)
+                             struct window *window)
 {
-    uint64_t *ahead_to = &node->prefetch->ahead_to;
-    if (count == 0 || entries[count - 1].index <= *ahead_to) return;
-    for (const struct raft_entry *entry = entries; entry<entries + count && * budget> 0; entry++) {
-        if (entry->index <= *ahead_to) continue;
-        prefetch_early(node, entry);
-        *ahead_to = entry->index;
-        --*budget;
+    if (count == 0 || entries[count - 1].index <= window->last) return;
+    for (size_t i = 0; i < count && !is_full(window); i++) {
+        if (entries[i].index <= window->last) continue;
+        window->rows += ROWS_PER_ENTRY + prefetch_early(node, &entries[i]);
+        window->last = entries[i].index;
     }
+}
+
+/* Each entry passes through node->log_writes in only one run, so it gets one try. */
+static void prefetch_log_writes(struct node *node)
+{
+    struct window window = {0};
+    node_cached_begin(node);
+    for (struct mail *mail = node->log_writes.oldest; mail != NULL && !is_full(&window); mail = mail->next) {
+        const struct node_log_write *write = CONTAINER(mail, struct node_log_write, mail);
+        prefetch_entries(node, write->entries, write->entry_count, &window);
+    }
+    node_dry_run_end(node, NULL);
+}
+
+/* A dry run cannot see below a missing branch page of the database's tree, nor past a compare whose value is
+ * missing. So the same entries get dry runs until one misses nothing. */
+static void prefetch_backlog(struct node *node)
+{
+    struct node_prefetch *prefetch = node->prefetch;
+    struct window window = {.last = MAX(prefetch->entry, prefetch->backlog_cached)};
+    node_cached_begin(node);
+    for (const struct node_apply_batch *batch = STAILQ_FIRST(&node->apply_queue);
+         batch != NULL && !is_full(&window); batch = STAILQ_NEXT(batch, link))
+        prefetch_entries(node, batch->message.entries.items, batch->message.entries.count, &window);
+    if (!node_dry_run_end(node, node_scan_missed(node, NODE_SCAN_BACKLOG)))
+        prefetch->backlog_cached = window.last;
 }
 
 void node_prefetch_ahead(struct node *node)
 {
-    struct node_prefetch *prefetch = node->prefetch;
-    size_t budget = AHEAD_ENTRIES_MAX;
     if (!node_cache_is_cold(node) || !can_read(node)) return;
-    uint64_t seen = node->applied + node_scan_waits(node, NODE_SCAN_ENTRY);
-    if (prefetch->ahead_to < seen) prefetch->ahead_to = seen;
-
-    node_cached_begin(node);
-    const struct node_apply_batch *batch;
-    STAILQ_FOREACH(batch, &node->apply_queue, link)
-    prefetch_entries(node, batch->message.entries.items, batch->message.entries.count, &budget);
-    for (struct mail *mail = node->log_writes.oldest; mail != NULL; mail = mail->next) {
-        const struct node_log_write *write = CONTAINER(mail, struct node_log_write, mail);
-        prefetch_entries(node, write->entries, write->entry_count, &budget);
-    }
-    node_dry_run_end(node, NULL);
+    if (node_scan_waits(node, NODE_SCAN_ENTRY) && !node_scan_waits(node, NODE_SCAN_BACKLOG))
+        prefetch_backlog(node);
+    prefetch_log_writes(node);
 }

@@ -73,6 +73,11 @@ static void run_once(struct host *host)
     must(sim_member_run(host->member, host->now));
 }
 
+static void run_until(struct host *host, int64_t time)
+{
+    while (host->now < time) run_once(host);
+}
+
 static void submit(struct host *host, struct call *call, enum node_operation operation,
                    const ProtobufCMessage *message, bool is_of_client)
 {
@@ -134,7 +139,7 @@ static void grant_lease(struct host *host)
     ask(host, NODE_LEASE_GRANT, &grant.base);
 }
 
-static void start(struct host *host)
+static void start_with_disk(struct host *host, int64_t fetch_time)
 {
     struct node_limits limits = node_limits_default();
     limits.residency_time = HOUR; /* the simulated cache does not keep what was fetched */
@@ -145,6 +150,7 @@ static void start(struct host *host)
         .initial_cluster = "m=http://127.0.0.1:2380",
         .peer_urls = "http://127.0.0.1:2380",
         .limits = &limits,
+        .fetch_time = fetch_time,
         .logger = &log_discard,
         .on_reply = on_reply,
         .on_watch = on_watch,
@@ -156,6 +162,11 @@ static void start(struct host *host)
     host->node = sim_member_node(host->member);
     grant_lease(host);
     for (unsigned i = 0; i < KEYS; i++) put_key(host, i, i % 4 == 1 ? LEASE : 0);
+}
+
+static void start(struct host *host)
+{
+    start_with_disk(host, 0);
 }
 
 static void stop(struct host *host)
@@ -333,27 +344,38 @@ static void a_watcher_catches_up_while_another_waits_for_its_page(void **state)
     stop(&host);
 }
 
-/* Each would otherwise take its own fetch, one after the other. */
-static void queued_entries_get_their_pages_together(void **state)
+/* Makes an entry of each of `count` writes, as if other members had proposed them, and expects far fewer waits for
+ * the disk than there are entries. Each write needs a page of its own. */
+static void expect_pages_together(unsigned count, bool has_missed_lately, bool has_branch_pages)
 {
+    const int64_t fetch_time = SECOND / 10;
     struct host host;
     struct call calls[KEYS];
     Etcdserverpb__PutRequest puts[KEYS];
-    (void)state;
-    start(&host);
+    const Etcdserverpb__RangeRequest get = range_of(0, 1);
+    start_with_disk(&host, fetch_time);
     evict(&host);
-    for (unsigned i = 0; i < KEYS; i++) {
+    if (has_missed_lately || has_branch_pages) ask(&host, NODE_RANGE, &get.base);
+    if (!has_missed_lately) run_until(&host, host.now + 2 * MINUTE);
+    if (!has_branch_pages) evict(&host);
+
+    int64_t began = host.now;
+    for (unsigned i = 0; i < count; i++) {
         puts[i] = put_of(KEYS - 1 - i, 0);
         puts[i].value.len = 0;
         puts[i].ignore_value = true;
+        submit(&host, &calls[i], NODE_PUT, &puts[i].base, false);
     }
-    ask(&host, NODE_PUT, &puts[0].base);
-
-    uint64_t before = metric_read(&host.node->metrics.cache_misses);
-    for (unsigned i = 1; i < KEYS; i++) submit(&host, &calls[i], NODE_PUT, &puts[i].base, false);
-    for (unsigned i = 1; i < KEYS; i++) complete(&host, &calls[i]);
-    assert_in_range(metric_read(&host.node->metrics.cache_misses) - before, 0, KEYS / 4);
+    for (unsigned i = 0; i < count; i++) complete(&host, &calls[i]);
+    assert_in_range(host.now - began, 1, 5 * fetch_time);
     stop(&host);
+}
+
+static void queued_entries_get_their_pages_together(void **state)
+{
+    (void)state;
+    for (unsigned count = 1; count < KEYS; count += 7)
+        for (unsigned cache = 0; cache < 4; cache++) expect_pages_together(count, cache & 1, cache & 2);
 }
 
 /* ---- random transactions, with and without a cache ---- */
@@ -540,11 +562,6 @@ static void expect_refusal(struct host *host, enum node_operation operation, con
     submit(host, &call, operation, message, true);
     complete(host, &call);
     assert_int_not_equal(call.request.error, API_OK);
-}
-
-static void run_until(struct host *host, int64_t time)
-{
-    while (host->now < time) run_once(host);
 }
 
 /* Only a member whose cache is cold looks at the entries that it saves, and each miss keeps it cold for a minute. So
