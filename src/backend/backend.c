@@ -828,10 +828,9 @@ void backend_set_residency(struct backend *backend, struct bolt_residency *resid
 
 struct error *backend_fetch(struct backend *backend, struct backend_fetch *fetch)
 {
-    enum { BORROWED_KEPT = 8 << 20 }; /* bytes that the reader may not have reached yet */
     struct backend_reader reader;
     TRY(begin_reader(backend, &reader));
-    bolt_give_back(reader.tx, &fetch->borrowed, fetch->extents.count > 0 ? BORROWED_KEPT : 0);
+    bolt_give_back(reader.tx, &fetch->borrowed, fetch->kept);
     bolt_fetch(reader.tx, &fetch->extents, fetch->is_passing ? &fetch->borrowed : NULL);
     backend_read_end(&reader);
     return NULL;

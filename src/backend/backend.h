@@ -239,10 +239,10 @@ struct error *backend_scrub(struct backend *backend, uint64_t *offset, uint64_t 
 struct backend_fetch {
     struct bolt_extents extents;
     /* Set this for a reader that scans the whole file once. The blocks that had to be read from the disk for
-     * it are then evicted from the page cache again: by a later fetch with this struct, and at the latest by
-     * one without extents. */
+     * it are then evicted from the page cache again: by a later fetch with this struct. */
     bool is_passing;
     struct bolt_extents borrowed; /* the blocks that are yet to be evicted */
+    uint64_t kept; /* how many bytes of the newest borrowed blocks this fetch leaves in the cache */
 };
 /* Reads fetch->extents into the page cache, and waits for the disk. */
 struct error *backend_fetch(struct backend *backend, struct backend_fetch *fetch)

@@ -90,6 +90,7 @@ void bolt_residency_clear(struct bolt_residency *residency)
 {
     free(residency->sections);
     free(residency->missed.items);
+    free(residency->leaving.items);
     *residency = (struct bolt_residency){0};
 }
 
@@ -101,6 +102,19 @@ static bool query_cached_blocks(const struct bolt_tx *tx, uint64_t block, uint32
     return section.size > 0 && fs_file_survey(tx->db->file, section.data, section.size, cached);
 }
 
+/* Returns the bitmap of the blocks that are being given back, in the section that contains `block`. */
+static uint32_t leaving_blocks(const struct bolt_residency *residency, uint64_t block)
+{
+    uint64_t first = block - block % SECTION_BLOCKS;
+    uint32_t bits = 0;
+    for (size_t i = 0; i < residency->leaving.count; i++) {
+        struct bolt_extent extent = residency->leaving.items[i];
+        for (uint64_t at = MAX(extent.first, first); at < MIN(end_of(extent), first + SECTION_BLOCKS); at++)
+            bits |= bit_of(at);
+    }
+    return bits;
+}
+
 static bool is_cached(const struct bolt_tx *tx, uint64_t block)
 {
     uint32_t *known = known_blocks(tx->residency, block), cached;
@@ -108,7 +122,7 @@ static bool is_cached(const struct bolt_tx *tx, uint64_t block)
 
     tx->residency->questions++;
     if (query_cached_blocks(tx, block, &cached))
-        *known |= cached;
+        *known |= cached & ~leaving_blocks(tx->residency, block);
     else if (fs_file_is_cached(tx->db->file, block * FS_BLOCK))
         *known |= bit_of(block);
     return (*known & bit_of(block)) != 0;
@@ -324,16 +338,47 @@ static void evict(const struct bolt_tx *tx, struct bolt_extent extent)
     fs_file_advise(tx->db->file, extent.first * FS_BLOCK, part.size, FS_DONT_NEED);
 }
 
-void bolt_give_back(const struct bolt_tx *tx, struct bolt_extents *borrowed, uint64_t kept)
+/* Returns how many of the oldest extents must go, so that at most `kept` bytes remain. */
+static size_t count_overdue(const struct bolt_extents *borrowed, uint64_t kept)
 {
     size_t old = borrowed->count;
     for (uint64_t bytes = 0; old > 0; old--) {
         bytes += borrowed->items[old - 1].count * FS_BLOCK;
         if (bytes > kept) break;
     }
+    return old;
+}
+
+void bolt_give_back(const struct bolt_tx *tx, struct bolt_extents *borrowed, uint64_t kept)
+{
+    size_t old = count_overdue(borrowed, kept);
     if (old == 0) return;
 
     for (size_t i = 0; i < old; i++) evict(tx, borrowed->items[i]);
     borrowed->count -= old;
     memmove(borrowed->items, borrowed->items + old, borrowed->count * sizeof(*borrowed->items));
+}
+
+static void forget_leaving(struct bolt_residency *residency)
+{
+    const struct bolt_extents *leaving = &residency->leaving;
+    for (size_t i = 0; i < leaving->count; i++)
+        for (uint64_t block = leaving->items[i].first; block < end_of(leaving->items[i]); block++)
+            *known_blocks(residency, block) &= ~bit_of(block);
+}
+
+void bolt_residency_expect_give_back(struct bolt_residency *residency, const struct bolt_extents *borrowed,
+                                     uint64_t kept)
+{
+    size_t old = count_overdue(borrowed, kept);
+    for (size_t i = 0; i < old; i++)
+        ARRAY_ADD(residency->leaving.items, residency->leaving.count, borrowed->items[i]);
+    forget_leaving(residency);
+}
+
+/* Another fetch may have added some of the blocks meanwhile, before they were evicted. */
+void bolt_residency_end_give_back(struct bolt_residency *residency)
+{
+    forget_leaving(residency);
+    residency->leaving.count = 0;
 }

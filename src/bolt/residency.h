@@ -50,6 +50,7 @@ struct bolt_residency {
     struct bolt_section *sections;
     size_t section_count;
     uint32_t epoch;
+    struct bolt_extents leaving;        /* see bolt_residency_expect_give_back */
     struct bolt_extent runs[BOLT_RUNS]; /* runs of sequential misses, the most recent first */
 };
 
@@ -58,6 +59,11 @@ struct bolt_residency {
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency);
 /* Marks the extent as cached without asking the kernel, so that a retried read makes progress. */
 void bolt_residency_add(struct bolt_residency *residency, struct bolt_extent extent);
+/* Announces that another thread is about to call bolt_give_back with these arguments. The blocks that it will
+ * evict count as missing, whatever the kernel says, until bolt_residency_end_give_back. */
+void bolt_residency_expect_give_back(struct bolt_residency *residency, const struct bolt_extents *borrowed,
+                                     uint64_t kept);
+void bolt_residency_end_give_back(struct bolt_residency *residency);
 /* Forgets which pages are cached, in constant time. */
 void bolt_residency_expire(struct bolt_residency *residency);
 /* Frees its memory, and leaves it zeroed. */

@@ -13,6 +13,7 @@
 
 #include "base/array.h"
 #include "base/container.h"
+#include "fs/fs.h"
 #include "node/jobs.h"
 #include "node/queuing.h"
 
@@ -24,14 +25,15 @@
  * node_scan. */
 enum {
     SHARED_FETCHES = NODE_FETCHES - NODE_SCANS - 1,
-    FULL_SCAN_FETCH =
-        SHARED_FETCHES, /* shared by all requests that scan the whole database, such as hashes */
+    /* shared by all requests that scan the whole database, such as hashes */
+    FULL_SCAN_FETCH = SHARED_FETCHES,
     FIRST_SCAN_FETCH,
 };
 
 enum {
     REQUESTS_PER_FETCH = 32, /* how many requests that found no idle fetch are combined into the next one */
     SCAN_PAGES_AHEAD = 32,
+    BORROWED_KEPT = 8 << 20, /* bytes from earlier fetches that a full scan may not have reached yet */
 };
 
 #define COLD_TIME (60 * SECOND)
@@ -50,6 +52,7 @@ struct node_cache {
     int64_t residency_since;
     int64_t cold_until;
     uint64_t unforeseen_pages;
+    uint64_t last_scan_bytes; /* how much FULL_SCAN_FETCH has brought the last time */
     struct slot slots[NODE_FETCHES];
     struct node_miss scans[NODE_SCANS];
     struct node_outbox begun;
@@ -73,10 +76,28 @@ void node_cache_deinit(struct node *node)
 
 /* ---- choosing a fetch ---- */
 
+/* A fetch for full scans first gives back what earlier ones have borrowed, and meanwhile the node must not
+ * touch those pages. The pages of the last fetch stay, because they may be for another scan, which has not had
+ * its turn yet. */
+static void plan_give_back(struct node_cache *cache, struct backend_fetch *pages)
+{
+    pages->kept = pages->extents.count > 0 ? BORROWED_KEPT + cache->last_scan_bytes : 0;
+    bolt_residency_expect_give_back(&cache->residency, &pages->borrowed, pages->kept);
+}
+
+static void end_give_back(struct node_cache *cache, const struct backend_fetch *pages)
+{
+    bolt_residency_end_give_back(&cache->residency);
+    cache->last_scan_bytes = 0;
+    for (size_t i = 0; i < pages->extents.count; i++)
+        cache->last_scan_bytes += pages->extents.items[i].count * FS_BLOCK;
+}
+
 /* Marks the slot as running, and queues its fetch for the node's caller. The extents must be set. */
 static void start_fetch(struct node *node, struct slot *slot)
 {
     const struct bolt_extents *extents = &slot->fetch.pages.extents;
+    if (slot->fetch.pages.is_passing) plan_give_back(node->cache, &slot->fetch.pages);
     *slot = (struct slot){.fetch = slot->fetch,
                           .is_running = true,
                           .first_block = extents->count > 0 ? extents->items[0].first : 0,
@@ -305,8 +326,7 @@ void node_fetched(struct node *node, struct node_fetch *fetch)
     struct slot *slot = CONTAINER(fetch, struct slot, fetch);
     struct bolt_extents *extents = &fetch->pages.extents;
     assert(slot->is_running);
-    bool may_have_evicted = fetch->pages.borrowed.count > 0 || extents->count == 0;
-    if (may_have_evicted) node_forget_residency(node);
+    if (fetch->pages.is_passing) end_give_back(node->cache, &fetch->pages);
     expire_residency(node);
     for (size_t i = 0; i < extents->count; i++)
         bolt_residency_add(&node->cache->residency, extents->items[i]);

@@ -3,10 +3,12 @@ Neither a backup nor the log is left in the cache, nor what a backup or a hash h
 import ctypes
 import mmap
 import os
+import time
 from pathlib import Path
 
 import pytest
 from harness.client import range_op, refusal
+from harness.programs import built, run
 from harness.sandbox import Sandbox
 from harness.waiting import are_at_rest, wait_for
 
@@ -137,6 +139,25 @@ def test_a_pass_over_the_database_does_not_leave_it_in_the_cache(restarted, sand
     else:
         restarted.client.raw("/etcdserverpb.Maintenance/Hash", b"")
     wait_for("its pages leave the cache", lambda: cached_share(restarted.db, end=KEYS * VALUE) < before + 0.25)
+
+
+@pytest.mark.parametrize("passes", [2, 4])
+def test_passes_that_overlap_do_not_leave_the_database_in_the_cache(sandbox, passes):
+    """One pass must not touch a page that another is giving back: the page fault would make the kernel read far ahead."""
+    member = sandbox.member("--scrub-rate=0").start()
+    run(built("tests/bench/bench_load"), member.address, 60000, "1000-3000")
+    member.stop()
+    member.start("--backend-batch-interval=1h")
+    wait_for("the first commit is over", lambda: are_at_rest([member.pid]))
+
+    for pause in 0.01, 0.03, 0.1:
+        evict(member.db, leaving=0.2)
+        before, calls = cached_share(member.db), []
+        for _ in range(passes):
+            calls.append(member.client.later("hash_kv_"))
+            time.sleep(pause)
+        assert len({call.result().hash for call in calls}) == 1
+        assert cached_share(member.db) < before + 0.25
 
 
 def test_the_log_neither_caches_nor_reads_the_zeros_that_it_overwrites(member):
