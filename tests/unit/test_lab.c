@@ -285,6 +285,12 @@ static void conditions_have_alternatives_and_counts(void **state)
     condition_say("up leader and not entry S2 2 and cut S1 S3", session_frame(session), &text);
     lab_set_language(LAB_ENGLISH);
     assert_string_equal(buf_string(&text), "领导者正在运行，且 S2 没有条目 2，且 S1 与 S3 断开");
+    static const char *const about_entries[] = {"safe 2 3", "undecided 2 3", "doomed 2 3"};
+    for (size_t i = 0; i < 3; i++) {
+        buf_clear(&text);
+        condition_say(about_entries[i], session_frame(session), &text);
+        assert_non_null(strstr(buf_string(&text), "2 of term 3"));
+    }
     buf_deinit(&text);
     session_free(session);
 }

@@ -841,7 +841,7 @@ static void say_text(const struct part *part, struct buf *out)
     size_t size = strlen(text);
     if (strpbrk(part->condition->arguments, "arp") != NULL) {
         if (size > 0) lab_say(out, SAY_IN_BRACKETS, text);
-    } else if (part->condition->test == has_entry || part->condition->test == is_safe) {
+    } else if (strchr(part->condition->arguments, 'I') != NULL) {
         char *rest;
         uint64_t index = strtoull(text, &rest, 10), term = strtoull(rest, NULL, 10);
         buf_append_string(out, LAB_NUMBER(index));
