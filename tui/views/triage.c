@@ -229,7 +229,7 @@ const struct view_type view_triage = {
     .legend = "red\ta critical finding\n"
               "yellow\ta warning; other findings are notes\n"
               "likely, maybe\tthe cause that the facts point to, or candidates if they do not decide\n"
-              "then\thow to see that the advice has worked\n",
+              "done when\thow to see that the advice has worked\n",
     .size = sizeof(struct list),
     VIEW_BINDINGS(bindings),
     LIST(findings_list),
