@@ -81,7 +81,8 @@ static const char *own_mark(const struct overrides *overrides, const struct chan
     return arena_printf(overrides->arena, MARK_PREFIX "%" PRIx64, changeable->name, overrides->member_id);
 }
 
-/* Removes a setting's oldest marks until at most `kept` are left. */
+/* Removes a setting's oldest marks until at most `kept` are left. A mark records that a member's own
+ * configuration of the setting was edited (overrides.h). */
 static void trim_marks(struct registers *registers, const struct changeable *changeable, size_t kept,
                        struct arena *arena)
 {

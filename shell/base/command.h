@@ -50,10 +50,9 @@ enum command_property {
     COMMAND_NEEDS_JOURNAL = 1024,
     /* Asks for confirmation on a terminal even as a one-shot command, which etcd's own commands never do. */
     COMMAND_ASKS = 2048,
-    COMMAND_LOSES_ABBREVIATION =
-        /* The command is not in etcd 3.6, so an abbreviation that also fits another command means that other
-         * command. */
-    4096,
+    /* The command is not in etcd 3.6, so an abbreviation that also fits another command means that other
+     * command. */
+    COMMAND_LOSES_ABBREVIATION = 4096,
     COMMAND_DEFAULTS_TO_HELP =
         8192, /* A command group of etcd: without a known subcommand, it prints its help and succeeds. */
     COMMAND_NEEDS_OURS = 16384, /* needs methods that the original etcd lacks, so the help marks it */

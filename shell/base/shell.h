@@ -187,9 +187,8 @@ struct shell {
     struct source *session_source;
     struct arena *session_arena;
     struct flag_set session_flags;
-    struct client_options
-        /* keeps the endpoints that the user gave, even after shell_route has chosen others */
-        session_options;
+    /* keeps the endpoints that the user gave, even after shell_route has chosen others */
+    struct client_options session_options;
     bool needs_contact;                   /* shell_reconnect fails unless a member answers */
     struct shell_login *logins;           /* memory in session_arena */
     const struct shell_keyring *keyrings; /* also in session_arena; see value_options.h */

@@ -7,7 +7,7 @@
 #include "shell/base/shell.h"
 #include "shell/commands/watch_arguments.h"
 
-/* One requested watch. It is valid as long as its arena. */
+/* One requested watch. `options` and `command` point into an arena; watch_request_deinit frees `canceled`. */
 struct watch_request {
     struct client_watch_options options;
     struct words command; /* command to run for each event, or empty */

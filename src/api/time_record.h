@@ -56,9 +56,8 @@ struct time_reading {
     uint64_t index; /* orders states of the same revision, as in changes_position; 0: unknown */
     struct time_period at;
     enum time_link link;
-    bool
-        /* the changes since the last reading were made within `at`; if false, `at` is a single instant */
-        is_change;
+    /* the changes since the last reading were made within `at`; if false, `at` is a single instant */
+    bool is_change;
     /* set by time_record_add if it dropped changes with precise times before this reading */
     bool skips_changes;
     int64_t elapsed; /* for TIME_AFTER_STEP: the real time since the last reading, if that is known */

@@ -276,9 +276,8 @@ static bool parse_date(const char *at, int64_t now, struct reading *reading, int
     bool is_numeric = parse_numeric_date(&at, parts);
     if (!is_numeric && !parse_month_and_day(&at, parts)) return false;
     bool has_year = is_numeric || parse_year(&at, parts);
-    bool is_joined =
-        /* a time must follow, so "-" begins no zone here */
-        is_numeric && (accept_word(&at, "-") || accept_word(&at, "_"));
+    /* a time must follow, so "-" begins no zone here */
+    bool is_joined = is_numeric && (accept_word(&at, "-") || accept_word(&at, "_"));
     reading->is_timestamp = !is_joined && accept_word(&at, "T");
     if (!is_joined) skip_to_time_of_day(&at);
     if (!parse_clock(&at, !is_numeric, reading) && is_joined) return false;
@@ -343,9 +342,8 @@ static struct error *parse_ago(const char *at, int64_t now, int64_t *time)
 {
     *time = now;
     if (strcasecmp(at, "now") == 0) return NULL;
-    bool is_of_grafana =
-        /* in Grafana's syntax, M is a month, not a minute */
-        accept_word(&at, "now-") || accept_word(&at, "now -");
+    /* in Grafana's syntax, M is a month, not a minute */
+    bool is_of_grafana = accept_word(&at, "now-") || accept_word(&at, "now -");
     (void)(is_of_grafana || accept_word(&at, "-") || accept_word(&at, "last "));
 
     char duration[TEXT_MAX];

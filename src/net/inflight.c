@@ -13,10 +13,9 @@
 enum {
     DEFAULT_BYTES = 384 << 20,
     LEAST_BYTES = 4 << 20,
-    STALL_POLLS =
-        /* Five seconds, counted in polls and not by the clock, so that a paused server does not blame its
-         * clients. */
-    5 * SECOND / BUDGET_POLL,
+    /* Five seconds, counted in polls and not by the clock, so that a paused server does not blame its
+     * clients. */
+    STALL_POLLS = 5 * SECOND / BUDGET_POLL,
     STALL_BYTES = 64 * 1024, /* a connection that moves fewer bytes during STALL_POLLS has stalled */
 };
 

@@ -17,10 +17,9 @@
 
 enum {
     THREADS_MAX = 16,
-    OVERTAKES_MAX =
-        /* The most jobs that a thread runs while its blocking job waits: enough for the urgent job and one
-         * more. */
-    2,
+    /* The most jobs that a thread runs while its blocking job waits: enough for the urgent job and one
+     * more. */
+    OVERTAKES_MAX = 2,
 };
 
 struct pool_job {

@@ -27,10 +27,9 @@ struct admission;
 
 struct admission_limits {
     int64_t backlog;
-    int64_t
-        /* The most work that may be proposed and not yet applied. This bounds the memory, and the queue for a
-         * saturated disk. */
-        in_flight;
+    /* The most work that may be proposed and not yet applied. This bounds the memory, and the queue for a
+     * saturated disk. */
+    int64_t in_flight;
 };
 
 /* The levels of the fair queue: work is shared equally between clients, within a client between its

@@ -86,10 +86,9 @@ void node_record_digest(struct node *node)
     comparison->recent[digest.index % NODE_RECENT_DIGESTS] = digest;
     for (size_t n = 0; n < NODE_DIGESTS && digest.index % (UINT64_C(1) << 2 * n) == 0; n++)
         comparison->reported[n] = digest;
-    comparison->is_due =
-        /* Until the member is published, compare after each entry, to find a difference before clients are
-         * served. */
-        comparison->is_due || !node->published;
+    /* Until the member is published, compare after each entry, to find a difference before clients are
+     * served. */
+    comparison->is_due = comparison->is_due || !node->published;
 }
 
 static bool has_differed(const struct node *node)
@@ -173,9 +172,8 @@ static void compare_with(struct node *node, struct node_peer *peer)
         if (peer->data != NODE_DATA_DIFFERENT) {
             node_hurry_reports(node);
             node->comparison->warn_at =
-                node->now + NODE_HURRY_ELECTIONS *
-                                /* Delay the warning until a majority has usually decided who is right. */
-                                node_election_timeout(node);
+                /* Delay the warning until a majority has usually decided who is right. */
+                node->now + NODE_HURRY_ELECTIONS * node_election_timeout(node);
         }
         differences++;
         peer->data = NODE_DATA_DIFFERENT;

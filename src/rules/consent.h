@@ -20,9 +20,8 @@ struct auth_state {
 /* What is known about a call whose caller is an administrator according to this member's users. */
 struct consent_call {
     bool is_current;
-    bool
-        /* this member has authentication enabled, so the caller has shown a token or a certificate */
-        has_authentication;
+    /* this member has authentication enabled, so the caller has shown a token or a certificate */
+    bool has_authentication;
     /* the caller has a verified certificate, which is checked without the list of users */
     bool has_certificate;
 };

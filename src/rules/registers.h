@@ -50,10 +50,9 @@ struct registers {
     size_t count;
     struct register_writer {
         struct register_edit last;
-        uint64_t
-            /* Decides which writers are forgotten first: the number of `last`, or a higher number from when
-             * one of this writer's values was removed. */
-            rank;
+        /* Decides which writers are forgotten first: the number of `last`, or a higher number from when
+         * one of this writer's values was removed. */
+        uint64_t rank;
     } * seen;
     size_t seen_count;
     struct buf note;  /* a text that is saved in this copy's file, but is not sent to other members */

@@ -107,9 +107,8 @@ struct list {
     size_t column_count;
     int figure_height;
     bool selects_last; /* always select the last row, for a list that grows at its end */
-    bool
-        /* `fill` has already applied list_passes, as a long list does to keep the result between frames */
-        is_filtered;
+    /* `fill` has already applied list_passes, as a long list does to keep the result between frames */
+    bool is_filtered;
 
     /* Private to the list browser. */
     struct completeness completeness;

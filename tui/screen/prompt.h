@@ -17,10 +17,9 @@ enum prompt_outcome { PROMPT_GOES_ON, PROMPT_CHANGED, PROMPT_DONE, PROMPT_LEFT }
 
 struct prompt {
     const char *label; /* borrowed */
-    bool
-        /* Backspace in an empty line keeps the prompt open, so that further typing is not taken for
-         * shortcuts */
-        is_field;
+    /* Backspace in an empty line keeps the prompt open, so that further typing is not taken for
+     * shortcuts */
+    bool is_field;
     struct buf text;
     size_t cursor;     /* in bytes */
     bool is_suggested; /* the text is a suggestion: typing replaces it, any other key keeps it */

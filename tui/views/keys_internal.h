@@ -67,7 +67,7 @@ struct keys_view {
     struct frame frame;
     struct pane pane;
     struct panel value_area;
-    int widths[KEYS_COLUMNS]; /* 0: the column is empty. Widths only grow, so that columns do not jump */
+    int widths[KEYS_COLUMNS]; /* 0: empty column. Between resets they only grow, to avoid jumps */
 };
 
 static inline struct keys_view *keys_of(struct view *view)

@@ -138,7 +138,7 @@ static unsigned doubt_if_unused(const struct inventory *inventory, const struct 
                    slight = ARCHIVE_DOUBT_CHOICE | ARCHIVE_DOUBT_STRAY;
     bool is_ahead = revision_of(loose) > plan->at.position.revision &&
                     !was_raised_past(loose->file.position, plan->at.position);
-    if (loose->is_dropped) return 0; /* the code that dropped it has already added a note */
+    if (loose->is_dropped) return 0; /* a restore has tried and rejected it */
     if (loose->found.member != NULL)
         return standing == NEWER && loose->found.member_revision != 0 ? grave : 0;
 

@@ -40,9 +40,8 @@ struct member_archive {
     int64_t tail_moved_at; /* when the tail's position last moved, or had no need to */
     int64_t marked_at;     /* when the tail last got a new mark */
     int64_t caught_up_at;  /* when the member caught up with its cluster; 0: it is behind */
-    int64_t
-        /* when the candidate appeared; 0 if it was there at the start, or this member has abandoned it */
-        candidate_found_at;
+    /* when the candidate appeared; 0 if it was there at the start, or this member has abandoned it */
+    int64_t candidate_found_at;
     int64_t listed_at, checksummed_at;
     uint64_t divergences; /* view.divergences as of the last new series that a divergence caused */
 };

@@ -198,7 +198,7 @@ enum lab_note_kind {
 
 struct lab_note {
     int64_t at;
-    int64_t delay; /* for LAB_NOTE_ACTION: the time until the member learns of it; 0: none */
+    int64_t delay; /* for LAB_NOTE_ACTION: how long the action takes to reach the member, or 0 */
     uint64_t event;
     enum lab_note_kind kind;
     int member, peer;

@@ -73,9 +73,8 @@ struct scraper {
     char *endpoint;
     struct http1_client *http;
     bool is_plain;
-    struct http1_client
-        /* TLS probe of the same port: uses TLS if `http` does not, and vice versa; NULL until needed */
-        *probe;
+    /* TLS probe of the same port: uses TLS if `http` does not, and vice versa; NULL until needed */
+    struct http1_client *probe;
     int64_t connect_timeout;
     int64_t begun; /* monotonic time at which this scraper was created */
     int64_t asked; /* monotonic; when the metrics were last requested */

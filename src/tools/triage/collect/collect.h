@@ -69,8 +69,8 @@ bool collector_is_busy(const struct collector *collector);
 /* Whether any request that was sent by the monotonic time `until` is still unanswered. `only_surveys`
  * considers only the requests for the member list, the reports, the hashes and the usage. */
 bool collector_awaits(const struct collector *collector, int64_t until, bool only_surveys);
-/* Asks a member for a page of its HTTP server ("/metrics"), over the connection that the rounds use
- * (http/http1.h). Returns false if the member has no address. */
+/* Sends a GET of `target`, such as "/metrics", over the connection that polls the member's metrics. For
+ * `handler`, see http/http1.h. Returns false if the member has no address. */
 bool collector_get(struct collector *collector, const struct model_member *member, const char *target,
                    const struct http1_client_handler *handler, void *context);
 

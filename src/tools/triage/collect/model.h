@@ -120,10 +120,9 @@ struct model_member {
     bool was_ours;  /* the endpoint has led to this cluster earlier */
     bool listed;    /* in the member list */
     bool is_learner;
-    bool
-        /* in playback: no recorder covers the member at this time, which implies no fault
-         * (tools/playback/playback.h) */
-        is_unseen;
+    /* in playback: no recorder covers the member at this time, which implies no fault
+     * (tools/playback/playback.h) */
+    bool is_unseen;
     uint64_t cluster_id; /* as the member reported it; 0: not yet */
 
     struct model_fetch status;
@@ -291,9 +290,8 @@ struct model {
     const char *past_limit;
     /* The collector sets own_delay and slack. */
     int64_t own_delay; /* for how long this program was kept from running lately; 0: not enough to matter */
-    int64_t
-        /* extra time allowed for answers, because of own_delay, `detour`, or longer timeouts from the user */
-        slack;
+    /* extra time allowed for answers, because of own_delay, `detour`, or longer timeouts from the user */
+    int64_t slack;
     int64_t detour; /* extra time that the network path from here may add to any answer (distance.h) */
     double
         spacing; /* the least round trip within which a member reaches a majority, in seconds; NAN: unknown */

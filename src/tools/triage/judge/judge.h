@@ -59,10 +59,9 @@ static inline int judge_lateness(enum fact_kind cause)
 
 /* What a finding or an episode is ranked by, in this order. */
 struct judge_rank {
-    double
-        /* harm to clients, in any unit shared by the items compared, such as seconds of failed calls; 0:
-         * none */
-        harm;
+    /* harm to clients, in any unit shared by the items compared, such as seconds of failed calls; 0:
+     * none */
+    double harm;
     enum model_severity severity;
     bool is_guess;
     enum standing standing; /* how strong the evidence for the cause is */
