@@ -287,7 +287,7 @@ static void report_active(const struct peer *peer)
     engine_post(peer->peers->engine, &report->task);
 }
 
-bool peer_is_leaving(const struct peer *peer)
+bool peer_was_removed(const struct peer *peer)
 {
     return loop_timer_is_set(&peer->leaving);
 }
@@ -477,7 +477,7 @@ static void on_leaving(struct loop *loop, struct loop_timer *timer)
 
 static void peer_leaves(struct peer *peer)
 {
-    if (peer_is_leaving(peer)) return;
+    if (peer_was_removed(peer)) return;
     metric_set(&peer->metrics->known, 0);
     peer->leaving.run = on_leaving;
     loop_timer_set(peer->peers->config.loop, &peer->leaving, clock_monotonic() + PEER_LEAVING);

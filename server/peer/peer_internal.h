@@ -300,7 +300,7 @@ void peer_receive(struct peer *peer, struct raft_message *message);
  * peer that stayed active may have written proposals into a connection that we abandoned while dialing. */
 void peer_report_new_stream(struct peer *peer);
 /* Whether the peer has been removed from the cluster. Its open streams are still used for PEER_LEAVING. */
-bool peer_is_leaving(const struct peer *peer);
+bool peer_was_removed(const struct peer *peer);
 void peer_became_active(struct peer *peer, const char *why);
 void peer_became_inactive(struct peer *peer, const char *why);
 /* Tells the node that the peer is unreachable, at most once per PEER_REPORT_INTERVAL. */

@@ -198,7 +198,7 @@ static void on_next(struct loop *loop, struct loop_timer *timer)
 {
     struct peer_prober *prober = CONTAINER(timer, struct peer_prober, next);
     (void)loop;
-    if (peer_is_leaving(prober->peer)) return;
+    if (peer_was_removed(prober->peer)) return;
     if (prober->has_moved) {
         http1_client_free(prober->client);
         prober->client = NULL;

@@ -328,7 +328,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
     reader->was_attached = reader->attached;
     reader->attached = reader->is_replaced = false;
     /* A removed member is not dialed again, so the end of its stream has to count as a rejection. */
-    if (is_lost && peer_is_leaving(peer)) peer->rejects = true;
+    if (is_lost && peer_was_removed(peer)) peer->rejects = true;
     if (is_lost) peer_liveness_check(peer);
     peer_streams_report_if_dead(peer);
     free(reader->why);
@@ -351,7 +351,7 @@ static void dial(struct peer_reader *reader)
 {
     struct peer *peer = reader->peer;
     struct http_header headers[PEER_HEADERS_MAX];
-    if (peer_is_leaving(peer)) return;
+    if (peer_was_removed(peer)) return;
 
     bool is_down = peer->active_since == 0 && !peer->readers[PEER_STREAM_MESSAGE].attached;
     reader->waits_for_member = is_down && reader->stream == PEER_STREAM_APPEND;

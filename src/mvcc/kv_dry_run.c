@@ -10,8 +10,8 @@ static void want_key(struct kv *kv, struct bytes key, int64_t at)
 
 /* Calls mvcc_want for the rows of the keys in a range: for all of them if `previous_filter` is NULL, or else
  * for those that its wants_previous callback selects. */
-static void want_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
-                       const struct kv_dry_run *previous_filter)
+static void want_rows_of_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
+                               const struct kv_dry_run *previous_filter)
 {
     struct buf single_end = {0};
     struct mvcc_span span = mvcc_span_of(key, range_end, &single_end);
@@ -28,7 +28,7 @@ static void want_range(struct kv *kv, struct bytes key, struct bytes range_end, 
 
 void kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare)
 {
-    want_range(kv, message_bytes(compare->key), message_bytes(compare->range_end), INT64_MAX, NULL);
+    want_rows_of_range(kv, message_bytes(compare->key), message_bytes(compare->range_end), INT64_MAX, NULL);
 }
 
 /* ---- puts, deletes and lease revocations ---- */
@@ -58,7 +58,7 @@ void kv_dry_run_delete(struct kv_dry_run *dry_run, const Etcdserverpb__DeleteRan
     const struct mvcc_span span = mvcc_span_of(key, range_end, NULL);
     dry_run->changes += mvcc_index_count(mvcc_index(dry_run->kv->store), &span, INT64_MAX);
     if (returns_rows || dry_run->wants_previous != NULL)
-        want_range(dry_run->kv, key, range_end, INT64_MAX, returns_rows ? NULL : dry_run);
+        want_rows_of_range(dry_run->kv, key, range_end, INT64_MAX, returns_rows ? NULL : dry_run);
 }
 
 void kv_dry_run_revoke(struct kv_dry_run *dry_run, const struct bytes *keys, size_t count)
@@ -108,7 +108,7 @@ static void dry_run_range(struct kv_dry_run *dry_run, const Etcdserverpb__RangeR
     if (range_end.size == 0) {
         want_key(kv, key, at);
     } else if (may_read_any(request, dry_run->changes)) {
-        want_range(kv, key, range_end, at, NULL);
+        want_rows_of_range(kv, key, range_end, at, NULL);
     } else {
         const Etcdserverpb__RangeRequest wider = with_room_for_changes(*request, dry_run->changes);
         kv_range_want(kv, &wider, at);
