@@ -123,6 +123,13 @@ static bool is_kept(struct mvcc_store *store, const struct mvcc_row *row, int64_
     return true;
 }
 
+/* Returns how many bytes of a chunk are unread after this row. */
+static uint64_t unread_after(uint64_t unread, const struct mvcc_row *row)
+{
+    uint64_t size = mvcc_row_key_of(row->revision, row->deleted).size + row->key_value.size;
+    return size < unread ? unread - size : 0;
+}
+
 static bool visit_compacted(void *context, const struct mvcc_row *row)
 {
     struct slice *slice = context;
@@ -140,8 +147,7 @@ static bool visit_compacted(void *context, const struct mvcc_row *row)
     }
 
     scan->next = (struct mvcc_revision){row->revision.main, row->revision.sub + 1};
-    uint64_t size = key.size + row->key_value.size;
-    scan->unread = size < scan->unread ? scan->unread - size : 0;
+    scan->unread = unread_after(scan->unread, row);
     slice->bytes += row->key_value.size;
     slice->left = slice->bytes < SLICE_BYTES ? slice->left - 1 : 0;
     return slice->left > 0 && scan->unread > 0;
@@ -180,6 +186,35 @@ static struct error *run_slice(struct slice *slice, bool *is_done)
     return NULL;
 }
 
+/* More would hardly be faster, and would keep the node and the disk from the clients for longer. */
+enum { PREVIEW_BYTES = 128 << 10 };
+
+/* A dry run of the next chunks with garbage, which notes the pages that are not cached. They are then fetched
+ * together. Otherwise scattered garbage would wait for the disk once for each row. */
+struct preview {
+    struct mvcc_store *store;
+    uint64_t bytes;  /* of the chunks so far */
+    uint64_t unread; /* of the current chunk */
+};
+
+static bool preview_row(void *context, const struct mvcc_row *row)
+{
+    struct preview *preview = context;
+    preview->unread = unread_after(preview->unread, row);
+    return preview->unread > 0;
+}
+
+static bool preview_chunk(void *context, struct row_step step)
+{
+    struct preview *preview = context;
+    struct mvcc_store *store = preview->store;
+    preview->unread = step.sum.size;
+    preview->bytes += step.sum.size;
+    /* A miss has been noted, and the compaction itself will meet any other error. */
+    error_free(mvcc_scan(store, step.from, store->revision, preview_row, preview));
+    return preview->bytes < PREVIEW_BYTES;
+}
+
 static void finish(struct mvcc_store *store, struct compaction *compaction)
 {
     put_meta(store, MVCC_META_FINISHED, compaction->revision);
@@ -208,6 +243,9 @@ struct error *mvcc_compact_step(struct mvcc_store *store, size_t max_rows, int64
         backend_delete(store->backend, BUCKET_KEY, mvcc_row_key_bytes(&slice.removed[i]));
     free(slice.removed);
     store->compacted_rows += slice.removed_count;
+    if (error_is(error, ERROR_WOULD_BLOCK))
+        row_chunks_preview(&store->chunks, &compaction->pass, preview_chunk,
+                           &(struct preview){.store = store});
     if (error != NULL) return error; /* only now, because the index has already lost these rows */
     if (is_done) {
         *finished = compaction->revision;

@@ -210,6 +210,11 @@ static bool is_kept(const struct row_chunk *chunk, const struct row_chunk *next,
     return chunk->garbage_at > at && next != NULL && next->main <= at;
 }
 
+static struct row_step step_to_read(const struct row_chunk *chunk)
+{
+    return (struct row_step){.kind = ROWS_TO_READ, .sum = sum_of(chunk), .from = first_revision_of(chunk)};
+}
+
 static void leave_group(struct row_chunks *chunks, struct row_pass *pass)
 {
     if (pass->chunk > 0) sum_up(&chunks->groups[pass->group]);
@@ -239,7 +244,19 @@ struct row_step row_chunks_next(struct row_chunks *chunks, struct row_pass *pass
     if (pass->chunk < group->count) next = chunk + 1;
     if (is_kept(chunk, next, pass->at)) return (struct row_step){.kind = ROWS_KEPT, .sum = sum_of(chunk)};
     chunk->garbage_at = NO_GARBAGE;
-    return (struct row_step){.kind = ROWS_TO_READ, .sum = sum_of(chunk), .from = first_revision_of(chunk)};
+    return step_to_read(chunk);
+}
+
+void row_chunks_preview(const struct row_chunks *chunks, const struct row_pass *pass,
+                        bool (*visit)(void *context, struct row_step step), void *context)
+{
+    for (size_t i = pass->group; i < chunks->count && chunks->groups[i].total.main <= pass->at; i++) {
+        const struct row_group *group = &chunks->groups[i];
+        if (group->total.garbage_at > pass->at) continue;
+        for (size_t j = i == pass->group ? pass->chunk : 0; j < group->count; j++)
+            if (group->chunks[j].garbage_at <= pass->at && !visit(context, step_to_read(&group->chunks[j])))
+                return;
+    }
 }
 
 void row_chunks_replace(struct row_chunks *chunks, const struct row_pass *pass, struct row_sum left)

@@ -69,6 +69,10 @@ struct row_step {
 struct row_pass row_chunks_begin(struct row_chunks *chunks, int64_t at);
 /* Returns the next rows in the order of their revisions. */
 struct row_step row_chunks_next(struct row_chunks *chunks, struct row_pass *pass);
+/* Calls `visit` with the later steps of the pass that have ROWS_TO_READ, until it returns false. The pass does
+ * not advance. */
+void row_chunks_preview(const struct row_chunks *chunks, const struct row_pass *pass,
+                        bool (*visit)(void *context, struct row_step step), void *context);
 /* After a ROWS_TO_READ step: sets that chunk's size and CRC to `left`, the sum of the rows that the
  * compaction kept. */
 void row_chunks_replace(struct row_chunks *chunks, const struct row_pass *pass, struct row_sum left);

@@ -28,6 +28,8 @@ struct world {
     struct fs_sim *sim;
     struct backend *backend;
     struct mvcc_store *store;
+    struct bolt_residency residency;
+    size_t fetches; /* how often a step has waited for the disk */
     struct row *rows;
     size_t row_count, row_capacity;
 };
@@ -57,6 +59,7 @@ static void world_deinit(struct world *world)
 {
     close_store(world);
     fs_sim_free(world->sim);
+    bolt_residency_clear(&world->residency);
     for (size_t i = 0; i < world->row_count; i++) blob_unref(world->rows[i].key_value);
     free(world->rows);
 }
@@ -175,6 +178,37 @@ static void assert_rows(struct world *world)
     assert_int_equal(mvcc_index_revisions(mvcc_index(world->store)), world->row_count);
 }
 
+/* ---- a cold page cache ---- */
+
+static void evict(struct world *world)
+{
+    commit(world->backend);
+    fs_sim_evict(world->sim, 1);
+    bolt_residency_expire(&world->residency);
+}
+
+/* Makes a step as the node does: pages that are not cached end it, and are fetched. */
+static int64_t step(struct world *world, size_t max_rows)
+{
+    int64_t finished;
+    backend_set_residency(world->backend, &world->residency);
+    struct error *error = mvcc_compact_step(world->store, max_rows, &finished);
+    backend_set_residency(world->backend, NULL);
+    if (!error_is(error, ERROR_WOULD_BLOCK)) {
+        must(error);
+        return finished;
+    }
+
+    error_free(error);
+    struct backend_fetch fetch = {.extents = world->residency.missed};
+    must(backend_fetch(world->backend, &fetch));
+    for (size_t i = 0; i < fetch.extents.count; i++)
+        bolt_residency_add(&world->residency, fetch.extents.items[i]);
+    world->residency.missed.count = 0;
+    world->fetches++;
+    return 0;
+}
+
 /* ---- tests ---- */
 
 /* Starts a compaction, and returns the hash that it must have. */
@@ -193,7 +227,7 @@ static void assert_last_hash(struct world *world, uint32_t expected)
     assert_int_equal(hashes[count - 1].hash, expected);
 }
 
-/* Compacts while writes, commits, restarts and further compactions come between the steps. */
+/* Compacts while writes, commits, evictions, restarts and further compactions come between the steps. */
 static void random_compaction(struct world *world, const struct habits *habits)
 {
     struct rng *rng = &world->rng;
@@ -204,8 +238,7 @@ static void random_compaction(struct world *world, const struct habits *habits)
 
     bool has_hash = true;
     for (int events = 20; mvcc_compact_pending(world->store); events--) {
-        int64_t finished;
-        must(mvcc_compact_step(world->store, 1 + rng_below(rng, events > 0 ? 40 : 1000), &finished));
+        int64_t finished = step(world, 1 + rng_below(rng, events > 0 ? 40 : 1000));
         if (finished == at && has_hash) assert_last_hash(world, expected);
 
         uint64_t event = events > 0 ? rng_below(rng, 60) : UINT64_MAX;
@@ -215,7 +248,9 @@ static void random_compaction(struct world *world, const struct habits *habits)
             has_hash = false;
         } else if (event == 1 && mvcc_compact_revision(world->store) < mvcc_revision(world->store)) {
             start(world, mvcc_revision(world->store));
-        } else if (event < 6) {
+        } else if (event < 4) {
+            evict(world);
+        } else if (event < 8) {
             commit(world->backend);
         } else if (event < 30) {
             random_txn(world, habits);
@@ -277,11 +312,32 @@ static void a_compaction_reads_only_rows_near_the_garbage(void **state)
     assert_in_range(rows_read(10000, true), 20, READ_MOST);
 }
 
+static void scattered_garbage_is_fetched_together(void **state)
+{
+    enum { KEYS = 20000, CHANGES = 400 };
+    struct world world;
+    (void)state;
+    world_init(&world, 1);
+    for (unsigned i = 0; i < KEYS + CHANGES; i++) {
+        mvcc_txn_begin(world.store);
+        put(&world, i < KEYS ? i : (i - KEYS) * (KEYS / CHANGES), 2000);
+        end_txn(&world);
+    }
+
+    uint32_t expected = start(&world, mvcc_revision(world.store));
+    evict(&world);
+    while (step(&world, 1000) == 0) continue;
+    assert_last_hash(&world, expected);
+    assert_in_range(world.fetches, 1, CHANGES / 2);
+    world_deinit(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hashes_and_rows_are_those_of_a_compaction_that_reads_everything),
         cmocka_unit_test(a_compaction_reads_only_rows_near_the_garbage),
+        cmocka_unit_test(scattered_garbage_is_fetched_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
