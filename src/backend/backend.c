@@ -581,6 +581,7 @@ struct error *backend_open(struct fs *fs, const char *path, const struct backend
     opened->path = mem_strdup(path);
     opened->map_size = bolt_options.initial_map_size;
     opened->no_sync = options->no_sync;
+    opened->defragment_memory_min = options->defragment_memory_min;
     opened->read_only = options->read_only;
     opened->file = backend_file_new(opened, bolt);
     pthread_mutex_init(&opened->file_lock, NULL);

@@ -58,9 +58,11 @@ const char *backend_path(const struct backend *backend);
 
 struct backend_options {
     uint64_t initial_map_size; /* address space to reserve, in bytes; 0: 10 GiB (more than fs_sim can map) */
-    bool no_sync;              /* --unsafe-no-fsync */
-    bool any_rows;             /* do not verify the checksum of the rows (bolt.h) */
-    bool verify_later;         /* leave backend_verify to the caller */
+    /* the memory that even the smallest defragmentation may use for writes during its copy; 0: 256 MiB */
+    uint64_t defragment_memory_min;
+    bool no_sync;      /* --unsafe-no-fsync */
+    bool any_rows;     /* do not verify the checksum of the rows (bolt.h) */
+    bool verify_later; /* leave backend_verify to the caller */
     /* The file must exist and have all buckets. Batches cannot be sealed. Other processes may read
      * the file too. */
     bool read_only;
@@ -289,9 +291,9 @@ struct error *backend_install(struct backend *backend, const char *path, uint64_
  * point, either the old or the new file is in place, complete.
  *
  * If the disk has no room for the copy, it writes nothing and returns ERROR_NO_SPACE. It needs memory for
- * what is committed meanwhile; if that exceeds a limit, it gives up with ERROR_LIMIT. After an error nothing
- * has changed, unless *is_fatal is set: then it is unknown which file would remain after a power failure, so
- * stop the process.
+ * what is committed meanwhile; if that exceeds both an eighth of the data and defragment_memory_min, it gives
+ * up with ERROR_LIMIT. After an error nothing has changed, unless *is_fatal is set: then it is unknown which
+ * file would remain after a power failure, so stop the process.
  *
  * The node side keeps reading the old file and reporting its size until backend_refresh or the next
  * backend_committed. */

@@ -18,10 +18,11 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
-    RECORDING_MAX = 256 << 20, /* bytes; if more is recorded, the copy cannot keep up */
-    FEW_BYTES = 1 << 20,       /* bytes left for the part under the write lock */
+    DEFAULT_MEMORY_MIN = 256 << 20, /* see backend_options.defragment_memory_min */
+    FEW_BYTES = 1 << 20,            /* bytes left for the part under the write lock */
     ROUNDS_MAX = 100,
     RESERVE_PART = 8, /* of the data, for emptier pages in the copy and for what is written meanwhile */
     TRIES_MAX = 3,    /* if snapshots are installed meanwhile */
@@ -34,7 +35,7 @@ void backend_record_for_defragment(struct backend *backend, struct backend_batch
     ARRAY_RESERVE(recording->batches, recording->capacity, recording->count + 1);
     recording->batches[recording->count++] = backend_batch_ref(batch);
     recording->bytes += backend_batch_bytes(batch);
-    recording->overflowed = recording->bytes > RECORDING_MAX;
+    recording->overflowed = recording->bytes > recording->limit;
 }
 
 /* Whether another file was installed, so that the copy and the recording are useless. Requires write_lock. */
@@ -50,18 +51,25 @@ static void recording_deinit(struct recording *recording)
     *recording = (struct recording){0};
 }
 
+static struct error *too_much_written(const struct backend *backend)
+{
+    return error_new(ERROR_LIMIT,
+                     "more than %" PRIu64 " MiB were written during the copy, which is too much to replay; "
+                     "try again when clients write less",
+                     backend->recording.limit >> 20);
+}
+
 /* Returns what was recorded so far; recording continues. */
 static struct error *recording_take(struct backend *backend, struct recording *taken)
 {
     if (was_replaced(backend))
         return error_new(ERROR_CANCELED, "another database was installed in the meantime");
     *taken = backend->recording;
-    backend->recording = (struct recording){.active = true, .generation = taken->generation};
+    backend->recording =
+        (struct recording){.active = true, .generation = taken->generation, .limit = taken->limit};
     if (!taken->overflowed) return NULL;
     recording_deinit(taken);
-    return error_new(ERROR_LIMIT,
-                     "more than %d MiB were written during the copy, which is too much to replay",
-                     RECORDING_MAX >> 20);
+    return too_much_written(backend);
 }
 
 static struct error *repeat(struct bolt *copy, const struct recording *recorded)
@@ -153,12 +161,23 @@ void backend_stop_defragmenting(struct backend *backend)
     atomic_store(&backend->is_ending, true); /* without write_lock, which a hung commit holds */
 }
 
+/* A larger database takes longer to copy, so more is written meanwhile. Requires write_lock. */
+static uint64_t recording_limit(const struct backend *backend)
+{
+    struct bolt_stats stats;
+    bolt_stats(backend->file->bolt, &stats);
+    uint64_t least = backend->defragment_memory_min > 0 ? backend->defragment_memory_min : DEFAULT_MEMORY_MIN;
+    return MAX(least, stats.in_use / RESERVE_PART);
+}
+
 static struct error *begin(struct backend *backend, struct backend_reader *reader)
 {
     pthread_mutex_lock(&backend->write_lock);
     struct error *error = backend_read_begin(backend, reader);
     if (error == NULL)
-        backend->recording = (struct recording){.active = true, .generation = backend->generation};
+        backend->recording = (struct recording){.active = true,
+                                                .generation = backend->generation,
+                                                .limit = recording_limit(backend)};
     pthread_mutex_unlock(&backend->write_lock);
     return error;
 }
@@ -190,6 +209,10 @@ static struct error *replace(struct backend *backend, const char *path, bool *is
         error = catch_up(backend, copy, &repeated);
     pthread_mutex_lock(&backend->write_lock);
     if (error == NULL) error = finish(backend, &copy, is_fatal);
+    if (error_is(error, ERROR_CANCELED) && backend->recording.overflowed) {
+        error_free(error); /* it says only that the copy was stopped */
+        error = too_much_written(backend);
+    }
     *again = error != NULL && backend->recording.active && was_replaced(backend);
     recording_deinit(&backend->recording);
     pthread_mutex_unlock(&backend->write_lock);

@@ -63,11 +63,12 @@ struct backend_file {
 struct recording {
     bool active;
     uint64_t generation; /* generation of the file that is copied */
-    bool overflowed;     /* the batches exceeded RECORDING_MAX bytes, and were all dropped */
+    bool overflowed;     /* the batches exceeded `limit` bytes, and were all dropped */
     struct backend_batch **batches;
     size_t count;
     size_t capacity;
     size_t bytes;
+    uint64_t limit;
 };
 
 struct backend {
@@ -85,8 +86,9 @@ struct backend {
     atomic_uint open_files;        /* counts `file`, and the replaced files with or without readers */
     pthread_mutex_t write_lock;    /* held while writing to `file` */
     pthread_mutex_t defragment_lock;
-    atomic_bool is_ending;      /* defragmentations fail from now on (backend_stop_defragmenting) */
-    uint64_t generation;        /* number of files installed so far; under write_lock */
+    atomic_bool is_ending; /* defragmentations fail from now on (backend_stop_defragmenting) */
+    uint64_t generation;   /* number of files installed so far; under write_lock */
+    uint64_t defragment_memory_min;
     struct recording recording; /* the batches that a running defragmentation must repeat; under write_lock */
     size_t written;             /* bytes of batches since pages were last released; under write_lock */
     const struct logger *logger;

@@ -1,4 +1,5 @@
 /* Defragmentation on a simulated disk must keep all data, whatever fails. */
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "bolt/bolt.h"
 #include "fs/fs_sim.h"
@@ -282,6 +283,53 @@ static void a_power_cut_leaves_the_old_or_the_new_file(void **state)
     fs_sim_free(cut.disk);
 }
 
+struct burst {
+    struct backend *backend;
+    uint64_t last, rows;
+};
+
+/* Commits the burst's rows when the copy begins. */
+static bool write_burst(void *context, enum fs_sim_operation operation, const char *name)
+{
+    struct burst *burst = context;
+    if (burst->rows == 0 || operation != FS_SIM_CREATE || strstr(name, "tmp.defrag") == NULL) return true;
+    for (; burst->rows > 0; burst->rows--) put_row(burst->backend, ++burst->last);
+    commit(burst->backend);
+    return true;
+}
+
+/* Returns whether a database of `rows` can be defragmented while `rows_meanwhile` more are written. */
+static bool keeps_up(uint64_t rows, uint64_t rows_meanwhile)
+{
+    struct fs_sim *disk = new_disk(1);
+    struct backend_options options = small_map;
+    struct burst burst = {0};
+    bool fatal;
+    options.defragment_memory_min = 100 * VALUE_SIZE;
+    must(backend_open(fs_sim_fs(disk), path, &options, &burst.backend));
+    while (burst.last < rows) put_row(burst.backend, ++burst.last);
+    commit(burst.backend);
+
+    burst.rows = rows_meanwhile;
+    fs_sim_set_hook(disk, write_burst, &burst);
+    struct error *error = backend_defragment(burst.backend, &fatal);
+    bool has_succeeded = error == NULL;
+    must(error_ignore(ERROR_LIMIT, error));
+    must(backend_refresh(burst.backend));
+    assert_int_equal(count_rows(burst.backend).rows, rows + rows_meanwhile);
+    must(backend_close(burst.backend));
+    fs_sim_free(disk);
+    return has_succeeded;
+}
+
+static void a_larger_database_may_get_more_writes_during_its_copy(void **state)
+{
+    (void)state;
+    assert_false(keeps_up(2000, 500));
+    assert_true(keeps_up(20000, 500));
+    assert_false(keeps_up(20000, 5000));
+}
+
 static void a_failing_disk_leaves_the_old_file_in_use(void **state)
 {
     (void)state;
@@ -358,6 +406,7 @@ int main(void)
         cmocka_unit_test(a_reader_keeps_the_file_that_was_replaced),
         cmocka_unit_test(concurrent_writes_reach_the_new_file),
         cmocka_unit_test(a_power_cut_leaves_the_old_or_the_new_file),
+        cmocka_unit_test(a_larger_database_may_get_more_writes_during_its_copy),
         cmocka_unit_test(a_failing_disk_leaves_the_old_file_in_use),
         cmocka_unit_test(nothing_is_written_to_a_disk_without_room),
         cmocka_unit_test(room_for_the_copy_is_enough),
