@@ -18,7 +18,7 @@ the members run with --memory-mlock. The control is left out for a size that doe
   updates    how many were due during the job, which counts as at least two seconds, and how many calls or watches failed
   99 %, max  milliseconds from the time when an update was due until its response, and until its events
 
-It needs root, Linux 6.5, and about four times the size on the disk under /var/tmp. No result makes the program fail.
+It needs root, Linux 6.5, and about six times the size on the disk under /var/tmp. No result makes the program fail.
 """
 import argparse
 import collections
