@@ -29,6 +29,13 @@ static uint64_t end_of(struct bolt_extent extent)
     return extent.first + extent.count;
 }
 
+uint64_t bolt_extents_bytes(const struct bolt_extents *extents)
+{
+    uint64_t blocks = 0;
+    for (size_t i = 0; i < extents->count; i++) blocks += extents->items[i].count;
+    return blocks * FS_BLOCK;
+}
+
 static struct bolt_extent blocks_of(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
     uint64_t first = id * tx->meta.page_size / FS_BLOCK;

@@ -31,6 +31,9 @@ struct bolt_extents {
     size_t count;
 };
 
+/* Returns the sum of the extents' sizes. */
+uint64_t bolt_extents_bytes(const struct bolt_extents *extents);
+
 enum {
     BOLT_MISSED_MAX = 16384, /* the most extents in `missed`; further misses are not recorded */
     BOLT_RUNS = 16,          /* how many concurrent sequential scans are tracked for read-ahead */

@@ -13,7 +13,6 @@
 
 #include "base/array.h"
 #include "base/container.h"
-#include "fs/fs.h"
 #include "node/jobs.h"
 #include "node/queuing.h"
 
@@ -88,9 +87,7 @@ static void plan_give_back(struct node_cache *cache, struct backend_fetch *pages
 static void end_give_back(struct node_cache *cache, const struct backend_fetch *pages)
 {
     bolt_residency_end_give_back(&cache->residency);
-    cache->last_scan_bytes = 0;
-    for (size_t i = 0; i < pages->extents.count; i++)
-        cache->last_scan_bytes += pages->extents.items[i].count * FS_BLOCK;
+    cache->last_scan_bytes = bolt_extents_bytes(&pages->extents);
 }
 
 /* Marks the slot as running, and queues its fetch for the node's caller. The extents must be set. */
