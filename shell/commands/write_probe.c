@@ -45,7 +45,9 @@ static bool should_propose_again(struct bulk_client bulk, const struct trial *tr
 {
     if (trial->member->stores || client_now() >= trial->options.deadline) return false;
     if (error == NULL && trial->applied > 0) return true;
-    bool is_transient = error == NULL || error->code == GRPC_RESOURCE_EXHAUSTED || bulk_is_uncertain(error);
+    /* A voter that has just been promoted answers as a learner until it has applied its promotion. */
+    bool is_transient = error == NULL || error->code == GRPC_RESOURCE_EXHAUSTED ||
+                        error->known == API_ERROR_NOT_SUPPORTED_FOR_LEARNER || bulk_is_uncertain(error);
     return is_transient && bulk_pause(bulk, PAUSE);
 }
 

@@ -4,7 +4,7 @@ import shlex
 
 import pytest
 from harness.certificates import Authority, Certificates, Security
-from harness.programs import ETCD35, OURS
+from harness.programs import ETCD35, OURS, built
 from harness.waiting import wait_for
 
 
@@ -27,7 +27,7 @@ def start_as_printed(member, said):
         member.env.update(word.split("=", 1) for word in words)
     else:
         flags += [word for word in words[1:] if word != "-"]
-    member.launch(member.release.etcd, *flags)
+    member.launch(*member.wrapper, member.release.etcd, *flags)
 
 
 @pytest.mark.quick
@@ -54,6 +54,17 @@ def test_a_cluster_grows_and_its_leader_moves(sandbox, release, form, mark):
     second.ended()
     assert voters(third) == [["b2", third.peer_url]]
     assert third.client.get(b"key").count == 1
+
+
+def test_a_move_waits_until_the_new_member_knows_that_it_votes(sandbox):
+    """The only voter commits the promotion alone, and the slow disk makes the new member apply it later."""
+    old = sandbox.member().start()
+    new = sandbox.member(wrapper=[built("tests/bench/slow_sync"), "200"])
+    move = "member", "move", old.name, f"--peer-urls={new.peer_url}"
+    start_as_printed(new, old.ctl(*move, "--no-wait", "--settings-as=flags").stdout)
+    assert "has moved" in old.ctl(*move).stdout
+    old.ended()
+    assert voters(new) == [[old.name, new.peer_url]]
 
 
 def test_a_wrong_url_changes_nothing(sandbox):
