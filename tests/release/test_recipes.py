@@ -63,7 +63,7 @@ def test_the_example_of_an_rpc_compiles(copy):
 def test_the_example_of_an_option_compiles(copy):
     row, = examples("Adding an option")
     copy.insert("server/options/options.h", "uint64_t max_widgets;\n", after=r"\nstruct options \{\n")
-    copy.insert("server/options/options_table.c", row, after=r'\n(?=    OURS\(")')
+    copy.insert("server/options/options_table.c", row, after=r'\n(?=    NOT_IN_ETCD\()')
     copy.compile("server/options/options_table.c")
 
 
