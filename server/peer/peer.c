@@ -3,6 +3,7 @@
 #include "base/container.h"
 #include "base/log_code.h"
 #include "cluster/url.h"
+#include "server/conditions/conditions.h"
 #include "server/engine/rpc.h"
 #include "server/peer/proxy_environment.h"
 
@@ -478,6 +479,11 @@ static void on_leaving(struct loop *loop, struct loop_timer *timer)
 static void peer_leaves(struct peer *peer)
 {
     if (peer_was_removed(peer)) return;
+    /* This tells triage why nothing answers on that host any more. The log already has a line for it. */
+    if (peer->urls.count > 0)
+        log_warn(&conditions_unlogged, "stopped talking to a remote peer",
+                 LOG_HEX("remote-peer-id", peer->id), LOG_STRING("address", peer->urls.items[0]),
+                 LOG_STRING("error", "removed member"));
     metric_set(&peer->metrics->known, 0);
     peer->leaving.run = on_leaving;
     loop_timer_set(peer->peers->config.loop, &peer->leaving, clock_monotonic() + PEER_LEAVING);

@@ -80,6 +80,15 @@ def test_removed_behind_a_cut(sandbox, release):
     first_is("member-removed", [victim, *cluster.others(victim)], health="DEGRADED", says=victim.address)
 
 
+def test_a_removal_is_known_without_a_last_call_of_the_removed_member(sandbox):
+    cluster = sandbox.cluster(3, "--strict-reconfig-check=false", network=sandbox.network()).start()
+    victim = cluster.followers()[0]
+    victim_id = victim.id()
+    victim.kill()
+    cluster.remove(victim, member_id=victim_id)
+    first_is("member-removed.ended", [*cluster, victim], says=victim.address)
+
+
 def test_forced_start_behind_a_cut(sandbox, release):
     """Each side has its own member list, and either may be asked first."""
     cluster = sandbox.cluster([release] * 3, network=sandbox.network()).start()

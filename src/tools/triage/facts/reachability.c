@@ -340,16 +340,18 @@ static void gather_logins(const struct gathering *on)
         ADD_FACT(on, LOGIN_BLOCKED, .others = UINT64_MAX);
 }
 
-/* Whether the peers' logs show that this endpoint's member was removed. A removed member calls its peers once more,
- * and they refuse it and log its address. */
+/* Whether this endpoint's member was removed. The other members report a removed member's address when they drop it,
+ * and when they refuse a call from it. */
 static bool was_removed(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
-        const Cetcdpb__Condition *refusal = gather_logged(each, SIGN_REFUSES_PEER, INFINITY);
-        if (refusal != NULL && sign_of(AT_PEER, refusal->detail) == SIGN_PEER_REMOVED &&
-            listening_same_host(TEXT("%.*s", (int)strcspn(refusal->detail, " ") - 1, refusal->detail),
-                                on->member->endpoint))
-            return true;
+        EACH_LISTED (condition, each->recent, conditions) {
+            const char *detail = condition->detail; /* "ADDRESS: ERROR" */
+            if (sign_of(AT_PEER, detail) == SIGN_PEER_REMOVED &&
+                listening_same_host(TEXT("%.*s", (int)strcspn(detail, " ") - 1, detail),
+                                    on->member->endpoint))
+                return true;
+        }
     }
     return on->member->has_id && on->model->member_list.answered != 0;
 }
