@@ -186,12 +186,34 @@ static bool lists_row(const void *context)
 /* Set when the row that is being checked has left its list, as a finding or a logged request does in time. */
 static bool has_row_expired;
 
+/* The row that is being checked, and whether it has left its list while it was selected. It may have returned since, as
+ * the rows of a member that misses one poll do, but the selection has then passed to its successor. */
+static const struct place *checked_row;
+static bool was_row_unlisted;
+
+HOOK(list_arrange);
+
+static bool has_checked_row(const struct list *list)
+{
+    for (size_t i = 0; i < list->row_count; i++)
+        if (bytes_equal(list->rows[i].id, checked_row->id)) return true;
+    return false;
+}
+
+void hook_list_arrange(struct list *list, const struct model *model)
+{
+    bool is_selected =
+        checked_row != NULL && &list->view == view() && list->view.matcher == NULL && is_at(checked_row);
+    real_list_arrange(list, model);
+    if (is_selected && !has_checked_row(list)) was_row_unlisted = true;
+}
+
 /* Whether a row that was not reached has left its list. That is reported, because only some lists may lose rows. */
 static bool has_expired(const struct place *row)
 {
     if (view()->type != row->view || row->view->list == NULL || row->id.size == 0) return false;
     view()->type->filter(view(), "");
-    if (lists_row(row)) return false;
+    if (!was_row_unlisted && lists_row(row)) return false;
     fprintf(report, "expired in %s\n", row->view->name);
     has_row_expired = true;
     return true;
@@ -569,12 +591,16 @@ static void check_references(const struct place *row, struct arena *arena)
 static void check_row(bool is_first, struct arena *arena)
 {
     struct place row = place_copy(app_place(app), arena);
-    has_row_expired = false;
+    const struct place *outer_row = checked_row;
+    checked_row = &row;
+    has_row_expired = was_row_unlisted = false;
     check_footer();
     check_other_keys();
     check_offered_keys(is_first);
     for (size_t nth = 0; row.id.size > 0 && check_word(&row, nth, arena); nth++) continue;
     check_references(&row, arena);
+    checked_row = outer_row;
+    was_row_unlisted = false;
 }
 
 static void walk_view(void)
