@@ -479,11 +479,6 @@ static void on_leaving(struct loop *loop, struct loop_timer *timer)
 static void peer_leaves(struct peer *peer)
 {
     if (peer_was_removed(peer)) return;
-    /* This tells triage why nothing answers on that host any more. The log already has a line for it. */
-    if (peer->urls.count > 0)
-        log_warn(&conditions_unlogged, "stopped talking to a remote peer",
-                 LOG_HEX("remote-peer-id", peer->id), LOG_STRING("address", peer->urls.items[0]),
-                 LOG_STRING("error", "removed member"));
     metric_set(&peer->metrics->known, 0);
     peer->leaving.run = on_leaving;
     loop_timer_set(peer->peers->config.loop, &peer->leaving, clock_monotonic() + PEER_LEAVING);
@@ -517,8 +512,23 @@ struct peer *peers_find(const struct peers *peers, uint64_t id)
     return NULL;
 }
 
+/* Tells triage which client URLs stop answering because their members were removed. The log already has a line for each. */
+static void report_removals(const struct cluster *before, const struct cluster *after)
+{
+    for (size_t i = 0; i < cluster_member_count(before); i++) {
+        const struct cluster_member *member = cluster_member_at(before, i);
+        if (!cluster_is_removed(after, member->id)) continue;
+        struct buf urls = {0};
+        cluster_urls_join(&urls, &member->client_urls);
+        log_warn(&conditions_unlogged, "a member was removed from the cluster",
+                 LOG_HEX("remote-peer-id", member->id), LOG_BYTES("address", buf_bytes(&urls)));
+        buf_deinit(&urls);
+    }
+}
+
 static void take_membership(struct peers *peers, struct cluster *cluster)
 {
+    if (peers->cluster != NULL) report_removals(peers->cluster, cluster);
     cluster_free(peers->cluster);
     peers->cluster = cluster;
     for (struct peer *peer = LIST_FIRST(&peers->list); peer != NULL;) {

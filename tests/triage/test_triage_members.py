@@ -3,6 +3,7 @@ import json
 import os
 import re
 import tarfile
+from types import SimpleNamespace
 
 import pytest
 from diagnosis import MIB, comes, faults, first_is, goes, run_next
@@ -80,13 +81,17 @@ def test_removed_behind_a_cut(sandbox, release):
     first_is("member-removed", [victim, *cluster.others(victim)], health="DEGRADED", says=victim.address)
 
 
-def test_a_removal_is_known_without_a_last_call_of_the_removed_member(sandbox):
+@pytest.mark.parametrize("is_down", [True, False], ids=["down", "running"])
+def test_only_the_endpoint_of_a_removed_member_is_called_removed(sandbox, is_down):
     cluster = sandbox.cluster(3, "--strict-reconfig-check=false", network=sandbox.network()).start()
     victim = cluster.followers()[0]
     victim_id = victim.id()
-    victim.kill()
+    if is_down:
+        victim.kill()
     cluster.remove(victim, member_id=victim_id)
     first_is("member-removed.ended", [*cluster, victim], says=victim.address)
+    mistyped = SimpleNamespace(endpoint=victim.endpoint[:-1])
+    first_is("endpoint-dead", [*cluster, mistyped], says=mistyped.endpoint)
 
 
 def test_forced_start_behind_a_cut(sandbox, release):

@@ -340,20 +340,36 @@ static void gather_logins(const struct gathering *on)
         ADD_FACT(on, LOGIN_BLOCKED, .others = UINT64_MAX);
 }
 
-/* Whether this endpoint's member was removed. The other members report a removed member's address when they drop it,
- * and when they refuse a call from it. */
-static bool was_removed(const struct gathering *on)
+/* Returns the client URLs of the members that were removed lately, separated by commas. */
+static const char *removed_client_urls(const struct gathering *on)
+{
+    const char *urls = NULL;
+    EACH_MEMBER (each, on)
+        EACH_LISTED (condition, each->recent, conditions)
+            if (condition->kind == CETCDPB__CONDITION__KIND__PEER_REMOVED)
+                urls = gather_join(on, urls, ",", condition->detail);
+    return urls == NULL ? "" : urls;
+}
+
+/* Whether a removed member has called from this endpoint's host. Its peers refuse such a call, and log its address. */
+static bool is_host_of_removed_caller(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
-        EACH_LISTED (condition, each->recent, conditions) {
-            const char *detail = condition->detail; /* "ADDRESS: ERROR" */
-            if (sign_of(AT_PEER, detail) == SIGN_PEER_REMOVED &&
-                listening_same_host(TEXT("%.*s", (int)strcspn(detail, " ") - 1, detail),
-                                    on->member->endpoint))
-                return true;
-        }
+        const Cetcdpb__Condition *refusal = gather_logged(each, SIGN_REFUSES_PEER, INFINITY);
+        if (refusal != NULL && sign_of(AT_PEER, refusal->detail) == SIGN_PEER_REMOVED &&
+            listening_same_host(TEXT("%.*s", (int)strcspn(refusal->detail, " ") - 1, refusal->detail),
+                                on->member->endpoint))
+            return true;
     }
-    return on->member->has_id && on->model->member_list.answered != 0;
+    return false;
+}
+
+/* Whether this endpoint's member was removed. The host alone counts only where the URLs cannot tell. */
+static bool was_removed(const struct gathering *on)
+{
+    if (on->member->has_id && on->model->member_list.answered != 0) return true;
+    enum model_answer had_url = listening_at(removed_client_urls(on), on->member->endpoint);
+    return had_url == MODEL_NOT_KNOWN ? is_host_of_removed_caller(on) : had_url == MODEL_YES;
 }
 
 /* Returns a missing member to which an unknown endpoint may belong, or NULL. The user may have given another address
