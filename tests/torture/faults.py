@@ -379,12 +379,18 @@ def _resumable(world):
     return [member for member in world.members if Limit.NO_ROLLBACKS not in limits_of(member.release)]
 
 
+def copy_aside(data):
+    """Replaces an earlier copy, which a power failure may have brought back after its removal."""
+    shutil.rmtree(data.with_name("copy"), ignore_errors=True)
+    run("cp", "-a", "--sparse=always", data, data.with_name("copy"))
+
+
 def _copies(world, rng, members):
     """Takes them as snapshots of running machines, and lets them age, perhaps across an election."""
     world.supervise()
     for member in members:
         member.freeze()
-        run("cp", "-a", "--sparse=always", member.data, member.data.with_name("copy"))
+        copy_aside(member.data)
         member.thaw()
     if rng.random() < 0.4:
         _hand_over(world, rng.choice(world.voters()))

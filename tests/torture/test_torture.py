@@ -30,6 +30,13 @@ def test_these_seeds_have_every_kind_of_fault():
     assert {fault for seed in SEEDS for step in schedule.draw(seed).steps for fault in step.faults} == set(faults.FAULTS)
 
 
+def test_a_rollback_gets_nothing_of_an_earlier_copy(tmp_path):
+    for path in tmp_path / "data/new", tmp_path / "copy/old":
+        path.mkdir(parents=True)
+    faults.copy_aside(tmp_path / "data")
+    assert os.listdir(tmp_path / "copy") == ["new"]
+
+
 def _append(path):
     with open(path, "wb", buffering=0) as file:
         file.write(b"synced")
