@@ -199,7 +199,8 @@ struct mvcc_hash_job;
 
 /* Starts to compute HashKV at `revision` (0: current) in slices. Writes may continue, compactions wait. If a
  * compaction at this revision was finished since mvcc_open and is among the last ten, its stored hash is
- * returned with the compact revision of that time. */
+ * returned with the compact revision of that time. As in etcd, the stored and the computed hash may differ if
+ * `revision` deleted the last key. */
 enum mvcc_status mvcc_hash_begin(struct mvcc_store *store, int64_t revision, struct mvcc_hash_job **job);
 /* *done: the hash is complete. */
 struct error *mvcc_hash_step(struct mvcc_hash_job *job, size_t max_rows, bool *done)

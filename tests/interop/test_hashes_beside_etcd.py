@@ -69,3 +69,18 @@ def test_neither_corruption_check_finds_a_difference_in_a_mixed_cluster(sandbox,
         leader.client.compact(compacted)
         wait_for_both_checks(leader, compacted)
     cluster.catch_up()
+
+
+def test_a_revision_that_deleted_the_last_key_has_both_of_etcds_hashes(sandbox):
+    def hashes(release):
+        client = sandbox.cluster([release]).start()[0].client
+        client.put(b"a")
+        client.put(b"b")
+        client.delete(b"a", range_end=b"c")
+        for compacted in 2, 4:
+            client.compact(compacted, physical=True)
+            yield client.hash_kv(revision=4).hash
+
+    before, after = hashes(ETCD35)
+    assert before != after
+    assert list(hashes(OURS)) == [before, after]

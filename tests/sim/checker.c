@@ -40,10 +40,11 @@ struct sim_checker {
     struct sim_model *model;
     char violation[VIOLATION_SIZE];
     struct seen members[SIM_CLUSTER_MEMBERS_MAX];
-    struct row *leaders; /* term → member */
-    struct row *refused; /* ids of proposals that must never be committed */
-    struct row *leases;  /* lease id → time until which a client relies on it */
-    struct row *hashes;  /* (compact revision, revision) → HashKV */
+    struct row *leaders;       /* term → member */
+    struct row *refused;       /* ids of proposals that must never be committed */
+    struct row *leases;        /* lease id → time until which a client relies on it */
+    struct row *hashes;        /* (compact revision, revision) → HashKV */
+    struct row *second_hashes; /* the same, for revisions that have two */
     uint64_t answered_index;
     int64_t answered_revision, answered_compact;
     struct buf expected, found; /* answers being compared */
@@ -87,7 +88,8 @@ struct sim_checker *sim_checker_new(struct sim_cluster *cluster)
 void sim_checker_free(struct sim_checker *checker)
 {
     if (checker == NULL) return;
-    struct row **tables[] = {&checker->leaders, &checker->refused, &checker->leases, &checker->hashes};
+    struct row **tables[] = {&checker->leaders, &checker->refused, &checker->leases, &checker->hashes,
+                             &checker->second_hashes};
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) free_rows(tables[i]);
     sim_model_free(checker->model);
     buf_deinit(&checker->expected);
@@ -465,13 +467,27 @@ void sim_checker_range_refused(struct sim_checker *checker, const struct sim_ope
     checker->checks++;
 }
 
+/* Whether this revision deleted the last key. */
+static bool empties_store(const struct sim_model *model, int64_t revision)
+{
+    for (size_t key = 0; key < sim_model_key_count(model); key++)
+        if (sim_model_get(model, key, revision) != NULL) return false;
+    return revision > 1;
+}
+
 void sim_checker_hash(struct sim_checker *checker, const Etcdserverpb__HashKVResponse *told)
 {
     if (failed(checker)) return;
     uint64_t key = (uint64_t)told->compact_revision << 32 | (uint64_t)told->hash_revision;
-    struct row *row = find_row(&checker->hashes, key);
+    struct row **table = &checker->hashes, *row = find_row(table, key);
+    /* Such a revision has a second hash, as in etcd: see mvcc_hash_begin. */
+    if (row != NULL && row->value != (int64_t)told->hash &&
+        empties_store(checker->model, told->hash_revision)) {
+        table = &checker->second_hashes;
+        row = find_row(table, key);
+    }
     if (row == NULL)
-        make_row(&checker->hashes, key, (int64_t)told->hash);
+        make_row(table, key, (int64_t)told->hash);
     else if (row->value != (int64_t)told->hash)
         sim_checker_fail(checker, "two hashes at revision %lld, compacted at %lld: %08llx and %08x",
                          (long long)told->hash_revision, (long long)told->compact_revision, ULL(row->value),
