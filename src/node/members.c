@@ -204,10 +204,13 @@ bool node_is_other_voter(const struct node *node, uint64_t id)
     return member != NULL && !member->is_learner && id != node->config.member_id;
 }
 
+/* Asks raft, because the database lists no members if a new member could not install the one that it received. */
 static bool has_other_voter(const struct node *node)
 {
-    for (size_t i = 0; i < cluster_member_count(node->cluster); i++)
-        if (node_is_other_voter(node, cluster_member_at(node->cluster, i)->id)) return true;
+    for (size_t i = 0; i < raft_progress_count(node->raft); i++) {
+        struct raft_progress_status other = raft_progress_at(node->raft, i);
+        if (other.voter && other.id != node->config.member_id) return true;
+    }
     return false;
 }
 

@@ -31,6 +31,8 @@ enum { DEFAULT_SEEDS = 16, JOBS_MAX = 64, AT_ONCE = 512 };
 #define SEED_LEADER_BEHIND 10110
 /* This seed hashes a revision that deleted the last key, before and after its compaction. */
 #define SEED_HASH_OF_EMPTY_STORE UINT64_C(6094369974)
+/* This one elects a new member whose first database then turns out to be damaged. */
+#define SEED_LEADER_WITHOUT_DATABASE UINT64_C(21799403997)
 
 static uint64_t run_seed(uint64_t seed, struct totals *totals)
 {
@@ -176,6 +178,7 @@ int main(int argc, char **argv)
     if (argc == 1 && status == 0) status = run_many(SEED_STOP_DURING_REPAIR, 1, 1);
     if (argc == 1 && status == 0) status = run_many(SEED_LEADER_BEHIND, 1, 1);
     if (argc == 1 && status == 0) status = run_many(SEED_HASH_OF_EMPTY_STORE, 1, 1);
+    if (argc == 1 && status == 0) status = run_many(SEED_LEADER_WITHOUT_DATABASE, 1, 1);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_TURNS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;
     return status;
