@@ -302,8 +302,10 @@ def test_a_member_without_rules_is_named(sandbox):
 def test_a_rule_acts_under_nospace_and_is_saved_when_the_disk_allows(member):
     file = Path(member.db).parents[1] / "rules"
     wait_for("the first file", file.exists)
-    file.unlink()
-    file.mkdir()
+    while not file.is_dir():  # a member that has just started may write it once more
+        file.unlink()
+        with contextlib.suppress(FileExistsError):
+            file.mkdir()
     member.client.alarm(action=rpc.AlarmRequest.ACTIVATE, alarm=1, memberID=1)
     assert "a restart would lose" in rule(member, f"block {HERE} --name=it").stderr
     refused_by("it", member.client.get, b"a")
