@@ -80,7 +80,17 @@ def test_one_quota_is_smaller(cluster):
     victim = cluster.followers()[0]
     victim.stop()
     victim.start(f"--quota-backend-bytes={4 * MIB}", COMMITS_SOON)
-    use_up_quota(victim.client, [b"data/%d" % number for number in range(100)])
+
+    def is_refused():
+        """The edited flag may make the follower wait five seconds before it enforces the quota (doc/settings.md)."""
+        try:
+            while victim.client.status_().dbSize < 4 * MIB:
+                grow(victim.client, b"data/%d" % victim.client.revision())
+            victim.client.put(b"key")
+        except grpc.RpcError as error:
+            return NO_SPACE in error.details()
+        return False
+    wait_for("a refusal", is_refused)
     finding = first_is("no-space", cluster)
     assert (finding["member"], finding["resource"]) == (victim.name, "settings")
     if victim.release.ours:
