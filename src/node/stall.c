@@ -346,7 +346,6 @@ static void turn_away_watchers(struct node *node)
 void node_stall_tick(struct node *node)
 {
     struct node_stall *stall = node->stall;
-    stall->stand_in_ticks = 0;
     time_disks(node);
     time_fetches(node);
     time_applying(node);
@@ -375,4 +374,9 @@ void node_stall_stand_in_tick(struct node *node)
             node_peer_serves(node, peer))
             raft_transfer_leader(node->raft, peer->id);
     }
+}
+
+void node_stall_end_long_run(struct node *node)
+{
+    node->stall->stand_in_ticks = 0;
 }

@@ -102,6 +102,7 @@ static void drop_first_deferred(struct node *node)
 void node_end_long_run(struct node *node, int64_t now)
 {
     node->run_is_long = false;
+    node_stall_end_long_run(node);
     extend_stall_allowance(node, now);
     /* Reset the disk and heartbeat timestamps, which are stale: the stand-in neither advances node->now nor records
      * the heartbeats that it sends. */

@@ -27,7 +27,7 @@ def begin_long_entry(busy, other, key, ranges):
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
-def test_one_of_two_members_lets_the_other_write_and_read_while_it_is_a_busy(sandbox, role):
+def test_one_of_two_members_lets_the_other_write_and_read_while_it_is_busy(sandbox, role):
     cluster = sandbox.cluster(2, MANY_OPERATIONS, "--election-timeout=3000").start()
     busy, other = cluster
     cluster.move_leader(busy if role == "leader" else other)

@@ -217,6 +217,53 @@ static void a_busy_follower_shows_a_new_leader(void **state)
     assert_int_equal(metric_gauge_read(&node_metrics(story_node(story, busy))->leader), move.targetid);
 }
 
+static void run_to(struct story *story, int64_t time)
+{
+    story_run(story, time - sim_cluster_now(story->cluster));
+}
+
+/* Returns the error of a read that the member gets shortly before the end of the second of two long runs. */
+static enum api_error read_in_second_run(struct story *story, size_t busy, int64_t first, int64_t second)
+{
+    const int64_t moment = SECOND / 8;
+    size_t other = (busy + 1) % MEMBERS;
+    keep_busy(story, busy, other, first);
+    int64_t second_begins = sim_cluster_now(story->cluster) + first;
+    sim_member_prolong_next(member_at(story, busy), second);
+    story_put(story, other, "second", "v", 0);
+
+    run_to(story, second_begins + moment);
+    story_put(story, other, "the others", "go on", 0);
+    run_to(story, second_begins + second - moment);
+    assert_true(is_busy(story, &busy));
+
+    Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    get.key = message_binary(BYTES_LITERAL("second"));
+    story_ask(story, busy, NODE_RANGE, &get.base);
+    return story->request.error;
+}
+
+/* The runs end between two ticks, so that only the stand-in sees any tick. */
+static void a_call_is_turned_away_only_if_the_run_that_it_meets_hangs(void **state)
+{
+    static const int64_t times[] = {SECOND / 2, LONG, 2 * LONG, 4 * LONG};
+    enum { TIMES = sizeof(times) / sizeof(*times) };
+    const int64_t half_tick = 50 * MILLISECOND;
+    (void)state;
+    for (size_t first = 0; first < TIMES; first++)
+        for (size_t second = 0; second < TIMES; second++)
+            for (size_t busy = 0; busy < MEMBERS; busy++) {
+                struct story *story = story_of(&(const struct sim_cluster_options){
+                    .seed = 1, .members = MEMBERS, .shortcuts = true, .repairs = true});
+                story_run(story, 10 * SECOND); /* until the members have agreed on a version */
+                assert_int_equal(read_in_second_run(story, busy, times[first] + half_tick, times[second]),
+                                 times[second] > LONG ? API_ERROR_UNFIT : API_OK);
+                story_run(story, SECOND);
+                assert_true(fitness_allows(node_fitness(story_node(story, busy)), MAY_SERVE));
+                story_free(story);
+            }
+}
+
 /* Commits the transaction, and returns whether node_run_briefly applies it. */
 static bool is_applied_briefly(struct story *story, const Etcdserverpb__TxnRequest *txn)
 {
@@ -277,6 +324,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_busy_follower_refers_no_renewal_that_it_cannot_check, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_raises_its_fence_at_once, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_shows_a_new_leader, begin, end),
+        cmocka_unit_test(a_call_is_turned_away_only_if_the_run_that_it_meets_hangs),
         cmocka_unit_test_setup_teardown(a_brief_run_swaps_a_key_but_leaves_ranges, begin, end),
     };
     return cmocka_run_group_tests_name("long work", tests, NULL, NULL);
