@@ -425,7 +425,7 @@ static void check_partition(struct lab_frame *frame, const uint64_t *side, int w
     struct canvas canvas = {.cells = NULL};
     struct lab_places places = {.count = 0};
     canvas_resize(&canvas, width, height, glyphs_get(false));
-    ring_draw(&(struct lab_picture){.frame = frame, .seating = seating_of(frame)}, &canvas,
+    ring_draw(&(struct lab_picture){.frame = frame, .order = ring_order_of(frame)}, &canvas,
               (struct area){0, 0, width, height}, false, &places);
 
     for (int cell = 0; cell < width * height; cell++) {
@@ -453,15 +453,15 @@ static void a_line_separates_the_groups_of_any_partition(void **state)
     }
 }
 
-static void members_change_seats_only_if_their_group_is_scattered(void **state)
+static void members_change_positions_only_if_their_group_is_scattered(void **state)
 {
     (void)state;
     struct session *session = BEGIN("members 5", "cut S5,S1");
-    assert_memory_equal(seating_of(session_frame(session)).seat, ((size_t[]){0, 1, 2, 3, 4}),
+    assert_memory_equal(ring_order_of(session_frame(session)).position, ((size_t[]){0, 1, 2, 3, 4}),
                         5 * sizeof(size_t));
 
     must(session_read(session, "heal\ncut S1,S3\n"));
-    assert_memory_equal(seating_of(session_frame(session)).seat, ((size_t[]){0, 2, 1, 3, 4}),
+    assert_memory_equal(ring_order_of(session_frame(session)).position, ((size_t[]){0, 2, 1, 3, 4}),
                         5 * sizeof(size_t));
     session_free(session);
 }
@@ -694,7 +694,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(no_label_overlaps_another_in_random_runs),
         cmocka_unit_test(a_projector_folds_long_logs_and_hides_no_difference),
         cmocka_unit_test(a_line_separates_the_groups_of_any_partition),
-        cmocka_unit_test(members_change_seats_only_if_their_group_is_scattered),
+        cmocka_unit_test(members_change_positions_only_if_their_group_is_scattered),
         cmocka_unit_test(figure_2_and_the_properties_appear_when_asked_for_or_broken),
         cmocka_unit_test(every_picture_shows_each_property_that_has_no_tick),
         cmocka_unit_test(every_hint_can_be_read_together_with_its_page),

@@ -521,7 +521,7 @@ void controller_picture(struct controller *controller, struct lab_picture *pictu
 
     *picture = (struct lab_picture){
         .frame = session_frame(controller->session),
-        .seating = seating_of(session_frame(controller->session)),
+        .order = ring_order_of(session_frame(controller->session)),
         .clock = controller->clock,
         .end = history->journal.end,
         .member = controller->member,

@@ -8,7 +8,7 @@
 
 #include "tui/lab/frame/frame.h"
 #include "tui/lab/picture/parts.h"
-#include "tui/lab/picture/seating.h"
+#include "tui/lab/picture/ring_order.h"
 #include "tui/screen/canvas.h"
 
 enum { LAB_PARAGRAPHS_MAX = 4, LAB_BRANCHES_MAX = 9 };
@@ -20,11 +20,11 @@ struct lab_paragraph {
 
 struct lab_picture {
     const struct lab_frame *frame;
-    struct seating seating; /* the members' positions on the ring in `frame` */
-    int64_t clock;          /* the displayed time, which lies between the frame's event and the next */
-    uint64_t end;           /* the furthest event that this timeline has reached */
-    int member;             /* selected member */
-    uint64_t message;       /* the number of the message that the text explains; 0: the next one to arrive */
+    struct ring_order order; /* the members' positions on the ring in `frame` */
+    int64_t clock;           /* the displayed time, which lies between the frame's event and the next */
+    uint64_t end;            /* the furthest event that this timeline has reached */
+    int member;              /* selected member */
+    uint64_t message;        /* the number of the message that the text explains; 0: the next one to arrive */
     /* the plain picture instead of the detailed one; whether the plain picture shows heartbeats (the detailed
      * one always does) */
     bool is_plain, shows_heartbeats;

@@ -86,7 +86,7 @@ static void draw_stacked(const struct lab_picture *picture, struct canvas *canva
     struct area ring = {(area.width - width) / 2, area.y, width, rows},
                 logs = {ring.x, area.y + rows, width, log_rows};
     bool has_free_corner =
-        (picture->frame->members <= MAX_MEMBERS_FOR_FREE_CORNER && picture->seating.groups == 1) ||
+        (picture->frame->members <= MAX_MEMBERS_FOR_FREE_CORNER && picture->order.groups == 1) ||
         log_rows == 0;
     ring_draw(picture, canvas, ring, has_free_corner, places);
     if (log_rows == 0) return;

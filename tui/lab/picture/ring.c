@@ -18,13 +18,13 @@ int ring_rows_wanted(const struct lab_frame *frame)
     return frame->members > 5 ? 4 * BOX_HEIGHT : RING_ROWS_MIN;
 }
 
-/* Spreads the members' boxes over the area, with the first seat at the top. */
-static void seat_members(struct ring *ring, struct area area)
+/* Spreads the members' boxes over the area, with the first position at the top. */
+static void place_members(struct ring *ring, struct area area)
 {
     size_t count = ring->picture->frame->members;
     double across[LAB_MEMBERS_MAX], down[LAB_MEMBERS_MAX], widest = 0.5, lowest = -0.5;
     for (size_t i = 0; i < count; i++) {
-        double angle = 2 * M_PI * (double)ring->picture->seating.seat[i] / (double)count;
+        double angle = 2 * M_PI * (double)ring->picture->order.position[i] / (double)count;
         across[i] = sin(angle);
         down[i] = -cos(angle);
         /* With more than five members, align those at the sides in two straight columns, to leave more room
@@ -176,7 +176,7 @@ void ring_draw(const struct lab_picture *picture, struct canvas *canvas, struct 
     const struct lab_frame *frame = picture->frame;
     struct ring ring = {.picture = picture, .canvas = canvas, .places = places};
     placement_init(&ring.placement, area);
-    seat_members(&ring, area);
+    place_members(&ring, area);
 
     for (int i = 0; i < (int)frame->members; i++) {
         const struct area *box = &ring.boxes[i];

@@ -1,6 +1,6 @@
 /* ring: draws the members in a ring, with the partitions and messages between them.
  *
- * ring.c seats and draws the members, ring_cuts.c what separates them, and ring_messages.c what passes between them.
+ * ring.c places and draws the members, ring_cuts.c what separates them, and ring_messages.c what passes between them.
  * They all take their cells from one placement (placement.h), so nothing covers anything else. */
 #ifndef TUI_LAB_PICTURE_RING_H
 #define TUI_LAB_PICTURE_RING_H

@@ -28,7 +28,7 @@ static size_t group_at(const struct ring *ring, int x, int y)
     size_t nearest = 0;
     for (size_t i = 1; i < ring->picture->frame->members; i++)
         if (distance_to(ring->boxes[i], x, y) < distance_to(ring->boxes[nearest], x, y)) nearest = i;
-    return ring->picture->seating.group[nearest];
+    return ring->picture->order.group[nearest];
 }
 
 /* A line leaves a cell through each side whose two corners belong to different groups. */
@@ -100,10 +100,10 @@ static void draw_cut_link(struct ring *ring, int sender, int receiver)
 void ring_draw_cuts(struct ring *ring)
 {
     const struct lab_frame *frame = ring->picture->frame;
-    if (ring->picture->seating.groups > 1) draw_partition(ring);
+    if (ring->picture->order.groups > 1) draw_partition(ring);
 
     for (int a = 0; a < (int)frame->members; a++)
         for (int b = 0; b < (int)frame->members; b++)
-            if (frame->cut[a][b] && ring->picture->seating.group[a] == ring->picture->seating.group[b])
+            if (frame->cut[a][b] && ring->picture->order.group[a] == ring->picture->order.group[b])
                 draw_cut_link(ring, a, b);
 }

@@ -55,16 +55,16 @@ function measureStage(isProjected, count) {
   return { ...sizes, x: wanted / 2, y: STAGE_HEIGHT / 2, width: wanted, height: STAGE_HEIGHT, shownHeight: count <= 2 ? 380 : STAGE_HEIGHT };
 }
 
-// Returns the place of a seat. Half a seat further on is the gap to the next one.
-function placeOf(seat, count) {
-  const angle = 2 * Math.PI * seat / count;
+// Returns the coordinates of a position on the ring. Half a position further on is the gap to the next one.
+function placeOf(position, count) {
+  const angle = 2 * Math.PI * position / count;
   if (count === 1) return { x: stage.x, y: stage.y };
   if (count === 2) return { x: stage.x - .27 * stage.width * Math.cos(angle), y: stage.y - 150 * Math.sin(angle) };
 
   // The ring leaves room for the roles above and below it.
   const margin = stage.radius + 44, lowest = 1 - Math.cos(2 * Math.PI * Math.floor(count / 2) / count);
   const high = (stage.height - 2 * margin) / lowest, wide = Math.min(stage.x - 82, 2 * high);
-  const top = seat === 0 ? margin : margin + stage.client.height + 4; // the other seats keep below the clients
+  const top = position === 0 ? margin : margin + stage.client.height + 4; // the other positions keep below the clients
   return { x: stage.x + wide * Math.sin(angle), y: Math.max(top, margin + high * (1 - Math.cos(angle))) };
 }
 
@@ -122,13 +122,15 @@ const BEND = Array.from({ length: 25 }, (_, i) => i / 24);
 // Each group but the largest is fenced off by a curve, which is a list of points. It comes in through the gap before the
 // group, bends around the middle of the ring, and leaves through the gap after the group.
 function fencesOf(members) {
-  const count = members.length, groupAt = seat => members.find(member => member.seat === (seat + count) % count).group;
+  const count = members.length;
+  const groupAt = position => members.find(member => member.position === (position + count) % count).group;
   const sizeOf = group => members.filter(member => member.group === group).length;
-  const firsts = members.filter(({ seat, group }) => groupAt(seat - 1) !== group).sort((a, b) => sizeOf(b.group) - sizeOf(a.group));
+  const firsts = members.filter(({ position, group }) => groupAt(position - 1) !== group)
+    .sort((a, b) => sizeOf(b.group) - sizeOf(a.group));
   const middle = { x: stage.x, y: (placeOf(0, count).y + placeOf(count / 2, count).y) / 2 };
 
-  return firsts.slice(1).map(({ seat, group }) => {
-    const before = placeOf(seat - .5, count), after = placeOf(seat + sizeOf(group) - .5, count);
+  return firsts.slice(1).map(({ position, group }) => {
+    const before = placeOf(position - .5, count), after = placeOf(position + sizeOf(group) - .5, count);
     const bend = BEND.map(part => between(between(before, middle, part), between(middle, after, part), part));
     return [between(middle, before, 4), ...bend, between(middle, after, 4)];
   });
@@ -291,7 +293,7 @@ function drawClients(calls, places, fences, taken) {
 function drawRing(moment, state) {
   const { members } = moment;
   stage = measureStage(moment.page.views.projector, members.length);
-  const places = members.map(member => placeOf(member.seat, members.length));
+  const places = members.map(member => placeOf(member.position, members.length));
   const calls = moment.rest.calls.slice().reverse().sort((a, b) => places[a.member].x - places[b.member].x); // so their arrows do not cross
   set($("ring"), { viewBox: `0 0 ${stage.width} ${stage.shownHeight}` });
 

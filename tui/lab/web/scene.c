@@ -69,8 +69,8 @@ static void write_member(struct writer *writer, const struct lab_picture *pictur
     const struct lab_frame *frame = picture->frame;
     const struct lab_member *member = &frame->member[number];
     struct buf *out = &writer->part;
-    json_add_uint(out, "seat", picture->seating.seat[number]);
-    json_add_uint(out, "group", picture->seating.group[number]);
+    json_add_uint(out, "position", picture->order.position[number]);
+    json_add_uint(out, "group", picture->order.group[number]);
     json_add_go_string(out, "look", member_style_name(member));
     json_add_go_string(out, "role", lab_role_name(member));
     json_add_go_string(&writer->part, "termText", lab_format(SAY_TERM, LAB_NUMBER(member->term)).text);
