@@ -18,10 +18,12 @@ enum {
     GAP_MAX = 8, /* the largest gap between two misses that still continues a short run */
 };
 
-/* The blocks of one section of the file that were seen in the page cache. */
+/* What the kernel has said about the blocks of one section of the file, with one bit for each block. */
 struct bolt_section {
-    uint32_t cached; /* one bit for each block */
-    uint32_t epoch;  /* the bits are out of date unless this equals bolt_residency.epoch */
+    uint32_t cached;
+    uint32_t epoch; /* `cached` is out of date unless this equals bolt_residency.epoch */
+    uint32_t asked; /* the blocks that the kernel was asked about; those that are not `cached` are missing */
+    uint32_t attempt; /* `asked` is out of date unless this equals bolt_residency.attempt */
 };
 
 static uint64_t end_of(struct bolt_extent extent)
@@ -55,6 +57,7 @@ void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency)
 {
     assert(!tx->writable);
     tx->residency = residency;
+    if (residency != NULL) residency->attempt++;
 }
 
 static uint32_t bit_of(uint64_t block)
@@ -70,21 +73,23 @@ static void grow_sections(struct bolt_residency *residency, size_t count)
     residency->section_count = count;
 }
 
-/* Returns the bitmap of cached blocks for the section that contains `block`. */
-static uint32_t *known_blocks(struct bolt_residency *residency, uint64_t block)
+/* Returns the section that contains `block`, without the answers that are out of date. */
+static struct bolt_section *section_of(struct bolt_residency *residency, uint64_t block)
 {
     size_t index = (size_t)(block / SECTION_BLOCKS);
     if (index >= residency->section_count) grow_sections(residency, index + index / 4 + 1);
 
     struct bolt_section *section = &residency->sections[index];
     if (section->epoch != residency->epoch) *section = (struct bolt_section){.epoch = residency->epoch};
-    return &section->cached;
+    if (section->attempt != residency->attempt) section->asked = 0;
+    section->attempt = residency->attempt;
+    return section;
 }
 
 void bolt_residency_add(struct bolt_residency *residency, struct bolt_extent extent)
 {
     for (uint64_t block = extent.first; block < end_of(extent); block++)
-        *known_blocks(residency, block) |= bit_of(block);
+        section_of(residency, block)->cached |= bit_of(block);
 }
 
 void bolt_residency_expire(struct bolt_residency *residency)
@@ -122,17 +127,24 @@ static uint32_t leaving_blocks(const struct bolt_residency *residency, uint64_t 
     return bits;
 }
 
+static void ask_kernel(const struct bolt_tx *tx, struct bolt_section *section, uint64_t block)
+{
+    uint32_t cached;
+    tx->residency->questions++;
+    if (query_cached_blocks(tx, block, &cached)) {
+        section->asked = UINT32_MAX;
+        section->cached |= cached & ~leaving_blocks(tx->residency, block);
+    } else {
+        section->asked |= bit_of(block);
+        if (fs_file_is_cached(tx->db->file, block * FS_BLOCK)) section->cached |= bit_of(block);
+    }
+}
+
 static bool is_cached(const struct bolt_tx *tx, uint64_t block)
 {
-    uint32_t *known = known_blocks(tx->residency, block), cached;
-    if ((*known & bit_of(block)) != 0) return true;
-
-    tx->residency->questions++;
-    if (query_cached_blocks(tx, block, &cached))
-        *known |= cached & ~leaving_blocks(tx->residency, block);
-    else if (fs_file_is_cached(tx->db->file, block * FS_BLOCK))
-        *known |= bit_of(block);
-    return (*known & bit_of(block)) != 0;
+    struct bolt_section *section = section_of(tx->residency, block);
+    if (((section->cached | section->asked) & bit_of(block)) == 0) ask_kernel(tx, section, block);
+    return (section->cached & bit_of(block)) != 0;
 }
 
 /* ---- recording cache misses, with read-ahead ---- */
@@ -371,7 +383,7 @@ static void forget_leaving(struct bolt_residency *residency)
     const struct bolt_extents *leaving = &residency->leaving;
     for (size_t i = 0; i < leaving->count; i++)
         for (uint64_t block = leaving->items[i].first; block < end_of(leaving->items[i]); block++)
-            *known_blocks(residency, block) &= ~bit_of(block);
+            section_of(residency, block)->cached &= ~bit_of(block);
 }
 
 void bolt_residency_expect_give_back(struct bolt_residency *residency, const struct bolt_extents *borrowed,

@@ -9,7 +9,8 @@
  * A miss asks for a few blocks. Only while misses follow each other in the file does the amount grow.
  *
  * The kernel's answers are remembered, so most reads need no system call. They become wrong when pages are evicted or
- * the file is replaced. Then a read waits after all, but its result is still right.
+ * the file is replaced. Then a read waits after all, but its result is still right. That a page is missing is remembered
+ * only for one attempt, which may look for thousands of rows below that page.
  */
 #ifndef BOLT_RESIDENCY_H
 #define BOLT_RESIDENCY_H
@@ -52,13 +53,14 @@ struct bolt_residency {
     /* Private */
     struct bolt_section *sections;
     size_t section_count;
-    uint32_t epoch;
+    uint32_t epoch, attempt;
     struct bolt_extents leaving;        /* see bolt_residency_expect_give_back */
     struct bolt_extent runs[BOLT_RUNS]; /* runs of sequential misses, the most recent first */
 };
 
 /* Makes a read transaction use `residency`. With NULL, the default, it leaves the reading to the kernel, which suits a
- * pass over the whole file. A cursor that has returned ERROR_WOULD_BLOCK must seek again. */
+ * pass over the whole file. Each call begins a new attempt. A cursor that has returned ERROR_WOULD_BLOCK must seek
+ * again. */
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency);
 /* Marks the extent as cached without asking the kernel, so that a retried read makes progress. */
 void bolt_residency_add(struct bolt_residency *residency, struct bolt_extent extent);

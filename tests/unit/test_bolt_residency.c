@@ -135,6 +135,44 @@ static void a_cursor_can_ask_for_its_next_pages(void **state)
     bolt_residency_clear(&residency);
 }
 
+/* Returns how many of the rows were missed. */
+static size_t look_for_all_rows(struct bolt_residency *residency)
+{
+    uint8_t key[REVISION_KEY_SIZE];
+    struct bolt_tx *tx;
+    struct bytes value;
+    size_t missed = 0;
+    bool found;
+    must(bolt_begin_read(disk.db, &tx));
+    const struct bolt_bucket bucket = must_open_bucket(tx, "key");
+    bolt_set_residency(tx, residency);
+    for (unsigned i = 0; i < ROWS; i++)
+        missed += !call_succeeds(bolt_get(&bucket, revision_key(i * 7919 % ROWS, key), &value, &found));
+
+    residency->missed.count = 0;
+    bolt_end_read(tx);
+    return missed;
+}
+
+static void an_attempt_asks_the_kernel_once_about_each_section(void **state)
+{
+    struct bolt_residency residency = {0};
+    size_t sections = disk.db->meta.high_water * FS_BLOCK / FS_SECTION + 1;
+    (void)state;
+    for (size_t missing_one_in = 1; missing_one_in < 100; missing_one_in *= 3) {
+        for (size_t block = 0; block < FILE_BLOCKS; block++)
+            disk.is_cached[block] = block % missing_one_in != 0;
+        bolt_residency_expire(&residency);
+        assert_in_range(look_for_all_rows(&residency), 1, ROWS);
+        assert_in_range(residency.questions, 1, sections);
+    }
+
+    /* The next attempt sees what others have read meanwhile. */
+    memset(disk.is_cached, true, sizeof(disk.is_cached));
+    assert_int_equal(look_for_all_rows(&residency), 0);
+    bolt_residency_clear(&residency);
+}
+
 /* Otherwise its page faults would read their neighbors, too. */
 static void a_writer_asks_for_just_the_pages_that_it_changes(void **state)
 {
@@ -237,6 +275,7 @@ int main(void)
 {
 #define test(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        test(an_attempt_asks_the_kernel_once_about_each_section),
         test(scattered_runs_read_little_more_than_themselves),
         test(a_scan_reads_ahead_even_between_random_misses),
         test(a_cursor_can_ask_for_its_next_pages),
