@@ -185,6 +185,7 @@ struct txn {
     size_t path_count;
     size_t path_capacity;
     size_t path_next;
+    uint64_t compared_rows; /* how many rows the compares have read so far */
     /* The smallest key of all earlier deletes without an upper bound. Such ranges escape etcd's check that no
      * key is both deleted and put. */
     struct bytes deleted_from;
@@ -290,6 +291,7 @@ static struct error *load_for(struct txn *txn, const Etcdserverpb__Compare *comp
     if (!needs_row(compare)) return NULL;
     struct bytes row;
     TRY(mvcc_read(txn->kv->store, entry, &row));
+    txn->compared_rows++;
     if (mvcc_key_value_parse(row, key_value)) return NULL;
     return error_new(ERROR_CORRUPT, "revision %lld.%lld is not a KeyValue", (long long)entry->modified.main,
                      (long long)entry->modified.sub);
@@ -332,6 +334,16 @@ static struct error *evaluate_compare(struct txn *txn, const Etcdserverpb__Compa
     return error;
 }
 
+/* After a compare has missed a row, lets one fetch bring the rows that the next attempt may compare. Any row may decide
+ * the transaction, so their number grows with the rows that were really needed so far. */
+static void want_compared_rows(const struct txn *txn, const Etcdserverpb__TxnRequest *request)
+{
+    enum { ROWS_MIN = 1024, GROWTH = 8 };
+    uint64_t left = ROWS_MIN + GROWTH * txn->compared_rows;
+    for (size_t i = 0; i < request->n_compare; i++)
+        if (needs_row(request->compare[i])) left -= kv_want_compared(txn->kv, request->compare[i], left);
+}
+
 static struct error *evaluate_compares(struct txn *txn, const Etcdserverpb__TxnRequest *request,
                                        bool *succeeded)
 {
@@ -339,11 +351,7 @@ static struct error *evaluate_compares(struct txn *txn, const Etcdserverpb__TxnR
     *succeeded = true;
     for (size_t i = 0; error == NULL && *succeeded && i < request->n_compare; i++)
         error = evaluate_compare(txn, request->compare[i], succeeded);
-    if (!error_is(error, ERROR_WOULD_BLOCK)) return error;
-
-    /* One fetch then brings all rows that the next attempt may compare. */
-    for (size_t i = 0; i < request->n_compare; i++)
-        if (needs_row(request->compare[i])) kv_want_compared(txn->kv, request->compare[i]);
+    if (error_is(error, ERROR_WOULD_BLOCK)) want_compared_rows(txn, request);
     return error;
 }
 

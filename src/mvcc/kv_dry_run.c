@@ -8,27 +8,32 @@ static void want_key(struct kv *kv, struct bytes key, int64_t at)
     if (mvcc_find(kv->store, key, at, &entry)) mvcc_want(kv->store, &entry);
 }
 
-/* Calls mvcc_want for the rows of the keys in a range: for all of them if `previous_filter` is NULL, or else
- * for those that its wants_previous callback selects. */
-static void want_rows_of_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
-                               const struct kv_dry_run *previous_filter)
+/* Calls mvcc_want for the rows of the first `most` keys in a range: for all of them if `previous_filter` is NULL, or
+ * else for those that its wants_previous callback selects. Returns the number of keys. */
+static uint64_t want_rows_of_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
+                                   const struct kv_dry_run *previous_filter, uint64_t most)
 {
     struct buf single_end = {0};
     struct mvcc_span span = mvcc_span_of(key, range_end, &single_end);
     struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(kv->store), span.from, false);
     struct mvcc_entry entry;
-    int alive;
-    while ((alive = mvcc_index_next(&cursor, at, &entry)) >= 0 &&
-           !mvcc_index_has_left(&cursor, &span, entry.key))
-        if (alive > 0 &&
-            (previous_filter == NULL || previous_filter->wants_previous(previous_filter->context, entry.key)))
+    uint64_t keys = 0;
+    while (keys < most) {
+        int alive = mvcc_index_next(&cursor, at, &entry);
+        if (alive < 0 || mvcc_index_has_left(&cursor, &span, entry.key)) break;
+        if (alive == 0) continue;
+        keys++;
+        if (previous_filter == NULL || previous_filter->wants_previous(previous_filter->context, entry.key))
             mvcc_want(kv->store, &entry);
+    }
     buf_deinit(&single_end);
+    return keys;
 }
 
-void kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare)
+uint64_t kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare, uint64_t most)
 {
-    want_rows_of_range(kv, message_bytes(compare->key), message_bytes(compare->range_end), INT64_MAX, NULL);
+    return want_rows_of_range(kv, message_bytes(compare->key), message_bytes(compare->range_end), INT64_MAX,
+                              NULL, most);
 }
 
 /* ---- puts, deletes and lease revocations ---- */
@@ -58,7 +63,7 @@ void kv_dry_run_delete(struct kv_dry_run *dry_run, const Etcdserverpb__DeleteRan
     const struct mvcc_span span = mvcc_span_of(key, range_end, NULL);
     dry_run->changes += mvcc_index_count(mvcc_index(dry_run->kv->store), &span, INT64_MAX);
     if (returns_rows || dry_run->wants_previous != NULL)
-        want_rows_of_range(dry_run->kv, key, range_end, INT64_MAX, returns_rows ? NULL : dry_run);
+        want_rows_of_range(dry_run->kv, key, range_end, INT64_MAX, returns_rows ? NULL : dry_run, UINT64_MAX);
 }
 
 void kv_dry_run_revoke(struct kv_dry_run *dry_run, const struct bytes *keys, size_t count)
@@ -108,7 +113,7 @@ static void dry_run_range(struct kv_dry_run *dry_run, const Etcdserverpb__RangeR
     if (range_end.size == 0) {
         want_key(kv, key, at);
     } else if (may_read_any(request, dry_run->changes)) {
-        want_rows_of_range(kv, key, range_end, at, NULL);
+        want_rows_of_range(kv, key, range_end, at, NULL, UINT64_MAX);
     } else {
         const Etcdserverpb__RangeRequest wider = with_room_for_changes(*request, dry_run->changes);
         kv_range_want(kv, &wider, at);

@@ -39,8 +39,8 @@ struct kv_range_job *kv_range_begin_at(struct kv *kv, const Etcdserverpb__RangeR
 
 /* Calls mvcc_want for the rows that the range would return. It must not be sorted by value. */
 void kv_range_want(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at);
-/* The same for all rows in the compare's range. */
-void kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare);
+/* The same for the first `most` rows in the compare's range. Returns how many there were. */
+uint64_t kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare, uint64_t most);
 
 /* Evaluates the compares of a transaction, but not those of nested ones. */
 struct error *kv_txn_compare(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded)

@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 import pytest
-from harness.client import range_op, refusal
+from harness.client import put_op, range_op, refusal, rpc
 from harness.programs import built, run
 from harness.sandbox import Sandbox
 from harness.waiting import are_at_rest, wait_for
@@ -41,6 +41,10 @@ def evict(path, leaving=0.0, **part):
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             return cached_share(path, **part) <= leaving
         wait_for(f"{path} leaves the page cache", look)
+
+
+def bytes_read(member):
+    return int(Path(f"/proc/{member.pid}/io").read_text().partition("\nread_bytes:")[2].split()[0])
 
 
 def would_wait(file, offset):
@@ -160,17 +164,36 @@ def test_passes_that_overlap_do_not_leave_the_database_in_the_cache(sandbox, pas
         assert cached_share(member.db) < before + 0.25
 
 
+@pytest.mark.parametrize("writes", [False, True])
+def test_a_compare_over_a_range_reads_in_proportion_to_the_rows_that_decide_it(sandbox, writes):
+    keys, size = 40000, 1000
+    member = sandbox.member("--scrub-rate=0").start()
+    for first in range(0, keys, 100):
+        member.client.txn(success=[put_op(b"k%05d" % number, b"%*d" % (size, number)) for number in range(first, first + 100)])
+    member.stop()
+
+    for deciding, compares in (0, 1), (0, 10), (1500, 10), (keys - 1, 1), (keys, 2):
+        member.start("--backend-batch-interval=1h")
+        wait_for("the first commit is over", lambda: are_at_rest([member.pid]))
+        evict(member.db, leaving=0.2, end=keys * size)
+        before = bytes_read(member)
+        differs = rpc.Compare(key=b"k", range_end=b"l", target=rpc.Compare.VALUE, result=rpc.Compare.NOT_EQUAL,
+                              value=b"%*d" % (size, deciding))
+        answer = member.client.txn(compare=[differs] * compares, failure=[put_op(b"failed")] * writes)
+        assert answer.succeeded == (deciding == keys)
+        assert bytes_read(member) - before < (5000 + 16 * deciding) * size
+        member.stop()
+
+
 def test_the_log_neither_caches_nor_reads_the_zeros_that_it_overwrites(member):
-    def bytes_read():
-        return int(Path(f"/proc/{member.pid}/io").read_text().partition("\nread_bytes:")[2].split()[0])
     member.client.put(b"large", os.urandom(VALUE))
     wait_for("the log moves to a filled segment", lambda: member.client.put(b"key") and member.records("created a new WAL segment"))
     segment = max(member.data.glob("member/wal/*.wal"))
     assert cached_share(segment) < 0.5
-    before = bytes_read()
+    before = bytes_read(member)
     for _ in range(200):
         member.client.put(b"key", os.urandom(5000))
-    assert bytes_read() - before < 100 * 4096
+    assert bytes_read(member) - before < 100 * 4096
 
 
 def test_the_log_stays_out_of_the_cache_and_a_reader_of_its_files_sees_every_write(member):
