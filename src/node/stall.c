@@ -378,5 +378,7 @@ void node_stall_stand_in_tick(struct node *node)
 
 void node_stall_end_long_run(struct node *node)
 {
+    if (node->stall->stand_in_ticks == 0) return;
     node->stall->stand_in_ticks = 0;
+    node_stall_tick(node);
 }

@@ -16,7 +16,8 @@
 /* For each tick of raft, in node_tick and in the stand-in. */
 void node_stall_tick(struct node *node);
 void node_stall_stand_in_tick(struct node *node);
-/* Each long run is timed by itself, because the calls that wait are served between two runs. */
+/* Each long run is timed by itself, because the calls that wait are served between two runs. If the stand-in has had
+ * a tick, the disks are judged now: while long runs follow each other, the node may get no tick of its own. */
 void node_stall_end_long_run(struct node *node);
 /* Whether other members must not count on this member, as a leader or for their clients. That holds as soon
  * as its log writes hang, even before it counts as stalled: while the logs of a majority hang, nothing is

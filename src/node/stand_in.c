@@ -102,7 +102,6 @@ static void drop_first_deferred(struct node *node)
 void node_end_long_run(struct node *node, int64_t now)
 {
     node->run_is_long = false;
-    node_stall_end_long_run(node);
     extend_stall_allowance(node, now);
     /* Reset the disk and heartbeat timestamps, which are stale: the stand-in neither advances node->now nor records
      * the heartbeats that it sends. */
@@ -111,6 +110,7 @@ void node_end_long_run(struct node *node, int64_t now)
     node->now = now;
     for (; !STAILQ_EMPTY(&node->stand_in->deferred); drop_first_deferred(node))
         node_take_states(node, &STAILQ_FIRST(&node->stand_in->deferred)->ready);
+    node_stall_end_long_run(node);
 }
 
 void node_drop_deferred_readies(struct node *node)

@@ -217,6 +217,11 @@ static void a_busy_follower_shows_a_new_leader(void **state)
     assert_int_equal(metric_gauge_read(&node_metrics(story_node(story, busy))->leader), move.targetid);
 }
 
+static bool serves(struct story *story, size_t member)
+{
+    return fitness_allows(node_fitness(story_node(story, member)), MAY_SERVE);
+}
+
 static void run_to(struct story *story, int64_t time)
 {
     story_run(story, time - sim_cluster_now(story->cluster));
@@ -233,6 +238,7 @@ static enum api_error read_in_second_run(struct story *story, size_t busy, int64
     story_put(story, other, "second", "v", 0);
 
     run_to(story, second_begins + moment);
+    assert_true(serves(story, busy));
     story_put(story, other, "the others", "go on", 0);
     run_to(story, second_begins + second - moment);
     assert_true(is_busy(story, &busy));
@@ -244,7 +250,7 @@ static enum api_error read_in_second_run(struct story *story, size_t busy, int64
 }
 
 /* The runs end between two ticks, so that only the stand-in sees any tick. */
-static void a_call_is_turned_away_only_if_the_run_that_it_meets_hangs(void **state)
+static void a_member_is_unfit_only_while_its_current_run_hangs(void **state)
 {
     static const int64_t times[] = {SECOND / 2, LONG, 2 * LONG, 4 * LONG};
     enum { TIMES = sizeof(times) / sizeof(*times) };
@@ -259,7 +265,7 @@ static void a_call_is_turned_away_only_if_the_run_that_it_meets_hangs(void **sta
                 assert_int_equal(read_in_second_run(story, busy, times[first] + half_tick, times[second]),
                                  times[second] > LONG ? API_ERROR_UNFIT : API_OK);
                 story_run(story, SECOND);
-                assert_true(fitness_allows(node_fitness(story_node(story, busy)), MAY_SERVE));
+                assert_true(serves(story, busy));
                 story_free(story);
             }
 }
@@ -324,7 +330,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_busy_follower_refers_no_renewal_that_it_cannot_check, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_raises_its_fence_at_once, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_shows_a_new_leader, begin, end),
-        cmocka_unit_test(a_call_is_turned_away_only_if_the_run_that_it_meets_hangs),
+        cmocka_unit_test(a_member_is_unfit_only_while_its_current_run_hangs),
         cmocka_unit_test_setup_teardown(a_brief_run_swaps_a_key_but_leaves_ranges, begin, end),
     };
     return cmocka_run_group_tests_name("long work", tests, NULL, NULL);
