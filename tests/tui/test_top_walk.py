@@ -13,7 +13,11 @@ LONG = "/app/services/checkout-europe-west/instances/"
 KEYS = {"/app/color": "blue", LONG + "10.0.2.2:8080": '{"weight": 5}', LONG + "10.0.2.3:8080": "{}",
         "/secret/plan": "x", "plain": "text"}
 WITHOUT_ROWS = {"text", "transaction", "member", "client", "checks", "log", "timeline"}  # pages, and what needs a host or an incident
-EXPIRING = {"triage", "slow"}  # on a busy machine, notes come and go, and the walk's own requests displace the logged ones
+EXPIRING = {
+    "triage",  # notes come and go on a busy machine
+    "slow",  # the walk's own requests displace the logged ones
+    "clients (child)",  # a connection is listed only while its load stands out, and the walk's own load varies
+}
 WALK_LIMIT = 600
 
 
@@ -72,7 +76,7 @@ def test_every_view_row_and_action(sandbox, furnished, user, width, height):
     wait_for("the walk ends", lambda: not walker.read(0.2) and not walker.child.isalive(), WALK_LIMIT, pause=0)
     text = report.read_text()
     assert "fault in " not in text, text
-    assert set(re.findall(r"^expired in (.+)$", text, re.M)) <= EXPIRING, text
+    assert set(re.findall(r"^expired in (.+?):", text, re.M)) <= EXPIRING, text
     assert walker.ended() == 0, text
 
     rows = {name: int(count) for name, count in re.findall(r"^visited (.+), (\d+) rows$", text, re.M)}

@@ -186,10 +186,13 @@ static bool lists_row(const void *context)
 /* Set when the row that is being checked has left its list, as a finding or a logged request does in time. */
 static bool has_row_expired;
 
-/* The row that is being checked, and whether it has left its list while it was selected. It may have returned since, as
- * the rows of a member that misses one poll do, but the selection has then passed to its successor. */
+/* The row that is being checked, and whether it has left its list while it was selected. It may have returned since, but
+ * the selection has then passed to its successor. */
 static const struct place *checked_row;
 static bool was_row_unlisted;
+
+/* For each list, whether its last checked row was a child, such as a connection below its client. */
+static bool is_at_child[VIEW_COUNT];
 
 HOOK(list_arrange);
 
@@ -214,7 +217,8 @@ static bool has_expired(const struct place *row)
     if (view()->type != row->view || row->view->list == NULL || row->id.size == 0) return false;
     view()->type->filter(view(), "");
     if (!was_row_unlisted && lists_row(row)) return false;
-    fprintf(report, "expired in %s\n", row->view->name);
+    fprintf(report, "expired in %s%s: %.*s\n", row->view->name,
+            is_at_child[index_of(row->view)] ? " (child)" : "", (int)row->id.size, row->id.data);
     has_row_expired = true;
     return true;
 }
@@ -592,6 +596,8 @@ static void check_row(bool is_first, struct arena *arena)
 {
     struct place row = place_copy(app_place(app), arena);
     const struct place *outer_row = checked_row;
+    const struct row *listed = view()->type->list != NULL ? list_selected(view()) : NULL;
+    is_at_child[index_of(view()->type)] = listed != NULL && listed->is_child;
     checked_row = &row;
     has_row_expired = was_row_unlisted = false;
     check_footer();
