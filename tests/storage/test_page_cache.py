@@ -43,10 +43,6 @@ def evict(path, leaving=0.0, **part):
         wait_for(f"{path} leaves the page cache", look)
 
 
-def bytes_read(member):
-    return int(Path(f"/proc/{member.pid}/io").read_text().partition("\nread_bytes:")[2].split()[0])
-
-
 def would_wait(file, offset):
     """Asks as the server does. The question starts the read, and a fast disk may have finished before the answer."""
     try:
@@ -176,24 +172,26 @@ def test_a_compare_over_a_range_reads_in_proportion_to_the_rows_that_decide_it(s
         member.start("--backend-batch-interval=1h")
         wait_for("the first commit is over", lambda: are_at_rest([member.pid]))
         evict(member.db, leaving=0.2, end=keys * size)
-        before = bytes_read(member)
+        before = cached_share(member.db)
         differs = rpc.Compare(key=b"k", range_end=b"l", target=rpc.Compare.VALUE, result=rpc.Compare.NOT_EQUAL,
                               value=b"%*d" % (size, deciding))
         answer = member.client.txn(compare=[differs] * compares, failure=[put_op(b"failed")] * writes)
         assert answer.succeeded == (deciding == keys)
-        assert bytes_read(member) - before < (5000 + 16 * deciding) * size
+        assert (cached_share(member.db) - before) * member.db.stat().st_size < (5000 + 16 * deciding) * size
         member.stop()
 
 
 def test_the_log_neither_caches_nor_reads_the_zeros_that_it_overwrites(member):
+    def bytes_read():
+        return int(Path(f"/proc/{member.pid}/io").read_text().partition("\nread_bytes:")[2].split()[0])
     member.client.put(b"large", os.urandom(VALUE))
     wait_for("the log moves to a filled segment", lambda: member.client.put(b"key") and member.records("created a new WAL segment"))
     segment = max(member.data.glob("member/wal/*.wal"))
     assert cached_share(segment) < 0.5
-    before = bytes_read(member)
+    before = bytes_read()
     for _ in range(200):
         member.client.put(b"key", os.urandom(5000))
-    assert bytes_read(member) - before < 100 * 4096
+    assert bytes_read() - before < 100 * 4096
 
 
 def test_the_log_stays_out_of_the_cache_and_a_reader_of_its_files_sees_every_write(member):
