@@ -371,12 +371,11 @@ static void handle_timeout(struct node *node)
 }
 
 /* Log writes are ordered, so the fence file is removed only after the entries, the term and the vote
- * are durable. */
+ * are durable. The member may lead by now: raft campaigns once it has reached the floor, also during a long run. */
 static void lift_fence(struct node *node)
 {
     struct raft_position end = own_end(node);
-    assert(!raft_position_is_before(end, node->rejoin->floor) &&
-           raft_status(node->raft).soft_state.role != RAFT_LEADER);
+    assert(!raft_position_is_before(end, node->rejoin->floor));
     fitness_enter(&node->fitness, FITNESS_LOG_SOUND);
     node_rejoin_deinit(node);
     raft_remove_floor(node->raft);

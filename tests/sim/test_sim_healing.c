@@ -164,6 +164,60 @@ static void one_follower_heals_without_an_election_timeout(void **state)
     story_free(story);
 }
 
+static bool is_catching_up(struct story *story, void *member)
+{
+    return node_is(story_node(story, *(size_t *)member), FITNESS_LOG_CATCHING_UP);
+}
+
+/* The stand-in lets it catch up and win an election, but only the node lifts the fence. Afterwards the member either
+ * ends its long run, or starts again behind its fence. */
+static void a_busy_member_may_be_elected_before_it_has_lifted_its_fence(void **state)
+{
+    unsigned elected[2] = {0};
+    Etcdserverpb__RangeRequest list = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RequestOp read = ETCDSERVERPB__REQUEST_OP__INIT, *reads[] = {&read};
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    (void)state;
+    list.key = message_binary(BYTES_LITERAL("k"));
+    list.range_end = message_binary(BYTES_LITERAL("l"));
+    list.serializable = true;
+    read.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    read.request_range = &list;
+    txn.success = reads;
+    txn.n_success = 1;
+
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        bool crashes = seed % 2;
+        struct story *story = begin(seed, 3, NEVER);
+        size_t leader = story_leader(story), busy = (leader + 1) % 3;
+        fill_all(story, leader, 0, 1);
+        struct fs_sim *copy = copy_disk(story, busy);
+        fill_all(story, leader, 1, 20);
+        roll_back(story, busy, copy);
+        story_until(story, is_catching_up, &busy);
+        sim_member_prolong_next(member_at(story, busy), 6 * SECOND);
+        story_submit(story, busy, NODE_TXN, &txn.base);
+        story_run(story, SECOND);
+
+        sim_cluster_crash(story->cluster, leader, FS_SIM_LOSE_ALL);
+        story_run(story, 4 * SECOND);
+        const struct node *node = story_node(story, busy);
+        elected[crashes] +=
+            node_is_rejoining(node) && raft_status(node_raft(node)).soft_state.role == RAFT_LEADER;
+        if (crashes) {
+            sim_cluster_crash(story->cluster, busy, FS_SIM_RANDOM);
+            must(sim_cluster_start(story->cluster, busy));
+        }
+        story_answer(story);
+        story_run(story, 2 * SECOND);
+        must(sim_cluster_start(story->cluster, leader));
+        story_run(story, 5 * SECOND);
+        all_have(story, 22);
+        story_free(story);
+    }
+    assert_true(elected[false] > 0 && elected[true] > 0);
+}
+
 /* The former leader cannot know that it was replaced, and must not find a majority in the member that forgot it. */
 static void it_waits_for_a_member_that_may_have_newer_writes(void **state)
 {
@@ -307,6 +361,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_follower_heals_without_an_election_timeout),
+        cmocka_unit_test(a_busy_member_may_be_elected_before_it_has_lifted_its_fence),
         cmocka_unit_test(it_waits_for_a_member_that_may_have_newer_writes),
         cmocka_unit_test(it_votes_for_no_log_that_lacks_what_it_has_lost),
         cmocka_unit_test(it_asks_again_if_its_floor_has_vanished),
