@@ -1126,6 +1126,7 @@ static void several_rows_are_found_at_once(void **state)
     bolt_multi_get(&bucket, &key, 1, &value);
     assert_int_equal(residency.missed.count, 1);
     fs_sim_evict(sim, 0);
+    bolt_set_residency(tx, &residency); /* the next attempt */
     assert_int_equal(compare_multi_get(&bucket, 2, ROWS), 0);
 
     bolt_residency_clear(&residency);
