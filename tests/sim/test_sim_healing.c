@@ -147,15 +147,20 @@ static void any_followers_heal_and_no_write_is_lost(void **state)
 
 /* ---- examples ---- */
 
+static void lose_twenty_writes(struct story *story, size_t leader, size_t follower)
+{
+    fill_all(story, leader, 0, 1);
+    struct fs_sim *copy = copy_disk(story, follower);
+    fill_all(story, leader, 1, 20);
+    roll_back(story, follower, copy);
+}
+
 static void one_follower_heals_without_an_election_timeout(void **state)
 {
     (void)state;
     struct story *story = begin(1, 3, NEVER);
     size_t leader = story_leader(story), follower = (leader + 1) % 3;
-    fill_all(story, leader, 0, 1);
-    struct fs_sim *copy = copy_disk(story, follower);
-    fill_all(story, leader, 1, 20);
-    roll_back(story, follower, copy);
+    lose_twenty_writes(story, leader, follower);
     story_until(story, has_raised_fence, &follower);
     story_run(story, SECOND / 2);
     assert_true(all_are_sound(story, NULL));
@@ -190,10 +195,7 @@ static void a_busy_member_may_be_elected_before_it_has_lifted_its_fence(void **s
         bool crashes = seed % 2;
         struct story *story = begin(seed, 3, NEVER);
         size_t leader = story_leader(story), busy = (leader + 1) % 3;
-        fill_all(story, leader, 0, 1);
-        struct fs_sim *copy = copy_disk(story, busy);
-        fill_all(story, leader, 1, 20);
-        roll_back(story, busy, copy);
+        lose_twenty_writes(story, leader, busy);
         story_until(story, is_catching_up, &busy);
         sim_member_prolong_next(member_at(story, busy), 6 * SECOND);
         story_submit(story, busy, NODE_TXN, &txn.base);
