@@ -157,7 +157,7 @@ def test_the_viewer_searches_wraps_and_steps_through_versions(etcdtop, member):
     cells = top.screen.buffer[top.row_with('"field29"')]
     assert "".join(cells[x].data for x in range(80) if cells[x].reverse) == "field29"
     top.send("n").wait('"field59"', "2 of 2", "xneedle")
-    top.send("\\").wait("of 64", absent="needle")
+    top.send("\\").wait("no wrap, column 1", "of 64", absent="needle")
     top.send(*[RIGHT] * 4).wait("xneedle")
     top.send("\\", ESCAPE, "g", "<").wait('-   "timeout": 7001', '+   "timeout": 7002', "diff to rev 2")
     top.send(">").wait('+   "timeout": 7003')

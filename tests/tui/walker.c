@@ -296,6 +296,15 @@ static void cut_edges(void)
     has_reached_edge = false;
 }
 
+/* The footer alone does not show an effect: whether it has room for a key's label depends on the row. */
+static char *picture_above_footer(void)
+{
+    char *shown = picture();
+    *strrchr(shown, '\n') = 0;
+    *strrchr(shown, '\n') = 0;
+    return shown;
+}
+
 enum { NO_EFFECT = 100, EFFECT, OPENS_VIEW /* plus the view's index */ };
 
 /* Some views open only after a prompt. Any prompt gets a key as its answer. */
@@ -311,7 +320,7 @@ static int effect_of(const struct binding *binding, uint32_t key)
 {
     const struct view *from = view();
     struct key_request request;
-    char *before = picture();
+    char *before = picture_above_footer();
     cut_edges();
     while (app_next_request(app, &request)) continue;
     if (key != INPUT_NONE)
@@ -324,7 +333,8 @@ static int effect_of(const struct binding *binding, uint32_t key)
     if (has_reached_edge || app->mode != MODE_VIEW) return EFFECT;
     if (view() != from) return OPENS_VIEW + (int)index_of(view()->type);
     if (asks) return EFFECT;
-    return strcmp(before, picture()) != 0 || app_next_request(app, &request) ? EFFECT : NO_EFFECT;
+    bool has_changed = strcmp(before, picture_above_footer()) != 0;
+    return has_changed || app_next_request(app, &request) ? EFFECT : NO_EFFECT;
 }
 
 static int effect_in_child(const struct binding *binding, uint32_t key)

@@ -273,13 +273,15 @@ static void write_history_position(const struct viewer *viewer, int64_t wall, st
     if (shown->lease != 0) buf_printf(out, " lease %016" PRIx64 " ", (uint64_t)shown->lease);
 }
 
-/* Writes into the bottom edge of the frame: the search, how far the versions are read, and the scroll position. */
+/* Writes into the bottom edge of the frame: the search, how far the versions are read, and the scroll position.
+ * It also says if lines are not wrapped, which short lines do not show. */
 static void draw_footer(const struct viewer *viewer, struct canvas *canvas)
 {
     const struct text_box *box = &viewer->box;
     struct panel edge = {0, viewer->panel.y + viewer->panel.height - 1, viewer->panel.width, 1};
     struct buf text = {0};
-    if (box->left > 0) buf_printf(&text, "column %d%s", box->left + 1, box->count > box->height ? "  " : "");
+    if (viewer->cuts_lines)
+        buf_printf(&text, "no wrap, column %d%s", box->left + 1, box->count > box->height ? "  " : "");
     if (box->count > box->height)
         buf_printf(&text, "lines %zu-%zu of %zu", box->top + 1, box->top + box->height, box->count);
     edge.width = panel_remark_right(canvas, edge, 1, STYLE_DIM, buf_string(&text)) + 1;
