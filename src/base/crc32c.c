@@ -12,7 +12,7 @@ static uint32_t shift_bit(uint32_t crc)
 }
 
 /* Tables for slicing-by-8: table[k][b] is the checksum of byte b followed by k zero bytes. */
-static void __attribute__((constructor)) table_fill(void)
+static void slicing_table_fill(void)
 {
     for (uint32_t byte = 0; byte < 256; byte++) {
         uint32_t crc = byte;
@@ -121,25 +121,52 @@ uint32_t crc32c(uint32_t previous, const void *data, size_t size)
     return ~update_portable(~previous, data, size);
 }
 
-/* Multiplies two polynomials modulo Castagnoli's. The highest bit stands for x^0. */
-static uint32_t multiply(uint32_t a, uint32_t b)
+/* ---- Combining. A checksum is a polynomial whose highest bit stands for x^0. ---- */
+
+/* Multiplies without carries. Each integer product uses only every fourth bit of its factors, so its carries fall into
+ * bits that are masked out. */
+static uint64_t multiply_carryless(uint32_t a, uint32_t b)
 {
-    uint32_t product = 0;
-    for (; a != 0; a <<= 1, b = shift_bit(b)) product ^= b & -(a >> 31);
+    const uint64_t every_fourth = UINT64_C(0x1111111111111111);
+    uint64_t product = 0;
+#pragma GCC unroll 4
+    for (unsigned bit = 0; bit < 4; bit++) {
+        uint64_t sum = 0;
+#pragma GCC unroll 4
+        for (unsigned i = 0; i < 4; i++) sum ^= (a & every_fourth << i) * (b & every_fourth << (bit - i) % 4);
+        product |= sum & every_fourth << bit;
+    }
     return product;
 }
 
-/* Each further byte multiplies the previous checksum by x^8. after_bytes[i] is the factor for 2^i bytes. */
-static uint32_t after_bytes[64];
-
-static void __attribute__((constructor)) after_bytes_fill(void)
+/* Multiplies modulo Castagnoli's polynomial. */
+static uint32_t multiply(uint32_t a, uint32_t b)
 {
-    after_bytes[0] = UINT32_C(1) << (31 - 8);
-    for (size_t i = 1; i < 64; i++) after_bytes[i] = multiply(after_bytes[i - 1], after_bytes[i - 1]);
+    uint64_t product = multiply_carryless(a, b) << 1;
+    uint32_t excess = (uint32_t)product; /* the terms from x^32 on */
+    return (uint32_t)(product >> 32) ^ table[3][excess & 255] ^ table[2][excess >> 8 & 255] ^
+           table[1][excess >> 16 & 255] ^ table[0][excess >> 24];
+}
+
+/* Each further byte multiplies the previous checksum by x^8. after_bytes[i] is the factor for i bytes, and
+ * after_power[i] for 2^i bytes. So most rows need a single multiplication. */
+enum { SHORT_SIZES = 4096 };
+static uint32_t after_bytes[SHORT_SIZES], after_power[64];
+
+static void __attribute__((constructor)) tables_fill(void)
+{
+    slicing_table_fill();
+    after_bytes[0] = UINT32_C(1) << 31;
+    for (size_t i = 1; i < SHORT_SIZES; i++)
+        after_bytes[i] = update_portable(after_bytes[i - 1], &(uint8_t){0}, 1);
+    after_power[0] = after_bytes[1];
+    for (size_t i = 1; i < 64; i++) after_power[i] = multiply(after_power[i - 1], after_power[i - 1]);
 }
 
 uint32_t crc32c_combine(uint32_t previous, uint32_t of_data, size_t size)
 {
-    for (; size != 0; size &= size - 1) previous = multiply(previous, after_bytes[__builtin_ctzll(size)]);
+    previous = multiply(previous, after_bytes[size % SHORT_SIZES]);
+    for (size -= size % SHORT_SIZES; size != 0; size &= size - 1)
+        previous = multiply(previous, after_power[__builtin_ctzll(size)]);
     return previous ^ of_data;
 }

@@ -12,8 +12,7 @@
 uint32_t crc32c(uint32_t previous, const void *data, size_t size);
 
 /* What crc32c(previous, data, size) returns, if `of_data` is crc32c(0, data, size). It takes about as long as reading
- * CRC32C_COMBINE_BYTES. */
-enum { CRC32C_COMBINE_BYTES = 4096 };
+ * a hundred bytes. */
 uint32_t crc32c_combine(uint32_t previous, uint32_t of_data, size_t size);
 
 #endif

@@ -226,7 +226,7 @@ static void split_path(struct bolt_tree *tree, const struct step *path, uint32_t
 /* The item's contribution to the checksum of all rows. */
 static uint32_t checksum_of(const struct tree_item *item)
 {
-    if (item->value_crc != 0 && item->value_size > CRC32C_COMBINE_BYTES)
+    if (item->value_crc != 0)
         return row_checksum_from(bytes_of(item->key, item->key_size), item->value_size, item->value_crc);
     return row_checksum(bytes_of(item->key, item->key_size), bytes_of(item->value, item->value_size),
                         item->is_bucket);

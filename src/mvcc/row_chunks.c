@@ -35,8 +35,8 @@ void row_sum_add(struct row_sum *sum, const struct mvcc_row *row, uint32_t check
     struct mvcc_row_key key = mvcc_row_key_of(row->revision, row->deleted);
     struct bytes value = row->key_value;
     uint32_t crc = crc32c(sum->crc, key.data, key.size);
-    sum->crc = checksum != 0 && value.size > CRC32C_COMBINE_BYTES ? crc32c_combine(crc, checksum, value.size)
-                                                                  : crc32c(crc, value.data, value.size);
+    sum->crc =
+        checksum != 0 ? crc32c_combine(crc, checksum, value.size) : crc32c(crc, value.data, value.size);
     sum->size += key.size + value.size;
 }
 

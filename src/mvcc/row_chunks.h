@@ -27,7 +27,7 @@ struct row_sum {
 };
 
 /* Appends a row to the sum. `checksum` is the backend_checksum of the row's value, or 0 if unknown; with it,
- * a large value need not be read. */
+ * the value need not be read. */
 void row_sum_add(struct row_sum *sum, const struct mvcc_row *row, uint32_t checksum);
 
 /* Zero-initialised means empty. */
