@@ -10,7 +10,7 @@
 
 #include "base/error_combine.h"
 
-struct part {
+struct PARALLEL_ALIGNED part {
     struct backend *backend;
     enum backend_bucket bucket;
     backend_visit *visit;

@@ -9,6 +9,10 @@
 
 enum { PARALLEL_MAX = 8 };
 
+/* For a struct of which each thread has one in an array, and writes to it often. Otherwise neighbors share a cache line,
+ * and take it from each other all the time. Such an array cannot be on the heap. */
+#define PARALLEL_ALIGNED __attribute__((aligned(128)))
+
 /* The processors that the calling thread may run on: in a cpuset or under taskset, fewer than the machine
  * has. At least 1. */
 size_t parallel_processors_allowed(void);

@@ -23,7 +23,7 @@ struct scan {
 };
 
 /* One thread's share of the pages of a tree level. */
-struct share {
+struct PARALLEL_ALIGNED share {
     struct scan *scan;
     size_t from, to; /* its range of words in the bitmap scan->now */
     struct page page;

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
+#include "base/parallel.h"
 #include "mvcc/index_load.h"
 #include "mvcc/store_state.h"
 
@@ -27,7 +28,7 @@ struct mvcc_stored_keys {
 };
 
 /* The rows that one thread has read from its part of the bucket. */
-struct restore {
+struct PARALLEL_ALIGNED restore {
     struct index_rows rows;
     struct row_chunks chunks;
     struct mvcc_revision first, last;
