@@ -92,17 +92,81 @@ static inline struct wire_reader wire_reader_of(struct bytes input)
 }
 /* Reads the next field. Returns false at the end and if the input is malformed; then reader->failed is
  * set. */
-bool wire_next(struct wire_reader *reader, struct wire_field *field);
-/* Reads a varint of any length. Call wire_next_varint instead. */
-bool wire_next_long_varint(struct wire_reader *reader, uint64_t *value);
-/* Reads a varint without a tag, as in packed arrays. Returns false like wire_next. Most varints have a
- * single byte. */
+static inline bool wire_next(struct wire_reader *reader, struct wire_field *field);
+/* Reads a varint without a tag, as in packed arrays. Returns false like wire_next. */
+static inline bool wire_next_varint(struct wire_reader *reader, uint64_t *value);
+
+/* ---- Private. The reading is inline, so that a parser's loop keeps the reader and the field in registers. ---- */
+
+static inline bool wire_next_long_varint(struct wire_reader *reader, uint64_t *value)
+{
+    uint64_t result = 0;
+    for (size_t i = 0; i < reader->rest.size && i < WIRE_VARINT_MAX; i++) {
+        uint8_t byte = reader->rest.data[i];
+        if (i == 9 && byte > 1) break; /* does not fit in 64 bits */
+        result |= (uint64_t)(byte & 0x7f) << (7 * i);
+        if (byte < 0x80) {
+            reader->rest = bytes_of(reader->rest.data + i + 1, reader->rest.size - i - 1);
+            *value = result;
+            return true;
+        }
+    }
+    reader->failed = reader->failed || reader->rest.size > 0;
+    return false;
+}
+
+/* Most varints have a single byte. */
 static inline bool wire_next_varint(struct wire_reader *reader, uint64_t *value)
 {
     if (reader->rest.size == 0 || reader->rest.data[0] >= 0x80) return wire_next_long_varint(reader, value);
     *value = reader->rest.data[0];
     reader->rest = bytes_of(reader->rest.data + 1, reader->rest.size - 1);
     return true;
+}
+
+static inline bool wire_next_bytes(struct wire_reader *reader, size_t size, struct bytes *taken)
+{
+    if (size > reader->rest.size) {
+        reader->failed = true;
+        return false;
+    }
+    *taken = bytes_of(reader->rest.data, size);
+    reader->rest = bytes_of(reader->rest.data + size, reader->rest.size - size);
+    return true;
+}
+
+static inline uint64_t wire_little_endian(struct bytes bytes)
+{
+    uint64_t value = 0;
+    for (size_t i = bytes.size; i > 0; i--) value = value << 8 | bytes.data[i - 1];
+    return value;
+}
+
+static inline bool wire_next(struct wire_reader *reader, struct wire_field *field)
+{
+    uint64_t tag, length;
+    if (reader->failed || reader->rest.size == 0 || !wire_next_varint(reader, &tag)) return false;
+    *field = (struct wire_field){.number = (uint32_t)(tag >> 3), .type = (enum wire_type)(tag & 7)};
+    bool ok = tag >> 3 != 0 && tag >> 3 < (1u << 29);
+    if (ok) {
+        switch (field->type) {
+        case WIRE_VARINT:
+            ok = wire_next_varint(reader, &field->value);
+            break;
+        case WIRE_LENGTH:
+            ok = wire_next_varint(reader, &length) && wire_next_bytes(reader, length, &field->bytes);
+            break;
+        case WIRE_FIXED64:
+        case WIRE_FIXED32:
+            ok = wire_next_bytes(reader, field->type == WIRE_FIXED64 ? 8 : 4, &field->bytes);
+            field->value = ok ? wire_little_endian(field->bytes) : 0;
+            break;
+        default:
+            ok = false; /* groups are not used in these protocols */
+        }
+    }
+    if (!ok) reader->failed = true;
+    return ok;
 }
 
 #endif
