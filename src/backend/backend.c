@@ -262,10 +262,6 @@ bool backend_want_revision(struct backend *backend, struct bytes key)
 {
     struct bytes value;
     bool found;
-    if (uncommitted_row(backend, BUCKET_KEY, key) != NULL) return true;
-    bolt_multi_get(&backend->buckets[BUCKET_KEY], &key, 1, &value);
-    if (value.data != NULL) return true;
-
     struct error *error = get(backend, BUCKET_KEY, key, true, &found, &value);
     bool is_missing = error_is(error, ERROR_WOULD_BLOCK);
     error_free(error);

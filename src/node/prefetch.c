@@ -117,7 +117,7 @@ static bool can_read(const struct node *node)
 /* Under full load with a warm cache, the dry run costs every write more than a rare miss would. */
 static bool is_worth_a_dry_run(const struct node *node)
 {
-    enum { BUSY_PROPOSALS = 32 };
+    enum { BUSY_PROPOSALS = 8 };
     return node_cache_is_cold(node) || node_waiter_count(node) + node_queued_writes(node) < BUSY_PROPOSALS;
 }
 
