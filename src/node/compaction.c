@@ -46,6 +46,16 @@ static void end_compaction_batch(struct node *node)
     node->seal_now = true; /* commit after each batch, as etcd does, to free the memory of the deleted rows */
 }
 
+/* How many more rows the current batch may visit; at least one. A batch keeps the disk busy with its reads and its
+ * commit. So it is smaller while clients need the same disk, and their reads would wait behind it. */
+static size_t rows_left_in_batch(const struct node *node)
+{
+    enum { SHARED_DISK_DIVISOR = 8 };
+    size_t limit = node->config.limits.compaction_rows;
+    if (node_clients_read_disk(node)) limit /= SHARED_DISK_DIVISOR;
+    return limit > node->compaction->rows ? limit - node->compaction->rows : 1;
+}
+
 /* Removes a few compacted rows. A batch is spread over several runs, so that requests are answered in between. */
 struct error *node_compact_some(struct node *node)
 {
@@ -55,7 +65,7 @@ struct error *node_compact_some(struct node *node)
     int64_t finished = 0;
     uint64_t before = mvcc_compacted_rows(node->store);
     uint64_t began = node_clock(node);
-    size_t left = node->config.limits.compaction_rows - node->compaction->rows;
+    size_t left = rows_left_in_batch(node);
     size_t rows = left < ROWS_PER_RUN ? left : ROWS_PER_RUN;
     if (node->compaction->began == 0) node->compaction->began = began;
 

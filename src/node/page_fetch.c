@@ -35,7 +35,8 @@ enum {
     BORROWED_KEPT = 8 << 20, /* bytes from earlier fetches that a full scan may not have reached yet */
 };
 
-#define COLD_TIME (60 * SECOND)
+#define COLD_TIME    (60 * SECOND)
+#define READING_TIME SECOND
 
 struct slot {
     struct node_fetch fetch; /* belongs to the node's caller while the fetch runs */
@@ -49,7 +50,7 @@ struct slot {
 struct node_cache {
     struct bolt_residency residency;
     int64_t residency_since;
-    int64_t cold_until;
+    int64_t cold_until, clients_read_until;
     uint64_t unforeseen_pages;
     uint64_t last_scan_bytes; /* how much FULL_SCAN_FETCH has brought the last time */
     struct slot slots[NODE_FETCHES];
@@ -135,6 +136,12 @@ static struct slot *choose_slot(struct node_cache *cache, const struct node_miss
     return slot != NULL ? slot : idle_slot(cache, missed == NULL ? SHARED_FETCHES / 2 : 0);
 }
 
+/* Whether a client waits for these pages, other than for a scan of the whole database. */
+static bool delays_client(const struct node_cache *cache, const struct node_miss *missed)
+{
+    return missed != NULL && !missed->is_passing && missed != &cache->scans[NODE_SCAN_COMPACTION];
+}
+
 /* Starts a fetch for the pages that were just missed, and notes it in *missed. If the chosen fetch is running
  * already, it may bring other pages; the work then misses again, and gets the next fetch. */
 static void fetch_misses(struct node *node, struct node_miss *missed)
@@ -142,6 +149,7 @@ static void fetch_misses(struct node *node, struct node_miss *missed)
     struct bolt_extents *extents = &node->cache->residency.missed;
     struct slot *slot = choose_slot(node->cache, missed);
     node->cache->cold_until = node->now + COLD_TIME;
+    if (delays_client(node->cache, missed)) node->cache->clients_read_until = node->now + READING_TIME;
     if (missed != NULL) {
         missed->extent = extents->items[0];
         missed->fetch = slot == NULL ? NULL : &slot->fetch;
@@ -165,11 +173,13 @@ void node_forget_residency(struct node *node)
 
 /* Forgets which pages are cached, once that knowledge is too old. The kernel may evict a page at any time,
  * and a read that relies on an old answer then waits for the disk. So answers are kept only long enough that
- * asking the kernel takes about a hundredth of the node's time. */
+ * asking the kernel takes about a hundredth of the node's time. Once pages are being missed, others are being
+ * evicted for them, and fresh answers are worth a fifth of its time. */
 static void expire_residency(struct node *node)
 {
-    enum { QUESTIONS_PER_PERIOD = 2, PERIODS_MAX = 1000 };
-    int64_t periods = (int64_t)MIN(1 + node->cache->residency.questions / QUESTIONS_PER_PERIOD, PERIODS_MAX);
+    enum { WARM_QUESTIONS = 2, COLD_QUESTIONS = 40, PERIODS_MAX = 1000 };
+    uint64_t per_period = node_cache_is_cold(node) ? COLD_QUESTIONS : WARM_QUESTIONS;
+    int64_t periods = (int64_t)MIN(1 + node->cache->residency.questions / per_period, PERIODS_MAX);
     if (node->now - node->cache->residency_since >= periods * node->config.limits.residency_time)
         node_forget_residency(node);
 }
@@ -236,6 +246,11 @@ uint64_t node_unforeseen_pages(const struct node *node)
 bool node_cache_is_cold(const struct node *node)
 {
     return node->now < node->cache->cold_until;
+}
+
+bool node_clients_read_disk(const struct node *node)
+{
+    return node->now < node->cache->clients_read_until;
 }
 
 /* ---- waiting for missed pages ---- */

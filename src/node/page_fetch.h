@@ -38,6 +38,8 @@ void node_waiting_begin(struct node *node);
 void node_waiting_end(struct node *node, bool had_dry_run);
 /* Whether any read has missed the page cache in the last minute. */
 bool node_cache_is_cold(const struct node *node);
+/* Whether a client has had to wait for a page in the last second. */
+bool node_clients_read_disk(const struct node *node);
 void node_forget_residency(struct node *node);
 
 /* ---- waiting for missed pages ---- */

@@ -378,6 +378,71 @@ static void queued_entries_get_their_pages_together(void **state)
         for (unsigned cache = 0; cache < 4; cache++) expect_pages_together(count, cache & 1, cache & 2);
 }
 
+/* ---- sharing the disk and the cache ---- */
+
+/* Returns how long the compaction of an uncached database takes after `operation` has missed a page. */
+static int64_t compaction_time_after(enum node_operation operation, const ProtobufCMessage *message,
+                                     int64_t delay)
+{
+    struct host host;
+    Etcdserverpb__CompactionRequest compact = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    start(&host);
+    host.node->config.limits.compaction_rows = 16;
+    for (unsigned i = 0; i < 3 * KEYS; i++) put_key(&host, i % KEYS, 0);
+    evict(&host);
+    ask(&host, operation, message);
+    run_until(&host, host.now + delay);
+
+    int64_t began = host.now;
+    compact.revision = mvcc_revision(host.node->store);
+    compact.physical = true;
+    evict(&host);
+    ask(&host, NODE_COMPACT, &compact.base);
+    assert_int_equal(mvcc_compacted_rows(host.node->store), 3 * KEYS);
+    int64_t took = host.now - began;
+    stop(&host);
+    return took;
+}
+
+static void a_compaction_slows_down_only_while_clients_wait_for_the_disk(void **state)
+{
+    const Etcdserverpb__RangeRequest get = range_of(0, 1);
+    const Etcdserverpb__HashKVRequest hash = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    (void)state;
+    int64_t beside_get = compaction_time_after(NODE_RANGE, &get.base, 0);
+    assert_true(beside_get > 4 * compaction_time_after(NODE_RANGE, &get.base, 2 * SECOND));
+    assert_true(beside_get > 4 * compaction_time_after(NODE_HASH_KV, &hash.base, 0));
+}
+
+/* Returns whether a member that has just read all its rows notices, a little later, that they have been evicted.
+ * Otherwise its thread would wait for the disk, once for each row. */
+static bool notices_eviction(bool is_cold)
+{
+    struct host host;
+    const Etcdserverpb__RangeRequest get = range_of(0, 1), list = range_of(0, KEYS);
+    start(&host);
+    evict(&host);
+    if (is_cold) ask(&host, NODE_RANGE, &get.base);
+
+    fs_sim_evict(host.disk, 0);
+    host.node->config.limits.residency_time = SECOND;
+    node_forget_residency(host.node);
+    ask(&host, NODE_RANGE, &list.base);
+    fs_sim_evict(host.disk, 1);
+    run_until(&host, host.now + 10 * SECOND);
+    ask(&host, NODE_RANGE, &get.base);
+    bool has_missed = node_clients_read_disk(host.node);
+    stop(&host);
+    return has_missed;
+}
+
+static void a_cold_member_asks_again_sooner_which_pages_are_cached(void **state)
+{
+    (void)state;
+    assert_true(notices_eviction(true));
+    assert_false(notices_eviction(false));
+}
+
 /* ---- random transactions, with and without a cache ---- */
 
 struct maker {
@@ -616,6 +681,8 @@ int main(void)
         cmocka_unit_test(a_write_whose_page_never_comes_times_out_without_effect),
         cmocka_unit_test(a_watcher_catches_up_while_another_waits_for_its_page),
         cmocka_unit_test(queued_entries_get_their_pages_together),
+        cmocka_unit_test(a_compaction_slows_down_only_while_clients_wait_for_the_disk),
+        cmocka_unit_test(a_cold_member_asks_again_sooner_which_pages_are_cached),
         cmocka_unit_test(a_cold_member_answers_like_a_warm_one),
         cmocka_unit_test(a_refused_write_reads_no_row),
     };
