@@ -6,7 +6,7 @@ import signal
 from pathlib import Path
 
 import pytest
-from harness.programs import ETCD34, OURS, run
+from harness.programs import ETCD34, OPTIMIZED, OURS, run
 from harness.threads import children_of
 from harness.waiting import wait_for
 from test_archive import ALONE, FAST, now, restore, verify, wait_until_archived, wait_until_followed
@@ -189,14 +189,17 @@ def spare_of(pid, but=None):
     return wait_for("there is a spare", look)
 
 
-def test_killed_child_processes_come_back_also_in_the_middle_of_a_command(sandbox):
+@pytest.mark.parametrize(("release", "kills_spares"), [(OURS, False), (OPTIMIZED, True)], ids=["children", "children-and-spares"])
+def test_killed_child_processes_come_back_also_in_the_middle_of_a_command(sandbox, release, kills_spares):
+    """Spares are killed only in a build without sanitizers. A spare is replaced by a fork beside running threads, and
+    AddressSanitizer's malloc, unlike the C library's and jemalloc's, may stay locked in the new process."""
     hung = sandbox.path("hung")
     member, directory = archiving(sandbox, f"""--backup-ship-command=sh -c 'if mkdir "$0"; then exec sleep 1000; fi' '{hung}' {{path}}""",
-                                  "--backup-ship-interval=1s")
+                                  "--backup-ship-interval=1s", release=release)
     member.client.put(b"first")
     wait_for("a command runs", hung.exists)
     children = children_of(member.pid)
-    for kills_spare_first in False, True, False:
+    for kills_spare_first in False, kills_spares, False:
         for i, child in enumerate(children):
             children[i] = spare_of(child)
             if kills_spare_first:
