@@ -50,7 +50,9 @@ struct slot {
 struct node_cache {
     struct bolt_residency residency;
     int64_t residency_since;
-    int64_t cold_until, clients_read_until;
+    int64_t evicting_until;     /* COLD_TIME after any miss, because a fetch may evict other pages */
+    int64_t cold_until;         /* see node_cache_is_cold */
+    int64_t clients_read_until; /* see node_clients_read_disk */
     uint64_t unforeseen_pages;
     uint64_t last_scan_bytes; /* how much FULL_SCAN_FETCH has brought the last time */
     struct slot slots[NODE_FETCHES];
@@ -136,10 +138,17 @@ static struct slot *choose_slot(struct node_cache *cache, const struct node_miss
     return slot != NULL ? slot : idle_slot(cache, missed == NULL ? SHARED_FETCHES / 2 : 0);
 }
 
-/* Whether a client waits for these pages, other than for a scan of the whole database. */
-static bool delays_client(const struct node_cache *cache, const struct node_miss *missed)
+/* Records when a page was last missed, and for what kind of work. */
+static void record_miss(struct node *node, const struct node_miss *missed)
 {
-    return missed != NULL && !missed->is_passing && missed != &cache->scans[NODE_SCAN_COMPACTION];
+    struct node_cache *cache = node->cache;
+    bool is_awaited = missed != NULL;
+    bool is_maintenance = is_awaited && (missed->is_passing || missed == &cache->scans[NODE_SCAN_COMPACTION]);
+    cache->evicting_until = node->now + COLD_TIME;
+    if (is_maintenance) return;
+
+    cache->cold_until = node->now + COLD_TIME;
+    if (is_awaited) cache->clients_read_until = node->now + READING_TIME;
 }
 
 /* Starts a fetch for the pages that were just missed, and notes it in *missed. If the chosen fetch is running
@@ -148,8 +157,7 @@ static void fetch_misses(struct node *node, struct node_miss *missed)
 {
     struct bolt_extents *extents = &node->cache->residency.missed;
     struct slot *slot = choose_slot(node->cache, missed);
-    node->cache->cold_until = node->now + COLD_TIME;
-    if (delays_client(node->cache, missed)) node->cache->clients_read_until = node->now + READING_TIME;
+    record_miss(node, missed);
     if (missed != NULL) {
         missed->extent = extents->items[0];
         missed->fetch = slot == NULL ? NULL : &slot->fetch;
@@ -178,7 +186,7 @@ void node_forget_residency(struct node *node)
 static void expire_residency(struct node *node)
 {
     enum { WARM_QUESTIONS = 2, COLD_QUESTIONS = 40, PERIODS_MAX = 1000 };
-    uint64_t per_period = node_cache_is_cold(node) ? COLD_QUESTIONS : WARM_QUESTIONS;
+    uint64_t per_period = node->now < node->cache->evicting_until ? COLD_QUESTIONS : WARM_QUESTIONS;
     int64_t periods = (int64_t)MIN(1 + node->cache->residency.questions / per_period, PERIODS_MAX);
     if (node->now - node->cache->residency_since >= periods * node->config.limits.residency_time)
         node_forget_residency(node);

@@ -414,6 +414,33 @@ static void a_compaction_slows_down_only_while_clients_wait_for_the_disk(void **
     assert_true(beside_get > 4 * compaction_time_after(NODE_HASH_KV, &hash.base, 0));
 }
 
+/* Returns whether a member counts as cold, and so spends more on each write, after `operation` has missed a page. */
+static bool is_cold_after(enum node_operation operation, const ProtobufCMessage *message)
+{
+    struct host host;
+    start(&host);
+    for (unsigned i = 0; i < KEYS; i++) put_key(&host, i, 0);
+    evict(&host);
+    ask(&host, operation, message);
+    assert_true(metric_read(&host.node->metrics.cache_misses) > 0);
+    bool is_cold = node_cache_is_cold(host.node);
+    stop(&host);
+    return is_cold;
+}
+
+static void a_miss_of_maintenance_does_not_make_a_member_cold(void **state)
+{
+    const Etcdserverpb__RangeRequest get = range_of(0, 1);
+    const Etcdserverpb__HashKVRequest hash = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    Etcdserverpb__CompactionRequest compact = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    (void)state;
+    compact.revision = 2 * (int64_t)KEYS;
+    compact.physical = true;
+    assert_true(is_cold_after(NODE_RANGE, &get.base));
+    assert_false(is_cold_after(NODE_HASH_KV, &hash.base));
+    assert_false(is_cold_after(NODE_COMPACT, &compact.base));
+}
+
 /* Returns whether a member that has just read all its rows notices, a little later, that they have been evicted.
  * Otherwise its thread would wait for the disk, once for each row. */
 static bool notices_eviction(bool is_cold)
@@ -682,6 +709,7 @@ int main(void)
         cmocka_unit_test(a_watcher_catches_up_while_another_waits_for_its_page),
         cmocka_unit_test(queued_entries_get_their_pages_together),
         cmocka_unit_test(a_compaction_slows_down_only_while_clients_wait_for_the_disk),
+        cmocka_unit_test(a_miss_of_maintenance_does_not_make_a_member_cold),
         cmocka_unit_test(a_cold_member_asks_again_sooner_which_pages_are_cached),
         cmocka_unit_test(a_cold_member_answers_like_a_warm_one),
         cmocka_unit_test(a_refused_write_reads_no_row),
