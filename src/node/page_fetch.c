@@ -35,8 +35,9 @@ enum {
     BORROWED_KEPT = 8 << 20, /* bytes from earlier fetches that a full scan may not have reached yet */
 };
 
-#define COLD_TIME    (60 * SECOND)
-#define READING_TIME SECOND
+#define COLD_TIME_PER_MISS SECOND
+#define COLD_TIME_MAX      MINUTE
+#define READING_TIME       SECOND
 
 struct slot {
     struct node_fetch fetch; /* belongs to the node's caller while the fetch runs */
@@ -50,7 +51,7 @@ struct slot {
 struct node_cache {
     struct bolt_residency residency;
     int64_t residency_since;
-    int64_t evicting_until;     /* COLD_TIME after any miss, because a fetch may evict other pages */
+    int64_t evicting_until;     /* COLD_TIME_MAX after any miss, because a fetch may evict other pages */
     int64_t cold_until;         /* see node_cache_is_cold */
     int64_t clients_read_until; /* see node_clients_read_disk */
     uint64_t unforeseen_pages;
@@ -144,10 +145,11 @@ static void record_miss(struct node *node, const struct node_miss *missed)
     struct node_cache *cache = node->cache;
     bool is_awaited = missed != NULL;
     bool is_maintenance = is_awaited && (missed->is_passing || missed == &cache->scans[NODE_SCAN_COMPACTION]);
-    cache->evicting_until = node->now + COLD_TIME;
+    cache->evicting_until = node->now + COLD_TIME_MAX;
     if (is_maintenance) return;
 
-    cache->cold_until = node->now + COLD_TIME;
+    cache->cold_until =
+        MIN(MAX(cache->cold_until, node->now) + COLD_TIME_PER_MISS, node->now + COLD_TIME_MAX);
     if (is_awaited) cache->clients_read_until = node->now + READING_TIME;
 }
 

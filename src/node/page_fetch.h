@@ -36,8 +36,8 @@ bool node_dry_run_end(struct node *node, struct node_miss *missed);
  * again. `had_dry_run` means that a dry run has just found all of the work's pages in the cache. */
 void node_waiting_begin(struct node *node);
 void node_waiting_end(struct node *node, bool had_dry_run);
-/* Whether work for clients has missed the page cache in the last minute. Compactions and scans of the whole database
- * do not count: they read old pages, which says nothing about those that the next write needs. */
+/* Whether the next write is likely to miss the page cache. Each miss makes the cache count as cold for one more
+ * second, up to a minute ahead. Compactions and scans of the whole database do not count, because they read old pages. */
 bool node_cache_is_cold(const struct node *node);
 /* Whether a client has had to wait for a page in the last second. */
 bool node_clients_read_disk(const struct node *node);

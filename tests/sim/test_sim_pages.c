@@ -7,6 +7,7 @@
 #include "tests/unit/expect.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "rpc.pb-c.h"
 
@@ -414,6 +415,36 @@ static void a_compaction_slows_down_only_while_clients_wait_for_the_disk(void **
     assert_true(beside_get > 4 * compaction_time_after(NODE_HASH_KV, &hash.base, 0));
 }
 
+static void miss_pages(struct host *host, unsigned times)
+{
+    const Etcdserverpb__RangeRequest get = range_of(0, 1);
+    for (unsigned i = 0; i < times; i++) {
+        evict(host);
+        ask(host, NODE_RANGE, &get.base);
+    }
+}
+
+/* A stray miss must not slow down a warm member's writes for long. */
+static void a_member_counts_as_cold_for_longer_after_more_misses(void **state)
+{
+    (void)state;
+    for (unsigned times = 1; times <= 256; times *= 2) {
+        struct host host;
+        start(&host);
+        uint64_t before = metric_read(&host.node->metrics.cache_misses);
+        int64_t began = host.now;
+        miss_pages(&host, times);
+        int64_t misses = (int64_t)(metric_read(&host.node->metrics.cache_misses) - before);
+        int64_t cold_time = MIN(misses * SECOND, MINUTE), ended = host.now;
+
+        run_until(&host, began + cold_time - SECOND / 2);
+        assert_true(node_cache_is_cold(host.node));
+        run_until(&host, ended + cold_time);
+        assert_false(node_cache_is_cold(host.node));
+        stop(&host);
+    }
+}
+
 /* Returns whether a member counts as cold, and so spends more on each write, after `operation` has missed a page. */
 static bool is_cold_after(enum node_operation operation, const ProtobufCMessage *message)
 {
@@ -663,11 +694,9 @@ static void expect_no_reads_after(void (*forbid)(struct host *host), bool forbid
     enum { ROUNDS = 200 };
     struct host host;
     struct maker maker = {.arena = arena_new()};
-    const Etcdserverpb__RangeRequest get = range_of(0, 1);
     rng_init(&maker.rng, 1);
     start(&host);
-    evict(&host);
-    ask(&host, NODE_RANGE, &get.base);
+    miss_pages(&host, 100);
     int64_t missed_at = host.now;
     forbid(&host);
     run_until(&host, missed_at + 10 * SECOND);
@@ -684,7 +713,7 @@ static void expect_no_reads_after(void (*forbid)(struct host *host), bool forbid
     }
 
     assert_true(node_cache_is_cold(host.node));
-    run_until(&host, missed_at + MINUTE + SECOND);
+    run_until(&host, missed_at + MINUTE);
     assert_false(node_cache_is_cold(host.node));
     stop(&host);
     arena_free(maker.arena);
@@ -709,6 +738,7 @@ int main(void)
         cmocka_unit_test(a_watcher_catches_up_while_another_waits_for_its_page),
         cmocka_unit_test(queued_entries_get_their_pages_together),
         cmocka_unit_test(a_compaction_slows_down_only_while_clients_wait_for_the_disk),
+        cmocka_unit_test(a_member_counts_as_cold_for_longer_after_more_misses),
         cmocka_unit_test(a_miss_of_maintenance_does_not_make_a_member_cold),
         cmocka_unit_test(a_cold_member_asks_again_sooner_which_pages_are_cached),
         cmocka_unit_test(a_cold_member_answers_like_a_warm_one),
