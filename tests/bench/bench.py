@@ -163,8 +163,6 @@ def run(servers, options, work, steps):
         steps.attempt("events beside large reads", events_beside_reads, servers, options)
     if options.kubernetes:
         steps.attempt("the load of Kubernetes", kubernetes_load, servers, options)
-    after = [[server.resident()] for server in servers]
-    row("resident after load, MB", after[0], after[1] if len(after) > 1 else None, "%.1f", True)
     if options.keys and options.loader:
         steps.attempt("%d keys" % options.keys, load_and_restart, servers, options)
 
@@ -238,11 +236,14 @@ def watch_fan_out(servers, options):
 
 
 def kubernetes_load(servers, options):
-    rates = [[] for _ in servers]
+    """Memory is read after every round, because the mapped part of the database varies by a factor of two."""
+    rates, memory = ([[] for _ in servers] for _ in range(2))
     for number in range(options.rounds):
         for i, server in in_turns(servers, number):
             rates[i].append(float(run_program([options.kubernetes, server.address, 100, math.ceil(options.seconds)]).split()[0]))
+            memory[i].append(server.resident())
     row("Kubernetes, 100 clients, updates/s", rates[0], rates[1] if len(servers) > 1 else None, "%.0f")
+    row("resident after load, MB", memory[0], memory[1] if len(servers) > 1 else None, "%.1f", True)
 
 
 def events_beside_reads(servers, options):

@@ -13,11 +13,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "rpc.pb-c.h"
 
 #define PREFIX     "/registry/pods/"
 #define PREFIX_END "/registry/pods0"
+#define KEY_PREFIX PREFIX "default/pod-" /* followed by the object's number */
 
 enum { OBJECTS = 10000, SMALLEST = 1000, LARGEST = 3000, PAGE = 500, LISTS_PER_COMPACTION = 10 };
 
@@ -58,7 +60,6 @@ static void require(const struct client_error *error)
 
 static void update(struct updater *updater);
 
-/* The comparison fails for an object of an earlier run, whose revision is then read. */
 static void on_updated(void *context, struct client_reply *reply)
 {
     struct updater *updater = context;
@@ -72,7 +73,7 @@ static void on_updated(void *context, struct client_reply *reply)
         load.waited += clock_monotonic() - updater->began;
         updater->object += load.clients;
         if (updater->object >= OBJECTS) updater->object %= load.clients;
-    } else {
+    } else { /* the last update of an earlier run was still under way when the revisions were read */
         const Etcdserverpb__RangeResponse *found = response->responses[0]->response_range;
         load.revisions[updater->object] = found->n_kvs == 0 ? 0 : found->kvs[0]->mod_revision;
     }
@@ -82,7 +83,7 @@ static void on_updated(void *context, struct client_reply *reply)
 static void update(struct updater *updater)
 {
     char key[64];
-    snprintf(key, sizeof(key), PREFIX "default/pod-%05zu", updater->object);
+    snprintf(key, sizeof(key), KEY_PREFIX "%05zu", updater->object);
     Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares = &compare;
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -142,6 +143,34 @@ static void do_chores(struct loop *loop, struct loop_timer *timer)
         client_call(load.client, CLIENT_COMPACT, &compaction.base, NULL, on_reply, NULL);
 }
 
+static void on_revisions(void *context, struct client_reply *reply)
+{
+    const Etcdserverpb__RangeResponse *found = (const void *)reply->response;
+    (void)context;
+    require(reply->error);
+    for (size_t i = 0; i < found->n_kvs; i++) {
+        ProtobufCBinaryData key = found->kvs[i]->key;
+        size_t object = 0;
+        for (size_t at = strlen(KEY_PREFIX); at < key.len; at++) object = 10 * object + key.data[at] - '0';
+        if (object < OBJECTS) load.revisions[object] = found->kvs[i]->mod_revision;
+    }
+    loop_stop(load.loop);
+}
+
+/* Reads the revisions of the objects that an earlier run has left. Otherwise the first update of each would fail, and
+ * those failures would take much of a short run. */
+static void read_revisions(void)
+{
+    Etcdserverpb__RangeRequest list = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    char prefix[] = PREFIX, end[] = PREFIX_END;
+    list.key = binary(prefix);
+    list.range_end = binary(end);
+    list.keys_only = true;
+    load.end = INT64_MAX;
+    client_call(load.client, CLIENT_RANGE, &list.base, NULL, on_revisions, NULL);
+    loop_run(load.loop);
+}
+
 int main(int argc, char **argv)
 {
     int64_t seconds = argc == 4 ? strtol(argv[3], NULL, 10) : 0;
@@ -162,6 +191,7 @@ int main(int argc, char **argv)
     }
     struct updater *updaters = mem_zalloc(load.clients, sizeof(*updaters));
     rng_init(&load.rng, 1);
+    read_revisions();
     load.end = clock_monotonic() + seconds * SECOND;
     client_watch_start(load.client, &watch, on_event, NULL);
     for (size_t i = 0; i < load.clients; i++) {
