@@ -570,14 +570,22 @@ static void note_newest(struct mvcc_index *index, struct mvcc_revision revision)
     if (revision.main > index->newest) index->newest = revision.main;
 }
 
+/* Accepts NULL, for a key that is not in the index. */
+static struct mvcc_replaced row_to_replace(const struct key_record *record)
+{
+    if (record == NULL || !key_record_alive(record)) return (struct mvcc_replaced){0};
+    return (struct mvcc_replaced){key_record_newest(record), record->checksum};
+}
+
 uint32_t *mvcc_index_put(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision,
-                         struct mvcc_entry *entry)
+                         struct mvcc_entry *entry, struct mvcc_replaced *replaced)
 {
     note_newest(index, revision);
     struct mvcc_index_leaf *leaf = find_leaf(index, key);
     bool found;
     unsigned slot = leaf_find(leaf, key, &found);
-    struct key_record *record;
+    struct key_record *record = found ? leaf->slots[slot] : NULL;
+    if (replaced != NULL) *replaced = row_to_replace(record);
     if (found) {
         append(index, leaf, slot, revision, false);
         record = leaf->slots[slot];

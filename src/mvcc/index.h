@@ -38,6 +38,12 @@ struct mvcc_entry {
     uint32_t checksum;  /* the backend_checksum of its row; unknown if it is superseded */
 };
 
+/* The row that was a key's newest until a change. Its checksum is no longer in the index afterwards. */
+struct mvcc_replaced {
+    struct mvcc_revision revision; /* main is 0 if the key was not alive */
+    uint32_t checksum;
+};
+
 /* The keys with from <= key < to. If `open` is set, there is no upper bound and `to` is ignored. */
 struct mvcc_span {
     struct bytes from;
@@ -55,9 +61,10 @@ void mvcc_index_mark_garbage_in(struct mvcc_index *index, struct row_chunks *chu
 /* ---- changes ---- */
 
 /* Adds a put of `key` at `revision`. Sets *entry to the key's new state; entry->key points into the index.
- * The row is made from *entry, so the caller then stores its checksum in the place that is returned. */
+ * The row is made from *entry, so the caller then stores its checksum in the place that is returned.
+ * `replaced` may be NULL. */
 uint32_t *mvcc_index_put(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision,
-                         struct mvcc_entry *entry);
+                         struct mvcc_entry *entry, struct mvcc_replaced *replaced);
 /* Adds a tombstone at `revision`. Returns false, and changes nothing, if the key is not alive. */
 bool mvcc_index_tombstone(struct mvcc_index *index, struct bytes key, struct mvcc_revision revision);
 /* Adds a key or, if it is already the last one, a revision of it. `record` has one revision and is copied.

@@ -108,6 +108,13 @@ struct error *mvcc_read(struct mvcc_store *store, const struct mvcc_entry *entry
                                 entry->is_superseded ? NULL : &entry->checksum, key_value);
 }
 
+struct error *mvcc_read_replaced(struct mvcc_store *store, struct mvcc_replaced replaced,
+                                 struct bytes *key_value)
+{
+    const struct mvcc_entry entry = {.modified = replaced.revision, .checksum = replaced.checksum};
+    return mvcc_read(store, &entry, key_value);
+}
+
 bool mvcc_want(struct mvcc_store *store, const struct mvcc_entry *entry)
 {
     struct mvcc_row_key row = mvcc_row_key_of(entry->modified, false);
@@ -226,19 +233,20 @@ static struct mvcc_revision next_revision(const struct mvcc_store *store)
     return (struct mvcc_revision){store->revision + 1, (int64_t)store->change_count};
 }
 
-/* Writes the row and records the change. The row's value is the first `size` bytes of the blob. Takes
- * ownership of `blob`. Returns the checksum of the value. */
-static uint32_t add_change(struct mvcc_store *store, struct mvcc_revision revision, bool deleted,
-                           int64_t created, size_t key_size, struct blob *blob, size_t size)
+/* Writes the row and records the change. The row's value is the first `size` bytes of the change's blob. Takes
+ * ownership of that blob, and points the change's key into it. Returns the checksum of the value. */
+static uint32_t add_change(struct mvcc_store *store, struct mvcc_change change, size_t size)
 {
-    struct mvcc_row_key row = mvcc_row_key_of(revision, deleted);
+    struct blob *blob = change.key_value;
+    struct mvcc_row_key row = mvcc_row_key_of(change.revision, change.deleted);
     uint32_t checksum = backend_put_blob(store->backend, BUCKET_KEY, mvcc_row_key_bytes(&row), blob, size);
     ARRAY_RESERVE(store->changes, store->change_capacity, store->change_count + 1);
     /* The key is the first field: a tag of one byte, the size, then the key. */
-    struct bytes key = bytes_of(blob->data + 1 + wire_varint_size(key_size), key_size);
-    store->changes[store->change_count++] = (struct mvcc_change){revision, deleted, key, created, blob};
-    row_chunks_append(&store->chunks, &(struct mvcc_row){revision, deleted, key, bytes_of(blob->data, size)},
-                      checksum);
+    change.key.data = blob->data + 1 + wire_varint_size(change.key.size);
+    store->changes[store->change_count++] = change;
+
+    const struct mvcc_row written = {change.revision, change.deleted, change.key, bytes_of(blob->data, size)};
+    row_chunks_append(&store->chunks, &written, checksum);
     return checksum;
 }
 
@@ -247,11 +255,13 @@ void mvcc_txn_put(struct mvcc_store *store, struct bytes key, struct bytes value
     assert(key.size > 0);
     struct mvcc_revision revision = next_revision(store);
     struct mvcc_entry entry;
-    uint32_t *checksum = mvcc_index_put(store->index, key, revision, &entry);
+    struct mvcc_replaced replaced;
+    uint32_t *checksum = mvcc_index_put(store->index, key, revision, &entry, &replaced);
     struct mvcc_key_value key_value = {key, entry.created, revision.main, entry.version, value, lease};
     struct blob *blob = blob_new(mvcc_key_value_size(&key_value));
     mvcc_key_value_put(blob->data, &key_value);
-    *checksum = add_change(store, revision, false, entry.created, key.size, blob, blob->size);
+    *checksum = add_change(store, (struct mvcc_change){revision, false, key, entry.created, blob, replaced},
+                           blob->size);
     store->digest += digest_of(*checksum);
     if (store->leases.attach == NULL) return;
     if (lease != 0)
@@ -260,15 +270,17 @@ void mvcc_txn_put(struct mvcc_store *store, struct bytes key, struct bytes value
         store->leases.detach(store->leases.context, key);
 }
 
-static void delete_at(struct mvcc_store *store, struct mvcc_index_cursor *cursor, struct bytes key)
+static void delete_at(struct mvcc_store *store, struct mvcc_index_cursor *cursor,
+                      const struct mvcc_entry *entry)
 {
+    struct bytes key = entry->key;
     struct mvcc_revision revision = next_revision(store);
     struct mvcc_key_value key_value = {.key = key, .modified = revision.main};
     struct blob *blob = blob_new(mvcc_key_value_size(&key_value));
     mvcc_key_value_put(blob->data, &key_value);
-    size_t key_size = key.size;
+    add_change(store, (struct mvcc_change){revision, true, key, 0, blob, {entry->modified, entry->checksum}},
+               wire_bytes_field_size(1, key.size));
     mvcc_index_cursor_tombstone(store->index, cursor, revision); /* `key` may be invalid from here on */
-    add_change(store, revision, true, 0, key_size, blob, wire_bytes_field_size(1, key_size));
     if (store->leases.detach != NULL)
         store->leases.detach(store->leases.context, store->changes[store->change_count - 1].key);
 }
@@ -282,7 +294,7 @@ uint64_t mvcc_txn_delete(struct mvcc_store *store, const struct mvcc_span *span)
     while ((alive = mvcc_index_next(&cursor, INT64_MAX, &entry)) >= 0) {
         if (!span->open && bytes_compare(entry.key, span->to) >= 0) break;
         if (alive == 0 || entry.key.size == 0) continue;
-        delete_at(store, &cursor, entry.key);
+        delete_at(store, &cursor, &entry);
         deleted++;
     }
     return deleted;

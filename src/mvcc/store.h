@@ -152,7 +152,13 @@ struct mvcc_change {
     struct bytes key;       /* points into key_value */
     int64_t created;        /* 0 if deleted; equal to revision.main if the key is new */
     struct blob *key_value; /* the event's KeyValue; if deleted, only key and mod_revision */
+    struct mvcc_replaced replaced;
 };
+
+/* Reads the row that a change of the last transaction has replaced, which must exist. This is several times faster than
+ * mvcc_get at the revision before, which knows no checksum for the row and checks whole pages instead. */
+struct error *mvcc_read_replaced(struct mvcc_store *store, struct mvcc_replaced replaced,
+                                 struct bytes *key_value) __attribute__((warn_unused_result));
 
 /* Only one transaction can be open. Watchers and mvcc_revision() do not see it before it ends. */
 void mvcc_txn_begin(struct mvcc_store *store);

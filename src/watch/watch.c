@@ -460,18 +460,29 @@ void watch_event_deinit(struct watch_event *event)
     blob_unref(event->previous);
 }
 
+/* Reads the key's value at the revision before the event. */
+static struct error *read_previous(struct watch_hub *hub, const struct watch_event *event, bool *found,
+                                   struct bytes *key_value)
+{
+    struct mvcc_entry entry;
+    int64_t before = event->revision - 1, replaced = event->replaced.revision.main;
+    *found = !event->is_new && before > 0 && before >= mvcc_compact_revision(hub->store);
+    if (!*found) return NULL;
+
+    /* If a transaction changes a key twice, the second change replaces a row of the same revision. */
+    if (replaced > 0 && replaced <= before) return mvcc_read_replaced(hub->store, event->replaced, key_value);
+    return mvcc_get(hub->store, event->key, before, found, &entry, key_value);
+}
+
 /* Encodes the event for this watcher. The previous value is read from the store when the first watcher asks
  * for it. If there was none, or it is compacted, both forms are the same. */
 static struct error *encoded(struct watch_hub *hub, struct watch_event *event, bool with_previous,
                              struct blob **blob)
 {
     if (with_previous && event->previous == NULL) {
-        int64_t before = event->revision - 1;
-        bool found = false;
-        struct mvcc_entry entry;
+        bool found;
         struct bytes key_value;
-        if (!event->is_new && before > 0 && before >= mvcc_compact_revision(hub->store))
-            TRY(mvcc_get(hub->store, event->key, before, &found, &entry, &key_value));
+        TRY(read_previous(hub, event, &found, &key_value));
         if (found) event->previous = watch_event_encode(event->deleted, event->key_value, &key_value);
     }
     if (with_previous && event->previous != NULL) {
@@ -729,6 +740,7 @@ struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *
             .is_new = !change->deleted && change->created == revision,
             .key = change->key,
             .key_value = blob_bytes(change->key_value),
+            .replaced = change->replaced,
         };
         watch_index_match(&hub->index, change->key, notify_group, &notification);
         watch_event_deinit(&notification.event);

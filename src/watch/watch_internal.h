@@ -157,6 +157,7 @@ struct watch_event {
     bool is_new; /* the put created the key, so there is no previous value */
     struct bytes key;
     struct bytes key_value;        /* as encoded in the event */
+    struct mvcc_replaced replaced; /* zeroed if it is not known, as for a row of the history */
     struct blob *plain, *previous; /* both encodings: without and with the previous value */
 };
 void watch_event_deinit(struct watch_event *event);

@@ -106,7 +106,7 @@ static void bench_index(struct bench *bench, bool ordered)
     double began = now();
     for (uint64_t i = 0; i < bench->keys; i++)
         mvcc_index_put(index, key_of(ordered ? (uint32_t)i : bench->order[i], key),
-                       (struct mvcc_revision){++revision, 0}, &entry);
+                       (struct mvcc_revision){++revision, 0}, &entry, NULL);
     report(ordered ? "index: put new keys in order" : "index: put new keys at random", now() - began,
            bench->keys);
     report_memory("index: memory, one revision", before, bench->keys);
@@ -125,7 +125,8 @@ static void bench_index(struct bench *bench, bool ordered)
     report("index: count everything, past, per key", now() - began, bench->keys);
     began = now();
     for (uint64_t i = 0; i < bench->keys; i++)
-        mvcc_index_put(index, key_of(bench->order[i], key), (struct mvcc_revision){++revision, 0}, &entry);
+        mvcc_index_put(index, key_of(bench->order[i], key), (struct mvcc_revision){++revision, 0}, &entry,
+                       NULL);
     report("index: update at random", now() - began, bench->keys);
     report_memory("index: memory, two revisions", before, bench->keys);
     began = now();

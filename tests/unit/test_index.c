@@ -24,7 +24,7 @@ static struct mvcc_revision time_flag_revision(int64_t main, int64_t sub)
 static void put(struct mvcc_index *index, const char *key, int64_t main)
 {
     struct mvcc_entry entry;
-    mvcc_index_put(index, key_of(key), time_flag_revision(main, 0), &entry);
+    mvcc_index_put(index, key_of(key), time_flag_revision(main, 0), &entry, NULL);
 }
 
 static void compact_key(struct mvcc_index *index, struct bytes key, int64_t at)
@@ -125,7 +125,7 @@ static void a_key_deleted_and_put_in_one_compacted_transaction_survives(void **s
     put(index, "foo", 2);
     mvcc_index_tombstone(index, key_of("foo"), time_flag_revision(3, 0));
     struct mvcc_entry entry;
-    mvcc_index_put(index, key_of("foo"), time_flag_revision(3, 1), &entry);
+    mvcc_index_put(index, key_of("foo"), time_flag_revision(3, 1), &entry, NULL);
     compact_key(index, key_of("foo"), 3);
     assert_true(mvcc_index_has(index, key_of("foo"), time_flag_revision(3, 0)));
     assert_entry(index, "foo", 3, 3, 3, 1);
@@ -323,7 +323,7 @@ static void random_transaction(struct history *history)
         } else {
             struct mvcc_entry entry, expected;
             model_put(key, revision);
-            mvcc_index_put(history->index, model_key_name(i), revision, &entry);
+            mvcc_index_put(history->index, model_key_name(i), revision, &entry, NULL);
             assert_true(model_find(key, history->revision, &expected));
             assert_int_equal(entry.created, expected.created);
             assert_int_equal(entry.version, expected.version);
@@ -493,7 +493,7 @@ static void large_trees_grow_shrink_and_count(void **state)
         int64_t revision = 1;
         for (uint32_t i = 0; i < MANY; i++) {
             uint32_t key = ordered != 0 ? i : order[i];
-            mvcc_index_put(index, numbered(text, key), time_flag_revision(++revision, 0), &entry);
+            mvcc_index_put(index, numbered(text, key), time_flag_revision(++revision, 0), &entry, NULL);
             alive[key] = true;
             if (i % 4000 == 0) mvcc_index_verify(index);
         }
@@ -538,7 +538,7 @@ static void keys_of_every_shape_are_found_in_order(void **state)
     for (int64_t revision = 2; revision < 2 + NAMES; revision++) {
         names[count] = random_name(&rng, memory[count]);
         bool known = mvcc_index_find(index, names[count], INT64_MAX, &entry);
-        mvcc_index_put(index, names[count], time_flag_revision(revision, 0), &entry);
+        mvcc_index_put(index, names[count], time_flag_revision(revision, 0), &entry, NULL);
         assert_true(bytes_equal(entry.key, names[count]));
         if (known) {
             assert_true(entry.version > 1);
@@ -595,7 +595,7 @@ static void loading_rows_gives_the_same_index_as_changing_keys(void **state)
         struct index_rows *part = &rows[i * PARTS / ROWS];
         bool deleted =
             rng_below(&rng, 4) == 0 && mvcc_index_tombstone(changed, key, time_flag_revision(2 + i, 0));
-        if (!deleted) mvcc_index_put(changed, key, time_flag_revision(2 + i, 0), &entry);
+        if (!deleted) mvcc_index_put(changed, key, time_flag_revision(2 + i, 0), &entry, NULL);
         index_rows_add(part, key, time_flag_revision(2 + i, 0), deleted, entry.created, entry.version, 2 + i,
                        0);
     }
@@ -628,7 +628,7 @@ static void a_cursor_goes_on_while_it_deletes(void **state)
     char text[32];
     struct mvcc_entry entry;
     for (uint32_t i = 0; i < 1000; i++)
-        mvcc_index_put(index, numbered(text, i), time_flag_revision(2 + i, 0), &entry);
+        mvcc_index_put(index, numbered(text, i), time_flag_revision(2 + i, 0), &entry, NULL);
     struct mvcc_index_cursor cursor = mvcc_index_seek(index, numbered(text, 99), true);
     for (uint32_t i = 100; i < 900; i++) {
         assert_int_equal(mvcc_index_next(&cursor, INT64_MAX, &entry), 1);
@@ -654,7 +654,7 @@ static void long_keys_and_high_sub_revisions_stay_whole(void **state)
         struct mvcc_entry entry;
         for (int64_t at = 2; at <= 4; at++) {
             struct mvcc_revision revision = {at, (int64_t)sizes[i / 4]};
-            *mvcc_index_put(index, key, revision, &entry) = (uint32_t)at;
+            *mvcc_index_put(index, key, revision, &entry, NULL) = (uint32_t)at;
             if (at == 4) assert_true(mvcc_index_compact(index, key, at, revision));
             assert_true(mvcc_index_find(index, key, at, &entry));
             assert_true(bytes_equal(entry.key, key));

@@ -457,6 +457,30 @@ static void prev_kv_is_the_previous_value_unless_compacted(void **state)
     world_deinit(&world);
 }
 
+/* Nested transactions can do this. */
+static void prev_kv_is_from_the_revision_before_if_a_key_changes_twice(void **state)
+{
+    (void)state;
+    struct world world;
+    struct client *client = one_client(&world, &plain);
+    struct watch_create create = want("a", "", 0);
+    create.prev_kv = true;
+    put_one(&world, "a", "1"); /* revision 2 */
+    watch_create(client->stream, &create, NULL);
+    for (int i = 0; i < 2; i++) {
+        txn_begin(&world);
+        put(&world, "a", "2");
+        delete_key(&world, "a");
+        txn_end(&world);
+    }
+    run(&world);
+    expect(client, "#0 created rev=2");
+    expect(client, "#0 rev=3 PUT a=2@3 was a=1@2 DEL a@3 was a=1@2");
+    expect(client, "#0 rev=4 PUT a=2@4 DEL a@4");
+    client_free(client);
+    world_deinit(&world);
+}
+
 static void an_event_is_encoded_once_and_shared(void **state)
 {
     (void)state;
@@ -735,6 +759,7 @@ int main(void)
         cmocka_unit_test(all_events_of_a_revision_come_in_one_response_in_order),
         cmocka_unit_test(filters_drop_events_and_empty_responses_are_not_sent),
         cmocka_unit_test(prev_kv_is_the_previous_value_unless_compacted),
+        cmocka_unit_test(prev_kv_is_from_the_revision_before_if_a_key_changes_twice),
         cmocka_unit_test(an_event_is_encoded_once_and_shared),
         cmocka_unit_test(large_responses_are_split_when_asked),
         cmocka_unit_test(responses_are_not_split_if_not_asked_or_small_or_single),
