@@ -297,6 +297,22 @@ static struct error *load_for(struct txn *txn, const Etcdserverpb__Compare *comp
                      (long long)entry->modified.sub);
 }
 
+/* A missing key has no value to compare, so comparing its value fails. Its numbers are zero. */
+static bool holds_for_missing_key(const Etcdserverpb__Compare *compare)
+{
+    return (int)compare->target != COMPARE_TARGET(VALUE) && holds(compare, &(struct mvcc_key_value){0});
+}
+
+static struct error *evaluate_key(struct txn *txn, const Etcdserverpb__Compare *compare, bool *result)
+{
+    struct mvcc_entry entry;
+    struct mvcc_key_value key_value;
+    bool found = mvcc_find(txn->kv->store, message_bytes(compare->key), txn->begin, &entry);
+    if (found) TRY(load_for(txn, compare, &entry, &key_value));
+    *result = found ? holds(compare, &key_value) : holds_for_missing_key(compare);
+    return NULL;
+}
+
 static struct error *evaluate_span(struct txn *txn, const Etcdserverpb__Compare *compare,
                                    const struct mvcc_span *span, bool *result)
 {
@@ -318,20 +334,16 @@ static struct error *evaluate_span(struct txn *txn, const Etcdserverpb__Compare 
         if (step > 1) txn->kv->search_work += key_value.value.size / MVCC_WORK_BYTES;
         *result = holds(compare, &key_value);
     }
-    if (any) return NULL;
-    /* A missing key has no value to compare, so comparing its value fails. Its numbers are zero. */
-    *result = (int)compare->target != COMPARE_TARGET(VALUE) && holds(compare, &(struct mvcc_key_value){0});
+    if (!any) *result = holds_for_missing_key(compare);
     return NULL;
 }
 
 static struct error *evaluate_compare(struct txn *txn, const Etcdserverpb__Compare *compare, bool *result)
 {
-    struct buf single_end = {0};
+    if (compare->range_end.len == 0) return evaluate_key(txn, compare, result);
     struct mvcc_span span =
-        mvcc_span_of(message_bytes(compare->key), message_bytes(compare->range_end), &single_end);
-    struct error *error = evaluate_span(txn, compare, &span, result);
-    buf_deinit(&single_end);
-    return error;
+        mvcc_span_of(message_bytes(compare->key), message_bytes(compare->range_end), NULL);
+    return evaluate_span(txn, compare, &span, result);
 }
 
 /* After a compare has missed a row, lets one fetch bring the rows that the next attempt may compare. Any row may decide
