@@ -130,14 +130,14 @@ def test_on_a_file_system_whose_inodes_do_not_last_the_rule_is_for_the_mount(san
 
 
 def test_normal_work_is_never_denied(sandbox, certificates):
-    """The kernel audits each denial."""
+    """The kernel audits each denial. EACCES from setpgid is none: it means that the ship command has already started."""
     trace = sandbox.path("trace")
     member = work(sandbox, certificates, [installed("strace"), "--daemonize", "-ff", "--failed-only", "-o", trace])
     member.stop()
     calls = "".join(path.read_text() for path in trace.parent.glob(f"{trace.name}.*"))  # in one file, threads would split lines
     assert calls
     denied = re.findall(r".*= -1 (?:EACCES|EPERM|EXDEV|ENOSYS).*", calls)
-    assert [line for line in denied if not re.search("clone3|io_uring_setup|landlock|seccomp", line)] == []
+    assert [line for line in denied if not re.search("clone3|io_uring_setup|landlock|seccomp|setpgid.*EACCES", line)] == []
 
 
 def test_a_host_without_proc_and_sys(sandbox, certificates):
