@@ -394,6 +394,7 @@ def test_a_new_member_that_is_upgraded_before_its_first_entry_has_lost_nothing(s
 
     for relay in relays:
         relay.unanswered = b"/raft/stream/msgapp/%x" % listed().ID
+        relay.late = b"/raft/stream/message/%x" % listed().ID  # if this stream came first, etcd would send entries on it
     new.spawn(f"--listen-peer-urls=http://127.0.0.1:{sandbox.port()}")  # no entry can be posted to it either
     wait_for("it is published", lambda: listed().clientURLs)
     new.wait_for_log("now serving peer/client/metrics")  # etcd may log this after it is published
@@ -403,7 +404,7 @@ def test_a_new_member_that_is_upgraded_before_its_first_entry_has_lost_nothing(s
     new.spawn(f"--listen-peer-urls=http://127.0.0.1:{sandbox.port()}").wait_for_log("now serving peer/client/metrics", times=2)
     new.kill()
     for relay in relays:
-        relay.unanswered = None
+        relay.unanswered = relay.late = None
     run("cp", "-a", "--sparse=always", new.data, copy := sandbox.path("copy"))
     new.start().client.put(b"key")
     assert not new.records(LOST)
