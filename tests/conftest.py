@@ -37,7 +37,8 @@ def member(sandbox):
 def server(shared_member):
     """The shared_member of a folder's conftest.py, without keys and leases. A test that changes anything else takes a `member`."""
     for lease in shared_member.client.leases():
-        shared_member.client.revoke(lease)
+        failure = shared_member.client.later("revoke_", ID=lease).exception()
+        assert failure is None or failure.code().name == "NOT_FOUND"  # it may have expired since it was listed
     shared_member.client.delete(b"\0", range_end=b"\0")
     return shared_member
 
