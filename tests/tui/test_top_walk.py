@@ -18,7 +18,7 @@ EXPIRING = {
     "slow",  # the walk's own requests displace the logged ones
     "clients (child)",  # a connection is listed only while its load stands out, and the walk's own load varies
 }
-WALK_LIMIT = 600
+VIEW_LIMIT = 300  # seconds for one view. The whole walk takes many minutes, and more with each new view.
 
 
 def furnish(sandbox, cluster, release):
@@ -64,8 +64,19 @@ def furnished(request):
         writer.join()
 
 
+def wait_until_walked(walker, report):
+    """Fails if the walk stops making progress. The report grows with each view."""
+    def has_ended():
+        return not walker.read(0.2) and not walker.child.isalive()
+
+    report.touch()
+    while not has_ended():
+        size = report.stat().st_size
+        wait_for("the next view is done", lambda size=size: has_ended() or report.stat().st_size > size, VIEW_LIMIT, pause=0)
+
+
 @pytest.mark.long
-@pytest.mark.timeout(WALK_LIMIT + 60)
+@pytest.mark.timeout(3600)
 @pytest.mark.parametrize("user", ["root", "alice"])
 @pytest.mark.parametrize("width, height", [(80, 24), (120, 36)])
 def test_every_view_row_and_action(sandbox, furnished, user, width, height):
@@ -73,7 +84,7 @@ def test_every_view_row_and_action(sandbox, furnished, user, width, height):
     report = sandbox.path("report")
     walker = sandbox.terminal(built("tests/tui/walker"), f"--endpoints={cluster[0].endpoint}", f"--user={user}:pw", "--interval=100ms",
                               width=width, height=height, XDG_CONFIG_HOME=sandbox.folder, WALK_REPORT=report)
-    wait_for("the walk ends", lambda: not walker.read(0.2) and not walker.child.isalive(), WALK_LIMIT, pause=0)
+    wait_until_walked(walker, report)
     text = report.read_text()
     assert "fault in " not in text, text
     assert set(re.findall(r"^expired in (.+?):", text, re.M)) <= EXPIRING, text

@@ -190,6 +190,8 @@ static bool has_row_expired;
  * the selection has then passed to its successor. */
 static const struct place *checked_row;
 static bool was_row_unlisted;
+/* Whether the list said then that it was incomplete, as it does after a member has missed a poll. */
+static bool was_list_incomplete;
 
 /* For each list, whether its last checked row was a child, such as a connection below its client. */
 static bool is_at_child[VIEW_COUNT];
@@ -208,16 +210,20 @@ void hook_list_arrange(struct list *list, const struct model *model)
     bool is_selected =
         checked_row != NULL && &list->view == view() && list->view.matcher == NULL && is_at(checked_row);
     real_list_arrange(list, model);
-    if (is_selected && !has_checked_row(list)) was_row_unlisted = true;
+    if (!is_selected || has_checked_row(list)) return;
+    was_row_unlisted = true;
+    was_list_incomplete = list->completeness.state == COMPLETENESS_STOPPED;
 }
 
-/* Whether a row that was not reached has left its list. That is reported, because only some lists may lose rows. */
+/* Whether a row that was not reached has left its list. That is reported, because only some lists may lose rows
+ * without saying that they are incomplete. */
 static bool has_expired(const struct place *row)
 {
     if (view()->type != row->view || row->view->list == NULL || row->id.size == 0) return false;
     view()->type->filter(view(), "");
     if (!was_row_unlisted && lists_row(row)) return false;
-    fprintf(report, "expired in %s%s: %.*s\n", row->view->name,
+    bool is_explained = was_row_unlisted && was_list_incomplete;
+    fprintf(report, "%s in %s%s: %.*s\n", is_explained ? "left out" : "expired", row->view->name,
             is_at_child[index_of(row->view)] ? " (child)" : "", (int)row->id.size, row->id.data);
     has_row_expired = true;
     return true;
