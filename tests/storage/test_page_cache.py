@@ -160,6 +160,7 @@ def test_passes_that_overlap_do_not_leave_the_database_in_the_cache(sandbox, pas
         assert cached_share(member.db) < before + 0.25
 
 
+@pytest.mark.timed  # the compares must end within the server's request timeout
 @pytest.mark.parametrize("writes", [False, True])
 def test_a_compare_over_a_range_reads_in_proportion_to_the_rows_that_decide_it(sandbox, writes):
     keys, size = 40000, 1000

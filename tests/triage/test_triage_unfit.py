@@ -111,6 +111,7 @@ def test_without_a_donor_the_others_must_come_back(sandbox):
     only("member-unfit.no-donor", cluster, beside=["quorum-lost", "member-down", "restarts"], can_write=False)
 
 
+@pytest.mark.timed  # on busy processors, diagnose also reports that answers are late
 def test_a_database_that_hangs(sandbox):
     cluster = started(sandbox)
     victim = cluster.followers()[0]
