@@ -178,6 +178,14 @@ def test_an_alarm_is_shown_while_it_lasts(own, member):
     own.wait("m1 NOSPACE alarm cleared", absent="still refuses writes")
 
 
+def test_the_end_of_the_log_is_shown_although_it_takes_longer_than_a_refresh(etcdtop, sandbox, server):
+    relay = sandbox.relay(server.port)
+    relay.late = b"/debug/vars"
+    top = etcdtop("-d", "200ms", on=relay.url, width=120, height=36)
+    top.wait("m1")
+    top.send("r").wait("the end of the log", "according to the leader", absent="not known")
+
+
 def test_metrics_are_filtered_and_counted(top, server):
     top.send("v").wait("metrics of m1", "etcd_cluster_version")
     before = int(server.metric("etcd_mvcc_put_total"))

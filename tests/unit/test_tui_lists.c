@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "tools/triage/judge/refresh.h"
 #include "tui/app/app_internal.h"
+#include "tui/app/requester.h"
 
 #include <stdlib.h>
 
@@ -205,6 +206,15 @@ static void end(void)
     arena_free(world.arena);
 }
 
+static void collect_requests(void)
+{
+    for (struct key_request request; app_next_request(world.app, &request);) {
+        assert_true(world.pending_count < PENDING_MAX);
+        request.key = arena_copy(world.arena, request.key);
+        world.pending[world.pending_count++] = request;
+    }
+}
+
 static enum completeness_state check_frame(const struct list *list, uint64_t seed)
 {
     struct canvas canvas = {0};
@@ -214,11 +224,7 @@ static enum completeness_state check_frame(const struct list *list, uint64_t see
         canvas_row_text(&canvas, y, &screen);
         buf_append_byte(&screen, '\n');
     }
-    for (struct key_request request; app_next_request(world.app, &request);) {
-        assert_true(world.pending_count < PENDING_MAX);
-        request.key = arena_copy(world.arena, request.key);
-        world.pending[world.pending_count++] = request;
-    }
+    collect_requests();
 
     static const char *const words[] = {[COMPLETENESS_READING] = "reading",
                                         [COMPLETENESS_COMPLETE] = "",
@@ -297,6 +303,38 @@ static void no_view_of_the_cluster_is_complete_before_an_answer(void **state)
     end();
 }
 
+/* Returns how many requests are unanswered after these rounds. */
+static size_t refresh_without_answers(size_t rounds)
+{
+    struct canvas canvas = {0};
+    for (size_t i = 0; i < rounds; i++) {
+        run_round();
+        app_draw(world.app, &canvas, 120, 36);
+        collect_requests();
+    }
+    canvas_deinit(&canvas);
+    return world.pending_count;
+}
+
+static void no_view_piles_up_requests_at_a_slow_member(void **state)
+{
+    (void)state;
+    size_t piling = 0;
+    for (size_t i = 0; i < VIEW_COUNT; i++) {
+        if (view_types[i]->is_unlisted) continue;
+        begin(1);
+        world.has_faults = false;
+        world.items = ITEMS_MAX;
+        app_switch(world.app, view_types[i]);
+        size_t early = refresh_without_answers(3); /* until all members are known */
+        size_t late = refresh_without_answers(REQUESTER_RANGE_TIMEOUT_SECONDS);
+        if (late > early) print_error("%s: %zu requests, then %zu\n", view_types[i]->name, early, late);
+        piling += late > early;
+        end();
+    }
+    assert_int_equal(piling, 0);
+}
+
 static void type_keys(const char *keys)
 {
     for (; *keys != 0; keys++)
@@ -346,6 +384,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_list_claims_more_than_it_knows),
         cmocka_unit_test(no_view_of_the_cluster_is_complete_before_an_answer),
+        cmocka_unit_test(no_view_piles_up_requests_at_a_slow_member),
         cmocka_unit_test(a_late_completion_does_not_look_at_rows_that_are_gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

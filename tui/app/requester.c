@@ -250,10 +250,10 @@ static void send_page(struct requester *requester, const struct key_request *req
 {
     static const struct http1_client_handler handler = {.on_done = on_page_done};
     const struct model_member *member = model_member_by_serial(requester->model, request->member);
-    if (member == NULL) return;
     struct pending *pending = pending_new(requester, request);
     const char *target = request->kind == KEY_REQUEST_RAFT ? "/debug/vars" : "/metrics";
-    if (!collector_get(requester->collector, member, target, &handler, pending)) pending_free(pending);
+    if (member == NULL || !collector_get(requester->collector, member, target, &handler, pending))
+        deliver(pending, (struct key_answer){.error = "the member has no address"});
 }
 
 static void send_auth(struct requester *requester, const struct key_request *request)

@@ -26,6 +26,7 @@ void requester_close(struct requester *requester);
 /* Call this after client_free, which ends pending requests. Accepts NULL. */
 void requester_free(struct requester *requester);
 
+/* A request for a page always gets an answer, which may come before this function returns. */
 void requester_send(struct requester *requester, const struct key_request *request);
 
 #endif

@@ -6,6 +6,7 @@
 #include "tools/triage/units.h"
 #include "tui/app/list.h"
 #include "tui/data/fetch_status.h"
+#include "tui/data/page_poll.h"
 #include "tui/views/panels.h"
 
 #include <math.h>
@@ -20,15 +21,12 @@ struct sample {
 
 struct metrics {
     struct list list;
-    uint64_t serial; /* serial of the member; 0: the first one */
+    struct page_poll poll;
     struct sample *samples;
     size_t count;
     char *filter; /* that the samples have been tried with; NULL: none yet */
     struct model_fetch fetch;
-    bool wanted;
     uint64_t generation; /* of the model, when the histories were last extended */
-    uint64_t next_id;
-    uint64_t outdated_id; /* answers up to this one are older than what is shown, or of another member */
 };
 
 static struct metrics *metrics_of(struct view *view)
@@ -45,14 +43,13 @@ static void drop(struct sample *samples, size_t count)
     free(samples);
 }
 
-static void forget(struct metrics *metrics)
+static void show_member(struct metrics *metrics, uint64_t serial)
 {
     drop(metrics->samples, metrics->count);
     metrics->samples = NULL;
     metrics->count = 0;
     metrics->fetch = (struct model_fetch){0};
-    metrics->outdated_id = metrics->next_id;
-    metrics->wanted = true;
+    page_poll_refresh(&metrics->poll, serial);
 }
 
 /* ---- the page that is read ---- */
@@ -90,8 +87,7 @@ static struct sample *find_before(const struct metrics *before, size_t *at, cons
 static void answer(struct view *view, const struct key_answer *answer)
 {
     struct metrics *metrics = metrics_of(view), before = *metrics;
-    if (answer->id <= metrics->outdated_id) return;
-    metrics->outdated_id = answer->id;
+    if (!page_poll_answer(&metrics->poll, answer)) return;
     fetch_status_record(&metrics->fetch, answer);
     if (answer->error != NULL) return;
     metrics->samples = NULL;
@@ -117,13 +113,7 @@ static void answer(struct view *view, const struct key_answer *answer)
 
 static bool next_request(struct view *view, struct key_request *request)
 {
-    struct metrics *metrics = metrics_of(view);
-    if (!metrics->wanted || metrics->serial == 0) return false;
-    metrics->wanted = false;
-    *request = (struct key_request){.id = ++metrics->next_id,
-                                    .kind = KEY_REQUEST_METRICS,
-                                    .member = metrics->serial};
-    return true;
+    return page_poll_next(&metrics_of(view)->poll, KEY_REQUEST_METRICS, request);
 }
 
 /* The histories have a gap for the time in which the view was hidden. */
@@ -139,7 +129,7 @@ static void tick(struct view *view, struct app *app)
         ring_push(sample->history, !is_current ? NAN : is_counter(sample) ? sample->rate : sample->value);
     }
     metrics->generation = app_model(app)->generation;
-    metrics->wanted = true;
+    page_poll_refresh(&metrics->poll, metrics->poll.serial);
 }
 
 /* ---- the list ---- */
@@ -170,10 +160,8 @@ static void filter_samples(struct metrics *metrics)
 static struct completeness fill(struct list *list, const struct model *model)
 {
     struct metrics *metrics = metrics_of(&list->view);
-    if (model_member_by_serial(model, metrics->serial) == NULL && model->member_count > 0) {
-        forget(metrics);
-        metrics->serial = model->members[0]->serial;
-    }
+    if (model_member_by_serial(model, metrics->poll.serial) == NULL && model->member_count > 0)
+        show_member(metrics, model->members[0]->serial);
 
     filter_samples(metrics);
     list->is_filtered = true;
@@ -182,7 +170,7 @@ static struct completeness fill(struct list *list, const struct model *model)
         if (sample->passes) list_add(list, (struct row){bytes_from_string(sample->name), .item = sample});
     }
 
-    const struct model_member *member = model_member_by_serial(model, metrics->serial);
+    const struct model_member *member = model_member_by_serial(model, metrics->poll.serial);
     if (member != NULL)
         list->title = arena_printf(list->arena, "metrics of %s", model_member_label(member).text);
     if (member != NULL && member->endpoint[0] == 0)
@@ -209,7 +197,7 @@ static void cell(const struct list *list, const void *item, size_t column, struc
 static void describe(const struct list *list, const void *item, struct pane *pane)
 {
     const struct sample *sample = item;
-    uint64_t serial = ((const struct metrics *)list)->serial;
+    uint64_t serial = ((const struct metrics *)list)->poll.serial;
     const struct model_member *member = model_member_by_serial(list->model, serial);
     int name_size = (int)strcspn(sample->name, "{");
     pane_title(pane, "%.*s", name_size, sample->name);
@@ -227,14 +215,15 @@ static void draw_charts(const struct list *list, struct canvas *canvas, struct p
     if (sample == NULL) return;
 
     char *title = mem_printf("%s%s", sample->name, is_counter(sample) ? " per second" : "");
-    int below = panel_charts_height(area.width, list->model, charts, ((const struct metrics *)list)->serial);
+    int below =
+        panel_charts_height(area.width, list->model, charts, ((const struct metrics *)list)->poll.serial);
     panel_draw_history(canvas, panel_cut_rows(&area, area.height < 24 ? area.height : area.height - below),
                        list->model, title, sample->history == NULL ? &empty : sample->history,
                        strstr(title, "_bytes") != NULL         ? units_bytes
                        : strstr(title, "_seconds_sum") != NULL ? units_seconds
                                                                : units_count);
     free(title);
-    panel_draw_charts(canvas, area, list->model, charts, ((const struct metrics *)list)->serial);
+    panel_draw_charts(canvas, area, list->model, charts, ((const struct metrics *)list)->poll.serial);
 }
 
 static const struct list_type metrics_list = {
@@ -252,12 +241,11 @@ static void run_next_member(struct view *view, struct app *app)
 {
     struct metrics *metrics = metrics_of(view);
     const struct model *model = app_model(app);
-    for (size_t i = 0; i < model->member_count; i++) {
-        if (model->members[i]->serial != metrics->serial) continue;
-        metrics->serial = model->members[(i + 1) % model->member_count]->serial;
-        break;
-    }
-    forget(metrics);
+    uint64_t next = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->serial == metrics->poll.serial)
+            next = model->members[(i + 1) % model->member_count]->serial;
+    show_member(metrics, next);
 }
 
 static const char *why_no_next_member(const struct view *view)

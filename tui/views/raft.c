@@ -1,6 +1,7 @@
 /* The position of each member in the log, as it reports it and as the leader knows it, the leaders over time,
  * and the end of the log. */
 #include "tools/triage/units.h"
+#include "tui/data/page_poll.h"
 #include "tui/data/raft_vars.h"
 #include "tui/screen/chart.h"
 #include "tui/screen/entry_box.h"
@@ -44,11 +45,9 @@ static const struct column columns[] = {
 struct raft_view {
     struct list list;
     struct raft_vars vars; /* from the leader */
-    uint64_t vars_of;      /* serial of that member */
+    struct page_poll poll; /* for `vars` */
     struct leader_chart terms;
     const struct model *noted; /* that the terms belong to; in the past, another is shown */
-    bool wanted;
-    uint64_t next_id;
 };
 
 static struct raft_view *raft_of(struct view *view)
@@ -242,7 +241,7 @@ static void draw_terms(const struct raft_view *raft, struct canvas *canvas, stru
 static void draw_log_end(const struct raft_view *raft, struct canvas *canvas, struct panel panel)
 {
     const struct raft_vars *vars = &raft->vars;
-    const struct model_member *leader = model_member_by_serial(raft->list.model, raft->vars_of);
+    const struct model_member *leader = model_member_by_serial(raft->list.model, raft->poll.serial);
     struct panel inside = panel_inside(panel);
     int x = panel_draw(canvas, panel, STYLE_TITLE, "the end of the log");
     if (leader != NULL)
@@ -330,25 +329,20 @@ static void note(struct view *view, const struct model *model)
         leader_chart_note(&raft->terms, model->wall, model->term,
                           leader == NULL ? "" : model_member_label(leader).text);
     uint64_t serial = leader == NULL ? 0 : leader->serial;
-    if (serial != raft->vars_of) raft->vars = (struct raft_vars){.is_known = false};
-    raft->vars_of = serial;
+    if (serial != raft->poll.serial) raft->vars = (struct raft_vars){.is_known = false};
+    page_poll_refresh(&raft->poll, serial);
     raft->noted = model;
-    raft->wanted = true;
 }
 
 static bool next_request(struct view *view, struct key_request *request)
 {
-    struct raft_view *raft = raft_of(view);
-    if (!raft->wanted || raft->vars_of == 0) return false;
-    raft->wanted = false;
-    *request = (struct key_request){.id = ++raft->next_id, .kind = KEY_REQUEST_RAFT, .member = raft->vars_of};
-    return true;
+    return page_poll_next(&raft_of(view)->poll, KEY_REQUEST_RAFT, request);
 }
 
 static void answer(struct view *view, const struct key_answer *answer)
 {
     struct raft_view *raft = raft_of(view);
-    if (answer->id != raft->next_id) return; /* answer of a previous leader, or an outdated one */
+    if (!page_poll_answer(&raft->poll, answer)) return;
     if (answer->error == NULL)
         raft_vars_read(&raft->vars, answer->page);
     else
