@@ -172,9 +172,9 @@ def test_the_check_of_a_release_runs_every_tier_and_resumes(tmp_path):
     said = run(script, env=OWN_MAKE, status=1).stdout
     assert "optimized: passed, but 2 skipped" in said and "ci: FAILED" in said
     (tmp_path / "build/mended").touch()
-    assert run(script, env=OWN_MAKE).stdout.endswith("tiers: 9 passed, 0 failed\n")
-    assert (tmp_path / "build/ran").read_text().split() == ["check", "ci", "newest", "bookworm-user", "bookworm-root", "trixie-user",
-                                                            "trixie-root", "soak-a", "soak-b", "ci"]
+    assert run(script, env=OWN_MAKE).stdout.endswith("tiers: 10 passed, 0 failed\n")
+    assert (tmp_path / "build/ran").read_text().split() == ["check", "check", "ci", "newest", "bookworm-user", "bookworm-root",
+                                                            "trixie-user", "trixie-root", "soak-a", "soak-b", "ci"]
 
 
 def test_no_soak_is_left_out_of_a_release():

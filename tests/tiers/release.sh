@@ -28,6 +28,7 @@ tier() {
 }
 
 tier optimized env SANITIZE=0 WERROR=1 ./quickstart check-all # some races show only without sanitizers
+tier sanitized env SANITIZE=1 WERROR=1 ./quickstart check-rest
 tier ci .ci/run
 tier newest tests/tiers/newest.sh
 for release in bookworm trixie; do
