@@ -1,6 +1,6 @@
 /* page_poll: fetches one member's HTTP page for a view at each refresh, with at most one request pending.
  *
- * Such requests share one connection with the poll that decides the member's health, and are answered in order. At a slow
+ * Such requests share one connection with the collector's poll of the metrics, and are answered in order. At a slow
  * member, more of them would only delay each other and that poll, until all time out.
  *
  * It does no I/O (key_request.h). A zero-initialised poll has no member. */
