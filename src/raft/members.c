@@ -96,9 +96,10 @@ size_t raft_members_voters(const struct raft_members *members, uint64_t *ids)
     return count;
 }
 
-bool raft_members_is_singleton(const struct raft_members *members)
+bool raft_members_is_only_voter(const struct raft_members *members, uint64_t id)
 {
-    return members->config.voters.count == 1 && !raft_members_is_joint(members);
+    if (raft_members_is_joint(members)) return false;
+    return members->config.voters.count == 1 && raft_members_is_voter(members, id);
 }
 
 static uint64_t match_of(const void *context, uint64_t id)

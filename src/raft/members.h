@@ -36,8 +36,8 @@ bool raft_members_is_voter(const struct raft_members *members, uint64_t id);
 /* Writes the voters of both configurations to `ids`, in ascending order, and returns their number. `ids` must
  * have room for RAFT_MEMBERS_MAX. */
 size_t raft_members_voters(const struct raft_members *members, uint64_t *ids);
-/* Whether a single voter decides alone. */
-bool raft_members_is_singleton(const struct raft_members *members);
+/* Whether `id` decides alone. */
+bool raft_members_is_only_voter(const struct raft_members *members, uint64_t id);
 /* The highest index that a quorum has in its log. */
 uint64_t raft_members_committed(const struct raft_members *members);
 /* Whether a quorum was active since the last check. */

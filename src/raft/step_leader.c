@@ -128,8 +128,9 @@ static void answer_read(struct raft *raft, uint64_t from, uint64_t index, const 
 
 static void start_read(struct raft *raft, const struct raft_message *request)
 {
-    if (raft->config.read_only_option == RAFT_READ_ONLY_LEASE_BASED ||
-        raft_members_is_singleton(&raft->members)) {
+    /* A leader that has removed itself must ask even a single voter, which may have been elected since. */
+    bool decides_alone = raft_members_is_only_voter(&raft->members, raft->id);
+    if (raft->config.read_only_option == RAFT_READ_ONLY_LEASE_BASED || decides_alone) {
         answer_read(raft, request->from, raft->log.committed, &request->entries);
         return;
     }

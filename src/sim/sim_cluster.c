@@ -365,7 +365,7 @@ static void run_member(struct place *place)
         return;
     }
     happen_to(cluster, place->number, SIM_EVENT_RUN);
-    if (!sim_member_is_removed(place->member)) return;
+    if (!sim_member_is_removed(place->member) || cluster->options.keeps_removed) return;
     error = sim_cluster_stop(cluster, place->number);
     if (error != NULL) fail(place, error);
 }

@@ -23,7 +23,7 @@
  * were carried out.
  *
  * To add a member, submit a MemberAdd with the address of the next place, call sim_cluster_add, and start it.
- * A member that learns of its own removal stops, and the others ignore it.
+ * A member that learns of its own removal stops, unless `keeps_removed` is set, and the others ignore it.
  *
  * A snapshot for another member is sent together with its database, which takes a random time. The sender is
  * told whether it arrived.
@@ -72,6 +72,8 @@ struct sim_cluster_options {
     uint64_t backend_batch_limit;
     uint64_t catch_up_entries; /* 0: all that fit in memory */
     int64_t lease_checkpoint_interval;
+    bool
+        keeps_removed; /* a removed member runs on until the caller stops it, as a server does for a moment */
     const struct node_limits *limits;
     int64_t watch_progress_interval;
     int64_t write_time, read_time, install_time;

@@ -534,7 +534,7 @@ static void some_fault(struct world *world)
 {
     struct faults *faults = &world->faults;
     bool made = plan_begin(world->plan, LINE_FAULTS, faults->number++, &faults->rng);
-    bool is_change = faults->membership && chance(world, 1, 5);
+    bool is_change = faults->membership && chance(world, 1, world->operator.reshapes ? 2 : 5);
     bool is_flip = !is_change && faults->flips && chance(world, 1, 3);
     bool is_absence = world->is_long && chance(world, 1, 4);
     size_t chosen = (size_t)rng_below(&faults->rng, sizeof(all_faults) / sizeof(all_faults[0]));
@@ -805,8 +805,8 @@ void faults_init(struct world *world, struct rng *rng)
                                          .crash_at = INT64_MAX,
                                          .defragment_at = INT64_MAX};
     faults->next = later(world, 5 * SECOND);
-    faults->membership = world->damage.changes_members;
-    if (world->mistakes.are_made || world->damage.is_on) return;
+    faults->membership = world->damage.changes_members || world->operator.reshapes;
+    if (world->mistakes.are_made || world->damage.is_on || world->operator.reshapes) return;
     /* Only some seeds have these, so that the seeds known to catch a planted bug keep doing so. */
     faults->membership = world->plan->seed % 10 == 7 || world->plan->seed % 10 == 9;
     faults->flips = world->plan->seed % 10 == 5;

@@ -5,18 +5,24 @@
 
 #include <string.h>
 
-/* Voters that a removal leaves. A last one is stuck if the other stops before it has told it that the removal is
- * committed (doc/members.md). */
+/* Voters that a removal leaves, unless the operator reshapes. */
 enum { VOTERS_MIN = 2 };
+
+#define REMOVAL_DELAY (3 * SECOND) /* long enough for the others to elect a leader */
 
 static bool is_awake(const struct world *world, size_t member)
 {
     return sim_cluster_is_up(world->cluster, member) && !sim_cluster_is_paused(world->cluster, member);
 }
 
+static struct node *node_of(const struct world *world, size_t member)
+{
+    return sim_member_node(sim_cluster_member(world->cluster, member));
+}
+
 static const struct cluster *seen_by(const struct world *world, size_t member)
 {
-    return node_cluster(sim_member_node(sim_cluster_member(world->cluster, member)));
+    return node_cluster(node_of(world, member));
 }
 
 /* The member that is asked may not know of the latest removal yet. */
@@ -28,6 +34,7 @@ static bool has_spare_voter(const struct world *world, size_t asked)
             cluster_member(seen_by(world, asked), sim_member_id(sim_cluster_member(world->cluster, i)));
         voters += member != NULL && !member->is_learner && !world->operator.removed[i];
     }
+    if (world->operator.reshapes) return voters > 1;
     return voters > (size_t)VOTERS_MIN + world->damage.is_on; /* a damaged one must stay a minority */
 }
 
@@ -65,14 +72,17 @@ static void remove_one(struct world *world, size_t asked, struct rng *rng)
     const struct cluster *cluster = seen_by(world, asked);
     if (!has_spare_voter(world, asked)) return;
     size_t chosen = (size_t)rng_below(rng, cluster_member_count(cluster));
+    uint64_t id = cluster_member_at(cluster, chosen)->id;
+    uint64_t leader = raft_status(node_raft(node_of(world, asked))).soft_state.lead;
+    if (world->operator.reshapes && leader != RAFT_NONE && rng_chance(rng, 1, 2)) id = leader;
     world->operator.has_removed = true;
-    workload_remove_member(world->workload, asked, cluster_member_at(cluster, chosen)->id);
+    workload_remove_member(world->workload, asked, id);
 }
 
 void operator_change(struct world *world, struct rng *rng)
 {
     size_t asked = (size_t)rng_below(rng, sim_cluster_members(world->cluster));
-    uint64_t what = rng_below(rng, 5);
+    uint64_t what = rng_below(rng, world->operator.reshapes ? 9 : 5);
     if (!is_awake(world, asked)) return;
     if (what < 2)
         add(world, asked, rng);
@@ -216,6 +226,27 @@ static bool is_told_that_it_was_removed(const struct world *world, size_t member
     return false;
 }
 
+/* Whether all members that stay have applied the removal. */
+static bool do_others_know(const struct world *world, size_t member)
+{
+    uint64_t id = sim_member_id(sim_cluster_member(world->cluster, member));
+    for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
+        bool has_joined = sim_member_id(sim_cluster_member(world->cluster, i)) != 0;
+        bool stays = has_joined && !world->operator.removed[i] && world->operator.stops_at[i] == 0;
+        if (stays && !(is_awake(world, i) && cluster_is_removed(seen_by(world, i), id))) return false;
+    }
+    return true;
+}
+
+/* Whether a member that was removed still runs for now. */
+static bool serves_on(struct world *world, size_t member)
+{
+    if (!world->operator.reshapes) return false;
+    int64_t now = sim_cluster_now(world->cluster), *stops_at = &world->operator.stops_at[member];
+    if (*stops_at == 0) *stops_at = now + REMOVAL_DELAY;
+    return now < *stops_at || !do_others_know(world, member);
+}
+
 static void stop_removed(struct world *world)
 {
     for (size_t i = 0; i < sim_cluster_members(world->cluster); i++) {
@@ -224,6 +255,7 @@ static void stop_removed(struct world *world)
         bool knows = sim_member_was_removed(member);
         bool is_told = is_awake(world, i) && !knows && is_told_that_it_was_removed(world, i);
         if (world->operator.removed[i] ||(!knows && !is_told)) continue;
+        if (serves_on(world, i)) continue;
         if (sim_cluster_is_up(world->cluster, i)) sim_cluster_kill(world->cluster, i);
         is_removed(world, i);
     }

@@ -4,6 +4,10 @@
  * member that knows of the removal could tell it so (a real server stops when a peer answers 410), and
  * never starts again.
  *
+ * An operator that `reshapes` also removes all voters but one, often the leader among them. A removed member then
+ * serves on for a while, as a server does. It is kept for longer, and restarted, while the last voter needs it
+ * to learn of the removal (doc/members.md).
+ *
  * A member with damaged data is replaced: it is removed while it is down, and a new one is added.
  */
 #ifndef TESTS_SIM_OPERATOR_H
@@ -17,7 +21,10 @@ struct world;
 struct operator
 {
     size_t founders;
-    bool has_added, has_removed; /* such a change was ever requested */
+    bool reshapes;
+    int64_t stops_at
+        [SIM_CLUSTER_MEMBERS_MAX]; /* of a removed member that serves on; 0: not known to be removed */
+    bool has_added, has_removed;   /* such a change was ever requested */
     bool removed[SIM_CLUSTER_MEMBERS_MAX];
     bool damaged[SIM_CLUSTER_MEMBERS_MAX]; /* to be replaced, so never started again */
     size_t to_add;                         /* members to add in place of damaged ones */

@@ -18,6 +18,10 @@
 #define PLAN_SEED_RECONNECTS 20000
 /* From this seed on, a member that takes no shortcuts imitates etcd, and more of them do (etcd_peers.h). */
 #define PLAN_SEED_ETCD 30000
+/* From this seed on, the operator also shrinks the cluster to one voter, and often removes its leader (operator.h).
+ * That happens in each of the first PLAN_SEEDS_RESHAPED seeds, and in every fifth one after them. */
+#define PLAN_SEED_RESHAPES  40000
+#define PLAN_SEEDS_RESHAPED 10000
 /* From this seed on, members find their databases at every start as etcd 3.5 would have left them. */
 #define PLAN_SEED_OLD_ROWS (UINT64_C(1) << 32)
 /* From this one on they do not, but operators make mistakes in every seed, not only in every tenth. */

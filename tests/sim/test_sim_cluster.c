@@ -172,6 +172,7 @@ int main(int argc, char **argv)
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_SHORTCUTS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_RECONNECTS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_ETCD, DEFAULT_SEEDS, jobs);
+    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_RESHAPES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_OLD_ROWS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_DAMAGE, 4 * DEFAULT_SEEDS, jobs);

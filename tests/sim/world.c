@@ -1,5 +1,6 @@
 #include "world.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "node/node.h"
 
@@ -257,24 +258,41 @@ static void tell_options(const struct world *world, const struct sim_cluster_opt
                (long long)(options->install_time / MILLISECOND));
 }
 
+static bool is_reshaped(uint64_t seed)
+{
+    if (seed < PLAN_SEED_RESHAPES || seed >= PLAN_SEED_OLD_ROWS) return false;
+    return seed < PLAN_SEED_RESHAPES + PLAN_SEEDS_RESHAPED || seed % 5 == 2;
+}
+
+static size_t choose_size(const struct world *world)
+{
+    static const size_t usual[] = {3, 3, 3, 5, 3, 1, 4, 2, 3, 1, 7};
+    static const size_t with_mistakes[] = {3, 1, 3, 5, 1, 3, 4};
+    static const size_t reshaped[] = {2, 3, 2, 3, 1, 4, 5};
+    uint64_t seed = world->plan->seed;
+    if (world->operator.reshapes) return reshaped[seed % ARRAY_COUNT(reshaped)];
+    if (world->mistakes.are_made) return with_mistakes[seed % ARRAY_COUNT(with_mistakes)];
+    return usual[seed % ARRAY_COUNT(usual)];
+}
+
 static void set_up(struct world *world, struct plan *plan)
 {
     static const uint64_t keep_most[] = {0, 1, 2, 5, 10, 10, 20, 60};
-    static const size_t sizes[] = {3, 3, 3, 5, 3, 1, 4, 2, 3, 1, 7};
     struct rng rng;
-    static const size_t sizes_with_mistakes[] = {3, 1, 3, 5, 1, 3, 4};
+    bool reshapes = is_reshaped(plan->seed);
     bool damages = plan->seed >= PLAN_SEED_DAMAGE && (plan->seed < PLAN_SEED_TURNS || plan->seed % 2 == 1);
-    bool errs = !damages && (plan->seed % 10 == 6 || plan->seed >= PLAN_SEED_MISTAKES);
+    bool errs = !damages && !reshapes && (plan->seed % 10 == 6 || plan->seed >= PLAN_SEED_MISTAKES);
     *world = (struct world){.plan = plan,
-                            .is_long = !errs && !damages && plan->seed % 10 == 3,
+                            .is_long = !errs && !damages && !reshapes && plan->seed % 10 == 3,
+                            .operator.reshapes = reshapes,
                             .mistakes.are_made = errs};
     rng_init(&rng, plan->seed);
     choose_limits(world, &rng);
     world->faults.link = (struct sim_link){.delay = MILLISECOND / 2, .jitter = MILLISECOND};
     struct sim_cluster_options options = {
         .seed = rng_next(&rng),
-        .members = errs ? sizes_with_mistakes[plan->seed % (sizeof(sizes_with_mistakes) / sizeof(size_t))]
-                        : sizes[plan->seed % (sizeof(sizes) / sizeof(sizes[0]))],
+        .members = choose_size(world),
+        .keeps_removed = reshapes,
         .link = world->faults.link,
         .snapshot_count = 20 + rng_below(&rng, 300),
         .catch_up_entries = keep_most[rng_below(&rng, sizeof(keep_most) / sizeof(keep_most[0]))],

@@ -576,6 +576,24 @@ static void a_single_voter_also_reads_after_its_first_commit(void **state)
     member_deinit(&m);
 }
 
+static void a_removed_leader_asks_the_last_voter_before_it_reads(void **state)
+{
+    (void)state;
+    struct member m;
+    member_init(&m, &(struct member_setup){.voters = NUMBERS(1, 2)});
+    member_make_leader(&m);
+    member_receive(&m, ack(2, 1, 1));
+    struct raft_conf_change_single removal = {RAFT_CONF_CHANGE_REMOVE_NODE, 1};
+    assert_null(
+        raft_apply_conf_change(m.raft, &(struct raft_conf_change_v2){.changes = &removal, .count = 1}, NULL));
+    read_index(&m, "ctx");
+    member_flush(&m);
+    assert_int_equal(m.reads.count, 0);
+    member_receive(&m, position_echo(2, 1, 1));
+    assert_int_equal(m.reads.count, 1);
+    member_deinit(&m);
+}
+
 static void reads_are_dropped_when_the_leader_steps_down(void **state)
 {
     (void)state;
@@ -666,6 +684,7 @@ int main(void)
         cmocka_unit_test(one_echo_confirms_all_reads_before_it),
         cmocka_unit_test(reads_wait_for_the_first_commit_of_the_term),
         cmocka_unit_test(a_single_voter_also_reads_after_its_first_commit),
+        cmocka_unit_test(a_removed_leader_asks_the_last_voter_before_it_reads),
         cmocka_unit_test(reads_are_dropped_when_the_leader_steps_down),
         cmocka_unit_test(a_followers_read_is_answered_by_the_leader),
         cmocka_unit_test(an_isolated_leader_confirms_no_read),
