@@ -700,6 +700,7 @@ struct tls_crl_file {
     STACK_OF(X509_CRL) * lists;   /* NULL: not loaded yet */
     const ASN1_INTEGER **serials; /* from all lists, sorted */
     size_t serial_count;
+    int64_t next_look; /* when tls_crl_has_revoked reads the file again */
 };
 
 struct tls_crl_file *tls_crl_open(const char *path, const struct logger *logger)
@@ -801,16 +802,35 @@ static struct error *revoked(const ASN1_INTEGER *serial)
     return error;
 }
 
+/* Returns NULL if no certificate is revoked. Needs the lock. */
+static const ASN1_INTEGER *find_revoked(const struct tls_crl_file *crl, const STACK_OF(X509) * certificates)
+{
+    for (int i = 0; crl->serial_count > 0 && i < sk_X509_num(certificates); i++) {
+        const ASN1_INTEGER *serial = X509_get0_serialNumber(sk_X509_value(certificates, i));
+        if (bsearch(&serial, crl->serials, crl->serial_count, sizeof(*crl->serials), compare_serials) != NULL)
+            return serial;
+    }
+    return NULL;
+}
+
+bool tls_crl_has_revoked(struct tls_crl_file *crl, const STACK_OF(X509) * certificates)
+{
+    pthread_mutex_lock(&crl->lock);
+    if (clock_monotonic() >= crl->next_look) {
+        crl->next_look = clock_monotonic() + SECOND / 2;
+        error_free(refresh_lists(crl)); /* the next handshake reports it */
+    }
+    bool is_revoked = find_revoked(crl, certificates) != NULL;
+    pthread_mutex_unlock(&crl->lock);
+    return is_revoked;
+}
+
 struct error *tls_crl_check(struct tls_crl_file *crl, const STACK_OF(X509) * certificates)
 {
     pthread_mutex_lock(&crl->lock);
     struct error *error = refresh_lists(crl);
-    for (int i = 0; error == NULL && i < sk_X509_num(certificates); i++) {
-        const ASN1_INTEGER *serial = X509_get0_serialNumber(sk_X509_value(certificates, i));
-        if (crl->serial_count > 0 &&
-            bsearch(&serial, crl->serials, crl->serial_count, sizeof(*crl->serials), compare_serials) != NULL)
-            error = revoked(serial);
-    }
+    const ASN1_INTEGER *serial = error == NULL ? find_revoked(crl, certificates) : NULL;
+    if (serial != NULL) error = revoked(serial);
     pthread_mutex_unlock(&crl->lock);
     return error;
 }

@@ -58,6 +58,9 @@ void tls_crl_free(struct tls_crl_file *crl);
  * the lists are trusted: neither their signatures nor their issuers are checked. */
 struct error *tls_crl_check(struct tls_crl_file *crl, const STACK_OF(X509) * certificates)
     __attribute__((warn_unused_result));
+/* The same for an open connection, and cheap enough to ask for all of them. While the file cannot be read, its last
+ * content counts. */
+bool tls_crl_has_revoked(struct tls_crl_file *crl, const STACK_OF(X509) * certificates);
 /* Parses the lists in a file's content. Used by tls_crl_check and the fuzzer. */
 struct error *tls_crl_parse(struct bytes data, STACK_OF(X509_CRL) * *lists)
     __attribute__((warn_unused_result));

@@ -308,13 +308,14 @@ static void secure_flush(struct transport *transport)
     if (transport->state == TRANSPORT_FINISHING) finish_step(secure);
 }
 
-/* ---- retired authorities ---- */
+/* ---- retired authorities and revoked certificates ---- */
 
 /* A loop's connections that depend on a CA file. */
 struct admitted {
     LIST_HEAD(, secure) list;
     struct loop_timer timer; /* set while the list is not empty */
     uint64_t retirements;    /* tls_authorities_retirements, when the list was last checked */
+    size_t revocable;        /* the connections to which a revocation list applies */
 };
 
 static struct admitted *admitted_of(struct loop *loop)
@@ -338,16 +339,33 @@ static void close_if_retired(struct secure *secure)
                     error_new(ERROR_UNAVAILABLE, "the CA that admitted the connection was retired"));
 }
 
+static void close_if_revoked(struct secure *secure)
+{
+    const struct tls *tls = secure->tls;
+    if (tls->crl == NULL || secure->transport.state >= TRANSPORT_CLOSING) return;
+    if (!tls_crl_has_revoked(tls->crl, secure->handshake.shown)) return;
+
+    log_info(tls->logger, "closing a connection, because its certificate was revoked",
+             LOG_STRING("connections", tls->connections),
+             LOG_STRING("remote-addr", transport_peer_address(&secure->transport)));
+    transport_close(&secure->transport,
+                    error_new(ERROR_UNAVAILABLE, "the connection's certificate was revoked"));
+}
+
 static void check_admitted(struct loop *loop, struct loop_timer *timer)
 {
     struct admitted *admitted = CONTAINER(timer, struct admitted, timer);
     uint64_t retirements = tls_authorities_retirements();
     loop_timer_set(loop, timer, clock_next_multiple(SECOND));
-    if (admitted->retirements == retirements) return;
-
+    bool may_be_retired = admitted->retirements != retirements;
     admitted->retirements = retirements;
+    if (!may_be_retired && admitted->revocable == 0) return;
+
     struct secure *secure;
-    LIST_FOREACH (secure, &admitted->list, link) close_if_retired(secure);
+    LIST_FOREACH (secure, &admitted->list, link) {
+        if (may_be_retired) close_if_retired(secure);
+        close_if_revoked(secure);
+    }
 }
 
 static void admitted_add(struct secure *secure)
@@ -357,6 +375,7 @@ static void admitted_add(struct secure *secure)
     if (LIST_EMPTY(&admitted->list))
         loop_timer_set(secure->transport.loop, &admitted->timer, clock_next_multiple(SECOND));
     LIST_INSERT_HEAD(&admitted->list, secure, link);
+    admitted->revocable += secure->tls->crl != NULL;
     secure->is_admitted = true;
 }
 
@@ -364,6 +383,7 @@ static void admitted_remove(struct secure *secure)
 {
     struct admitted *admitted = admitted_of(secure->transport.loop);
     LIST_REMOVE(secure, link);
+    admitted->revocable -= secure->tls->crl != NULL;
     if (LIST_EMPTY(&admitted->list)) loop_timer_clear(secure->transport.loop, &admitted->timer);
     tls_authorities_leave(secure->tls->authorities, secure->ticket);
 }

@@ -1,4 +1,5 @@
 """Who gets through a handshake. Each refusal is logged with its reason, in etcd's words."""
+import http.client
 import shutil
 import socket
 
@@ -6,6 +7,7 @@ import etcd3
 import pytest
 from harness.certificates import Authority, Pair, Security, openssl
 from harness.programs import OURS
+from harness.waiting import LIMIT
 from tls_clients import HEALTHY, WRONG_ADDRESS, assert_no_answer, curl, logged, rejection, s_client
 
 NOT_VERIFIED = "tls: failed to verify certificate: x509: "
@@ -121,6 +123,26 @@ def test_the_revocation_list_is_read_anew_and_lets_nobody_in_while_it_is_unreada
     assert HEALTHY in s_client(member, dave)
     shutil.copy(pki.authority.revoke(dave), path)
     rejection(member, dave, "revoked")
+
+
+def test_a_revocation_closes_the_open_connections_of_that_certificate_only(sandbox, pki):
+    path = shutil.copy(pki.revoked["PEM"], sandbox.path("list.crl"))
+    member = sandbox.member(f"--client-crl-file={path}", security=pki.security()).start()
+    erin = pki.authority.issue("erin")
+    revoked, other = (http.client.HTTPSConnection(member.host, member.port, timeout=LIMIT,
+                                                  context=Security(pki.authority, pki.server, pair).context(protocols=()))
+                      for pair in (erin, pki.alice))
+
+    def health(connection):
+        connection.request("GET", "/health")
+        return connection.getresponse().read().decode()
+    for connection in revoked, other:
+        sandbox.defer(connection.close)
+        assert HEALTHY in health(connection)
+    shutil.copy(pki.authority.revoke(erin), path)
+    assert revoked.sock.recv(1) == b""
+    assert HEALTHY in health(other)
+    assert member.log().count("because its certificate was revoked") == 1
 
 
 def test_only_the_allowed_host_name_gets_in(sandbox, pki, release):
