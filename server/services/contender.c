@@ -174,6 +174,12 @@ static void on_inner_finish(void *context, enum grpc_code code, struct bytes tex
 {
     struct contender *contender = context;
     release_inner(contender);
+    if (code == GRPC_UNAVAILABLE && contender->is_watch && api_error_by_text(text) == API_OK) {
+        /* The member has ended the watch stream. The client must repeat its call, with a new login. */
+        if (contender->lost != NULL) contender->lost(contender, false);
+        grpc_call_finish(contender->call, code, text);
+        return;
+    }
     if (code != GRPC_OK || contender->is_watch) {
         fail_waiting(contender, text);
         return;

@@ -8,7 +8,7 @@
  *
  * A contender is the state of one client call. It has at most one local call at a time, a unary one or a watch. If
  * that fails, the client's call ends with code Unknown and the same text, as in etcd. Only Observe ends
- * without an error. Loop thread only.
+ * without an error. If the user may no longer watch, the call ends with Unavailable. Loop thread only.
  *
  * A client that repeats its call with the same lease, here or at another member, takes over the existing key. So
  * the deletion of a waiter's key must not arrive late: it could give the lock to a second client.

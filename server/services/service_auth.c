@@ -8,8 +8,7 @@
  *                      ▲                                             │          └─▶ helper: sign ─▶ reply
  *                      └──── users or roles changed in between ──────┘
  *
- * The password does not leave this member, and its memory is erased. The exception is a new password in a cluster
- * that etcd 3.4 may be part of: that release reads it from the log (node_request.password).
+ * The password does not leave this member, and its memory is erased.
  *
  * Names and passwords are any bytes, so they are read from the encoded request and not from C strings.
  */
@@ -47,7 +46,6 @@ struct auth_call {
     struct helper_job job;
     struct bytes name;
     struct bytes password; /* erased at the end */
-    bool is_hashed;        /* the request has the hash of `password` */
     struct buf hash;       /* the new hash, or the one to compare with */
     bool is_good;          /* the helper thread's hashing, comparison or signing has succeeded */
     bool is_decoy;         /* the user does not exist; the time of the response must not reveal that */
@@ -141,7 +139,6 @@ static void ask(struct auth_call *auth, enum node_operation operation, const Pro
     auth->rpc.request.operation = operation;
     auth->rpc.request.message = message;
     auth->rpc.request.raw = arena_copy(arena, buf_bytes(&raw));
-    auth->rpc.request.password = auth->is_hashed ? &auth->password : NULL;
     service_identify(auth->call, arena, &auth->rpc.request.identity);
     buf_deinit(&raw);
     auth->answered = answered;
@@ -226,7 +223,6 @@ static bool put_hash_in_request(struct auth_call *auth, char **hashed)
         end(auth);
         return false;
     }
-    auth->is_hashed = true;
     text_base64(&text, buf_bytes(&auth->hash));
     *hashed = arena_take_text(grpc_call_arena(auth->call), &text);
     return true;

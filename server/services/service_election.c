@@ -264,7 +264,7 @@ static void observed(struct contender *contender, const void *response)
                         first_key_put);
 }
 
-/* As in etcd, the stream ends with OK in all cases, even if the permission is missing. */
+/* As in etcd, the stream ends with OK even if the permission is missing. */
 static void observe(struct grpc_call *call, struct bytes message)
 {
     ask_leader(call, message, true, observed);

@@ -275,6 +275,9 @@ static void send_first(struct session *session)
     if (session->call != NULL && message->overflow) /* clients resume their watches only after this code */
         grpc_call_fail(session->call, GRPC_UNAVAILABLE,
                        "watch stream: too many requests with unread responses");
+    else if (session->call != NULL && message->is_revoked)
+        grpc_call_fail(session->call, GRPC_UNAVAILABLE,
+                       "watch stream: its user is unknown or has lost a permission; log in and watch again");
     else if (session->call != NULL && message->is_aborted)
         service_refuse(session->call, API_ERROR_UNFIT);
     else if (session->call != NULL)

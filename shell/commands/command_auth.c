@@ -241,24 +241,15 @@ static int run_user_add(struct shell *shell, const struct invocation *line)
                                &detail);
 }
 
-static bool may_set_rules(struct shell *shell)
+/* The original etcd has none. */
+static bool has_rules(struct shell *shell)
 {
     ProtobufCMessage *response;
     struct client_error *error =
         shell_send(shell, CLIENT_RULE_LIST, EMPTY_REQUEST, SHELL_BOUNDED, NULL, &response);
-    bool may = error == NULL;
+    bool is_answered = error == NULL;
     client_error_free(error);
-    return may;
-}
-
-/* The original etcd has no rules, and so no way to end the watches. */
-static void note_open_watches(struct shell *shell, const char *user)
-{
-    if (may_set_rules(shell))
-        shell_note(shell, "its open watches go on; `rule block %s --for=1m` ends them",
-                   arena_shell_word(shell->arena, arena_printf(shell->arena, "user:%s", user)));
-    else
-        shell_note(shell, "its open watches go on");
+    return is_answered;
 }
 
 static int run_user_delete(struct shell *shell, const struct invocation *line)
@@ -269,8 +260,8 @@ static int run_user_delete(struct shell *shell, const struct invocation *line)
     const struct auth_detail detail = {.user = request.name};
     int status = shell_call_and_show(shell, line, CLIENT_USER_DELETE, &request.base, SHELL_PATIENT,
                                      &present_user_delete, &detail);
-    if (status == SHELL_OK && shell->streams.manner == SHELL_INTERACTIVE)
-        note_open_watches(shell, request.name);
+    if (status == SHELL_OK && shell->streams.manner == SHELL_INTERACTIVE && !has_rules(shell))
+        shell_note(shell, "on the original etcd, its open watches go on");
     return status;
 }
 

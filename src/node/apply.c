@@ -385,6 +385,12 @@ static void answer(struct node *node, struct node_application *application)
         node_queue_put(&node->queues[QUEUE_COMPACTIONS], request);
         return;
     }
+    if (application->status == API_OK && !node->config.is_offline &&
+        node_sets_password_for_3_4(node, request)) {
+        node_work_end(node, request);
+        node_queue_put(&node->queues[QUEUE_PASSWORDS], request);
+        return;
+    }
     node_reply(node, request, application->status);
 }
 

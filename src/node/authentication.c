@@ -14,6 +14,8 @@
 #include "auth/permission_order.h"
 #include "base/text.h"
 #include "base/wire.h"
+#include "node/authorize.h"
+#include "node/persist.h"
 #include "node/versions.h"
 
 enum {
@@ -36,6 +38,7 @@ enum {
     STATUS_ENABLED = 2,
     STATUS_REVISION = 3,
     SALT_SIZE = 16,
+    PLACEHOLDER_SIZE = 40, /* the start of a bcrypt hash in base64, to the end of its salt */
 };
 
 /* data == NULL: the field is absent */
@@ -75,20 +78,69 @@ static void respond(struct node *node, const struct node_application *applicatio
     if (application->status == API_OK && application->response != NULL) node_begin_response(node);
 }
 
+/* Like respond, for a change that may take a right away. */
+static void enforce_and_respond(struct node *node, const struct node_application *application)
+{
+    if (application->status == API_OK) node_recheck_watches(node, NULL);
+    respond(node, application);
+}
+
 /* ---- what older releases apply differently ---- */
 
-/* etcd 3.4 ignores the hash. Without the password itself, it lets the user in with an empty one. */
-struct version node_release_for_password(struct bytes message)
+/* etcd 3.4 ignores the hash and reads only a plain password, which we never log. So it must not apply these entries
+ * (version_gate.h). It still may, if it takes over the directory of a member that crashed before committing one. An
+ * entry without a password would then let the user in with an empty one, so the field gets a placeholder that no
+ * client can guess. Later releases ignore it. */
+static struct bytes placeholder_of(struct bytes hash)
+{
+    return hash.size < PLACEHOLDER_SIZE ? BYTES_EMPTY : bytes_of(hash.data, PLACEHOLDER_SIZE);
+}
+
+bool node_sets_password_for_3_4(const struct node *node, const struct node_request *request)
+{
+    bool sets_password =
+        request->operation == NODE_USER_ADD || request->operation == NODE_USER_CHANGE_PASSWORD;
+    return sets_password && node_logs_for_3_4(node);
+}
+
+void node_answer_passwords(struct node *node)
+{
+    struct node_request *request;
+    while ((request = TAILQ_FIRST(&node->queues[QUEUE_PASSWORDS])) != NULL &&
+           node_is_settled(node, request)) {
+        node_queue_remove(request);
+        node_begin_response(node);
+        node_reply(node, request, API_OK);
+    }
+}
+
+struct bytes node_password_placeholder(struct node *node, const struct node_request *request)
+{
+    uint32_t hash_field = request->operation == NODE_USER_ADD ? USER_ADD_HASHED : CHANGE_HASHED;
+    buf_clear(&node->scratch);
+    wire_bytes_field_nonempty(&node->scratch, USER_PASSWORD,
+                              placeholder_of(canonical_field(request->raw, hash_field)));
+    return buf_bytes(&node->scratch);
+}
+
+static struct version release_for_hash(struct bytes message, uint32_t hash_field)
 {
     struct fields fields;
-    bool has_password = read_fields(message, &fields) && fields.at[USER_PASSWORD].data != NULL;
-    return has_password ? version_of(0, 0) : version_of(3, 5);
+    if (!read_fields(message, &fields) || fields.at[USER_PASSWORD].data == NULL) return version_of(3, 5);
+    struct bytes placeholder = placeholder_of(fields.at[hash_field]);
+    bool is_placeholder = placeholder.size > 0 && bytes_equal(fields.at[USER_PASSWORD], placeholder);
+    return is_placeholder ? version_of(3, 5) : version_of(0, 0);
+}
+
+struct version node_release_for_password(struct bytes message)
+{
+    return release_for_hash(message, CHANGE_HASHED);
 }
 
 struct version node_release_for_user_add(struct bytes message)
 {
     bool has_hash = canonical_field(message, USER_ADD_HASHED).size > 0;
-    return has_hash ? node_release_for_password(message) : version_of(0, 0);
+    return has_hash ? release_for_hash(message, USER_ADD_HASHED) : version_of(0, 0);
 }
 
 /* We refuse a permission that is missing or has an empty range. etcd 3.4 panics at the first, and etcd up to
@@ -107,7 +159,7 @@ struct version node_release_for_permission(struct bytes message)
 struct error *node_apply_auth_enable(struct node *node, struct node_application *application)
 {
     application->status = auth_enable(node->auth);
-    respond(node, application);
+    enforce_and_respond(node, application);
     return NULL;
 }
 
@@ -265,7 +317,7 @@ struct error *node_apply_user_delete(struct node *node, struct node_application 
     TRY(read_entry(application, &fields));
     application->status = auth_user_delete(node->auth, fields.at[NAME]);
     if (application->status == API_OK) auth_tokens_forget_user(node->tokens, fields.at[NAME]);
-    respond(node, application);
+    enforce_and_respond(node, application);
     return NULL;
 }
 
@@ -309,7 +361,7 @@ struct error *node_apply_user_revoke_role(struct node *node, struct node_applica
     struct fields fields;
     TRY(read_entry(application, &fields));
     application->status = auth_user_revoke_role(node->auth, fields.at[NAME], fields.at[ROLE_OF_USER]);
-    respond(node, application);
+    enforce_and_respond(node, application);
     return NULL;
 }
 
@@ -329,7 +381,7 @@ struct error *node_apply_role_delete(struct node *node, struct node_application 
     struct fields fields;
     TRY(read_entry(application, &fields));
     application->status = auth_role_delete(node->auth, fields.at[NAME]);
-    respond(node, application);
+    enforce_and_respond(node, application);
     return NULL;
 }
 
@@ -404,7 +456,7 @@ struct error *node_apply_role_grant_permission(struct node *node, struct node_ap
 
     enum auth_order order = application->view.is_header_last ? AUTH_ORDER_STABLE : AUTH_ORDER_ETCD;
     application->status = auth_role_grant_permission(node->auth, fields.at[NAME], &granted, order);
-    respond(node, application);
+    enforce_and_respond(node, application);
     return NULL;
 }
 
@@ -414,6 +466,6 @@ struct error *node_apply_role_revoke_permission(struct node *node, struct node_a
     TRY(read_entry(application, &fields));
     application->status = auth_role_revoke_permission(node->auth, fields.at[NAME], fields.at[REVOKED_KEY],
                                                       fields.at[REVOKED_END]);
-    respond(node, application);
+    enforce_and_respond(node, application);
     return NULL;
 }

@@ -11,6 +11,10 @@
  *                 user and auth revision in the entry's header. A transaction is also checked before it is
  *                 proposed (propose.c)
  *
+ * A watch is checked when it is created, and again whenever a right may have gone. From then on only its user counts,
+ * not the token, which may expire. If the check fails, the whole stream ends: clients resume the watches of a broken
+ * stream, and log in for that, but they give up a watch that is canceled.
+ *
  * A simple token contains the index of the entry that created it. A member that has not applied this entry
  * does not know the token yet. The request then waits until the entry is applied, or until it is clear that
  * it does not exist.
@@ -180,12 +184,18 @@ enum api_error node_authorize_answer(const struct node *node, const struct node_
     return is_stale(node, request) ? API_ERROR_AUTH_OLD_REVISION : API_OK;
 }
 
+/* ---- watches ---- */
+
 /* Watch responses carry errors as text, and etcd includes the status code in it. */
-const char *node_authorize_watch(struct node *node, const struct node_identity *shown, struct bytes key,
-                                 struct bytes range_end)
+const char *node_authorize_watch(struct node *node, struct watch_stream *stream,
+                                 const struct node_identity *shown, struct bytes key, struct bytes range_end)
 {
     struct auth_identity identity;
     enum api_error error = node_identify(node, shown, &identity);
+    /* A certificate names its user even before authentication is enabled. */
+    struct bytes user = shown->kind == NODE_IDENTITY_CERTIFICATE ? shown->text : identity.user;
+    if (user.size > 0) watch_stream_set_user(stream, user);
+
     if (error == API_OK) error = auth_check_keys(node->auth, &identity, AUTH_READ, key, range_end);
     switch (error) {
     case API_OK:
@@ -199,6 +209,36 @@ const char *node_authorize_watch(struct node *node, const struct node_identity *
     default:
         return "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
     }
+}
+
+struct recheck {
+    struct auth_store *present;
+    const struct auth_store *former;
+};
+
+/* A snapshot does not show whether a user was deleted and the name given to somebody else. But the password's hash is
+ * then another. */
+static bool may_be_another_user(const struct recheck *recheck, struct bytes name)
+{
+    if (recheck->former == NULL || auth_revision(recheck->former) == auth_revision(recheck->present))
+        return false;
+    const struct auth_user *before = auth_find_user(recheck->former, name);
+    const struct auth_user *after = auth_find_user(recheck->present, name);
+    return before != NULL && after != NULL && !bytes_equal(before->password, after->password);
+}
+
+static bool may_watch(void *context, struct bytes user, struct bytes key, struct bytes range_end)
+{
+    const struct recheck *recheck = context;
+    const struct auth_identity identity = {.user = user, .revision = auth_revision(recheck->present)};
+    return auth_check_keys(recheck->present, &identity, AUTH_READ, key, range_end) == API_OK &&
+           !may_be_another_user(recheck, user);
+}
+
+void node_recheck_watches(struct node *node, const struct auth_store *former)
+{
+    struct recheck recheck = {.present = node->auth, .former = former};
+    if (auth_is_enabled(node->auth)) watch_hub_revoke(node->watches, may_watch, &recheck);
 }
 
 /* ---- waiting for the token's entry ---- */

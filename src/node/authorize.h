@@ -18,9 +18,12 @@ enum api_error node_authorize(struct node *node, const struct node_request *requ
  * take several runs of the node. */
 enum api_error node_authorize_read(struct node *node, struct node_request *request);
 enum api_error node_authorize_answer(const struct node *node, const struct node_request *request);
-/* Returns NULL, or the reason for refusing the watch. */
-const char *node_authorize_watch(struct node *node, const struct node_identity *shown, struct bytes key,
-                                 struct bytes range_end);
+/* Returns NULL, or the reason for refusing the watch. Records the stream's user for node_recheck_watches. */
+const char *node_authorize_watch(struct node *node, struct watch_stream *stream,
+                                 const struct node_identity *shown, struct bytes key, struct bytes range_end);
+/* Ends the watch streams whose users may no longer read all that they watch. Call it as soon as a right may have gone,
+ * before any further event. `former` has the users that a snapshot has just replaced, or is NULL. */
+void node_recheck_watches(struct node *node, const struct auth_store *former);
 /* These make a request or a watch request wait, and return true, if this member does not know its user
  * yet. */
 bool node_hold_request(struct node *node, struct node_request *request);

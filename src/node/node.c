@@ -182,6 +182,7 @@ static struct error *serve(struct node *node)
     if (node->config.is_offline) return serve_watchers(node);
     TRY(node_survive_damage(node, node_compact_some(node)));
     node_answer_compactions(node);
+    node_answer_passwords(node);
     TRY(node_serve_settled(node));
     TRY(serve_watchers(node));
     node_follow_cluster_version(node);

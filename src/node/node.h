@@ -157,10 +157,7 @@ struct node_request {
     enum node_operation operation;
     const void *message; /* the decoded protobuf-c message */
     struct bytes raw;    /* its canonical encoding (api/canonical.h), which is copied into the log entry */
-    /* USER_ADD, USER_CHANGE_PASSWORD: the password whose hash is in the message; borrowed. It is logged only for
-     * etcd 3.4, which ignores the hash. NULL: there is none. */
-    const struct bytes *password;
-    bool internal;                 /* from the server itself (health checks); has root's permissions */
+    bool internal;       /* from the server itself (health checks); has root's permissions */
     struct node_identity identity; /* borrowed, like the message */
     enum node_part part;           /* for ranges */
     bool is_trial;    /* a transaction of the ranges in a write, which may be more than max_txn_operations */

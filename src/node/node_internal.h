@@ -70,6 +70,7 @@ enum node_queue {
     QUEUE_MEMBER_CHANGES,  /* waiters without a timeout */
     QUEUE_CHANGES_HELD,    /* not proposed yet because there is no leader */
     QUEUE_COMPACTIONS,     /* physical ones, until the rows are removed */
+    QUEUE_PASSWORDS,       /* applied changes of passwords, until the backend is committed */
     QUEUE_READS_WAITING,   /* for the next ReadIndex round */
     QUEUE_READS_ASKED,     /* part of a round that is under way, oldest first */
     QUEUE_READS_CONFIRMED, /* until their read_index is applied; ordered by it */
@@ -237,6 +238,12 @@ const struct node_operation_row *node_operation_row(enum node_operation operatio
 /* For the last column of entries.def. */
 struct version node_release_for_user_add(struct bytes message);
 struct version node_release_for_password(struct bytes message);
+/* Whether the request sets a password in a log that etcd 3.4 may read. */
+bool node_sets_password_for_3_4(const struct node *node, const struct node_request *request);
+/* The field to append to such a request. It is in node->scratch. */
+struct bytes node_password_placeholder(struct node *node, const struct node_request *request);
+/* Answers such requests once etcd 3.4 would skip their entries, because the database has them. */
+void node_answer_passwords(struct node *node);
 struct version node_release_for_permission(struct bytes message);
 void node_serve_password(struct node *node, struct node_request *request);
 typedef struct error *node_apply_function(struct node *node, struct node_application *application);

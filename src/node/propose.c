@@ -56,7 +56,6 @@ enum {
     HEADER_USER_FIELD = 2,
     HEADER_REVISION_FIELD = 3,
     LEASE_GRANT_ID_FIELD = 2,
-    USER_PASSWORD_FIELD = 2,
     TXN_SUCCESS_FIELD = 2,
     OPERATION_TXN_FIELD = 4,
     UNPROPOSED_MAX = 5000,
@@ -281,14 +280,6 @@ static struct bytes choose_lease(struct node *node, struct node_request *request
     return bytes_of(suffix, (size_t)(end - suffix));
 }
 
-/* The field with the plain password, which lives in the node's scratch buffer. */
-static struct bytes password_for_3_4(struct node *node, struct bytes password)
-{
-    buf_clear(&node->scratch);
-    wire_bytes_field(&node->scratch, USER_PASSWORD_FIELD, password);
-    return buf_bytes(&node->scratch);
-}
-
 /* An AuthStatus and the grant of an invalid permission change nothing. If their entry could harm an older etcd,
  * they are answered like linearizable reads. */
 static bool bypasses_log(const struct node *node, const struct node_request *request)
@@ -431,8 +422,7 @@ void node_propose(struct node *node, struct node_request *request)
     uint8_t suffix_space[2 * WIRE_VARINT_MAX];
     struct bytes suffix = BYTES_EMPTY;
     if (request->operation == NODE_LEASE_GRANT) suffix = choose_lease(node, request, suffix_space);
-    if (request->password != NULL && node_logs_for_3_4(node))
-        suffix = password_for_3_4(node, *request->password);
+    if (node_sets_password_for_3_4(node, request)) suffix = node_password_placeholder(node, request);
     uint64_t id = node_next_id(node);
     struct blob *entry =
         encode(node_operation_row(request->operation)->field, request->raw, suffix, id, &identity);
@@ -464,6 +454,17 @@ static void refuse_dropped(struct node *node, uint64_t id, enum raft_result resu
     metric_add(&node->metrics.proposals_failed, 1);
 }
 
+static void refuse_for_old_member(struct node *node, struct node_request *request)
+{
+    if (node_sets_password_for_3_4(node, request))
+        request->error_text =
+            "etcdserver: a member that may run etcd 3.4 could not apply this request without the password in "
+            "plain "
+            "text; repeat it when all members are up and none runs 3.4, or send it to a 3.4 member, which "
+            "writes the password to every member's log";
+    node_reply(node, request, API_ERROR_MEMBER_TOO_OLD);
+}
+
 /* Leaves only the proposals that every member can apply. */
 static void pass_gate(struct node *node)
 {
@@ -476,7 +477,7 @@ static void pass_gate(struct node *node)
         }
         blob_unref(proposal.entry);
         struct node_request *request = node_take_waiter(node, proposal.id);
-        if (request != NULL) node_reply(node, request, API_ERROR_MEMBER_TOO_OLD);
+        if (request != NULL) refuse_for_old_member(node, request);
     }
     node->proposals->count = admitted;
 }

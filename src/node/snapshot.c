@@ -25,6 +25,7 @@
 #include "node/snapshot.h"
 
 #include "base/duration.h"
+#include "node/authorize.h"
 #include "node/compaction.h"
 #include "node/comparison.h"
 #include "node/healing.h"
@@ -379,6 +380,7 @@ void node_installed(struct node *node, struct node_state *state)
     struct error *error = node->snapshots->install_keeps_log ? give_members_to_raft(node) : NULL;
     auth_tokens_forget_all(node->tokens); /* a skipped entry may have ended them */
     watch_hub_restore(node->watches, node->store);
+    node_recheck_watches(node, state->auth);
     node_comparison_after_install(node);
     node_observe_position(node, NODE_INSTALLED);
     node_doubt_proposals(node);

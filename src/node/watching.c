@@ -35,7 +35,7 @@ static const char *create(struct node *node, struct watch_stream *stream,
     }
     const char *refusal = watch.start_revision < 0
                               ? NULL /* watch_create reports this error first */
-                              : node_authorize_watch(node, identity, watch.key, watch.range_end);
+                              : node_authorize_watch(node, stream, identity, watch.key, watch.range_end);
     const struct node_guard *guard = node->config.guard;
     if (refusal == NULL && guard != NULL && identity->origin.connection != NULL)
         refusal = guard->check_watch(guard->context, node, identity, request);

@@ -838,6 +838,7 @@ static void free_some(struct watch_stream *stream)
     if (stream->watchers != NULL) return;
     stream->hub->watcher_count -= stream->forgotten.count;
     TAILQ_REMOVE(&stream->hub->closed, stream, link);
+    buf_deinit(&stream->user);
     free(stream);
 }
 
@@ -865,6 +866,50 @@ void watch_hub_abort_streams(struct watch_hub *hub)
 {
     struct watch_stream *stream;
     TAILQ_FOREACH (stream, &hub->streams, link) watch_stream_abort(stream);
+}
+
+void watch_stream_set_user(struct watch_stream *stream, struct bytes user)
+{
+    buf_clear(&stream->user);
+    buf_append_bytes(&stream->user, user);
+}
+
+static bool may_go_on(const struct watch_stream *stream, watch_may_watch *may_watch, void *context)
+{
+    for (const struct watcher *watcher = stream->watchers; watcher != NULL; watcher = watcher->hh.next) {
+        const struct watch_group *group = watcher->group;
+        if (group == NULL) continue; /* it was compacted */
+        if (!may_watch(context, buf_bytes(&stream->user), group->span.from, watch_group_range_end(group)))
+            return false;
+    }
+    return true;
+}
+
+/* A client resumes a watch from the last revision that it has heard of. A quiet watcher's may be compacted by now, so
+ * tell the client that it has missed nothing since. */
+static void keep_resumable(struct watch_stream *stream)
+{
+    const struct watch_hub *hub = stream->hub;
+    for (const struct watcher *watcher = stream->watchers; watcher != NULL; watcher = watcher->hh.next) {
+        if (watcher->state != WATCHER_SYNCED || watcher->start > hub->revision) continue;
+        int64_t heard_of = MAX(watcher->complete_to, watcher->began_at);
+        if (heard_of < mvcc_compact_revision(hub->store)) send_progress(stream, watcher->id);
+    }
+}
+
+void watch_hub_revoke(struct watch_hub *hub, watch_may_watch *may_watch, void *context)
+{
+    struct watch_stream *stream;
+    TAILQ_FOREACH (stream, &hub->streams, link) {
+        if (stream->overflowed || may_go_on(stream, may_watch, context)) continue;
+        send_waiting_batches(stream);
+        keep_resumable(stream);
+        stream->overflowed = true; /* so nothing more is queued for it */
+
+        struct watch_message *message = watch_message_new(0);
+        message->is_revoked = true;
+        enqueue(stream, message);
+    }
 }
 
 void watch_stream_close(struct watch_stream *stream)
@@ -959,6 +1004,7 @@ bool watch_create(struct watch_stream *stream, const struct watch_create *create
     stream->has_given_ids |= create->watch_id != 0;
     watcher->id = create->watch_id != 0 ? create->watch_id : choose_id(stream);
     watcher->start = create->start_revision;
+    watcher->began_at = watcher->start == 0 ? hub->revision : watcher->start;
     watcher->progress_notify = create->progress_notify;
     watcher->prev_kv = create->prev_kv;
     watcher->group->prev_kv_count += watcher->prev_kv;

@@ -70,6 +70,7 @@ struct watch_message {
      * Close the stream. */
     bool overflow;
     bool is_aborted;   /* also a last message without a response, sent by watch_stream_abort */
+    bool is_revoked;   /* likewise, sent by watch_hub_revoke */
     bool is_history;   /* the events were read from the store, for a watcher that was behind */
     bool is_merged;    /* the message holds several revisions for a synced watcher */
     bool is_compacted; /* the message cancels a watcher whose revision is compacted */
@@ -166,6 +167,12 @@ void watch_stream_close(struct watch_stream *stream);
  * this with all streams: their responses may hold a part of a revision. */
 void watch_stream_abort(struct watch_stream *stream);
 void watch_hub_abort_streams(struct watch_hub *hub);
+/* Records whose stream this is. The name is copied. Until then, the user is empty. */
+void watch_stream_set_user(struct watch_stream *stream, struct bytes user);
+/* Ends each stream that has a watcher for which `may_watch` returns false. The responses that it has so far stay, and
+ * a last message follows them. `key` and `range_end` are as in api/keys.h. */
+typedef bool watch_may_watch(void *context, struct bytes user, struct bytes key, struct bytes range_end);
+void watch_hub_revoke(struct watch_hub *hub, watch_may_watch *may_watch, void *context);
 /* Cancels all watchers as if the store had been compacted, so that their clients read the keys again. */
 void watch_hub_void(struct watch_hub *hub);
 

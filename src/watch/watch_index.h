@@ -13,6 +13,7 @@
 #ifndef WATCH_WATCH_INDEX_H
 #define WATCH_WATCH_INDEX_H
 
+#include "api/keys.h"
 #include "base/list.h"
 #include "base/rng.h"
 #include "mvcc/index.h"
@@ -34,6 +35,13 @@ struct watch_group {
     uint64_t priority;
     uint8_t bytes[]; /* the bytes that the span points to */
 };
+
+/* The end of the group's keys, as in api/keys.h. */
+static inline struct bytes watch_group_range_end(const struct watch_group *group)
+{
+    if (group->single) return BYTES_EMPTY;
+    return group->span.open ? KEY_OPEN_END : group->span.to;
+}
 
 struct watch_index {
     struct watch_group *keys;

@@ -1,6 +1,5 @@
 #include "watch/watch_inspect.h"
 
-#include "api/keys.h"
 #include "watch/watch_internal.h"
 
 static uint64_t revisions_behind(const struct watcher *watcher)
@@ -39,8 +38,9 @@ void watch_stream_visit(const struct watch_stream *stream,
     for (const struct watcher *watcher = stream->watchers; watcher != NULL; watcher = watcher->hh.next) {
         const struct watch_group *group = watcher->group;
         if (group == NULL) continue;
-        struct watch_watcher shown = {.key = group->span.from, .behind = revisions_behind(watcher)};
-        if (!group->single) shown.range_end = group->span.open ? KEY_OPEN_END : group->span.to;
+        const struct watch_watcher shown = {.key = group->span.from,
+                                            .range_end = watch_group_range_end(group),
+                                            .behind = revisions_behind(watcher)};
         if (!visit(context, &shown)) return;
     }
 }

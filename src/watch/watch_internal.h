@@ -6,6 +6,7 @@
 #ifndef WATCH_WATCH_INTERNAL_H
 #define WATCH_WATCH_INTERNAL_H
 
+#include "base/buf.h"
 #include "base/heap.h"
 #include "base/rng.h"
 #include "watch/watch.h"
@@ -62,6 +63,7 @@ struct watcher {
     int64_t id;
     struct watch_group *group; /* NULL once compacted */
     int64_t start;             /* requested start; no progress is reported before it */
+    int64_t began_at;          /* the start, or without one the store's revision at the creation */
     int64_t left_out;          /* first revision that did not fit into the batch; 0: none */
     TAILQ_ENTRY(watcher)
     queue_link; /* hub->unsynced, stream->blocked, stream->compacted or the list of a slice */
@@ -72,6 +74,7 @@ struct watcher {
 struct watch_stream {
     struct watch_hub *hub;
     void *owner;
+    struct buf user;
     struct watcher *watchers; /* by id; iterated in order of creation */
     int64_t next_id;
     bool has_given_ids; /* the client has chosen a watch id itself, so next_id may be in use */

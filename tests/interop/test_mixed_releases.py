@@ -3,7 +3,7 @@ import pytest
 from harness.client import refusal
 from harness.options import each_seed, scale
 from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, RELEASES, run
-from harness.users import OK, USER_EMPTY, User, as_user, enable
+from harness.users import AUTH_FAILED, OK, USER_EMPTY, User, as_user, enable
 from harness.waiting import wait_for
 from version_walk import ETCD, FLAGS, Walk, check_passwords, downgrade, look_with_every_tool, swap, wait_for_version
 
@@ -40,7 +40,7 @@ def test_etcd_3_4_takes_back_a_member_that_was_killed_after_snapshots(sandbox):
     member.client.fill((b"%d" % number, b"") for number in range(50))
     member.wait_for_log("saved snapshot")
 
-    swap(member, OURS, "--backend-batch-interval=1h")  # so that etcd has to apply the next entries
+    swap(member, OURS, "--backend-batch-interval=1h")  # etcd 3.4 must not have to apply the next entries
     User(member).add_user("ann", "annpw")
     assert User(member).auth_status()[0] is False
     swap(member, ETCD34)
@@ -131,12 +131,15 @@ def test_a_member_that_knows_no_cluster_version_starts_without_harming_etcd_3_4(
 
 def test_users_and_tokens_are_the_same_beside_etcd_3_4(sandbox):
     ours, old, _ = cluster = taken_over(sandbox, OURS, ETCD34, ETCD34)
-    User(ours).add_user("ann", "first")
-    User(ours).must("Auth/UserChangePassword", {1: "ann", 2: "second"})
-    assert "could not apply" in User(ours).call("Auth/UserChangePassword", {1: "ann"}).status[1]
+    assert "plain text" in User(ours).call("Auth/UserAdd", {1: "ann", 2: "refused"}).status[1]
+    User(old).add_user("ann", "first")
+    User(old).must("Auth/UserChangePassword", {1: "ann", 2: "second"})
+    for fields in {1: "ann"}, {1: "ann", 2: "refused"}:
+        assert "could not apply" in User(ours).call("Auth/UserChangePassword", fields).status[1]
     check_passwords(cluster, {"ann": "second"})
 
-    root = enable(ours)
+    enable(old)
+    root = as_user(ours, "root", "rootpw")
     assert root.auth_status()[0] is True
     assert User(ours).call("Auth/AuthStatus").status == USER_EMPTY
     for issuer, other in (ours, old), (old, ours):
@@ -144,7 +147,7 @@ def test_users_and_tokens_are_the_same_beside_etcd_3_4(sandbox):
 
 
 @pytest.mark.parametrize("minor", [4, 5])
-def test_a_password_is_in_the_log_only_at_3_4_and_is_never_shown(sandbox, minor):
+def test_a_password_is_never_in_the_log_and_never_shown(sandbox, minor):
     audit = sandbox.path("audit")
     member = sandbox.member(*FLAGS, f"--max-cluster-version=3.{minor}", f"--audit-log-path={audit}", "--log-level=debug",
                             "--warning-apply-duration=1ns", "--warning-unary-request-duration=1ns").start()
@@ -155,7 +158,23 @@ def test_a_password_is_in_the_log_only_at_3_4_and_is_never_shown(sandbox, minor)
 
     shown += member.log() + audit.read_text() + run(OURS.etcdutl, "log", member.data).stdout
     assert "ann" in shown and "hunter2" not in shown
-    assert (b"hunter2" in next(member.data.glob("member/wal/*.wal")).read_bytes()) == (minor == 4)
+    assert b"hunter2" not in next(member.data.glob("member/wal/*.wal")).read_bytes()
+
+
+def test_etcd_3_4_lets_nobody_in_if_it_has_to_apply_our_password(sandbox):
+    member, = taken_over(sandbox, ETCD34)
+    enable(swap(member, OURS))
+    member.stop()
+    before = member.db.read_bytes()
+    snapshots = set(member.data.glob("member/snap/*.snap"))
+    as_user(member.start(), "root", "rootpw").add_user("ann", "annpw")
+    member.kill()
+    member.db.write_bytes(before)  # as if the member had crashed before it committed the entry
+    for path in set(member.data.glob("member/snap/*.snap")) - snapshots:
+        path.unlink()
+    member.release = ETCD34
+    as_user(member.start(), "root", "rootpw").must("Auth/UserGet", {1: "ann"})
+    assert User(member).login("ann", "").status == AUTH_FAILED
 
 
 def test_our_leader_keeps_out_what_etcd_3_5_forwards(sandbox):

@@ -55,7 +55,8 @@ def look_with_every_tool(member):
 
 
 def check_passwords(members, passwords):
-    root = enable(members[0])
+    # Beside etcd 3.4, only that release sets passwords.
+    root = enable(next((member for member in members if member.release is ETCD34), members[0]))
     for member in members:
         member.wait_until_ready()
         for name, password in passwords.items():
@@ -135,9 +136,13 @@ class Walk:
                 continue
             with User(member) as user:
                 name, password = f"user{self.random.randrange(6)}", f"secret{self.random.random()}"
-                if settled(user, "Auth/UserAdd", {1: name, 2: password}) != OK:
-                    assert settled(user, "Auth/UserChangePassword", {1: name, 2: password}) == OK
-                self.passwords[name] = password
+                status = settled(user, "Auth/UserAdd", {1: name, 2: password})
+                if status != OK:
+                    status = settled(user, "Auth/UserChangePassword", {1: name, 2: password})
+                if status == OK:
+                    self.passwords[name] = password
+                else:
+                    assert self.minor == 4 and "plain text" in status[1]
 
                 settled(user, "Auth/RoleAdd", {1: "role"})
                 assert settled(user, "Auth/RoleGrantPermission", {1: "role"}) != OK

@@ -6,7 +6,7 @@ import queue
 import random
 
 import pytest
-from harness.client import refusal, rpc
+from harness.client import grpc, refusal, rpc
 from harness.options import each_seed
 from harness.programs import ETCD35, OURS
 from harness.users import BAD_TOKEN, DENIED, OK, READ, READWRITE, USER_EMPTY, WRITE, User, as_user, everything
@@ -138,7 +138,7 @@ def test_a_watch_needs_permission_for_its_whole_range(callers):
 
 
 @quick
-def test_after_a_permission_is_revoked_an_open_watch_goes_on_and_new_requests_are_refused(callers, sandbox):
+def test_after_a_permission_is_revoked_open_streams_end(callers, sandbox):
     root = callers["root"]
     root.add_role("stream", (READWRITE, b"s", b"t"))
     root.add_user("sue", "suepw", "stream")
@@ -150,20 +150,14 @@ def test_after_a_permission_is_revoked_an_open_watch_goes_on_and_new_requests_ar
     keep_alive = rpc.LeaseStub(sue.channel).LeaseKeepAlive(iter(renewals.get, None), 60, sue.metadata)
     for end in watch.cancel, lambda: creations.put(None), lambda: renewals.put(None):
         sandbox.defer(end)
-
-    def ask_again():
-        creations.put(rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"s", range_end=b"t")))
-        renewals.put(rpc.LeaseKeepAliveRequest(ID=lease))
-    ask_again()
+    creations.put(rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"s", range_end=b"t")))
+    renewals.put(rpc.LeaseKeepAliveRequest(ID=lease))
     assert next(watch).created
     assert next(keep_alive).TTL == 600
     root.must("Auth/RoleRevokePermission", {1: "stream", 2: b"s", 3: b"t"})
     root.must("KV/Put", {1: b"s/1"})
-    assert next(watch).events[0].kv.key == b"s/1"
-    ask_again()
-    second = next(watch)
-    assert second.canceled
-    assert "permission denied" in second.cancel_reason
+    assert refusal(next, watch).code() == grpc.StatusCode.UNAVAILABLE
+    renewals.put(rpc.LeaseKeepAliveRequest(ID=lease))
     for error in refusal(next, keep_alive), refusal(sue.get, b"s"):
         assert (error.code().value[0], error.details()) == DENIED
 

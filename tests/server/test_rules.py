@@ -170,7 +170,7 @@ def test_a_prefix_is_found_in_ranges_watchers_and_nested_transactions(member):
     next(outside)
 
 
-def test_users_are_stopped_even_if_they_are_root_or_deleted(sandbox):
+def test_users_are_stopped_even_if_they_are_root(sandbox):
     member = sandbox.member("--bcrypt-cost=4").start()
     root = users.enable(member)
     root.add_role("all", (users.READWRITE, b"\0", b"\0"))
@@ -181,10 +181,6 @@ def test_users_are_stopped_even_if_they_are_root_or_deleted(sandbox):
 
     shell = sandbox.terminal(*member.ctl_command(ROOT), width=200)
     shell.wait(">")
-    shell.send("user delete alice\r")
-    shell.wait("Delete user")
-    shell.send("y\r")
-    shell.wait("its open watches go on; `rule block user:alice --for=1m`")
     shell.send("rule block user:alice --name=alice\r")
     shell.wait("Set it?")
     shell.send("y\r")

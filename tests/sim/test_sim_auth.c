@@ -9,6 +9,9 @@
  * may refuse a request because its auth revision is old, but must never allow what the model forbids. Members
  * crash, are cut off, and catch up by snapshot. In the end all must have the model's users, roles and keys. A
  * failing seed prints itself.
+ *
+ * Users also watch. A stream must end if the model denies its watch, and only then. It must get no value that was
+ * written since.
  */
 #include "api/keys.h"
 #include "api/message.h"
@@ -37,6 +40,7 @@ enum {
     TOKENS = 8,
     CATCH_UP = 5,
     NAME_SIZE = 8,
+    WATCHES = 6,
 };
 
 struct permission {
@@ -64,6 +68,17 @@ struct token {
     uint64_t restarts;
 };
 
+/* A stream with one watcher. */
+struct watch {
+    struct watch_stream *stream; /* NULL: the slot is free */
+    size_t member;
+    size_t user; /* USERS: the member does not know who it is */
+    struct permission span;
+    int denied_from; /* while the model denies it, the first value that is written since; otherwise 0 */
+    bool may_end;    /* the model has denied it at some time */
+    bool has_ended;
+};
+
 struct world {
     uint64_t seed;
     struct rng rng;
@@ -78,7 +93,8 @@ struct world {
     uint64_t restarts;
     int64_t restart_at[MEMBERS], heal_at;
     int next_value;
-    uint64_t asked, refused, unknown, faults;
+    struct watch watches[WATCHES];
+    uint64_t asked, refused, unknown, faults, revoked;
 };
 
 static void __attribute__((noreturn, format(printf, 2, 3)))
@@ -164,10 +180,48 @@ static void on_reply(void *context, size_t member, struct node_request *request)
     world->answered = true;
 }
 
+static void check_events(const struct world *world, const struct watch *watch,
+                         const struct watch_message *message)
+{
+    struct arena *arena = arena_new();
+    struct buf bytes = {0};
+    buf_append(&bytes, message->head, message->head_size);
+    for (size_t i = 0; i < message->part_count; i++) buf_append_bytes(&bytes, blob_bytes(message->parts[i]));
+    const Etcdserverpb__WatchResponse *response =
+        (void *)message_unpack(&etcdserverpb__watch_response__descriptor, buf_bytes(&bytes), arena, NULL);
+    if (response->canceled) give_up(world, "a watch is canceled: %s", response->cancel_reason);
+    for (size_t i = 0; i < response->n_events && watch->denied_from != 0; i++)
+        if (atoi(arena_string(arena, message_bytes(response->events[i]->kv->value))) >= watch->denied_from)
+            give_up(world, "a watch gets a value that was written after its right had gone");
+    buf_deinit(&bytes);
+    arena_free(arena);
+}
+
 static void on_watch(void *context, size_t member, struct watch_message *message)
 {
-    (void)context, (void)member;
+    struct world *world = context;
+    struct watch *watch = message->owner;
+    (void)member;
+    if (watch->has_ended) give_up(world, "a stream goes on after its end");
+    watch->has_ended = message->is_revoked;
+    if (!message->is_revoked) check_events(world, watch, message);
     watch_message_free(message);
+}
+
+/* Call it after each change of the model's users and roles. */
+static void judge_watches(struct world *world)
+{
+    for (struct watch *watch = world->watches; watch < world->watches + WATCHES; watch++) {
+        if (watch->stream == NULL) continue;
+        bool has_right =
+            watch->user != USERS && may(&world->model, watch->user, false, watch->span.key, watch->span.end);
+        if (has_right || !world->model.enabled)
+            watch->denied_from = 0;
+        else if (watch->denied_from == 0)
+            watch->denied_from = world->next_value + 1;
+        watch->may_end = watch->may_end || watch->denied_from != 0;
+        if (watch->has_ended && !watch->may_end) give_up(world, "a stream has ended without a reason");
+    }
 }
 
 static void do_faults_due(struct world *world)
@@ -335,6 +389,7 @@ static void learn(struct world *world)
     read_users(&world->model, node_auth(sim_member_node(sim_cluster_member(world->cluster, 0))));
     for (size_t i = 0; i < world->token_count; i++) world->tokens[i].is_good = false;
     world->token_count = 0;
+    judge_watches(world);
 }
 
 /* ---- changes of users and roles ---- */
@@ -610,6 +665,7 @@ static void make_change(struct world *world, struct change change, size_t who)
     if (knows_nobody && world->request.error == API_ERROR_USER_EMPTY) return;
     enum api_error expected = denied != API_OK ? denied : predict(world, &change);
     world->refused += denied != API_OK;
+    judge_watches(world);
     if (world->request.error != expected)
         give_up(world, "change %d by %s: \"%s\" instead of \"%s\"", (int)change.operation, user_name(who),
                 api_error_text(world->request.error), api_error_text(expected));
@@ -819,6 +875,48 @@ static void read_something(struct world *world)
     world->refused += world->request.error != API_OK;
 }
 
+/* ---- watches ---- */
+
+static struct node *node_of(struct world *world, size_t member)
+{
+    return sim_member_node(sim_cluster_member(world->cluster, member));
+}
+
+static void close_watch(struct world *world, struct watch *watch)
+{
+    if (watch->stream == NULL) return;
+    bool must_have_ended = watch->denied_from != 0 && !view_of(world, watch->member).is_behind;
+    if (must_have_ended) run_for(world, 100 * MILLISECOND); /* its last message may be on its way */
+    if (must_have_ended && !watch->has_ended) give_up(world, "a stream has outlived its user's right");
+    world->revoked += watch->has_ended;
+    node_watch_close(node_of(world, watch->member), watch->stream);
+    watch->stream = NULL;
+}
+
+/* Replaces a watch by one that is allowed now. Some start in the past, and catch up. */
+static void watch_something(struct world *world)
+{
+    struct watch *watch = &world->watches[rng_below(&world->rng, WATCHES)];
+    close_watch(world, watch);
+    run_for(world, 100 * MILLISECOND); /* for the messages that still refer to it */
+    struct asker asker = some_asker(world);
+    *watch = (struct watch){.member = some_member(world), .user = asker.user, .span = some_permission(world)};
+    bool is_allowed = expected_of(world, &asker, false, watch->span.key, watch->span.end) == API_OK;
+    if (!is_allowed || asker.token != NULL || view_of(world, watch->member).is_behind) return;
+    if (!world->model.enabled && asker.identity.kind != NODE_IDENTITY_CERTIFICATE) watch->user = USERS;
+
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    create.key = message_binary(one_letter(&watch->span.key));
+    create.range_end = message_binary(one_letter(&watch->span.end));
+    create.start_revision = rng_chance(&world->rng, 1, 2);
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    watch->stream = node_watch_open(node_of(world, watch->member), watch);
+    node_watch_request(node_of(world, watch->member), watch->stream, &asker.identity, &request);
+    sim_member_wake(sim_cluster_member(world->cluster, watch->member));
+}
+
 /* ---- faults ---- */
 
 static void disturb(struct world *world)
@@ -831,6 +929,8 @@ static void disturb(struct world *world)
     world->faults++;
     if (rng_chance(&world->rng, 1, 2)) {
         world->restarts++;
+        for (size_t i = 0; i < WATCHES; i++)
+            if (world->watches[i].member == member) close_watch(world, &world->watches[i]);
         if (rng_chance(&world->rng, 1, 2))
             sim_cluster_kill(world->cluster, member);
         else
@@ -871,7 +971,7 @@ static void must_be_the_model(struct world *world)
     if (!has_same_keys(world, world->model.value)) give_up(world, "the keys are not the model's");
 }
 
-static void run_seed(uint64_t seed, uint64_t totals[5])
+static void run_seed(uint64_t seed, uint64_t totals[6])
 {
     struct world *world = mem_zalloc(1, sizeof(*world));
     world->seed = seed;
@@ -897,7 +997,7 @@ static void run_seed(uint64_t seed, uint64_t totals[5])
     learn(world);
     begin(world);
     for (int step = 0; step < STEPS; step++) {
-        uint64_t what = rng_below(&world->rng, 20);
+        uint64_t what = rng_below(&world->rng, 23);
         if (what < 7)
             change_something(world);
         else if (what < 9)
@@ -906,11 +1006,15 @@ static void run_seed(uint64_t seed, uint64_t totals[5])
             write_something(world);
         else if (what < 19)
             read_something(world);
+        else if (what < 22)
+            watch_something(world);
         else
             disturb(world);
     }
     settle(world);
+    for (size_t i = 0; i < WATCHES; i++) close_watch(world, &world->watches[i]);
     must_be_the_model(world);
+    totals[5] += world->revoked;
     totals[0] += world->asked;
     totals[1] += world->refused;
     totals[2] += world->unknown;
@@ -928,11 +1032,12 @@ int main(int argc, char **argv)
 {
     uint64_t first = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
     uint64_t count = argc > 2 ? strtoull(argv[2], NULL, 10) : argc > 1 ? 1 : DEFAULT_SEEDS;
-    uint64_t totals[5] = {0};
+    uint64_t totals[6] = {0};
     for (uint64_t seed = first; seed < first + count; seed++) run_seed(seed, totals);
     printf("%llu seeds: %llu requests, %llu refused, %llu of unknown outcome, %llu faults, %llu databases "
-           "installed\n",
+           "installed, %llu watch streams ended\n",
            (unsigned long long)count, (unsigned long long)totals[0], (unsigned long long)totals[1],
-           (unsigned long long)totals[2], (unsigned long long)totals[3], (unsigned long long)totals[4]);
+           (unsigned long long)totals[2], (unsigned long long)totals[3], (unsigned long long)totals[4],
+           (unsigned long long)totals[5]);
     return 0;
 }

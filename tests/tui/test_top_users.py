@@ -105,14 +105,13 @@ def test_enabling_authentication_creates_root_and_logs_in(etcdtop, fresh):
     assert "v" in fresh.ctl("get", "k").stdout
 
 
-@pytest.mark.parametrize("release", [OURS, ETCD35])
-def test_a_rule_is_advised_only_where_there_are_rules(etcdtop, sandbox, release):
-    member = sandbox.member("--bcrypt-cost=4", release=release).start()
+def test_deleting_a_user_of_the_original_etcd_warns_of_its_watches(etcdtop, sandbox):
+    member = sandbox.member("--bcrypt-cost=4", release=ETCD35).start()
     member.ctl("user", "add", "bob:pw")
     top = etcdtop(on=member.address, width=200)
     top.wait("leader")
     top.send(":user delete bob", ENTER).wait("[y/N]")
-    assert ("rule block user:bob" in top.send("y").wait("its open watches go on")) == (release is OURS)
+    top.send("y").wait("its open watches go on")
 
 
 def test_a_denial_names_the_grant_that_is_missing(etcdtop, guarded):
