@@ -9,9 +9,9 @@
 
 enum { WATCH_EVENTS_TAG = 11 }; /* the field number of WatchResponse.events */
 
-/* A watched key range, and the feeds that serve it. */
+/* A key range that is watched with one token, and the feeds that serve it. */
 struct span {
-    struct buf name; /* key and range_end */
+    struct buf name; /* key, range_end and token */
     LIST_HEAD(, feed) feeds;
     UT_hash_handle by_name;
 };
@@ -42,17 +42,18 @@ struct feeds {
 
 /* ---- ranges ---- */
 
-static struct buf name_of(struct bytes key, struct bytes range_end)
+static struct buf name_of(const struct feed_reader *reader)
 {
     struct buf name = {0};
-    wire_bytes_field(&name, 1, key);
-    buf_append_bytes(&name, range_end);
+    wire_bytes_field(&name, 1, reader->key);
+    wire_bytes_field(&name, 2, reader->range_end);
+    if (reader->token != NULL) wire_bytes_field(&name, 3, bytes_from_string(reader->token));
     return name;
 }
 
-static struct span *find_span(const struct feeds *feeds, struct bytes key, struct bytes range_end)
+static struct span *find_span(const struct feeds *feeds, const struct feed_reader *reader)
 {
-    struct buf name = name_of(key, range_end);
+    struct buf name = name_of(reader);
     struct span *span;
     HASH_FIND(by_name, feeds->by_name, name.data, name.size, span);
     buf_deinit(&name);
@@ -61,19 +62,19 @@ static struct span *find_span(const struct feeds *feeds, struct bytes key, struc
 
 static struct span *span_for(struct feeds *feeds, const struct feed_reader *reader)
 {
-    struct span *span = find_span(feeds, reader->key, reader->range_end);
+    struct span *span = find_span(feeds, reader);
     if (span != NULL) return span;
 
     span = mem_zalloc(1, sizeof(*span));
-    span->name = name_of(reader->key, reader->range_end);
+    span->name = name_of(reader);
     LIST_INIT(&span->feeds);
     HASH_ADD_KEYPTR(by_name, feeds->by_name, span->name.data, span->name.size, span);
     return span;
 }
 
-bool feeds_has(const struct feeds *feeds, struct bytes key, struct bytes range_end)
+bool feeds_has(const struct feeds *feeds, const struct feed_reader *reader)
 {
-    return find_span(feeds, key, range_end) != NULL;
+    return find_span(feeds, reader) != NULL;
 }
 
 /* ---- feeds ---- */
@@ -254,19 +255,12 @@ static void on_progress(struct feed *feed, const Etcdserverpb__WatchResponse *re
 
 /* ---- the end of a feed ---- */
 
-static bool has_token_of(const struct feed_reader *reader, const struct feed *feed)
-{
-    return strcmp(reader->token == NULL ? "" : reader->token, feed->token == NULL ? "" : feed->token) == 0;
-}
-
 /* Whether the reader can continue on another feed, because the reason why this feed ended does not apply to
  * it. */
-static bool may_go_on(const struct feed_reader *reader, const struct feed *feed,
-                      const Etcdserverpb__WatchResponse *canceled, const struct client_error *error)
+static bool may_go_on(const struct feed_reader *reader, const Etcdserverpb__WatchResponse *canceled)
 {
-    if (canceled != NULL && canceled->compact_revision != 0)
-        return reader->next_revision >= canceled->compact_revision;
-    return error != NULL && proxy_is_auth_error(error) && !has_token_of(reader, feed);
+    bool is_compacted = canceled != NULL && canceled->compact_revision != 0;
+    return is_compacted && reader->next_revision >= canceled->compact_revision;
 }
 
 /* Detaches all readers of a feed that has ended, and moves or ends each. `canceled` is the member's last response,
@@ -283,7 +277,7 @@ static void end_readers(struct feed *feed, const Etcdserverpb__WatchResponse *ca
     detach(feed); /* no reader may attach to it from here on */
     while ((reader = TAILQ_FIRST(&feeds->ending)) != NULL) {
         unlink_reader(reader);
-        if (may_go_on(reader, feed, canceled, error))
+        if (may_go_on(reader, canceled))
             feed_join(feeds, reader);
         else
             reader->handler->on_end(reader, canceled, error);
@@ -357,7 +351,7 @@ struct feeds_metrics *feeds_metrics(struct feeds *feeds)
 
 void feed_join(struct feeds *feeds, struct feed_reader *reader)
 {
-    const struct span *span = find_span(feeds, reader->key, reader->range_end);
+    const struct span *span = find_span(feeds, reader);
     struct feed *feed = NULL;
     if (span != NULL)
         LIST_FOREACH (feed, &span->feeds, of_span)

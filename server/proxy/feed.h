@@ -1,4 +1,4 @@
-/* feed: one watch on the members for all clients of the proxy that watch the same range.
+/* feed: one watch on the members for all clients of the proxy that watch the same range with the same token.
  *
  *     client ─▶ session ─▶ reader ─┐
  *     client ─▶ session ─▶ reader ─┼─▶ feed ─▶ watch on a member
@@ -18,9 +18,7 @@
  * The readers of a slow client are detached (feed_leave). A detached reader keeps only its next revision and
  * attaches again later.
  *
- * Members authorize a feed by the token of its first reader. Another reader may attach only after a member
- * has allowed its own token to read the range. When the first token becomes invalid, the other readers
- * continue on a feed with a token of their own.
+ * A member ends a watch when its user loses the permission. So readers with different tokens never share a feed.
  */
 #ifndef SERVER_PROXY_FEED_H
 #define SERVER_PROXY_FEED_H
@@ -82,8 +80,8 @@ struct feeds *feeds_new(struct client *client, struct bytes prefix)
     __attribute__((returns_nonnull, warn_unused_result));
 struct feeds_metrics *feeds_metrics(struct feeds *feeds);
 
-/* Whether there is a feed for the range. */
-bool feeds_has(const struct feeds *feeds, struct bytes key, struct bytes range_end);
+/* Whether there is a feed for the reader's range and token. */
+bool feeds_has(const struct feeds *feeds, const struct feed_reader *reader);
 /* Attaches the reader to an existing feed, or to a new one, from its next revision on. */
 void feed_join(struct feeds *feeds, struct feed_reader *reader);
 /* Detaches the reader. A handler may call it, also for a reader that is detached already. */

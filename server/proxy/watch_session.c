@@ -15,6 +15,7 @@
 #include "server/proxy/feed.h"
 #include "server/proxy/keyspace.h"
 #include "server/proxy/proxy_internal.h"
+#include "server/proxy/read_cache.h"
 
 #include <assert.h>
 
@@ -183,14 +184,13 @@ static void on_progress(struct feed_reader *reader, const Etcdserverpb__WatchRes
 }
 
 /*
- * Whether an established watch failed because its token is no longer valid. Members check the token at creation,
- * and the proxy recreates a watch to catch up or to switch members. The whole stream must then end: clients give up
- * a canceled watch, but resume a broken stream with a new token.
+ * Whether an established watch failed because of its token or its user's permissions. The proxy recreates a watch to
+ * catch up, to switch members, and after a member has ended its stream. The client's whole stream must then end: clients
+ * give up a canceled watch, but resume a broken stream with a new token.
  */
 static bool needs_new_token(const struct feed_reader *reader, const struct client_error *error)
 {
-    return reader->is_created && error != NULL && proxy_is_auth_error(error) &&
-           error->known != API_ERROR_PERMISSION_DENIED;
+    return reader->is_created && error != NULL && proxy_is_auth_error(error);
 }
 
 static void on_end(struct feed_reader *reader, const Etcdserverpb__WatchResponse *canceled,
@@ -200,6 +200,7 @@ static void on_end(struct feed_reader *reader, const Etcdserverpb__WatchResponse
     struct session *session = watcher->session;
     if (canceled != NULL && canceled->header != NULL) session->header = *canceled->header;
     if (needs_new_token(reader, error)) {
+        read_cache_clear(session->proxy->cache);
         grpc_call_fail(session->call, GRPC_UNAVAILABLE,
                        "grpcproxy: the watch must be resumed with a new auth token");
         return;
@@ -327,8 +328,7 @@ static void create(struct session *session, const Etcdserverpb__WatchCreateReque
     session->creating = watcher;
     grpc_call_pause(session->call);
 
-    if (request->start_revision >= 0 &&
-        feeds_has(session->proxy->feeds, watcher->reader.key, watcher->reader.range_end))
+    if (request->start_revision >= 0 && feeds_has(session->proxy->feeds, &watcher->reader))
         check(session, watcher);
     else
         feed_join(session->proxy->feeds, &watcher->reader);
