@@ -1,5 +1,6 @@
 #include "server/http/profiles.h"
 
+#include "base/arena_text.h"
 #include "base/memory.h"
 #include "base/optional_call.h"
 #include "base/secret.h"
@@ -17,6 +18,27 @@
 
 enum { COMMAND_LINE_MAX = 65536 };
 
+/* Whether the word is a flag whose value names keys, users or clients. */
+static bool is_flag_with_names(const char *word)
+{
+    static const char *const marks[] = {"-prefix", "-namespace", "-allowed-", "-user"};
+    if (word[0] != '-') return false;
+    struct bytes flag = bytes_before(bytes_from_string(word), '=');
+    for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
+        if (bytes_find(flag, bytes_from_string(marks[i])) != NULL) return true;
+    return false;
+}
+
+/* These pages need no login, so they show neither secrets nor names. */
+static const char *masked(struct arena *arena, const char *before, const char *word)
+{
+    const char *equals = strchr(word, '=');
+    if (is_flag_with_names(before) && strchr(before, '=') == NULL) return "***";
+    if (is_flag_with_names(word) && equals != NULL)
+        return arena_printf(arena, "%.*s=***", (int)(equals - word), word);
+    return secret_mask_word(arena, before[0] == '-' ? before : "", word);
+}
+
 void profiles_command_line(struct buf *words)
 {
     FILE *file = fopen("/proc/self/cmdline", "re");
@@ -27,7 +49,7 @@ void profiles_command_line(struct buf *words)
     text[size] = 0;
     fclose(file);
     for (const char *word = text, *before = ""; word < text + size; before = word, word += strlen(word) + 1) {
-        buf_append_string(words, secret_mask_word(arena, before[0] == '-' ? before : "", word));
+        buf_append_string(words, masked(arena, before, word));
         buf_append_byte(words, 0);
     }
     arena_free(arena);

@@ -12,7 +12,7 @@ struct buf;
  * enable_pprof is not set, the handler responds with 404. */
 extern const struct http_handler profiles_handler;
 
-/* Appends the words of the command line, each followed by a zero byte. */
+/* Appends the words of the command line, each followed by a zero byte. Secrets and names are masked. */
 void profiles_command_line(struct buf *words);
 
 #endif

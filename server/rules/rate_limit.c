@@ -8,7 +8,6 @@
 
 enum {
     CLIENTS_MAX = 4096, /* beyond this number, new clients share one allowance */
-    NAMED_MAX = 100,    /* clients with a metric of their own; the others share one */
     /* Requests per second that a blocked client may still make, of the kinds that are never refused, such as
      * an administrator's maintenance. */
     BLOCKED_RATE = 10,
@@ -24,13 +23,7 @@ struct allowance {
     UT_hash_handle hh;
 };
 
-struct refusals {
-    char name[RATE_LIMIT_NAME_SIZE];
-    uint64_t of_rate, of_range;
-    UT_hash_handle hh;
-};
-
-/* ---- the tables of clients; the lock is held ---- */
+/* ---- the table of clients; the lock is held ---- */
 
 /* Frees the allowances that are full. Nothing is lost, because a new client starts with a full one. */
 static void forget_idle(struct rules *rules, int64_t now)
@@ -58,29 +51,9 @@ static struct bucket *bucket_of_client(struct rules *rules, const char *name, in
     return &allowance->bucket;
 }
 
-/* Returns the client's refusal counters, creating them if needed. They are never removed, because counters
- * must not decrease. */
-static struct refusals *find_refusals(struct rules *rules, const char *name)
-{
-    struct refusals *refusals = NULL;
-    HASH_FIND_STR(rules->refusals, name, refusals);
-    if (refusals != NULL) return refusals;
-    if (HASH_COUNT(rules->refusals) >= NAMED_MAX && name != OTHERS) return find_refusals(rules, OTHERS);
-
-    refusals = mem_zalloc(1, sizeof(*refusals));
-    snprintf(refusals->name, sizeof(refusals->name), "%s", name);
-    HASH_ADD_STR(rules->refusals, name, refusals);
-    return refusals;
-}
-
 void rate_limit_free_clients(struct rules *rules)
 {
-    struct refusals *refusals, *next;
     forget_idle(rules, INT64_MAX);
-    HASH_ITER (hh, rules->refusals, refusals, next) {
-        HASH_DEL(rules->refusals, refusals);
-        free(refusals);
-    }
 }
 
 /* ---- charging for bytes ---- */
@@ -402,34 +375,16 @@ void rate_limit_count_refusal(const struct rate_limit *rate_limit, enum api_erro
 {
     bool is_size = error == API_ERROR_RANGE_TOO_LARGE || error == API_ERROR_WRITE_ANSWER_TOO_LARGE ||
                    error == API_ERROR_LIST_TOO_LARGE;
-    if (!is_size && error != API_ERROR_RATE_LIMITED) return;
-    pthread_mutex_lock(&rate_limit->rules->lock);
-    struct refusals *refusals = find_refusals(rate_limit->rules, rate_limit->client);
-    ++*(is_size ? &refusals->of_range : &refusals->of_rate);
-    pthread_mutex_unlock(&rate_limit->rules->lock);
+    if (is_size) metric_add(&rate_limit->rules->refused_for_size, 1);
+    if (error == API_ERROR_RATE_LIMITED) metric_add(&rate_limit->rules->refused_for_rate, 1);
 }
 
-static void write_refusals(struct metrics_writer *writer, const char *name, const char *limit, uint64_t count)
-{
-    struct buf labels = {0};
-    if (count == 0) return;
-    buf_append_string(&labels, "client=\"");
-    metrics_append_label(&labels, name);
-    buf_printf(&labels, "\",limit=\"%s\"", limit);
-    metrics_sample(writer, buf_string(&labels), (double)count);
-    buf_deinit(&labels);
-}
-
+/* Anybody may read the metrics, so they name no client. */
 void rate_limit_write_metrics(struct metrics_writer *writer, struct rules *rules)
 {
-    struct refusals *refusals, *next;
     if (rules->built_in_count == 0) return;
     metrics_begin(writer, "etcd_server_client_refused_total", "counter",
-                  "Requests that were refused because of a limit, by client.");
-    pthread_mutex_lock(&rules->lock);
-    HASH_ITER (hh, rules->refusals, refusals, next) {
-        write_refusals(writer, refusals->name, "share", refusals->of_rate);
-        write_refusals(writer, refusals->name, "range", refusals->of_range);
-    }
-    pthread_mutex_unlock(&rules->lock);
+                  "Requests that were refused because of a limit for all clients, by limit.");
+    metrics_sample(writer, "limit=\"range\"", (double)metric_read(&rules->refused_for_size));
+    metrics_sample(writer, "limit=\"share\"", (double)metric_read(&rules->refused_for_rate));
 }

@@ -86,7 +86,7 @@ int64_t rate_limit_take_watch_wait(struct rate_limit *rate_limit);
 
 /* Counts the error in the client's metrics if a built-in rule has caused it. */
 void rate_limit_count_refusal(const struct rate_limit *rate_limit, enum api_error error);
-/* Writes the counts of requests that built-in rules have refused, by client. Any thread. */
+/* Writes the counts of requests that built-in rules have refused. Any thread. */
 void rate_limit_write_metrics(struct metrics_writer *writer, struct rules *rules);
 
 #endif

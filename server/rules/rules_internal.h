@@ -91,6 +91,7 @@ struct rules {
     struct active_rule *client_rate, *answer_limits[RULE_MEASURES]; /* the built-in rules, or NULL */
     size_t built_in_count; /* the built-in rules come first in `active` */
     atomic_bool are_active;
+    metric_counter refused_for_size, refused_for_rate; /* by the built-in rules */
 
     pthread_mutex_t lock;
     struct rulebook book;
@@ -99,7 +100,6 @@ struct rules {
     size_t count;
     LIST_HEAD(, rate_limit) streams;
     struct allowance *allowances; /* each client's allowance under client_rate */
-    struct refusals *refusals;
 
     /* Node thread. */
     uint64_t active_version, last_serial;

@@ -55,7 +55,7 @@ def bounded(module_sandbox):
     ("txn", {"success": [range_op(**ALL)]}, "in pages"),
 ], ids=["keys", "bytes", "sorted", "transaction"])
 def test_a_large_read_is_refused_and_counted(bounded, method, fields, text):
-    labels = {"client": "address 127.0.0.1", "limit": "range"}
+    labels = {"limit": "range"}
     before = bounded.metric(REFUSED, default=0, **labels)
     assert text in exhausted(getattr(bounded.client, method), **fields)
     assert bounded.metric(REFUSED, **labels) == before + 1
@@ -136,7 +136,7 @@ def test_a_client_in_debt_is_refused_and_named_until_it_has_recovered(member):
     assert status == 429 and RATE in text
     assert read(member, "127.0.0.2").status == 200
     assert client.status_().version and client.grant(60).ID
-    assert member.metric(REFUSED, client="address 127.0.0.1", limit="share") == 2
+    assert member.metric(REFUSED, limit="share") == 2
     wait_for("the debt is paid", lambda: client.get(b"a"), pause=0.2)
 
 
@@ -182,7 +182,8 @@ def test_a_user_has_one_rate_for_all_tokens_and_addresses(sandbox):
     assert read(member, "127.0.0.3", login(member, "alice")).status == 429
     for path in "lease/leases", "auth/user/list", "auth/role/list":
         assert member.http(f"/v3/{path}", {}, {"Authorization": login(member, "alice")}).status == 429, path
-    assert member.metric(REFUSED, client="user alice", limit="share") > 0
+    assert member.metric(REFUSED, limit="share") > 0
+    assert "alice" not in member.http("/metrics").text
 
 
 def test_a_certificate_has_one_rate_for_grpc_the_gateway_and_the_tokens_of_its_user(sandbox, certificates):
