@@ -8,6 +8,7 @@
 #include "base/optional_call.h"
 #include "base/path_call.h"
 #include "base/permission.h"
+#include "base/private_mode.h"
 #include "base/thread.h"
 #include "net/loop.h"
 
@@ -288,7 +289,20 @@ static void make_directories(const char *path)
 
 static int open_file(const struct log_rotation *rotation, mode_t mode)
 {
-    return path_open(rotation->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, mode);
+    int file = path_open(rotation->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, mode);
+    if (file >= 0) private_mode_restrict(file);
+    return file;
+}
+
+static void restrict_old_files(const struct log_rotation *rotation)
+{
+    size_t count = 0;
+    struct old_file *files = list_old(rotation, &count);
+    for (size_t i = 0; i < count; i++) {
+        private_mode_restrict_path(files[i].name);
+        free(files[i].name);
+    }
+    free(files);
 }
 
 /* The new file gets the mode and owner of the old one. */
@@ -370,6 +384,7 @@ struct error *log_rotation_open(const char *path, const struct log_rotation_opti
         return error;
     }
     if (fstat(rotation->file, &status) == 0) rotation->size = (uint64_t)status.st_size;
+    restrict_old_files(rotation);
     *out = rotation;
     return NULL;
 }

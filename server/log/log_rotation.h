@@ -33,7 +33,7 @@ struct log_rotation_options {
 struct error *log_rotation_parse(const char *json, struct log_rotation_options *options)
     __attribute__((warn_unused_result));
 
-/* Opens or creates the file (mode 0600) and its directory. `path` is copied. */
+/* Opens or creates the file and its directory. It and its old files become private (base/private_mode.h). `path` is copied. */
 struct error *log_rotation_open(const char *path, const struct log_rotation_options *options,
                                 struct log_rotation **rotation) __attribute__((warn_unused_result));
 /* Opens a log that writes to a duplicate of `descriptor`, and is never rotated. */

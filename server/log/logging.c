@@ -10,6 +10,7 @@
 #include "base/optional_call.h"
 #include "base/path_call.h"
 #include "base/permission.h"
+#include "base/private_mode.h"
 #include "base/text.h"
 #include "net/loop.h"
 #include "server/log/log_rotation.h"
@@ -397,10 +398,11 @@ static struct error *open_output(const char *name, const struct logging_options 
     if (rotation != NULL && !is_stream(name)) return log_rotation_open(name, rotation, &outputs->rotation);
     int output = strcmp(name, "stdout") == 0 ? STDOUT_FILENO : STDERR_FILENO;
     if (!is_stream(name)) {
-        output = path_open(name, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
+        output = path_open(name, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
         if (output < 0)
             return permission_explain(error_system(errno, "open sink \"%s\": open %s", name, name), name,
                                       PERMISSION_WRITE);
+        private_mode_restrict(output);
     }
     add_output(outputs, output);
     return NULL;

@@ -1,11 +1,13 @@
 #include "server/maintenance/backup_thread.h"
 
 #include "archive/format/rows.h"
+#include "archive/format/series.h"
 #include "base/arena.h"
 #include "base/background.h"
 #include "base/detached_thread.h"
 #include "base/error_combine.h"
 #include "base/memory.h"
+#include "base/private_mode.h"
 #include "bolt/bolt.h"
 #include "net/loop.h"
 #include "server/maintenance/archiver.h"
@@ -74,6 +76,9 @@ static struct error *read_image(void *context, uint64_t offset, void *data, size
 
 static struct error *find_newest_backup(struct backup_thread *thread)
 {
+    /* Backups that were copied back from elsewhere may be open to all users. */
+    private_mode_restrict_in(thread->config.backup.place.directory, "etcd-*Z.db");
+    private_mode_restrict_in(thread->config.backup.place.directory, SERIES_FOLDER);
     return backup_find_newest(&thread->config.backup.place, &thread->origin, &thread->made.at);
 }
 

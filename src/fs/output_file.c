@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/optional_call.h"
 #include "base/permission.h"
+#include "base/private_mode.h"
 #include "fs/fs.h"
 
 #include <errno.h>
@@ -99,15 +100,16 @@ static int open_part(struct output_file *file, bool inherits)
 {
     const struct destination *place = &file->destination;
     const struct stat *earlier = &place->status;
-    bool is_private = inherits || (file->flags & OUTPUT_FILE_PUBLIC) == 0;
+    bool is_public = (file->flags & OUTPUT_FILE_PUBLIC) != 0;
     /* Use the raw system call: glibc's faccessat calls faccessat2, which older seccomp filters refuse. */
     if (inherits && syscall(SYS_faccessat, (long)place->folder, place->name, (long)W_OK) != 0) return -1;
     remove_leftovers(place);
-    int descriptor = create_part(file, is_private ? S_IRUSR | S_IWUSR : DEFFILEMODE);
+    int descriptor = create_part(file, is_public && !inherits ? DEFFILEMODE : S_IRUSR | S_IWUSR);
+    mode_t inherited = is_public ? earlier->st_mode & ACCESSPERMS : private_mode_of(earlier->st_mode);
     /* Copy the old permissions only if the old owner and group could be set. Otherwise the file stays
      * private. */
     if (descriptor >= 0 && inherits && copy_owner(descriptor, earlier))
-        (void)OPTIONAL_CALL(OPTIONAL_FCHMOD, fchmod(descriptor, earlier->st_mode & ACCESSPERMS));
+        (void)OPTIONAL_CALL(OPTIONAL_FCHMOD, fchmod(descriptor, inherited));
     return descriptor;
 }
 
@@ -193,6 +195,7 @@ struct error *output_file_open_growing(const char *path, bool appends, FILE **st
     TRY(destination_find(&place, path, true));
     int flags = (appends ? O_APPEND : O_TRUNC) | (place.occupant == OCCUPANT_TRUSTED ? 0 : O_CREAT | O_EXCL);
     struct error *error = open_stream(open_occupant(&place, flags), path, appends ? "a" : "w", stream);
+    if (error == NULL && !place.is_descriptor) private_mode_restrict(fileno(*stream));
     destination_deinit(&place);
     return error;
 }

@@ -17,11 +17,11 @@
 
 #include <stdio.h>
 
-/* By default, as with fopen, a symbolic link is followed, and an existing file must be writable and keeps its
- * permissions. But a new file gets mode 0600, because nearly all that the tools write may hold a cluster's data. */
+/* By default, as with fopen, a symbolic link is followed, and an existing file must be writable and keeps its owner.
+ * The file is private (base/private_mode.h), because nearly all that the tools write may hold a cluster's data. */
 enum output_file_flags {
     OUTPUT_FILE_PRIVATE = 0,      /* the default, spelled out by callers that rely on it */
-    OUTPUT_FILE_PUBLIC = 1 << 0,  /* a new file follows the umask; only for files without cluster data */
+    OUTPUT_FILE_PUBLIC = 1 << 0,  /* follow the umask or keep the mode; only for files without cluster data */
     OUTPUT_FILE_OF_NAME = 1 << 1, /* like rename: replace a link itself, and inherit no permissions */
     OUTPUT_FILE_FIRST = 1 << 2,   /* fail with ERROR_EXISTS if the name exists at opening or closing */
 };
@@ -54,7 +54,7 @@ struct error *output_file_write(const char *path, unsigned flags, struct bytes c
  * will fail instead. */
 void output_file_make_folders(const char *path);
 
-/* Opens a file that grows under its final name, such as a recording. A new file gets mode 0600. */
+/* Opens a file that grows under its final name, such as a recording. The file is private. */
 struct error *output_file_open_growing(const char *path, bool appends, FILE **stream)
     __attribute__((warn_unused_result));
 /* Makes the content and the name of a growing file durable. Fails if any write has failed. Pipes and devices are only

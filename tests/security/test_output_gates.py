@@ -14,6 +14,7 @@ from harness.manuals import usages_of
 from harness.options import each_seed
 from harness.programs import OURS, SOURCE, run
 from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE
+from harness.waiting import wait_for
 
 MARK = "Zq"
 OBEYED = ["\x1b[2J", "\x1b]0;x\x07", "\x9b2J", "\x85", "\x90", "\x7f", "\x07", "\x0e", "\u202e", "\u2066", "\u200f", "\u061c", "\u2028"]
@@ -126,6 +127,30 @@ def test_files_with_data_are_for_their_owner_alone(sandbox, member, terminal):
     finally:
         os.umask(before)
     assert {path.name: path.stat().st_mode & 0o077 for path in folder.iterdir()} == dict.fromkeys("abcdefg", 0)
+
+
+@pytest.mark.quick
+def test_a_member_makes_its_files_private_but_leaves_a_group_its_access(sandbox):
+    log, audit, backups = (sandbox.path(name) for name in ("own.log", "audit.log", "backups"))
+    member = sandbox.member(f"--log-outputs=stderr,{log}", f"--audit-log-path={audit}", f"--backup-dir={backups}").start()
+    wait_for("there is a backup", lambda: list(backups.glob("*.db")))
+    member.stop()
+    assert log.stat().st_mode & 0o077 == 0
+    (rotated := sandbox.path("audit-2026-01-02T15-04-05.000.log")).touch()
+    wide = [log, audit, rotated, member.data / "member", member.db, *member.data.glob("member/wal/*.wal"), *backups.glob("*.db")]
+    for path in wide:
+        path.chmod(0o755)
+    (for_group := member.data / "member/snap").chmod(0o750)
+    member.start()
+    wait_for("they are private", lambda: not any(path.stat().st_mode & 0o077 for path in wide))
+    assert for_group.stat().st_mode & 0o777 == 0o750
+
+
+def test_pages_without_a_login_name_no_keys_or_clients(sandbox):
+    member = sandbox.member("--enable-pprof", f"--audit-log-path={sandbox.path('audit')}", "--audit-log-prefixes=/hidden/")
+    member.start("--audit-log-exclude-prefixes", "/hidden/too/")
+    for page in "/debug/vars", "/debug/pprof/cmdline":
+        assert "--audit-log-prefixes=***" in member.http(page).text and "hidden" not in member.http(page).text
 
 
 def test_no_password_of_a_command_line_or_a_variable_is_told(sandbox):

@@ -104,6 +104,30 @@ static void links_are_followed_or_replaced(void **state)
     assert_int_equal(status.st_mode & ACCESSPERMS, 0640);
 }
 
+static mode_t mode_of(const char *path)
+{
+    struct stat status;
+    assert_int_equal(stat(path, &status), 0);
+    return status.st_mode & ACCESSPERMS;
+}
+
+static void a_file_that_was_open_to_all_becomes_private(void **state)
+{
+    (void)state;
+    FILE *stream = NULL;
+    must(output_file_write("file", 0, BYTES_LITERAL("first")));
+    assert_int_equal(chmod("file", 0644), 0);
+    must(output_file_write("file", OUTPUT_FILE_PUBLIC, BYTES_LITERAL("no data")));
+    assert_int_equal(mode_of("file"), 0644);
+    must(output_file_write("file", OUTPUT_FILE_PRIVATE, BYTES_LITERAL("data")));
+    assert_int_equal(mode_of("file"), 0600);
+
+    assert_int_equal(chmod("file", 0666), 0);
+    must(output_file_open_growing("file", true, &stream));
+    assert_int_equal(mode_of("file"), 0600);
+    must(output_file_sync_and_close(stream, "file"));
+}
+
 static void a_first_file_replaces_none(void **state)
 {
     (void)state;
@@ -235,6 +259,7 @@ int main(void)
         TEST(leftovers_are_removed_and_nothing_else),
         TEST(a_write_that_fails_keeps_the_earlier_file),
         TEST(links_are_followed_or_replaced),
+        TEST(a_file_that_was_open_to_all_becomes_private),
         TEST(a_first_file_replaces_none),
         TEST(a_pipe_is_written_directly),
         TEST(a_folder_below_proc_is_a_folder),
