@@ -1,4 +1,5 @@
 #include "base/log_code.h"
+#include "base/private_mode.h"
 #include "server/scrubber.h"
 #include "server/server_internal.h"
 
@@ -398,8 +399,9 @@ static void connect_metrics(struct server *server)
         .metrics = &server->metrics,
         .version = server->version,
         .logger = server->logger,
-        .host_whitelist = server->options->host_whitelist,
-        .cors = server->options->cors,
+        .web_pages = {.origins = server->options->cors,
+                      .hosts = server->options->host_whitelist,
+                      .advertised_urls = server->options->advertise_client_urls},
         .enable_pprof = server->options->enable_pprof || strcmp(server->options->log_level, "debug") == 0,
         .enable_gateway = server->options->enable_grpc_gateway,
         .gateway_limit = server->gateway_limit,
@@ -794,11 +796,25 @@ struct error *server_dry_run(struct server *server)
     return startup_has_log(server->options) ? NULL : open_member(server);
 }
 
+/* A copy or a restore by hand often leaves the files open to all users. The folders that the operator has named stay as
+ * they are, because they may hold other things. */
+static void make_data_private(const struct options *options)
+{
+    struct datadir datadir;
+    datadir_init(&datadir, options->data_dir, options->wal_dir);
+    private_mode_restrict_path(datadir.member);
+    private_mode_restrict_in(datadir.member, "*");
+    private_mode_restrict_in(datadir.snap, "*");
+    private_mode_restrict_in(datadir.wal, "*.wal");
+    datadir_deinit(&datadir);
+}
+
 static struct error *start(struct server *server)
 {
     struct thread_plan threads;
     fatal_signals_zero_unreadable_pages();
     TRY(prepare(server, &threads));
+    make_data_private(server->options);
     confinement_begin(server);
     if (threads.has_allocator_thread) allocator_start();
     TRY(audit_start(server->metrics.audit));

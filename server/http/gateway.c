@@ -189,7 +189,6 @@ static void on_request(struct http_exchange *exchange)
     };
     bool is_websocket = gateway_wants_websocket(exchange);
     config.budget = is_websocket ? NULL : endpoints->budget;
-    struct bytes origin;
     if (!endpoints->enable_gateway) {
         conditions_add_http_refusal("the member runs without --enable-grpc-gateway");
         http_error(exchange, 404, "404 page not found");
@@ -199,11 +198,6 @@ static void on_request(struct http_exchange *exchange)
     } else if (config.method == NULL) {
         conditions_add_http_refusal("the gateway has no such path");
         respond_status(exchange, GRPC_NOT_FOUND, "Not Found");
-    } else if (is_websocket && http_request_header(exchange, "origin", &origin) &&
-               !http_endpoints_allows_origin(endpoints, origin)) {
-        /* Browsers do not apply CORS to websockets, so enforce --cors here. */
-        conditions_add_http_refusal("--cors does not allow the origin");
-        http_error(exchange, 403, "Forbidden");
     } else if (!is_websocket && !http_method_is(exchange, "POST")) {
         conditions_add_http_refusal("the gateway accepts only POST");
         respond_status(exchange, GRPC_UNIMPLEMENTED, "Method Not Allowed");

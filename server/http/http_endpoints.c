@@ -1,5 +1,4 @@
 #include "server/http/http_endpoints.h"
-#include "net/transport.h"
 
 #include "base/text.h"
 #include "server/conditions/conditions.h"
@@ -45,32 +44,10 @@ static void serve_metrics(struct http_exchange *exchange)
 
 /* ---- access checks ---- */
 
-static bool is_listed(const char *list, struct bytes item)
-{
-    for (; *list != '\0'; list += strcspn(list, ","), list += *list == ',') {
-        struct bytes listed = bytes_of(list, strcspn(list, ","));
-        if (bytes_equal(listed, item) || bytes_equal(listed, BYTES_LITERAL("*"))) return true;
-    }
-    return false;
-}
-
-/* Removes the port from "host:2379" or "[::1]:2379", and also the brackets. */
-static struct bytes without_port(struct bytes host)
-{
-    if (host.size == 0) return host; /* HTTP/1.0 requests have no Host header */
-    const uint8_t *bracket = host.data[0] == '[' ? bytes_find_byte(host, ']') : NULL;
-    if (bracket != NULL) return bytes_of(host.data + 1, (size_t)(bracket - host.data) - 1);
-    return bytes_before(host, ':');
-}
-
-/* Prevents DNS rebinding, where a web page makes its own host name resolve to this server's address. TLS is
- * not affected, because the certificate has another name. */
-bool http_endpoints_allows_host(struct http_exchange *exchange)
+static void refuse_host(struct http_exchange *exchange)
 {
     struct http_endpoints *endpoints = endpoints_of(exchange);
-    struct bytes host = without_port(http_request(exchange)->host);
-    if (transport_is_secure(http_exchange_transport(exchange))) return true;
-    if (is_listed(endpoints->host_whitelist, host)) return true;
+    struct bytes host = web_pages_host(exchange);
     struct buf text = {0};
     buf_append_string(&text,
                       "the Host header of this request is not in the whitelist; to allow it, start the "
@@ -81,21 +58,29 @@ bool http_endpoints_allows_host(struct http_exchange *exchange)
              LOG_BYTES("host", host));
     http_error(exchange, 421, buf_string(&text));
     buf_deinit(&text);
+}
+
+static bool admit_page(struct http_exchange *exchange)
+{
+    if (web_pages_admit(&endpoints_of(exchange)->web_pages, exchange)) return true;
+    conditions_add_http_refusal("--cors does not allow the origin");
     return false;
 }
 
-bool http_endpoints_allows_origin(const struct http_endpoints *endpoints, struct bytes origin)
+bool http_endpoints_admit(struct http_exchange *exchange)
 {
-    return is_listed(endpoints->cors, origin);
+    if (web_pages_allow_host(&endpoints_of(exchange)->web_pages, exchange)) return admit_page(exchange);
+    refuse_host(exchange);
+    return false;
 }
 
 static void allow_origin(struct http_exchange *exchange)
 {
-    const char *cors = endpoints_of(exchange)->cors;
+    const struct web_pages *pages = &endpoints_of(exchange)->web_pages;
     struct bytes origin = BYTES_EMPTY;
     bool has_origin = http_request_header(exchange, "origin", &origin);
-    bool all = strcmp(cors, "*") == 0;
-    if (!all && !(has_origin && http_endpoints_allows_origin(endpoints_of(exchange), origin))) return;
+    bool all = strcmp(pages->origins, "*") == 0;
+    if (!all && !(has_origin && web_pages_allow_origin(pages, origin))) return;
     struct buf text = {0};
     buf_append_bytes(&text, all ? BYTES_LITERAL("*") : origin);
     http_add_header(exchange, "Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE");
@@ -106,7 +91,7 @@ static void allow_origin(struct http_exchange *exchange)
 
 static bool before_client(struct http_exchange *exchange)
 {
-    if (!http_endpoints_allows_host(exchange)) return false;
+    if (!http_endpoints_admit(exchange)) return false;
     allow_origin(exchange);
     if (!http_method_is(exchange, "OPTIONS")) return true;
     http_respond(exchange, 200, NULL, BYTES_EMPTY);
@@ -160,5 +145,6 @@ void http_endpoints_metrics_router(struct http_router *router, struct http_endpo
         .routes = routes,
         .route_count = METRICS_ROUTES,
         .context = endpoints,
+        .before = admit_page,
     };
 }

@@ -1,11 +1,12 @@
 /* http_endpoints: everything that the server offers over plain HTTP: /version, /health, /livez, /readyz,
  * /metrics, /debug and the JSON gateway (gateway.h). Client ports refuse host names that are not in
- * --host-whitelist and origins that are not in --cors. */
+ * --host-whitelist, and all ports refuse web pages that --cors does not allow (http/web_pages.h). */
 #ifndef SERVER_HTTP_HTTP_ENDPOINTS_H
 #define SERVER_HTTP_HTTP_ENDPOINTS_H
 
 #include "base/list.h"
 #include "http/http.h"
+#include "http/web_pages.h"
 #include "server/engine/engine.h"
 #include "server/http/metrics.h"
 
@@ -19,8 +20,7 @@ struct http_endpoints {
     struct metrics_sources *metrics;
     const char *version;
     const struct logger *logger;
-    const char *host_whitelist; /* --host-whitelist, separated by commas; "*": all hosts */
-    const char *cors;           /* allowed origins, separated by commas; "*": all */
+    struct web_pages web_pages;
     bool enable_pprof;
     bool enable_gateway;
     struct grpc_server *grpc;            /* the loop's gRPC server, for the gateway; client ports only */
@@ -36,9 +36,7 @@ void http_endpoints_client_router(struct http_router *router, struct http_endpoi
 void http_endpoints_metrics_router(struct http_router *router, struct http_endpoints *endpoints);
 /* Returns true for GET. Responds to other methods with 405 and returns false. */
 bool http_endpoints_only_get(struct http_exchange *exchange);
-/* Returns true if --host-whitelist allows the request. Otherwise responds with 421 and returns false. */
-bool http_endpoints_allows_host(struct http_exchange *exchange);
-/* Whether --cors allows web pages of this origin. */
-bool http_endpoints_allows_origin(const struct http_endpoints *endpoints, struct bytes origin);
+/* Returns true if --host-whitelist and --cors allow the request. Otherwise responds with 421 or 403. */
+bool http_endpoints_admit(struct http_exchange *exchange);
 
 #endif

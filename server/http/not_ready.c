@@ -79,7 +79,6 @@ static void serve_waiting(struct http_exchange *exchange)
 void not_ready_router(struct http_router *router, struct http_endpoints *endpoints)
 {
     static const struct http_handler handler = {.on_end = serve_waiting};
-    *router = (struct http_router){.fallback = &handler,
-                                   .context = endpoints,
-                                   .before = http_endpoints_allows_host};
+    *router =
+        (struct http_router){.fallback = &handler, .context = endpoints, .before = http_endpoints_admit};
 }

@@ -443,7 +443,6 @@ struct error *options_complete(struct options_parsed *parsed)
 {
     struct options *options = &parsed->options;
     parsed->failure = OPTIONS_REFUSED;
-    if (*options->cors == '\0') options->cors = "*";
     if (*options->host_whitelist == '\0') options->host_whitelist = "*";
     take_ca_file(parsed, &options->client_tls, "--ca-file");
     take_ca_file(parsed, &options->peer_tls, "--peer-ca-file");

@@ -177,7 +177,7 @@ const struct option option_table[] = {
             "Host names that are accepted in client certificates, separated by commas; empty: any."),
     LIVE_IN(
         "client-crl-file", OPTION_STRING, client_tls.crl_file, CLIENT_TLS "crl-file", "",
-        "Revocation list (PEM or DER) for client certificates, checked for changes at each new connection."),
+        "Revocation list (PEM or DER) for client certificates; a change also applies to open connections."),
     LIVE_IN("skip-client-san-verification", OPTION_BOOL, client_tls.skip_san_verification,
             CLIENT_TLS "skip-client-san-verification", "false",
             "On --listen-metrics-urls, do not compare the client's address with the names in its "
@@ -228,7 +228,7 @@ const struct option option_table[] = {
     LIVE("auth-token-ttl", OPTION_UINT, auth_token_ttl, "300",
          "Seconds after which an unused simple token expires."),
     LIVE("bcrypt-cost", OPTION_UINT, bcrypt_cost, "10", "Cost of hashing a password with bcrypt, 4 to 31."),
-    LIVE("cors", OPTION_ORIGINS, cors, "*", "Origins whose web pages may use the HTTP API (CORS); *: all."),
+    LIVE("cors", OPTION_ORIGINS, cors, "", "Origins whose web pages may use the HTTP API (CORS); *: all."),
     LIVE("host-whitelist", OPTION_LIST, host_whitelist, "*",
          "Host names that are accepted in HTTP requests; *: all."),
     NOT_IN_ETCD(

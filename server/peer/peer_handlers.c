@@ -10,6 +10,7 @@
 #include "base/log_code.h"
 #include "base/text.h"
 #include "base/wire.h"
+#include "http/web_pages.h"
 #include "raft/codec.h"
 #include "server/engine/rpc.h"
 #include "server/login/identity.h"
@@ -728,9 +729,10 @@ static const struct http_route routes[] = {
     {.path = "/downgrade/enabled", .handler = &downgrade_handler},
 };
 
-static bool note_request(struct http_exchange *exchange)
+static bool admit_request(struct http_exchange *exchange)
 {
     struct peers *peers = peers_of(exchange);
+    if (!web_pages_admit(NULL, exchange)) return false;
     peers->reached_at = loop_now(peers->config.loop);
     return true;
 }
@@ -740,5 +742,5 @@ void peer_handlers_router(struct http_router *router, struct peers *peers)
     *router = (struct http_router){.routes = routes,
                                    .route_count = sizeof(routes) / sizeof(routes[0]),
                                    .context = peers,
-                                   .before = note_request};
+                                   .before = admit_request};
 }

@@ -245,6 +245,11 @@ static const struct http_route routes[] = {
     {.path = "/debug/pprof/", .prefix = true, .slashless = true, .handler = &profiles_handler},
 };
 
+static bool admit_request(struct http_exchange *exchange)
+{
+    return web_pages_admit(NULL, exchange);
+}
+
 const struct http_router *status_router_new(struct proxy *proxy, struct grpc_server *grpc, bool enable_pprof)
 {
     struct status *status = mem_zalloc(1, sizeof(*status));
@@ -262,6 +267,7 @@ const struct http_router *status_router_new(struct proxy *proxy, struct grpc_ser
                                                 .enable_pprof = enable_pprof};
     status->router = (struct http_router){.routes = routes,
                                           .route_count = sizeof(routes) / sizeof(routes[0]),
-                                          .context = status};
+                                          .context = status,
+                                          .before = admit_request};
     return &status->router;
 }

@@ -150,8 +150,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct loop *loop = loop_new();
     struct grpc_server_config config = {.methods = methods,
                                         .method_count = sizeof(methods) / sizeof(methods[0])};
-    struct http_endpoints endpoints = {.host_whitelist = "*",
-                                       .cors = "http://a",
+    struct http_endpoints endpoints = {.web_pages = {.origins = "http://a", .hosts = "*"},
                                        .enable_gateway = true,
                                        .grpc = grpc_server_new(loop, &config),
                                        .receive_limit = 500,

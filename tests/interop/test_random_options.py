@@ -52,6 +52,8 @@ BUT_BOB = r"admits at .*: \[('alice'|)(?:, )?(.*)\] <> \[\1(?:, )?'bob'(?:, )?\2
 NOBODY = r"admits at .*: \[\] <>"
 KNOWN = [
     # We protect more.
+    Known("", r"/\S+ at .*: 403 <> |value of cors: \[\] <> \['\*'\]", "",
+          "a request from a web page is refused unless --cors allows its origin"),
     Known("etcd", r"admits at|start: refused .*(mutually exclusive|no such file|PEM|both be present)", r"(?i)auto.tls",
           "with a generated certificate, etcd forgets the trusted CAs and all other TLS files and checks; we keep them"),
     Known("etcd", r"plain at \S+: False|TLS at \S+: True|admits at \S+: .* <> \[\]|start: refused .*(CertFile|PEM|no such file|key|exclusive)",

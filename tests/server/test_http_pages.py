@@ -90,6 +90,38 @@ def test_only_a_listed_origin_is_allowed(server):
     assert "Access-Control-Allow-Origin" not in server.http("/version", headers={"Origin": UNLISTED}).headers
 
 
+@pytest.fixture(scope="module")
+def plain(module_sandbox):
+    """A member with the default --cors and --host-whitelist, and the ports of its metrics, its peers and a proxy."""
+    metrics = module_sandbox.port()
+    member = module_sandbox.member(f"--listen-metrics-urls=http://127.0.0.1:{metrics}").start()
+    return member, [metrics, member.peer_port, module_sandbox.proxy([member.endpoint]).start().port]
+
+
+BROWSER = {"User-Agent": "Mozilla/5.0"}
+REQUESTS = {
+    "other-origin": ({"Origin": UNLISTED, "Content-Type": "text/plain"}, False),
+    "other-port": ({"Host": "localhost:2379", "Origin": "http://localhost:3000"}, False),
+    "sandboxed-page": ({"Origin": "null"}, False),
+    "rebound": ({"Host": "page.example:2379", "Origin": "http://page.example:2379"}, False),
+    "rebound-without-origin": ({"Host": "page.example:2379", **BROWSER}, False),
+    "program": ({"Host": "etcd.example:2379"}, True),
+    "browser-at-the-address": (BROWSER, True),
+    "target-as-origin": ({"Host": "localhost:2379", "Origin": "http://localhost:2379"}, True),
+    "address-as-origin": ({"Host": "[::1]:2379", "Origin": "http://[::1]:2379/"}, True),
+}
+
+
+@pytest.mark.parametrize("kind", REQUESTS)
+def test_by_default_programs_are_served_and_web_pages_are_not(plain, kind):
+    (member, ports), (headers, is_served) = plain, REQUESTS[kind]
+    answer = member.http("/v3/kv/put?readable", {"key": kind}, headers)
+    assert (answer.status, member.client.get(kind.encode()).count) == ((200, 1) if is_served else (403, 0))
+    assert "Access-Control-Allow-Origin" not in answer.headers
+    for port, path in zip(ports, ["/health", "/members", "/health"], strict=True):
+        assert member.http(path, headers=headers, port=port).status == (200 if is_served else 403)
+
+
 def test_debug_vars_show_the_state_of_raft(server):
     variables = json.loads(server.http("/debug/vars").text)
     raft, last = variables["raft.status"], variables["raft.log"][-1]

@@ -222,7 +222,7 @@ def test_hosts_and_origins_are_checked_on_the_port_for_http(sandbox):
     assert put().status == 200
     status, text, _ = put(Host="evil.example")
     assert status == 421 and 'etcd --host-whitelist "evil.example"' in text
-    for origin, allowed, status in (listed, listed, 101), (unlisted, None, 403):
+    for origin, allowed, status in (listed, listed, 101), (unlisted, None, 403), ("http://127.0.0.1", None, 101):
         assert put(Origin=origin).headers["Access-Control-Allow-Origin"] == allowed
         with WebSocket(member, "watch", f"Origin: {origin}", port=port) as stream:
             assert stream.status == status

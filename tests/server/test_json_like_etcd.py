@@ -86,7 +86,7 @@ UNUSUAL = [
 def compare(sandbox):
     """compare(story) runs story(member), which returns a list, on a new member of each kind."""
     def on_both(story):
-        ours, real = (story(sandbox.member("--bcrypt-cost=4", release=release).start()) for release in (OURS, ETCD35))
+        ours, real = (story(sandbox.member("--bcrypt-cost=4", "--cors=*", release=release).start()) for release in (OURS, ETCD35))
         for our_step, real_step in zip(ours, real, strict=True):
             assert our_step == real_step
     return on_both

@@ -464,7 +464,7 @@ static void a_configuration_file_replaces_flags_and_variables(void **state)
     assert_string_equal(p.parsed.options.name, "m1");
     assert_int_equal(p.parsed.options.snapshot_count, 6);
     assert_string_equal(p.parsed.options.wal_dir, "");
-    assert_string_equal(p.parsed.options.cors, "*");
+    assert_string_equal(p.parsed.options.cors, "");
     assert_true(has_note(&p, "loaded server configuration, other configuration command line flags"));
     done(&p);
     char variable[128];
