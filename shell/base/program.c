@@ -87,7 +87,7 @@ int program_start(pid_t *child, const char *file, char **arguments, char **envir
     return failure;
 }
 
-static int explain_end(int status, struct buf *reason)
+int program_explain_end(int status, struct buf *reason)
 {
     enum { BY_SIGNAL = 255 };
     if (WIFEXITED(status)) {
@@ -101,37 +101,55 @@ static int explain_end(int status, struct buf *reason)
     return BY_SIGNAL;
 }
 
-int program_run(const struct words *words, char **environment, const char *const *variables,
-                struct program_background *place, struct buf *reason)
+int program_explain_failure(const struct program_call *call, int failure, struct buf *reason)
+{
+    const char *why = strerror(failure);
+    buf_printf(reason, "fork/exec %s: %c%s", call->arguments[0], tolower((unsigned char)why[0]), why + 1);
+    return 1;
+}
+
+bool program_call_init(struct program_call *call, const struct words *words, char **environment,
+                       const char *const *variables, struct buf *reason)
 {
     assert(words->count > 0);
     const char *name = word_string(words, 0);
-    char *file = find_program(name);
-    if (file == NULL) {
+    call->file = find_program(name);
+    if (call->file == NULL) {
         buf_append_string(reason, "exec: ");
         text_go_quote(reason, bytes_from_string(name));
         buf_append_string(reason, ": executable file not found in $PATH");
-        return 1;
+        return false;
     }
-    char **arguments = mem_zalloc(words->count + 1, sizeof(*arguments));
-    for (size_t i = 0; i < words->count; i++) arguments[i] = (char *)(uintptr_t)word_string(words, i);
-    char **joined = join_environment(environment, variables);
+
+    call->arguments = mem_zalloc(words->count + 1, sizeof(*call->arguments));
+    for (size_t i = 0; i < words->count; i++) call->arguments[i] = (char *)(uintptr_t)word_string(words, i);
+    call->environment = join_environment(environment, variables);
+    return true;
+}
+
+void program_call_deinit(struct program_call *call)
+{
+    free(call->environment);
+    free(call->arguments);
+    free(call->file);
+}
+
+int program_run(const struct words *words, char **environment, const char *const *variables,
+                struct program_background *place, struct buf *reason)
+{
+    struct program_call call;
+    if (!program_call_init(&call, words, environment, variables, reason)) return 1;
     pid_t child;
-    int result = 1,
-        failure = program_start(&child, file, arguments, joined, -1, place == NULL ? -1 : place->output);
-    if (failure != 0) {
-        const char *why = strerror(failure);
-        buf_printf(reason, "fork/exec %s: %c%s", name, tolower((unsigned char)why[0]), why + 1);
-    } else {
-        int status = 0;
+    int status = 0, failure = program_start(&child, call.file, call.arguments, call.environment, -1,
+                                            place == NULL ? -1 : place->output);
+    if (failure == 0) {
         if (place != NULL) place->process = child;
         while (waitpid(child, &status, 0) < 0 && errno == EINTR) {
         }
         if (place != NULL) place->process = 0;
-        result = explain_end(status, reason);
     }
-    free(joined);
-    free(arguments);
-    free(file);
+
+    int result = failure != 0 ? program_explain_failure(&call, failure, reason) : program_explain_end(status, reason);
+    program_call_deinit(&call);
     return result;
 }

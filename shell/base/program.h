@@ -28,4 +28,20 @@ int program_start(pid_t *child, const char *file, char **arguments, char **envir
 /* Whether the program exists. */
 bool program_exists(const char *name);
 
+/* ---- The parts of program_run, for job.h ---- */
+
+/* The arguments of execve. */
+struct program_call {
+    char *file;
+    char **arguments, **environment; /* their strings are borrowed */
+};
+
+/* Returns false, with the reason, if the program is not found. There is nothing to free then. */
+bool program_call_init(struct program_call *call, const struct words *words, char **environment,
+                       const char *const *variables, struct buf *reason) __attribute__((warn_unused_result));
+void program_call_deinit(struct program_call *call);
+/* These return the exit status and write the reason: for an errno of the start, and for a status of waitpid. */
+int program_explain_failure(const struct program_call *call, int failure, struct buf *reason);
+int program_explain_end(int status, struct buf *reason);
+
 #endif

@@ -157,7 +157,7 @@ static const struct help_section sections[] = {
     {"EXIT STATUS", ".TP\n.B 0\nsuccess\n.TP\n.B 1\nthe request failed, or the command line could not be "
                     "parsed\n.TP\n.B 2\nno connection or login\n.TP\n.B 3\nbad input in a transaction or an "
                     "interactive watch\n.TP\n.B 4\nunknown format or option value\n.TP\n.B 5\ninterrupted: "
-                    "snapshot not saved, watch canceled by the server\n.TP\n.B 128\nbad arguments\n"},
+                    "snapshot not saved, watch canceled by the server, lock lost while its command ran\n.TP\n.B 128\nbad arguments\n"},
     {"FILES",
      ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell, and transactions from txn "
      "\\-i, except those that may "

@@ -397,7 +397,7 @@ struct blocking_inbox {
     int descriptor; /* an eventfd, readable while there are events */
 };
 
-enum source_kind { SOURCE_WATCH, SOURCE_KEEP_ALIVE, SOURCE_STREAM, SOURCE_CALL };
+enum source_kind { SOURCE_WATCH, SOURCE_KEEP_ALIVE, SOURCE_STREAM, SOURCE_CALL, SOURCE_RENEWAL };
 
 struct blocking_source {
     struct blocking_inbox *inbox;
@@ -532,6 +532,9 @@ static void start_source(void *context, struct client *client)
         source->call =
             client_call(client, source->rpc, source->request, source->call_options, on_posted_reply, source);
         break;
+    case SOURCE_RENEWAL:
+        source->call = client_keep_alive_once(client, source->lease, source->call_options, on_posted_reply, source);
+        break;
     }
     source->watch_options = NULL;
     source->request = NULL;
@@ -585,6 +588,12 @@ struct blocking_source *blocking_post(struct blocking_inbox *inbox, enum client_
                                                        .tag = tag});
 }
 
+struct blocking_source *blocking_post_renewal(struct blocking_inbox *inbox, int64_t lease,
+                                              const struct client_call_options *options, void *tag)
+{
+    return source_new(inbox, &(struct blocking_source){.kind = SOURCE_RENEWAL, .lease = lease, .call_options = options, .tag = tag});
+}
+
 static void cancel_source(void *context, struct client *client)
 {
     (void)client;
@@ -601,6 +610,7 @@ static void cancel_source(void *context, struct client *client)
         client_stream_cancel(source->stream);
         break;
     case SOURCE_CALL:
+    case SOURCE_RENEWAL:
         client_call_cancel(source->call);
         break;
     }

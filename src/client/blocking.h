@@ -89,6 +89,9 @@ struct blocking_source *blocking_stream(struct blocking_inbox *inbox, enum clien
 struct blocking_source *blocking_post(struct blocking_inbox *inbox, enum client_rpc rpc,
                                       const ProtobufCMessage *request,
                                       const struct client_call_options *options, void *tag);
+/* Like blocking_post, for client_keep_alive_once. */
+struct blocking_source *blocking_post_renewal(struct blocking_inbox *inbox, int64_t lease,
+                                              const struct client_call_options *options, void *tag);
 /* Ends the stream; its END event reports "context canceled". Do not call this after END has been taken. */
 void blocking_source_cancel(struct blocking_source *source);
 void blocking_request_progress(struct blocking_client *blocking);

@@ -51,8 +51,7 @@ static Etcdserverpb__RangeRequest oldest_request(struct bytes prefix, struct are
 struct recipe_session {
     struct blocking_client *blocking;
     struct blocking_inbox *inbox;
-    int64_t lease;
-    bool lost;
+    int64_t lease, ttl;
 };
 
 struct client_error *recipe_session_new(struct blocking_client *blocking, int64_t ttl,
@@ -67,6 +66,7 @@ struct client_error *recipe_session_new(struct blocking_client *blocking, int64_
         struct recipe_session *session = (struct recipe_session *)mem_zalloc(1, sizeof(*session));
         session->blocking = blocking;
         session->lease = response->id;
+        session->ttl = response->ttl;
         session->inbox = blocking_inbox_new(blocking);
         blocking_keep_alive(session->inbox, session->lease, session);
         *result = session;
@@ -80,22 +80,6 @@ void recipe_session_free(struct recipe_session *session)
     if (session == NULL) return;
     blocking_inbox_free(session->inbox);
     free(session);
-}
-
-bool recipe_session_wait(struct recipe_session *session, int64_t deadline)
-{
-    while (!session->lost) {
-        struct blocking_event event;
-        if (blocking_next(session->inbox, deadline, &event) != BLOCKING_EVENT) return false;
-        session->lost = event.kind == CLIENT_EVENT_END;
-        blocking_event_deinit(&event);
-    }
-    return true;
-}
-
-bool recipe_session_is_lost(struct recipe_session *session)
-{
-    return recipe_session_wait(session, client_now());
 }
 
 /* ---- waiting for older keys ---- */
@@ -164,18 +148,6 @@ static struct client_error *wait_for_older(struct blocking_client *blocking, str
     }
 }
 
-/* Deletes the key, even if an interrupt is pending. */
-static struct client_error *delete_key(struct blocking_client *blocking, struct bytes key)
-{
-    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    request.key = message_binary(key);
-    blocking_hold_interrupts(blocking);
-    struct client_error *error =
-        blocking_call(blocking, CLIENT_DELETE_RANGE, &request.base, NULL, NULL, NULL);
-    blocking_release_interrupts(blocking);
-    return error;
-}
-
 /* Creates the key NAME/LEASE with `value` unless it exists. Sets *first if it is the oldest key, and
  * *value_differs if it exists with another value. */
 static struct client_error *register_key(struct recipe_session *session, struct bytes value,
@@ -209,6 +181,8 @@ static void set_hold_name(struct recipe_session *session, const char *name, stru
 {
     recipe_hold_deinit(hold);
     hold->name = mem_strdup(name);
+    hold->lease = session->lease;
+    hold->ttl = session->ttl;
     /* Like etcd, print the lease ID as a signed number. */
     const char *sign = session->lease < 0 ? "-" : "";
     uint64_t magnitude = session->lease < 0 ? 0 - (uint64_t)session->lease : (uint64_t)session->lease;
@@ -245,13 +219,22 @@ struct client_error *recipe_lock(struct recipe_session *session, const char *nam
     if (error != NULL || first) return error;
     error = wait_for_turn(session, hold);
     if (error == NULL) error = confirm(session, hold);
-    if (error != NULL) client_error_free(delete_key(session->blocking, buf_bytes(&hold->key)));
+    if (error != NULL) client_error_free(recipe_unlock(session, hold));
     return error;
 }
 
 struct client_error *recipe_unlock(struct recipe_session *session, struct recipe_hold *hold)
 {
-    return session->lost ? NULL : delete_key(session->blocking, buf_bytes(&hold->key));
+    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    request.key = message_binary(buf_bytes(&hold->key));
+    struct arena *arena = arena_new();
+    const Etcdserverpb__DeleteRangeResponse *response = NULL;
+    blocking_hold_interrupts(session->blocking);
+    struct client_error *error = call(session->blocking, CLIENT_DELETE_RANGE, &request.base, arena, &response);
+    blocking_release_interrupts(session->blocking);
+    hold->was_deleted = error == NULL && response->deleted == 0;
+    arena_free(arena);
+    return error;
 }
 
 /* ---- elections ---- */
@@ -291,7 +274,6 @@ struct client_error *recipe_resign(struct recipe_session *session, struct recipe
     Etcdserverpb__DeleteRangeRequest delete = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     delete.key = message_binary(buf_bytes(&hold->key));
     bool done = false;
-    if (session->lost) return NULL;
     blocking_hold_interrupts(session->blocking);
     struct client_error *error = change_if_ours(session, hold, &delete.base, &done);
     blocking_release_interrupts(session->blocking);

@@ -5,8 +5,7 @@
  * the lock or is the leader. Everybody else watches the next older key until it is deleted.
  *
  * The functions block and use client/blocking.h. A session and its locks belong to one thread. An interrupted
- * wait deletes its key and returns "context canceled". Once recipe_session_wait has reported the lease as lost, the
- * key is left to expire with it, because the cluster may be unreachable.
+ * wait deletes its key and returns "context canceled". tenure.h tells a holder when it has lost its place.
  */
 #ifndef CLIENT_RECIPE_H
 #define CLIENT_RECIPE_H
@@ -25,11 +24,6 @@ struct client_error *recipe_session_new(struct blocking_client *blocking, int64_
                                         struct recipe_session **session) __attribute__((warn_unused_result));
 /* Stops renewing the lease. NULL is allowed. */
 void recipe_session_free(struct recipe_session *session);
-/* Whether the lease is gone. */
-bool recipe_session_is_lost(struct recipe_session *session);
-/* Waits until the lease is lost. Returns false after an interrupt or when the deadline has passed; 0:
- * none. */
-bool recipe_session_wait(struct recipe_session *session, int64_t deadline);
 
 /* ---- locks and candidacies ---- */
 
@@ -38,6 +32,8 @@ struct recipe_hold {
     struct buf key;          /* NAME/LEASE */
     int64_t revision;        /* the key's create revision */
     int64_t header_revision; /* revision at which we got the lock (etcdctl's ETCD_LOCK_REV) */
+    int64_t lease, ttl;      /* of the session; the TTL in seconds, as it was granted */
+    bool was_deleted;        /* recipe_unlock has found that the key was already gone */
 };
 
 /* A zero-initialized struct is empty and valid. */

@@ -507,9 +507,9 @@ static void *contend(void *context)
         usleep(5000);
         --*contender->inside;
         expect_success(recipe_unlock(session, &hold));
+        assert_false(hold.was_deleted);
         recipe_hold_deinit(&hold);
     }
-    assert_false(recipe_session_is_lost(session));
     recipe_session_free(session);
     return NULL;
 }
