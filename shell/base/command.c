@@ -1,10 +1,39 @@
 #include "shell/base/command.h"
 
+#include "base/array.h"
+#include "shell/base/advice.h"
 #include "shell/base/operand.h"
 
 #include <assert.h>
 #include <ctype.h>
 #include <strings.h>
+
+static const struct {
+    const char *parent, *children;
+} commands_of_etcd[] = {
+    {"etcdctl", "alarm auth check compaction completion defrag del downgrade elect endpoint get help lease lock "
+                "make-mirror member move-leader options put role snapshot txn user version watch"},
+    {"etcdutl", "completion defrag hashkv help migrate snapshot version"},
+    {"", "del get put watch"}, /* the lines that txn and watch read */
+    {"alarm", "disarm list"},
+    {"auth", "disable enable status"},
+    {"check", "datascale perf"},
+    {"downgrade", "cancel enable validate"},
+    {"endpoint", "hashkv health status"},
+    {"lease", "grant keep-alive list revoke timetolive"},
+    {"member", "add list promote remove update"},
+    {"role", "add delete get grant-permission list revoke-permission"},
+    {"snapshot", "restore save status"},
+    {"user", "add delete get grant-role list passwd revoke-role"},
+};
+
+bool command_is_of_etcd(const struct command *parent, const struct command *child)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(commands_of_etcd); i++)
+        if (strcmp(commands_of_etcd[i].parent, parent->name) == 0)
+            return word_is_listed(commands_of_etcd[i].children, bytes_from_string(child->name), false);
+    return false;
+}
 
 const struct command *command_child(const struct command *parent, struct bytes name)
 {
@@ -14,7 +43,7 @@ const struct command *command_child(const struct command *parent, struct bytes n
         const struct command *child = parent->children[i];
         struct bytes full = bytes_from_string(child->name);
         if (bytes_equal(full, name)) return child;
-        if (!bytes_starts_with(full, name) || (child->properties & COMMAND_NO_ABBREVIATION) != 0) continue;
+        if (!bytes_starts_with(full, name) || !command_is_of_etcd(parent, child)) continue;
         size_t rank = (child->properties & COMMAND_LOSES_ABBREVIATION) != 0;
         found[rank] = child;
         matches[rank]++;

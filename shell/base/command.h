@@ -37,8 +37,6 @@ enum command_property {
     COMMAND_ENDLESS = 1,          /* runs until interrupted */
     COMMAND_HANDLES_SIGNALS = 2,  /* cleans up when interrupted; other commands simply end with the process */
     COMMAND_SUPPORTS_DRY_RUN = 4, /* writes only through shell_call or a plan, so a dry run may run it */
-    COMMAND_NO_ABBREVIATION =
-        8, /* is never abbreviated, so that abbreviations of older commands stay unique */
     COMMAND_FINDS_CLUSTER = 16, /* if no endpoints are given, uses the current context or the local member */
     COMMAND_ONLY_READS = 32,    /* changes nothing in a cluster, so etcdtop --read-only allows it */
     COMMAND_TAKES_SECRETS = 64, /* its words may hold a password, so it stays out of histories */
@@ -125,7 +123,6 @@ enum command_operand {
 /* What shell_invoke does with more words than a command's usage line has. */
 enum command_surplus {
     SURPLUS_REFUSED,
-    SURPLUS_WARNS, /* warns of them; etcd or an earlier release ignores them, so scripts may have them */
     /* passes them to `run`, which uses them, or refuses them with the text and status that scripts know */
     SURPLUS_LEFT_TO_RUN,
 };
@@ -171,7 +168,7 @@ static inline const struct command *command_of(const struct command_path *path)
     return path->steps[path->depth - 1];
 }
 
-/* Finds the command that `words` name, starting at `root`. Names can be abbreviated if they stay unique, and
+/* Finds the command that `words` name, starting at `root`. The names of etcd's commands can be abbreviated, and
  * flags can stand between them. *rest is set to the words without the names. Returns false if a name is
  * unknown, and stores it in *unknown. */
 bool command_find(const struct command *root, const struct words *words, struct arena *arena,
@@ -185,7 +182,10 @@ enum command_outcome command_read(const struct command *root, const struct words
 /* Like command_read, for etcdctl's commands. Returns false, with line->command NULL, unless the words run a
  * command. */
 bool command_parse(const struct words *words, struct arena *arena, struct invocation *line);
-/* The child with this name, or the only one that it abbreviates. NULL if there is none. */
+/* Whether the original etcdctl or etcdutl also has this child of `parent`. */
+bool command_is_of_etcd(const struct command *parent, const struct command *child);
+/* The child with this name, or the only command of etcd that it abbreviates. NULL if there is none. Our own commands
+ * cannot be abbreviated, so a new one never makes an abbreviation ambiguous. */
 const struct command *command_child(const struct command *parent, struct bytes name);
 /* Writes `unknown command "x" for "etcdctl"`, with suggestions. */
 void command_explain_unknown(struct buf *out, const struct command *root, struct bytes name);

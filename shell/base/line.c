@@ -390,11 +390,11 @@ static enum line_outcome read_comparison(struct reader *reader, struct line_part
 }
 
 /* Whether a trailing comment starts here, in etcd's form of a transaction. Both # and // are accepted,
- * because tutorials use both. */
+ * because tutorials use both. After an unquoted word, # needs a space: `put title issue #5` has no comment. */
 static bool at_trailing_comment(const struct reader *reader)
 {
-    return peek(reader, 0) == '#' ||
-           bytes_starts_with(bytes_skip(reader->text, reader->at), BYTES_LITERAL("// "));
+    if (peek(reader, 0) == '#') return reader->mark.quote != 0 || ends_word(peek(reader, 1));
+    return bytes_starts_with(bytes_skip(reader->text, reader->at), BYTES_LITERAL("// "));
 }
 
 static bool ends_operation(const struct reader *reader, const struct line_statement *item)

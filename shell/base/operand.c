@@ -127,8 +127,7 @@ static void move_to_flag(struct invocation *line, const char *flag)
 }
 
 /* Moves a directory given with --from or as an argument to --data-dir. Returns an error message if it is
- * ambiguous which directory the command should change. Extra arguments next to an explicit --data-dir are
- * ignored, as in etcd. */
+ * ambiguous which directory the command should change. */
 static const char *move_to_data_dir_flag(struct invocation *line)
 {
     const char *const mistake = "name only one data directory";

@@ -11,6 +11,7 @@
 #include "net/loop.h"
 #include "shell/base/advice.h"
 #include "shell/base/help.h"
+#include "shell/base/typo.h"
 #include "tools/source/source.h"
 
 #include <assert.h>
@@ -103,46 +104,62 @@ static int run_group(struct shell *shell, const struct invocation *line)
     return shell_fail(shell, SHELL_FAILED, "%s", arena_take_text(shell->arena, &advice));
 }
 
-/* Whether the original etcdctl also has the command `path`. */
-static bool is_of_etcd(const char *path)
+/* Whether `word` is "true" after a switch, as in `--cluster true`. The switch means that without it. */
+static bool confirms_switch(const struct invocation *line, struct bytes word)
 {
-    return word_is_listed(
-        "alarm auth check compaction completion defrag del downgrade elect endpoint get lease lock "
-        "make-mirror member move-leader put role snapshot txn user version watch",
-        bytes_of(path, strcspn(path, " ")), false);
+    if (!bytes_equal(word, BYTES_LITERAL("true"))) return false;
+    for (size_t i = 1; i < line->typed.count; i++) {
+        const char *before = word_string(&line->typed, i - 1);
+        const struct flag_value *value = strncmp(before, "--", 2) == 0 ? flag_find(&line->flags, before + 2) : NULL;
+        if (value != NULL && value->flag->type == FLAG_BOOL && bytes_equal(line->typed.items[i], word)) return true;
+    }
+    return false;
 }
 
-static const char *describe_arguments(const struct invocation *line, struct arena *arena)
+/* Whether the line would lose something without the words after the first `most`. */
+static bool has_surplus(const struct invocation *line, size_t most)
 {
-    return arena_printf(arena, "%s takes %s", line->path,
-                        command_words_most(line->command) > 0 ? line->command->usage : "only options");
+    for (size_t i = most; i < line->words.count; i++)
+        if (line->words.items[i].size > 0 && !confirms_switch(line, line->words.items[i])) return true;
+    return false;
 }
 
-/* The warning does not repeat the ignored words, because they may be the rest of a secret value. */
-void shell_warn_of_surplus(struct shell *shell, const struct invocation *line, size_t count)
+/* The error does not repeat the words, because they may be the rest of a secret value. */
+static int refuse_surplus(struct shell *shell, const struct invocation *line)
 {
-    if (count == 0) return;
-    const char *words = count == 1 ? "argument is" : arena_printf(shell->arena, "%zu arguments are", count);
-    shell_hint(shell, arena_printf(shell->arena, "the last %s ignored: %s", words,
-                                   describe_arguments(line, shell->arena)));
+    const struct command *command = line->command;
+    return shell_fail(shell, SHELL_BAD_ARGUMENTS, "too many arguments: %s takes %s%s", line->path,
+                      command_words_most(command) > 0 ? command->usage : "only options",
+                      command->takes[1] == WORD_VALUE ? "; quote a value that has spaces" : "");
+}
+
+/* Finds an option with a typographic dash, as a web page gives it, that would be taken for the end of a range. A script
+ * was checked before it began, where quotes can show that the word is meant; in bash, only -- can. */
+static const char *check_range_end(struct shell *shell, const struct invocation *line)
+{
+    size_t end = line->command->range_end;
+    if (shell->streams.manner != SHELL_ONE_SHOT || end == 0 || end + line->flags.separated.count >= line->words.count)
+        return NULL;
+    return typo_in_value(line->words.items[end], &line->flags, shell->arena);
 }
 
 int shell_invoke(struct shell *shell, const struct invocation *line)
 {
     const struct command *command = line->command;
     if (command->run == NULL) return run_group(shell, line);
-    const char *mistake = command->check != NULL ? command->check(line) : NULL;
+    const char *mistake = check_range_end(shell, line);
+    if (mistake == NULL && command->check != NULL) mistake = command->check(line);
     if (mistake != NULL) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", mistake);
 
-    size_t most = command_words_most(command),
-           surplus = line->words.count > most ? line->words.count - most : 0;
-    if (command->wrong_count != NULL && (surplus > 0 || line->words.count < command_words_least(command)))
+    size_t most = command_words_most(command), count = line->words.count;
+    if (command->wrong_count != NULL && (count > most || count < command_words_least(command)))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", command->wrong_count);
-    if (surplus > 0 && command->surplus == SURPLUS_REFUSED)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "too many arguments: %s",
-                          describe_arguments(line, shell->arena));
-    if (command->surplus == SURPLUS_WARNS) shell_warn_of_surplus(shell, line, surplus);
-    return command->run(shell, line);
+    if (count <= most || command->surplus == SURPLUS_LEFT_TO_RUN) return command->run(shell, line);
+    if (has_surplus(line, most)) return refuse_surplus(shell, line);
+
+    struct invocation trimmed = *line;
+    trimmed.words.count = most;
+    return command->run(shell, &trimmed);
 }
 
 static int run_words(struct shell *shell, const struct words *words)
@@ -158,7 +175,7 @@ static int run_words(struct shell *shell, const struct words *words)
     if (readable != NULL && readable->boolean) shell->style.readable = true;
     const struct flag_value *decode = flag_find(&line.flags, "decode");
     shell->style.decodes = decode != NULL && decode->boolean;
-    shell->is_of_etcd = is_of_etcd(line.path);
+    shell->is_of_etcd = line.route.depth > 1 && command_is_of_etcd(&command_root, line.route.steps[1]);
     const struct flag_value *endpoints = flag_find(&line.flags, "endpoints");
     shell->own_endpoints = endpoints != NULL && endpoints->changed ? endpoints : NULL;
     return shell_invoke(shell, &line);

@@ -288,8 +288,6 @@ void shell_explain_timeout(struct shell *shell, struct blocking_client *client);
 /* Checks the arguments of a parsed line against the command's table entry, and runs the command. Both etcdctl
  * and etcdutl start every command here. */
 int shell_invoke(struct shell *shell, const struct invocation *line);
-/* Warns that the last `count` words of the line, if any, have no effect. */
-void shell_warn_of_surplus(struct shell *shell, const struct invocation *line, size_t count);
 /* Prints a hint that explains an error. A one-shot command whose error stream is not a terminal prints it as
  * a JSON log line, because a program may be parsing etcd's messages there. */
 void shell_hint(struct shell *shell, const char *hint);

@@ -41,15 +41,7 @@ static struct character character_at(struct bytes word, size_t at)
     struct character character = {LOOKALIKE_NONE, 0, 0};
     if (at >= word.size) return character;
     character.size = text_utf8_decode(bytes_skip(word, at), &character.code_point);
-    if (character.size == 0) {
-        /* The byte is not valid UTF-8. Check for the dashes, quotes and no-break space of Windows-1252. */
-        uint8_t byte = word.data[at];
-        enum lookalike lookalike = byte == 0x96 || byte == 0x97   ? LOOKALIKE_DASH
-                                   : byte >= 0x91 && byte <= 0x94 ? LOOKALIKE_QUOTE
-                                   : byte == 0xa0                 ? LOOKALIKE_BLANK
-                                                                  : LOOKALIKE_NONE;
-        return (struct character){lookalike, byte, 1};
-    }
+    if (character.size == 0) return (struct character){LOOKALIKE_NONE, word.data[at], 1};
     for (size_t i = 0; character.code_point >= 0x80 && i < ARRAY_COUNT(lookalikes); i++)
         if (character.code_point >= lookalikes[i].first && character.code_point <= lookalikes[i].last)
             return (struct character){lookalikes[i].lookalike, character.code_point, character.size};
@@ -149,9 +141,14 @@ static bool is_customary_upper_bound(struct bytes word)
     return first.code_point == 0 || (first.code_point > 'z' && first.size == 1 && word.size <= 3);
 }
 
-const char *typo_in_deletion_end(struct bytes key, struct bytes word)
+/* Returns why the word is unlikely to end a deletion that begins at `key`, or NULL. */
+static const char *doubt_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags, struct arena *arena)
 {
-    if (key.size == 0 || is_customary_upper_bound(word) || bytes_equal(word, key)) return NULL;
+    if (is_customary_upper_bound(word) || bytes_equal(word, key)) return NULL;
+    const char *likely = typo_in_range_end(key, word, flags, arena);
+    if (likely != NULL) return likely;
+    if (word_is_listed("true false", word, true)) return "an option takes it after =, as in --prev-kv=true.";
+    if (key.size == 0) return NULL;
     if (bytes_compare(word, key) < 0)
         return "it sorts before the key, so nothing would be deleted. To delete two keys, use two del "
                "commands.";
@@ -162,9 +159,15 @@ const char *typo_in_deletion_end(struct bytes key, struct bytes word)
     bool is_bound = word.size == 1 && (start != '/' || key.data[key.size - 1] == '/');
     if (start == end || is_bound) return NULL;
     bool is_other_kind = start < 0x80 && (ispunct(start) || (first.size > 1 && word.size > first.size));
-    return is_other_kind ? "it sorts far after the key. A comment starts with # and a space, and a key with "
-                           "a space needs quotes."
+    return is_other_kind ? "it sorts far after the key. del takes no value, and a key with a space needs quotes."
                          : NULL;
+}
+
+const char *typo_in_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags, struct arena *arena)
+{
+    const char *doubt = doubt_deletion_end(key, word, flags, arena);
+    if (doubt == NULL) return NULL;
+    return arena_printf(arena, "the second word would be the end of a range; %s If a range is intended, add --range", doubt);
 }
 
 bool typo_is_command(struct bytes line)

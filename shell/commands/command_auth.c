@@ -600,7 +600,6 @@ static const struct command role_grant = {.name = "grant-permission",
                                           .range_end = 3};
 static const struct command role_revoke = {.name = "revoke-permission",
                                            .usage = "<role name> <key> [endkey]",
-                                           .surplus = SURPLUS_WARNS,
                                            .summary = "Revokes a role's permission for a key or a range",
                                            .examples = "role revoke-permission app --prefix /app/",
                                            .flags = permission_flags,

@@ -85,5 +85,4 @@ const struct command command_backup = {
     .usage = "<subcommand>",
     .summary = "Keeps a continuous archive of a cluster",
     .children = backup_children,
-    .properties = COMMAND_NO_ABBREVIATION,
 };

@@ -304,5 +304,5 @@ const struct command command_cert = {
     .usage = "<subcommand>",
     .summary = "Shows the cluster's certificates",
     .children = cert_children,
-    .properties = COMMAND_NEEDS_OURS | COMMAND_NO_ABBREVIATION,
+    .properties = COMMAND_NEEDS_OURS,
 };

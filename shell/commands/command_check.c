@@ -253,7 +253,6 @@ static int run_data_scale(struct shell *shell, const struct invocation *line)
 
 static const struct command check_perf = {.name = "perf",
                                           .usage = "[options]",
-                                          .surplus = SURPLUS_WARNS,
                                           .summary =
                                               "Writes keys for a minute and checks throughput and latency",
                                           .examples = "check perf --load m",
@@ -263,7 +262,6 @@ static const struct command check_perf = {.name = "perf",
 static const struct command check_data_scale = {
     .name = "datascale",
     .usage = "[options]",
-    .surplus = SURPLUS_WARNS,
     .summary = "Writes many keys and reports how much memory they use on a member",
     .examples = "check datascale --auto-compact --auto-defrag",
     .description = "Memory use is read from the first endpoint's metrics.",

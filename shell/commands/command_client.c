@@ -657,5 +657,5 @@ const struct command command_slow_log = {
         "Each member keeps the eight slowest requests per ten seconds, if they took a millisecond or more.",
     .flags = slow_log_flags,
     .run = run_slow_log,
-    .properties = COMMAND_NEEDS_OURS | COMMAND_NO_ABBREVIATION | COMMAND_ONLY_READS,
+    .properties = COMMAND_NEEDS_OURS | COMMAND_ONLY_READS,
 };

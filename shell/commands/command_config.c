@@ -431,5 +431,4 @@ const struct command command_config = {
     .summary = "Shows and changes the members' settings",
     .inherited = rule_flags,
     .children = config_children,
-    .properties = COMMAND_NO_ABBREVIATION,
 };

@@ -186,7 +186,6 @@ static const struct command context_list = {.name = "list",
                                             .usage = "",
                                             .summary = "Lists the contexts; * marks the current one",
                                             .examples = "context list",
-                                            .surplus = SURPLUS_WARNS,
                                             .run = run_list,
                                             .properties = COMMAND_ONLY_READS | COMMAND_IS_LOCAL};
 static const struct command context_set = {

@@ -192,7 +192,7 @@ const struct command command_cp = {
     .check = check_copy,
     .operand = OPERAND_PREFIX_WORD,
     .run = run_copy,
-    .properties = COMMAND_SUPPORTS_DRY_RUN | COMMAND_NO_ABBREVIATION,
+    .properties = COMMAND_SUPPORTS_DRY_RUN,
     .takes = {WORD_KEY, WORD_KEY},
 };
 
@@ -207,6 +207,6 @@ const struct command command_mv = {
     .check = check_copy,
     .operand = OPERAND_PREFIX_WORD,
     .run = run_copy,
-    .properties = COMMAND_SUPPORTS_DRY_RUN | COMMAND_NO_ABBREVIATION,
+    .properties = COMMAND_SUPPORTS_DRY_RUN,
     .takes = {WORD_KEY, WORD_KEY},
 };

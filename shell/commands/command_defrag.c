@@ -233,7 +233,6 @@ const struct command command_defrag = {
     .name = "defrag",
     .topic = TOPIC_SPACE,
     .usage = "",
-    .surplus = SURPLUS_WARNS,
     .summary = "Returns the database's free space to the disk",
     .examples = "defrag --cluster",
     .description = "It takes one member at a time, the leader last, and waits while any member of the "

@@ -404,6 +404,6 @@ const struct command command_edit = {
     .flags = edit_flags,
     .check = check_edit,
     .run = run_edit,
-    .properties = COMMAND_NO_ABBREVIATION | COMMAND_ASKS | COMMAND_HANDLES_SIGNALS,
+    .properties = COMMAND_ASKS | COMMAND_HANDLES_SIGNALS,
     .takes = {WORD_KEY},
 };

@@ -258,7 +258,6 @@ static int run_health(struct shell *shell, const struct invocation *line)
 static const struct command endpoint_health = {.name = "health",
                                                .topic = TOPIC_TROUBLE,
                                                .usage = "",
-                                               .surplus = SURPLUS_WARNS,
                                                .summary =
                                                    "Checks that each endpoint answers and has no alarms",
                                                .examples = "endpoint health --cluster",
@@ -268,7 +267,6 @@ static const struct command endpoint_status = {
     .name = "status",
     .topic = TOPIC_TROUBLE,
     .usage = "",
-    .surplus = SURPLUS_WARNS,
     .summary = "Shows the leader, versions and database sizes",
     .examples = "endpoint status --cluster -w table",
     .description = "The simple format's columns are: endpoint, ID, version, storage version, db size, in "
@@ -279,7 +277,6 @@ static const struct command endpoint_status = {
 static const struct command endpoint_hash = {.name = "hashkv",
                                              .topic = TOPIC_TROUBLE,
                                              .usage = "",
-                                             .surplus = SURPLUS_WARNS,
                                              .summary = "Hashes each endpoint's data, to compare members",
                                              .examples = "endpoint hashkv --cluster",
                                              .flags = hash_flags,

@@ -14,7 +14,6 @@ const struct command command_version = {
     .name = "version",
     .topic = TOPIC_OTHER,
     .usage = "",
-    .surplus = SURPLUS_WARNS,
     .summary = "Prints the version",
     .examples = "version",
     .run = run_version,
@@ -65,7 +64,6 @@ const struct command command_options = {
     .name = "options",
     .topic = TOPIC_OTHER,
     .usage = "",
-    .surplus = SURPLUS_WARNS,
     .summary = "Lists the global options",
     .examples = "options",
     .run = run_options,
@@ -86,7 +84,8 @@ static int run_help(struct shell *shell, const struct invocation *line)
         shell_print_error(shell, "%s]\n", buf_string(&text));
     }
     buf_deinit(&text);
-    if (found) shell_warn_of_surplus(shell, line, rest.count);
+    if (found && rest.count > 0)
+        shell_hint(shell, arena_printf(shell->arena, "there is no help on \"%s\"", word_string(&rest, 0)));
     return shell_show_help(shell, &path);
 }
 

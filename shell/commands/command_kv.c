@@ -117,7 +117,6 @@ const struct command command_put = {
     .name = "put",
     .topic = TOPIC_KEYS,
     .usage = "[options] <key> [value]",
-    .surplus = SURPLUS_WARNS,
     .summary = "Sets the value of a key, or creates the key",
     .examples = "put /app/mode blue\n"
                 "put /app/session 1 --ttl 10m\n"
@@ -271,7 +270,6 @@ const struct command command_get = {
     .name = "get",
     .topic = TOPIC_KEYS,
     .usage = "[options] <key> [range_end]",
-    .surplus = SURPLUS_WARNS,
     .summary = "Reads or lists keys: one, a range or a prefix",
     .examples = "get /app/mode\n"
                 "get --prefix /app/ --keys-only\n"
@@ -390,7 +388,8 @@ const struct command command_del = {
     .summary = "Deletes one key, a range or a prefix",
     .examples = "del /app/mode\n"
                 "del --prefix /app/ --dry-run",
-    .description = "A range does not include range_end. `revert` brings deleted keys back.",
+    .description = "A range does not include range_end. An end that sorts before the key, or looks like a value or an option, "
+                   "needs --range. `revert` brings deleted keys back.",
     .flags = kv_del_flags,
     .run = run_del,
     .properties = COMMAND_SUPPORTS_DRY_RUN,

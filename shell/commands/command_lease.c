@@ -237,7 +237,6 @@ static const struct command lease_time_to_live = {.name = "timetolive",
                                                   .properties = COMMAND_ONLY_READS};
 static const struct command lease_list = {.name = "list",
                                           .usage = "",
-                                          .surplus = SURPLUS_WARNS,
                                           .summary =
                                               "Lists the lease ids; in the shell, also their TTLs and keys",
                                           .examples = "lease list",

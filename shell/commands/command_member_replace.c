@@ -853,7 +853,7 @@ const struct command command_member_replace = {
     .flags = replace_flags,
     .run = run,
     .takes = {WORD_MEMBER},
-    .properties = COMMAND_NO_ABBREVIATION | COMMAND_TAKES_LONG,
+    .properties = COMMAND_TAKES_LONG,
 };
 
 const struct command command_member_grow = {
@@ -865,7 +865,7 @@ const struct command command_member_grow = {
     .description = DESCRIPTION,
     .flags = addition_flags,
     .run = run,
-    .properties = COMMAND_NO_ABBREVIATION | COMMAND_TAKES_LONG,
+    .properties = COMMAND_TAKES_LONG,
 };
 
 const struct command command_member_move = {
@@ -878,5 +878,5 @@ const struct command command_member_move = {
     .flags = addition_flags,
     .run = run,
     .takes = {WORD_MEMBER},
-    .properties = COMMAND_NO_ABBREVIATION | COMMAND_TAKES_LONG,
+    .properties = COMMAND_TAKES_LONG,
 };

@@ -281,5 +281,5 @@ const struct command command_member_ok_to_stop = {
     .refine = refine,
     .run = run_ok_to_stop,
     .takes = {WORD_MEMBER, WORD_MEMBER, WORD_MEMBER},
-    .properties = COMMAND_FINDS_CLUSTER | COMMAND_NO_ABBREVIATION | COMMAND_TAKES_LONG,
+    .properties = COMMAND_FINDS_CLUSTER | COMMAND_TAKES_LONG,
 };

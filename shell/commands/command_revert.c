@@ -420,6 +420,6 @@ const struct command command_revert = {
     .check = check_revert,
     .operand = OPERAND_PREFIX_WORD,
     .run = run_revert,
-    .properties = COMMAND_SUPPORTS_DRY_RUN | COMMAND_NO_ABBREVIATION,
+    .properties = COMMAND_SUPPORTS_DRY_RUN,
     .takes = {WORD_KEY},
 };

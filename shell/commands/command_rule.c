@@ -383,5 +383,5 @@ const struct command command_rule = {
     .summary = "Blocks, throttles or caps a client or a key prefix",
     .inherited = rule_flags,
     .children = rule_children,
-    .properties = COMMAND_NEEDS_OURS | COMMAND_NO_ABBREVIATION,
+    .properties = COMMAND_NEEDS_OURS,
 };

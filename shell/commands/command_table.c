@@ -136,7 +136,7 @@ static const struct help_section sections[] = {
      "a transaction, on one line or many. What follows\n.B &&\nruns if its comparisons held. etcd's form "
      "with three blocks of lines is accepted where it is clear which lines belong to it\n"
      ".TP\n.B id=$(lease grant 1h); dir=/app; put $dir/a 1 \\-\\-lease=$id\nvariables; they are not expanded "
-     "in '...' or in JSON\n"
+     "in '...'. One that is not set, or stands in unquoted JSON, is an error\n"
      ".TP\n.B \\eundo\nreverts the last change to keys, and then the one before, except for keys that "
      "someone has changed since\n"},
     {"FINDING THE CLUSTER",
@@ -173,7 +173,7 @@ const struct help_manual command_manual = {
     .title = "command line client and interactive shell for etcd",
     .synopsis = "[\\fIoptions\\fR] [\\fIcommand\\fR [\\fIarguments\\fR]]",
     .description =
-        "talks to the members of an etcd cluster. Options may appear anywhere on the line; a command's name "
-        "may be abbreviated as long as it stays unique;\n.B \\-\\-\nends the options.\n",
+        "talks to the members of an etcd cluster. Options may appear anywhere on the line; the names of the commands that etcd has too "
+        "may be abbreviated as long as they stay unique;\n.B \\-\\-\nends the options.\n",
     .sections = sections,
 };

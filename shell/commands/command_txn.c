@@ -45,13 +45,7 @@ static int add_compare(struct transaction *transaction, struct bytes line, struc
     struct arena *arena = transaction->shell->arena;
     Etcdserverpb__Compare *compare = arena_alloc(arena, sizeof(*compare));
     struct buf reason = {0};
-    size_t used = 0;
-    int status = txn_parse_compare(line, arena, compare, &used, &reason);
-    struct bytes rest = txn_trim(bytes_skip(line, used));
-    if (status == SHELL_OK && rest.size > 0 && rest.data[0] != '#')
-        shell_hint(transaction->shell,
-                   arena_printf(arena, "the text after comparison %zu is ignored: put each on its own line",
-                                block->count + 1));
+    int status = txn_parse_compare(line, arena, compare, &reason);
     if (status == SHELL_OK)
         pointers_add(block, arena, compare);
     else
@@ -69,7 +63,6 @@ static int add_operation(struct transaction *transaction, struct bytes line, str
     /* The value of a put must be on its line, because the transaction occupies standard input. */
     int status = txn_parse_operation(line, shell->arena, request, &operation, &usage, &reason);
     if (status == SHELL_OK) {
-        shell_warn_of_surplus(shell, &operation.line, operation.surplus);
         pointers_add(block, shell->arena, request);
     } else {
         shell_print_error(shell, "%s", buf_string(&usage));
@@ -112,6 +105,16 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
     return status;
 }
 
+/* Whether more than comments has arrived after the third part. It does not wait: the writer may keep the pipe open. */
+static bool has_further_lines(const struct shell *shell)
+{
+    for (struct bytes rest = buf_bytes(&shell->input); rest.size > 0;) {
+        struct bytes line = txn_trim(bytes_split(&rest, '\n'));
+        if (line.size > 0 && line.data[0] != '#') return true;
+    }
+    return false;
+}
+
 static int read_transaction(struct transaction *transaction, bool prompts)
 {
     struct pointers *lists[] = {&transaction->compares, &transaction->success, &transaction->failure};
@@ -120,7 +123,10 @@ static int read_transaction(struct transaction *transaction, bool prompts)
         int status = read_block(transaction, part == LINE_IF ? add_compare : add_operation, lists[part]);
         if (status != SHELL_OK) return status;
     }
-    return SHELL_OK;
+    if (!has_further_lines(transaction->shell)) return SHELL_OK;
+    return shell_fail(transaction->shell, SHELL_BAD_INPUT,
+                      "the text goes on after the three parts of the transaction, so it was not sent: "
+                      "remove the extra blank line, or send each transaction with its own txn command");
 }
 
 static bool confirm_deletions(struct shell *shell, const struct pointers *block, const char *when)

@@ -25,5 +25,5 @@ const struct command command_undo = {
         "Each further undo goes back one more command. A key that someone has changed since is left alone.",
     .flags = undo_flags,
     .run = run_undo,
-    .properties = COMMAND_NO_ABBREVIATION | COMMAND_NEEDS_JOURNAL,
+    .properties = COMMAND_NEEDS_JOURNAL,
 };

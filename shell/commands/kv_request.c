@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
+#include "shell/base/typo.h"
 #include "shell/commands/commands.h"
 #include "shell/transfer/dry_run.h"
 
@@ -53,7 +54,7 @@ const struct flag kv_del_flags[] = {
     {"prefix", 0, FLAG_BOOL, "false", "all keys with the given prefix", NULL},
     {"prev-kv", 0, FLAG_BOOL, "false", "show what was deleted", NULL},
     {"from-key", 0, FLAG_BOOL, "false", "all keys from the given key onward, in byte order", NULL},
-    {"range", 0, FLAG_BOOL, "false", "the two keys are a range: do not warn", NULL},
+    {"range", 0, FLAG_BOOL, "false", "the two keys are a range: do not pause, and accept an end that looks like a mistake", NULL},
     DRY_RUN_FLAG,
     {0},
 };
@@ -292,5 +293,6 @@ int kv_del_request(const struct invocation *line, struct arena *arena,
     request->range_end = message_binary(range_end);
     request->prev_kv = flag_bool(&line->flags, "prev-kv");
     *warns = line->words.count > 1 && !flag_bool(&line->flags, "range");
-    return SHELL_OK;
+    const char *typo = *warns ? typo_in_deletion_end(key, range_end, &line->flags, arena) : NULL;
+    return typo == NULL ? SHELL_OK : refuse(reason, SHELL_BAD_ARGUMENTS, typo);
 }

@@ -12,9 +12,8 @@
 
 extern const struct flag kv_put_flags[], kv_get_flags[], kv_del_flags[];
 
-/* Checks the arguments of put, get and del more strictly, for the interactive shell and scripts. Refuses
- * arguments that the original etcdctl ignores, or rejects with an outdated message. Returns NULL, or what is
- * wrong. */
+/* Checks the number of arguments of put, get and del for the interactive shell and scripts, with clearer messages than
+ * etcd's. Returns NULL, or what is wrong. */
 const char *kv_check_words(const struct invocation *line);
 /* Reads seconds, or a time such as 90s or 1h. */
 bool kv_parse_ttl(const char *text, int64_t *seconds);
@@ -27,7 +26,7 @@ int kv_put_request(const struct invocation *line, struct bytes input, Etcdserver
 int kv_get_request(const struct invocation *line, struct arena *arena, Etcdserverpb__RangeRequest *request,
                    struct buf *reason);
 /* Sets *warns if the range was given as two keys without --range, which often means that the user meant to
- * delete two keys. */
+ * delete two keys. Refuses such a range if its end looks like a mistake (base/typo.h). */
 int kv_del_request(const struct invocation *line, struct arena *arena,
                    Etcdserverpb__DeleteRangeRequest *request, bool *warns, struct buf *reason);
 

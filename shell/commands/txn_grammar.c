@@ -213,8 +213,18 @@ static int build_compare(struct bytes line, struct compare_parts *parts, struct 
     return SHELL_BAD_CONNECTION;
 }
 
-int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, size_t *used,
-                      struct buf *reason)
+static bool is_comment(struct bytes text)
+{
+    return bytes_starts_with(text, BYTES_LITERAL("#")) || bytes_starts_with(text, BYTES_LITERAL("//"));
+}
+
+/* Whether the text after the value of a comparison is empty, or a blank and a comment. */
+static bool may_follow_value(struct bytes rest)
+{
+    return rest.size == 0 || (space_size(rest) > 0 && is_comment(skip_spaces(rest)));
+}
+
+int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, struct buf *reason)
 {
     line = txn_trim(line);
     const uint8_t *parenthesis = bytes_find_byte(line, '(');
@@ -222,8 +232,11 @@ int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Comp
     size_t target_size = (size_t)(parenthesis - line.data);
     struct compare_parts parts = {.target = bytes_of(line.data, target_size)};
     struct bytes rest = read_parts(bytes_skip(line, target_size + 1), &parts);
-    if (used != NULL) *used = line.size - rest.size;
     int status = build_compare(line, &parts, arena, compare, reason);
+    if (status == SHELL_OK && !may_follow_value(rest)) {
+        status = malformed(reason, line, NULL);
+        buf_append_string(reason, " (text after the value: put each comparison on its own line, and write \\\" for a quote in the value)");
+    }
     buf_deinit(&parts.key);
     buf_deinit(&parts.range_end);
     buf_deinit(&parts.value);
@@ -380,25 +393,59 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
     return kv_del_request(line, arena, request->request_delete_range, &operation->warns, reason);
 }
 
+static bool has_surplus(const struct invocation *line)
+{
+    return line->words.count > command_words_most(line->command);
+}
+
+static enum command_outcome read_command(struct txn_operation *operation, struct arena *arena)
+{
+    return command_read(&command_transaction_root, &operation->words, NULL, arena, &operation->line);
+}
+
+/* Reads the line again in the syntax of the editor, which knows comments and JSON. Returns whether that takes all of
+ * it. */
+static bool read_whole(struct bytes line, struct arena *arena, struct txn_operation *operation)
+{
+    struct line_part part = {0};
+    struct buf ignored = {0};
+    size_t at = 0;
+    bool is_read = line_parse_item(line, &at, LINE_THEN, LINE_BLOCKS_OF_ONE_SHOT, arena, &part, &ignored) == LINE_COMPLETE;
+    buf_deinit(&ignored);
+    if (!is_read || at < line.size) return false;
+
+    operation->words = part.items[0].words;
+    return read_command(operation, arena) == COMMAND_PARSED && operation->line.route.depth > 1 &&
+           !has_surplus(&operation->line);
+}
+
 int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__RequestOp *request,
                         struct txn_operation *operation, struct buf *usage, struct buf *reason)
 {
     line = txn_trim(line);
     *operation = (struct txn_operation){.warns = false};
-    if (!split_words(line, arena, &operation->words, &operation->has_stray_quote)) {
+    bool has_stray_quote = false;
+    if (!split_words(line, arena, &operation->words, &has_stray_quote)) {
         buf_append_string(reason, "invalid syntax");
         return SHELL_BAD_INPUT;
     }
     if (operation->words.count < 2) return invalid(reason, "compare ", line);
-    enum command_outcome outcome =
-        command_read(&command_transaction_root, &operation->words, NULL, arena, &operation->line);
+    enum command_outcome outcome = read_command(operation, arena);
     if (operation->line.route.depth == 1) return invalid(reason, "", line);
     if (outcome != COMMAND_PARSED) {
         help_usage(usage, &operation->line.route, arena);
         return invalid(reason, "", line);
     }
 
-    size_t most = command_words_most(operation->line.command), count = operation->line.words.count;
-    operation->surplus = count > most ? count - most : 0;
-    return build_operation(operation, arena, request, reason);
+    const struct command *command = operation->line.command;
+    operation->is_as_in_etcd = !has_stray_quote && !has_surplus(&operation->line);
+    if (operation->is_as_in_etcd || read_whole(line, arena, operation))
+        return build_operation(operation, arena, request, reason);
+    /* The error does not repeat the line, which may hold a secret value. */
+    if (has_stray_quote)
+        buf_printf(reason, "invalid txn request: a quote after %s is not closed; write a line break as \\n", command->name);
+    else
+        buf_printf(reason, "invalid txn request: too many arguments: %s takes %s; quote a key or value that has spaces",
+                   command->name, command->usage);
+    return SHELL_BAD_INPUT;
 }

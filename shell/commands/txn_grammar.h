@@ -19,10 +19,9 @@ enum { TXN_LINE_MAX = 16 * 1024 * 1024 };
 /* Drops the white space around a line, which includes Unicode's, as in etcd. */
 struct bytes txn_trim(struct bytes line);
 
-/* Parses one comparison into *compare, with memory from the arena. *used (may be NULL) is set to the length
- * of the parsed text; anything after the value is ignored. Returns 0, or the exit code with the reason. */
-int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, size_t *used,
-                      struct buf *reason);
+/* Parses one comparison into *compare, with memory from the arena. Only a comment may follow the value. Returns 0, or
+ * the exit code with the reason. */
+int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, struct buf *reason);
 
 /* Checks the four words of a comparison (base/line.h). Returns NULL, or an error message, with the index of
  * the faulty word in *wrong. */
@@ -43,14 +42,12 @@ bool txn_split_words(struct bytes line, struct arena *arena, struct words *words
 struct txn_operation {
     struct words words; /* all words of the line, including the command's name and the options */
     struct invocation line;
-    /* Likely mistakes that etcd ignores: */
-    size_t surplus; /* the number of extra words at the end */
-    bool has_stray_quote;
+    bool is_as_in_etcd; /* etcd reads the same words; false for a line with a comment, or JSON with blanks */
     bool warns; /* see kv_del_request */
 };
 
-/* Parses one operation into *request, with memory from the arena. Returns 0, or the exit code with the
- * reason. If the flags are invalid, *usage is set to the usage text. */
+/* Parses one operation into *request, with memory from the arena. A line of which etcd would ignore a word or a quote
+ * is read as by the transaction editor, or refused. Returns 0, or the exit code with the reason. If the flags are invalid, *usage is set to the usage text. */
 int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__RequestOp *request,
                         struct txn_operation *operation, struct buf *usage, struct buf *reason);
 

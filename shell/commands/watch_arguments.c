@@ -27,6 +27,7 @@ int watch_arguments_read(const struct words *words, const struct words *separate
     if (!has_key && own == 0) return refuse(reason, "bad number of arguments");
     if (has_key && own > 0)
         return refuse(reason, "bad number of arguments (found conflicting environment key)");
+    if (own > 2) return refuse(reason, "bad number of arguments (watch takes a key and a range end; a program follows --)");
     if (has_separator && separated->count == 0)
         return refuse(reason, "bad number of arguments (found separator --, but no commands)");
     *arguments = (struct watch_arguments){.command = *separated};
@@ -37,7 +38,6 @@ int watch_arguments_read(const struct words *words, const struct words *separate
         return SHELL_OK;
     }
     arguments->key = words->items[0];
-    /* If there are more than two words, only the first one is used. */
     arguments->has_range_end = own == 2;
     if (own == 2) arguments->range_end = words->items[1];
     return SHELL_OK;

@@ -458,7 +458,6 @@ const struct command etcdutl_snapshot_release = {
     .flags = release_flags,
     .operand = OPERAND_SOURCE_FROM,
     .run = run_release,
-    .properties = COMMAND_NO_ABBREVIATION,
 };
 
 /* ---- verify ---- */

@@ -257,5 +257,4 @@ const struct command etcdutl_cert = {
     .summary = "Makes and renews certificates",
     .inherited = cert_flags,
     .children = cert_children,
-    .properties = COMMAND_NO_ABBREVIATION,
 };

@@ -221,5 +221,4 @@ const struct command etcdutl_member = {
     .usage = "<subcommand>",
     .summary = "Edits the member list of a stopped member",
     .children = member_children,
-    .properties = COMMAND_NO_ABBREVIATION,
 };

@@ -641,7 +641,6 @@ const struct command etcdutl_doctor = {
     .flags = doctor_flags,
     .operand = OPERAND_SOURCE_WORD,
     .run = run_doctor,
-    .properties = COMMAND_NO_ABBREVIATION,
 };
 
 /* ---- rescue ---- */

@@ -537,5 +537,4 @@ const struct command etcdutl_restore = {
                    "each other host. If the backup leaves a doubt, it changes nothing and lists the choices.",
     .flags = flags,
     .run = run_restore,
-    .properties = COMMAND_NO_ABBREVIATION,
 };

@@ -19,6 +19,11 @@ bool script_refuse(struct script_parser *parser, int status, size_t at, const ch
     return false;
 }
 
+const char *script_explain_unknown(struct bytes name, struct arena *arena)
+{
+    return arena_printf(arena, "there is no variable $%s; use '...' for a literal $", arena_string(arena, name));
+}
+
 bool script_next_line(struct script_parser *parser, struct bytes *line)
 {
     struct bytes rest = bytes_skip(parser->script->text, parser->at);
@@ -347,7 +352,7 @@ void script_explain(struct buf *out, const struct script *script, const char *na
 
 /* ---- Expanding variables before a statement runs ---- */
 
-/* Expands the variables in a statement's words. Returns NULL, or an error message if a variable is unset, is
+/* Expands the variables in a statement's words. Returns NULL, or an error message if a variable is unknown or unset, is
  * empty (which could widen a prefix), or would turn its word into an option. */
 static const char *expand_words(struct line_statement *statement, bool allows_empty, bool has_options,
                                 const struct variables *variables, struct arena *arena)
@@ -361,7 +366,9 @@ static const char *expand_words(struct line_statement *statement, bool allows_em
         buf_clear(&word);
         if (statement->marks[i].quote != '\'') expansion = variables_expand(variables, typed, &word);
         words_add(&words, arena, expansion.count > 0 ? buf_bytes(&word) : typed);
-        if (expansion.unset.size > 0)
+        if (expansion.unknown.size > 0)
+            refusal = script_explain_unknown(expansion.unknown, arena);
+        else if (expansion.unset.size > 0)
             refusal = arena_printf(arena, "$%s has no value: the command that sets it failed or has not run",
                                    arena_string(arena, expansion.unset));
         else if (expansion.empty.size > 0 && !(allows_empty && i > 1 && word.size == 0))
@@ -408,7 +415,7 @@ static const char *expand_path(const char **path, const struct variables *variab
 const char *script_expand(struct line_statement *statement, const struct variables *variables,
                           struct arena *arena, struct buf *input)
 {
-    const char *refusal = variables->first != NULL ? expand_command(statement, variables, arena) : NULL;
+    const char *refusal = expand_command(statement, variables, arena);
     if (refusal == NULL) refusal = expand_path(&statement->input_file, variables, arena);
     if (refusal == NULL) refusal = expand_path(&statement->output_file, variables, arena);
     for (enum line_part_name part = LINE_IF; statement->parts != NULL && part < LINE_PARTS; part++) {
@@ -442,7 +449,8 @@ bool script_parse_item(struct bytes text, enum line_part_name part, enum line_fo
         good = script_refuse(&parser, SHELL_BAD_INPUT, parser.at, "this line is outside the quotes");
     if (good && part != LINE_IF) lower_name(&parts[part].items[0].words, arena);
     good = good && script_check_transaction(&parser, &(struct line_statement){.parts = parts});
-    const char *refusal = good ? expand_item(&parts[part].items[0], part, &parser.variables, arena) : NULL;
+    bool expands = good && form != LINE_BLOCKS_OF_ONE_SHOT;
+    const char *refusal = expands ? expand_item(&parts[part].items[0], part, &parser.variables, arena) : NULL;
     if (refusal != NULL) good = script_refuse(&parser, SHELL_BAD_INPUT, 0, "%s", refusal);
     if (good) *words = parts[part].items[0].words;
     return finish(&parser, good ? LINE_COMPLETE : LINE_MISTAKE) == LINE_COMPLETE;

@@ -64,77 +64,66 @@ static bool is_json(const struct check *check, size_t index)
 
 /* ---- Variables ---- */
 
-/* Whether sh would replace the beginning of the word by the output of a command. */
+/* Whether sh would replace a part of the word by the output of a command. */
 static bool has_substitution(const char *word)
 {
+    for (const char *at = word; (at = strstr(at, "$(")) != NULL; at++)
+        if (islower((uint8_t)at[2])) return true;
     if (word[0] == '-' && strchr(word, '=') != NULL) word = strchr(word, '=') + 1;
-    return (word[0] == '`' && islower((uint8_t)word[1])) ||
-           (strncmp(word, "$(", 2) == 0 && islower((uint8_t)word[2]));
+    return word[0] == '`' && islower((uint8_t)word[1]);
 }
 
-/* Reports expansions that sh would make, but that are literal text here. A file may intend that, so it often gets
- * only a warning. */
-static bool check_dollars(struct check *check, size_t index, struct expansion expansion)
+/* Finds an expansion that sh would make, but that would stay literal text here. Returns NULL if there is none. */
+static const char *find_unexpanded(const struct check *check, size_t index, struct expansion expansion)
 {
-    static const char substitution[] =
-        "a command's output is captured only by NAME=$(COMMAND); use '...' for literal text";
-    struct arena *arena = check->parser->scratch;
     const char *word = word_string(&check->statement->words, index);
-    if (has_substitution(word)) {
-        bool is_closed = strchr(")`", word[strlen(word) - 1]) != NULL && word[0] != '-';
-        if (check->parser->context->is_typed || (!is_closed && check->statement->marks[index].quote == 0))
-            return refuse(check, SHELL_FAILED, index, substitution);
-        warn(check, index, substitution);
-    }
-
+    if (has_substitution(word))
+        return "a command's output is captured only by NAME=$(COMMAND); use '...' for literal text";
     if (expansion.count > 0 && check->statement->marks[index].quote == 0 && word[0] != '{' &&
         word[0] != '[' && strstr(word, "\"$") != NULL)
-        return refuse(check, SHELL_FAILED, index,
-                      "quotes inside a word are literal: remove them, or quote the whole word");
+        return "quotes inside a word are literal: remove them, or quote the whole word";
     const char *brace = strstr(word, "${");
     size_t size = brace != NULL ? line_name_size(bytes_from_string(brace + 2)) : 0;
-    if (size > 0 && brace[2 + size] != '}')
-        warn(check, index, "only $NAME and ${NAME} are expanded; this stays literal, as it does in '...'");
+    if (size > 0 && brace[2 + size] != '}') return "only $NAME and ${NAME} are expanded; use '...' for literal text";
+    if (expansion.unknown.size == 0 || check->parser->includes) return NULL;
+    return script_explain_unknown(expansion.unknown, check->parser->scratch);
+}
 
-    if (expansion.unknown.size == 0 || check->parser->includes) return true;
-    const char *unknown = arena_printf(arena, "there is no variable $%s; use '...' for a literal $",
-                                       arena_string(arena, expansion.unknown));
-    /* If any variable is defined, treat an unknown name as a typo, not as literal text. */
-    if (check->parser->variables.first != NULL) return refuse(check, SHELL_FAILED, index, unknown);
-    const char *dollar = strchr(word, '$');
-    if (dollar != NULL && (dollar[1] == '{' || ((dollar == word || strchr("/=", dollar[-1]) != NULL) &&
-                                                (const uint8_t *)dollar + 1 == expansion.unknown.data)))
-        warn(check, index, unknown);
-    return true;
+/* Finds a variable in unquoted JSON. The name of a member, such as "$ref", is not taken for one. */
+static const char *find_variable_in_json(const struct check *check, size_t index)
+{
+    struct bytes json = check->statement->words.items[index];
+    for (const uint8_t *dollar; (dollar = bytes_find_byte(json, '$')) != NULL;) {
+        json = bytes_between(dollar + 1, json.data + json.size);
+        size_t size = line_name_size(bytes_trim_start(json, "{"));
+        if (size > 0 && !bytes_starts_with(bytes_skip(json, size), BYTES_LITERAL("\":")))
+            return "variables are not expanded in JSON: use \"...\" to expand them, or '...' for literal text";
+    }
+    return NULL;
 }
 
 static bool replace_variables(struct check *check)
 {
     struct script_parser *parser = check->parser;
     const struct line_statement *statement = check->statement;
-    bool has_variables = parser->variables.first != NULL || parser->includes;
-    struct buf word = {0};
-    bool good = true;
-    for (size_t i = 0; i < statement->words.count && good; i++) {
-        struct bytes typed = statement->words.items[i];
+    for (size_t i = 0; i < statement->words.count; i++) {
+        struct buf word = {0};
         struct expansion expansion = {0};
-        buf_clear(&word);
-        if (statement->marks[i].quote != '\'' || is_json(check, i))
-            expansion = variables_expand(&parser->variables, typed, &word);
-        if (statement->marks[i].quote != '\'') {
-            good = check_dollars(check, i, expansion);
-        } else {
-            if (expansion.count > 0)
-                warn(check, i, "variables are not expanded in JSON; they are in \"...\"");
-            expansion = (struct expansion){0};
-        }
-        words_add(&check->words, parser->scratch, expansion.count > 0 ? buf_bytes(&word) : typed);
-        check->has_unknown_value = check->has_unknown_value || expansion.unset.size > 0 ||
-                                   (has_variables && expansion.unknown.size > 0);
-    }
+        bool expands = statement->marks[i].quote != '\'';
+        if (expands) expansion = variables_expand(&parser->variables, statement->words.items[i], &word);
+        words_add(&check->words, parser->scratch, expands ? buf_bytes(&word) : statement->words.items[i]);
+        buf_deinit(&word);
+        check->has_unknown_value |= expansion.unset.size > 0 || (parser->includes && expansion.unknown.size > 0);
 
-    buf_deinit(&word);
-    return good;
+        const char *mistake = expands ? find_unexpanded(check, i, expansion)
+                              : is_json(check, i) ? find_variable_in_json(check, i) : NULL;
+        /* As in etcd, $ is ordinary text for a one-shot `txn -i`, which has no variables. */
+        if (mistake != NULL && parser->form == LINE_BLOCKS_OF_ONE_SHOT)
+            warn(check, i, mistake);
+        else if (mistake != NULL)
+            return refuse(check, SHELL_FAILED, i, mistake);
+    }
+    return true;
 }
 
 /* ---- The command and its options ---- */
@@ -263,25 +252,22 @@ static bool check_range_end(struct check *check, size_t end)
     struct arena *arena = check->parser->scratch;
     struct bytes key = line->words.items[end - 1], word = line->words.items[end];
     size_t index = index_of(check, word);
-    bool is_typed_bare = is_bare(check, index), deletes = line->command == &command_del;
-    const char *likely = is_typed_bare ? typo_in_range_end(key, word, &line->flags, arena) : NULL;
-    if (likely == NULL && is_typed_bare && line->flags.separated.count == line->words.count - end)
+    bool deletes = line->command == &command_del;
+    const char *likely = is_bare(check, index) ? typo_in_range_end(key, word, &line->flags, arena) : NULL;
+    if (likely == NULL && is_bare(check, index) && line->flags.separated.count == line->words.count - end)
         likely = "a comment starts with # and a space, not with --.";
+    if (likely != NULL)
+        return refuse(check, SHELL_BAD_ARGUMENTS, index,
+                      arena_printf(arena, "this word would be the end of a range; %s If a range is intended, %s",
+                                   likely, deletes ? "add --range" : "quote the word"));
 
-    /* Quotes normally turn off the typo check. But still check JSON or a word with spaces: it may be the
-     * value of a put that was edited into a del. */
+    /* build_request checks a deletion, but only if all values are known. So if the key may contain an unknown variable,
+     * check the end against its leading slash. */
     bool is_as_typed = bytes_equal(word, check->statement->words.items[index]);
-    bool may_be_value = is_as_typed && (is_json(check, index) || bytes_find_byte(word, ' ') != NULL);
-    /* If the key may contain an unknown variable, rely only on its leading slash. */
-    if (check->has_unknown_value && key.size > 0) key.size = key.data[0] == '/';
-    bool is_range = line->words.count == 2 && deletes && !flag_bool(&line->flags, "prefix");
-    if (likely == NULL && is_range && (is_typed_bare || may_be_value))
-        likely = typo_in_deletion_end(key, word);
-
-    return likely == NULL ||
-           refuse(check, SHELL_BAD_ARGUMENTS, index,
-                  arena_printf(arena, "this word would be the end of a range; %s If a range is intended, %s",
-                               likely, deletes ? "add --range" : "quote the word"));
+    bool is_below_root = bytes_starts_with(key, BYTES_LITERAL("/"));
+    if (!deletes || !check->has_unknown_value || !is_as_typed || !is_below_root) return true;
+    const char *typo = typo_in_deletion_end(BYTES_LITERAL("/"), word, &line->flags, arena);
+    return typo == NULL || refuse(check, SHELL_BAD_ARGUMENTS, index, typo);
 }
 
 /* Warns of a key that ends in a slash but lacks --prefix, since the user probably means the keys below it.

@@ -23,6 +23,8 @@ struct script_parser {
 
 bool script_refuse(struct script_parser *parser, int status, size_t at, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* Returns the error for a variable that was never set. */
+const char *script_explain_unknown(struct bytes name, struct arena *arena);
 /* Reads the next line into *line, without surrounding white space. Returns false at the end of the text. */
 bool script_next_line(struct script_parser *parser, struct bytes *line);
 

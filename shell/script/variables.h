@@ -1,7 +1,7 @@
 /* variables: the string variables of a session, and their expansion in words.
  *
- * $NAME and ${NAME} are replaced in words without quotes and in "...". The result stays one word. A name that is
- * not set stays as it is, so that $5 or $HOME in a value remains literal text.
+ * $NAME and ${NAME} are replaced in words without quotes and in "...". The result stays one word. A $ that no name
+ * follows, as in $5, is literal text.
  *
  * A zeroed struct variables is empty. There is no I/O here. */
 #ifndef SHELL_SCRIPT_VARIABLES_H

@@ -25,10 +25,9 @@ static void line_deinit(struct txn_line *line)
 static bool make_comparison(struct txn_line *line, struct bytes text, struct buf *reason)
 {
     Etcdserverpb__Compare *compare = arena_alloc(line->arena, sizeof(*compare));
-    size_t used = 0;
-    if (txn_parse_compare(text, line->arena, compare, &used, reason) != SHELL_OK) return false;
+    if (txn_parse_compare(text, line->arena, compare, reason) != SHELL_OK) return false;
     /* The editor's syntax cannot express the comparison of a range, which only etcdtop makes. */
-    if (used < txn_trim(text).size || compare->range_end.len > 0) return false;
+    if (compare->range_end.len > 0) return false;
 
     line->compare = compare;
     line->words = txn_comparison_words(compare, line->arena);
@@ -40,7 +39,7 @@ static bool make_operation(struct txn_line *line, struct bytes text, struct buf 
     Etcdserverpb__RequestOp *operation = arena_alloc(line->arena, sizeof(*operation));
     struct txn_operation parsed;
     if (txn_parse_operation(text, line->arena, operation, &parsed, reason, reason) != SHELL_OK) return false;
-    if (parsed.surplus > 0 || parsed.has_stray_quote) return false;
+    if (!parsed.is_as_in_etcd) return false;
 
     line->operation = operation;
     line->words = parsed.words;

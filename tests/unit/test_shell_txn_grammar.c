@@ -37,7 +37,7 @@ static void compares_become_requests(void **state)
         struct arena *arena = arena_new();
         struct buf reason = {0};
         Etcdserverpb__Compare compare;
-        assert_int_equal(txn_parse_compare(text(compares[i].line), arena, &compare, NULL, &reason), 0);
+        assert_int_equal(txn_parse_compare(text(compares[i].line), arena, &compare, &reason), 0);
         assert_int_equal(compare.target, compares[i].target);
         assert_int_equal(compare.result, compares[i].result);
         assert_int_equal(compare.version, compares[i].number);
@@ -53,7 +53,7 @@ static void literals_use_gos_escapes(void **state)
     struct arena *arena = arena_new();
     struct buf reason = {0};
     Etcdserverpb__Compare compare;
-    assert_int_equal(txn_parse_compare(text("val(\"\\x61\\n\") = \"\\u00e9\\x00\""), arena, &compare, NULL,
+    assert_int_equal(txn_parse_compare(text("val(\"\\x61\\n\") = \"\\u00e9\\x00\""), arena, &compare,
                                        &reason),
                      0);
     assert_true(bytes_equal(message_bytes(compare.key), text("a\n")));
@@ -86,7 +86,7 @@ static void malformed_compares_are_refused_with_etcdctls_texts(void **state)
         struct arena *arena = arena_new();
         struct buf reason = {0};
         Etcdserverpb__Compare compare;
-        int status = txn_parse_compare(text(mistakes[i].line), arena, &compare, NULL, &reason);
+        int status = txn_parse_compare(text(mistakes[i].line), arena, &compare, &reason);
         assert_string_equal(buf_string(&reason), mistakes[i].reason);
         assert_int_equal(status, mistakes[i].status);
         buf_deinit(&reason);
@@ -94,16 +94,22 @@ static void malformed_compares_are_refused_with_etcdctls_texts(void **state)
     }
 }
 
-static void the_text_after_the_value_is_found(void **state)
+static void only_a_comment_may_follow_the_value(void **state)
 {
     (void)state;
+    static const struct {
+        const char *line;
+        int status;
+    } lines[] = {
+        {"value(\"k\") = \"{\"rps\":500}\"", 3}, {"value(\"k\") = \"1\" value(\"l\") = \"2\"", 3},
+        {"value(\"k\") = \"1\" && mod(\"l\") = \"2\"", 3}, {"value(\"k\") = \"a\"#b\"", 3},
+        {"value(\"k\") = \"1\" #one", 0}, {"value(\"k\") = \"1\"\t// one", 0},
+    };
     struct arena *arena = arena_new();
     struct buf reason = {0};
     Etcdserverpb__Compare compare;
-    size_t used = 0;
-    struct bytes line = text("value(\"k\") = \"{\"rps\":500}\"");
-    assert_int_equal(txn_parse_compare(line, arena, &compare, &used, &reason), 0);
-    assert_string_equal((const char *)line.data + used, "rps\":500}\"");
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
+        assert_int_equal(txn_parse_compare(text(lines[i].line), arena, &compare, &reason), lines[i].status);
     buf_deinit(&reason);
     arena_free(arena);
 }
@@ -217,7 +223,7 @@ int main(void)
         cmocka_unit_test(compares_become_requests),
         cmocka_unit_test(literals_use_gos_escapes),
         cmocka_unit_test(malformed_compares_are_refused_with_etcdctls_texts),
-        cmocka_unit_test(the_text_after_the_value_is_found),
+        cmocka_unit_test(only_a_comment_may_follow_the_value),
         cmocka_unit_test(words_are_split_at_blanks_and_quotes),
         cmocka_unit_test(a_bad_escape_is_refused),
         cmocka_unit_test(operations_take_their_commands_flags),
