@@ -188,6 +188,7 @@ static int start(struct options_parsed *parsed, int argc, char **argv, int *sign
 int main(int argc, char **argv)
 {
     signals_prepare();
+    argv = secret_hide_arguments(argc, argv);
     if (!standard_streams_ensure()) return EXIT_FAILURE;
     optional_call_prepare_threads();
     descriptors_prepare();

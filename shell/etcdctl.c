@@ -1,6 +1,7 @@
 #include "shell/etcdctl.h"
 
 #include "base/optional_call.h"
+#include "base/secret.h"
 #include "base/standard_streams.h"
 #include "base/utf8_locale.h"
 #include "shell/base/help.h"
@@ -91,17 +92,30 @@ static int run_without_command(struct shell *shell, const struct words *words, c
     return status;
 }
 
+/* Hides the password of `user add NAME:PASSWORD` from the process list. Only the command tells that it is one. */
+static void hide_new_password(const struct invocation *line, int count, char **arguments)
+{
+    if ((line->command->properties & COMMAND_TAKES_SECRETS) == 0 || line->words.count == 0) return;
+    const char *login = word_string(&line->words, 0);
+    size_t name_size = strcspn(login, ":");
+    for (int i = 1; i < count && login[name_size] == ':'; i++)
+        if (bytes_equal(line->typed.items[i - 1], line->words.items[0]))
+            memset(arguments[i] + name_size + 1, '*', strlen(login + name_size + 1));
+}
+
 int etcdctl_main(int argument_count, char **arguments)
 {
+    char **given = secret_hide_arguments(argument_count, arguments);
     if (!standard_streams_ensure()) return EXIT_FAILURE;
     optional_call_prepare_threads();
     utf8_locale_start();
     struct shell shell;
     shell_init(&shell, shell_standard_streams(), environ);
     struct arena *arena = arena_new();
-    struct words words = words_from(arena, argument_count - 1, arguments + 1);
+    struct words words = words_from(arena, argument_count - 1, given + 1);
     struct invocation line;
     bool is_parsed = command_read(&command_root, &words, NULL, arena, &line) == COMMAND_PARSED;
+    if (is_parsed) hide_new_password(&line, argument_count, arguments);
     int status = SHELL_OK;
     if (words.count == 1 && strcmp(word_string(&words, 0), "--help-man") == 0)
         shell_print(&shell, "%s", help_man_page(&command_manual, arena));

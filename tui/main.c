@@ -1,6 +1,7 @@
 /* etcdtop: a dashboard for etcd clusters. */
 #include "base/escape.h"
 #include "base/optional_call.h"
+#include "base/secret.h"
 #include "base/standard_streams.h"
 #include "base/utf8_locale.h"
 #include "shell/etcdctl.h"
@@ -41,6 +42,7 @@ int main(int count, char **arguments)
         return etcdctl_main(count, arguments);
     }
 
+    arguments = secret_hide_arguments(count, arguments);
     if (!standard_streams_ensure()) return EXIT_FAILURE;
     optional_call_prepare_threads();
     utf8_locale_start();

@@ -364,12 +364,23 @@ static void save_unsent_text(struct edit *edit)
     error_free(error);
 }
 
+/* A Secret is left in a file only if the user asks for that. */
+static bool may_save_text(struct edit *edit)
+{
+    struct shell *shell = edit->shell;
+    if (!value_holds_secret(edit->after.key, edit->after.value)) return true;
+    if (shell->streams.confirm != NULL && shell_confirm(shell, "Your text is a Secret. Save it in a file for --resume?"))
+        return true;
+    shell_print_error(shell, "Your text is a Secret, so it was not saved in a file\n");
+    return false;
+}
+
 static int run_edit(struct shell *shell, const struct invocation *line)
 {
     struct edit edit = {.shell = shell, .after = {.key = line->words.items[0]}, .format = &plain};
     int status = flag_changed(&line->flags, "value") ? edit_value(&edit, line) : edit_in_editor(&edit, line);
     bool is_argument = flag_changed(&line->flags, "value") && shell->streams.manner == SHELL_ONE_SHOT;
-    if (status != SHELL_OK && is_changed(&edit) && !is_argument)
+    if (status != SHELL_OK && is_changed(&edit) && !is_argument && may_save_text(&edit))
         save_unsent_text(&edit);
     else if (edit.path != NULL)
         unlink(edit.path);

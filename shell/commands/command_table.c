@@ -159,9 +159,8 @@ static const struct help_section sections[] = {
                     "interactive watch\n.TP\n.B 4\nunknown format or option value\n.TP\n.B 5\ninterrupted: "
                     "snapshot not saved, watch canceled by the server, lock lost while its command ran\n.TP\n.B 128\nbad arguments\n"},
     {"FILES",
-     ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell, and transactions from txn "
-     "\\-i, except those that may "
-     "contain a password\n.TP\n.I ~/.config/etcdctl/contexts.yaml\nthe contexts; below "
+     ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell, except those that may "
+     "contain a password or a Kubernetes Secret\n.TP\n.I ~/.config/etcdctl/contexts.yaml\nthe contexts; below "
      "$XDG_CONFIG_HOME if that is set\n.TP\n.I ~/.local/state/etcdctl/\nthe series that backup follow "
      "expects in each directory; below $XDG_STATE_HOME if that is set\n"},
     {"SEE ALSO", ".BR etcd (1),\n.BR etcdutl (1),\n.BR etcdtop (1)\n"},

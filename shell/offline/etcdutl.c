@@ -3,6 +3,7 @@
 
 #include "backend/backend.h"
 #include "base/optional_call.h"
+#include "base/secret.h"
 #include "base/standard_streams.h"
 #include "base/utf8_locale.h"
 #include "password/password.h"
@@ -124,6 +125,7 @@ static int run(struct shell *shell, const struct words *words)
 
 int main(int argument_count, char **arguments)
 {
+    arguments = secret_hide_arguments(argument_count, arguments);
     if (!standard_streams_ensure()) return EXIT_FAILURE;
     optional_call_prepare_threads();
     backend_limit_resident();

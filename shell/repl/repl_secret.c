@@ -3,6 +3,7 @@
 #include "base/secret.h"
 #include "shell/base/advice.h"
 #include "shell/repl/repl_internal.h"
+#include "tools/value/value.h"
 
 #include <ctype.h>
 
@@ -162,6 +163,60 @@ static bool only_names_user(const char *line)
            (strcmp(verb, "add") == 0 || strcmp(verb, "passwd") == 0);
 }
 
+/* ---- Finding values that are masked on a screen ---- */
+
+/* What the words of a line have, in all its statements and transactions. */
+struct values_found {
+    bool has_masked_word; /* a word is a Secret under any key */
+    bool has_secret_key;  /* a word is a key whose every value is masked */
+    bool has_value;       /* a word is stored or compared as a value */
+};
+
+static void examine_text(struct values_found *found, struct bytes text)
+{
+    found->has_masked_word |= value_holds_secret(BYTES_EMPTY, text);
+    found->has_secret_key |= value_holds_secret(text, BYTES_LITERAL("any value"));
+}
+
+static bool passes_value(const struct words *words, struct arena *arena)
+{
+    struct invocation line;
+    if (!command_parse(words, arena, &line)) return false;
+    const struct flag_value *option = flag_find(&line.flags, "value");
+    return (option != NULL && option->changed) || (line.command->takes[1] == WORD_VALUE && line.words.count > 1) ||
+           line.words.count > command_words_most(line.command) || line.flags.has_separator;
+}
+
+static void examine_statement(struct values_found *found, const struct line_statement *statement, struct arena *arena)
+{
+    for (size_t i = 0; i < statement->words.count; i++) examine_text(found, statement->words.items[i]);
+    found->has_value |= passes_value(&statement->words, arena);
+
+    for (enum line_part_name part = LINE_IF; statement->parts != NULL && part < LINE_PARTS; part++)
+        for (size_t i = 0; i < statement->parts[part].count; i++) {
+            const struct line_statement *item = &statement->parts[part].items[i];
+            examine_statement(found, item, arena);
+            found->has_value |= part == LINE_IF && bytes_starts_with(item->words.items[LINE_TARGET], BYTES_LITERAL("val"));
+        }
+}
+
+bool repl_has_masked_value(const char *line)
+{
+    struct arena *arena = arena_new();
+    struct script script;
+    struct values_found found = {0};
+    /* In a line with a mistake, any word may be a value. */
+    found.has_value = repl_parse_ahead(line, arena, &script) != LINE_COMPLETE || script.count == 0;
+    bool is_understood = !found.has_value;
+    examine_text(&found, bytes_from_string(line));
+    for (size_t i = 0; is_understood && i < script.count; i++)
+        examine_statement(&found, &script.statements[i].line, arena);
+    arena_free(arena);
+    return found.has_masked_word || (found.has_secret_key && found.has_value);
+}
+
+/* ---- The whole line ---- */
+
 bool repl_is_secret(const char *line)
 {
     if (only_names_user(line)) return false;
@@ -171,7 +226,7 @@ bool repl_is_secret(const char *line)
     enum verdict verdict = classify_line(line, arena);
     bool is_secret = verdict == TAKES_SECRET || strstr(flat, "passw") != NULL ||
                      strstr(flat, "--user") != NULL || strstr(flat, "--auth-jwt") != NULL ||
-                     secret_is_in(bytes_from_string(line)) ||
+                     secret_is_in(bytes_from_string(line)) || repl_has_masked_value(line) ||
                      has_suspicious_words(flat, verdict == UNDERSTOOD);
     arena_free(arena);
     return is_secret;

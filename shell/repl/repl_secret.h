@@ -1,4 +1,5 @@
-/* repl_secret: detects lines that may contain a password, to keep them out of histories, titles and the journal.
+/* repl_secret: detects lines that may contain a password or a Kubernetes Secret, to keep them out of histories, titles
+ * and the journal.
  *
  * A line is checked twice. First, the parser finds the commands that take a password. Then the words of the whole
  * text are scanned regardless of syntax, so that no quote, comment, prefix or program can hide such a command. The
@@ -10,6 +11,8 @@
 #include "base/buf.h"
 
 bool repl_is_secret(const char *line);
+/* The part of repl_is_secret that finds a value which the tools mask when they show it (tools/value/value.h). */
+bool repl_has_masked_value(const char *line);
 /* Whether its words show that running the line may prompt for a password. */
 bool repl_asks_secret(const char *line);
 /* Whether the line does not even resemble a command, like a password that was typed at the wrong prompt. */

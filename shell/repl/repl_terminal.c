@@ -294,7 +294,7 @@ bool repl_confirm(void *context, const char *question)
 
 /* ---- History ---- */
 
-/* `line` contains a password, possibly in a variable. Removes this session's history entries that set the
+/* `line` contains a secret, possibly in a variable. Removes this session's history entries that set the
  * variables it uses. */
 static void forget_secret_assignments(struct repl *repl, const char *line)
 {
@@ -319,10 +319,20 @@ static bool has_own_password(const struct shell *shell, struct bytes text)
     return false;
 }
 
+/* Whether the line has a Secret once its variables are replaced, as `put $key VALUE` may. */
+static bool expands_to_masked_value(const struct repl *repl, const char *line)
+{
+    struct buf expanded = {0};
+    bool has_variables = variables_expand(&repl->variables, bytes_from_string(line), &expanded).count > 0;
+    bool is_masked = has_variables && repl_has_masked_value(buf_string(&expanded));
+    buf_deinit(&expanded);
+    return is_masked;
+}
+
 void repl_remember(struct repl *repl, const char *line)
 {
     if (!repl->has_terminal) return;
-    if (repl_is_secret(line) || repl_is_stray_text(line) ||
+    if (repl_is_secret(line) || repl_is_stray_text(line) || expands_to_masked_value(repl, line) ||
         has_own_password(repl->shell, bytes_from_string(line))) {
         forget_secret_assignments(repl, line);
         return;

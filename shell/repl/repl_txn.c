@@ -498,20 +498,19 @@ static void write_option(struct buf *out, const struct flag_value *value)
     buf_deinit(&word);
 }
 
-/* Adds the transaction to the history. The entry reopens the editor, instead of running at once, in two
- * cases: if the transaction was not sent and may be unfinished, or if it comes from a one-shot command, whose
- * cluster may differ from that of the shell that recalls it. */
+/* Adds the transaction to the shell's history. If it was not sent, it may be unfinished, so the entry reopens the editor
+ * instead of running at once. */
 static void add_to_history(struct form *form, const struct invocation *line)
 {
     if (txn_draft_is_empty(&form->editor.draft)) return;
     struct buf options = {0}, entry = {0};
     for (size_t i = 0; i < line->flags.count; i++) {
         const struct flag_value *value = &line->flags.values[i];
-        if (value->changed && (form->asks_confirmation || !value->inherited) &&
+        if (value->changed && 
             !word_is_listed("interactive edit", bytes_from_string(value->flag->name), false))
             write_option(&options, value);
     }
-    txn_editor_write_entry(&form->editor, form->outcome != FORM_SENT || !form->asks_confirmation,
+    txn_editor_write_entry(&form->editor, form->outcome != FORM_SENT,
                            buf_string(&options), &entry);
     repl_remember(form->repl, buf_string(&entry));
     form->repl->has_edited = true;
@@ -543,7 +542,8 @@ static enum outcome edit(struct repl *repl, const struct invocation *line, struc
     repl->shell->is_drawing = false;
     txn_draft_check(&editor->draft);
     if (form.outcome == FORM_SENT) txn_draft_write_blocks(&editor->draft, text);
-    add_to_history(&form, line);
+    /* As in etcd, a one-shot command writes no file. */
+    if (repl->shell->streams.manner != SHELL_ONE_SHOT) add_to_history(&form, line);
     blocking_inbox_free(form.inbox);
     txn_editor_deinit(editor);
     return form.outcome;

@@ -284,6 +284,30 @@ const char *secret_mask_word(struct arena *arena, const char *before, const char
     return scan_word(arena, before, word, false);
 }
 
+/* Overwrites the part of `word` in which it differs from its masked form. */
+static void overwrite_masked(char *word, const char *masked)
+{
+    size_t from = 0, to = strlen(word), masked_to = strlen(masked);
+    while (from < to && word[from] == masked[from]) from++;
+    while (from < to && from < masked_to && word[to - 1] == masked[masked_to - 1]) {
+        to--;
+        masked_to--;
+    }
+    memset(word + from, '*', to - from);
+}
+
+char **secret_hide_arguments(int count, char **arguments)
+{
+    static char **volatile copy; /* stays reachable, so that it is no leak */
+    struct arena *arena = arena_new();
+    copy = mem_zalloc((size_t)count + 1, sizeof(*copy));
+    for (int i = 0; i < count; i++) copy[i] = mem_strdup(arguments[i]);
+    for (int i = 1; i < count; i++)
+        overwrite_masked(arguments[i], secret_mask_word(arena, copy[i - 1][0] == '-' ? copy[i - 1] : "", copy[i]));
+    arena_free(arena);
+    return copy;
+}
+
 void secret_remember(char *const *words)
 {
     struct arena *arena = arena_new();

@@ -25,6 +25,10 @@ bool secret_is_in(struct bytes text);
  * string in the arena. Of a ship or fetch command, only the program is left: any argument may be a secret. */
 const char *secret_mask_word(struct arena *arena, const char *before, const char *word);
 
+/* Overwrites the secrets in the arguments of main with asterisks, because every user can read those in the process list.
+ * Returns an unchanged copy, which lasts until the process ends. Call it once, first in main. */
+char **secret_hide_arguments(int count, char **arguments) __attribute__((warn_unused_result));
+
 /* Remembers the secrets in the environment and in these arguments, which end with NULL. Call it while no other thread
  * masks foreign text. */
 void secret_remember(char *const *words);
