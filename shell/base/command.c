@@ -11,8 +11,9 @@
 static const struct {
     const char *parent, *children;
 } commands_of_etcd[] = {
-    {"etcdctl", "alarm auth check compaction completion defrag del downgrade elect endpoint get help lease lock "
-                "make-mirror member move-leader options put role snapshot txn user version watch"},
+    {"etcdctl",
+     "alarm auth check compaction completion defrag del downgrade elect endpoint get help lease lock "
+     "make-mirror member move-leader options put role snapshot txn user version watch"},
     {"etcdutl", "completion defrag hashkv help migrate snapshot version"},
     {"", "del get put watch"}, /* the lines that txn and watch read */
     {"alarm", "disarm list"},

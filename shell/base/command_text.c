@@ -4,6 +4,7 @@
 #include "base/secret.h"
 #include "base/shell_word.h"
 #include "base/text.h"
+#include "shell/base/line.h"
 
 /* ---- flags ---- */
 
@@ -111,21 +112,6 @@ size_t command_text_separator(const struct invocation *line)
 
 /* ---- the whole line ---- */
 
-/* Quotes a word for the interactive shell. `$` and backticks are written as escapes, because that shell
- * expands variables and commands between double quotes. */
-static void quote_for_session(struct buf *out, struct bytes word)
-{
-    struct buf quoted = {0};
-    text_go_quote(&quoted, word);
-    for (size_t i = 0; i < quoted.size; i++) {
-        if (quoted.data[i] == '$' || quoted.data[i] == '`')
-            buf_printf(out, "\\x%02x", quoted.data[i]);
-        else
-            buf_append_byte(out, quoted.data[i]);
-    }
-    buf_deinit(&quoted);
-}
-
 static void append_word(struct buf *out, struct bytes word, enum command_reader reader, struct arena *arena)
 {
     const char *for_bash = arena_shell_word(arena, arena_string(arena, word));
@@ -133,7 +119,7 @@ static void append_word(struct buf *out, struct bytes word, enum command_reader 
     if (reader == COMMAND_FOR_BASH || bytes_equal(bytes_from_string(for_bash), word))
         buf_append_string(out, for_bash);
     else
-        quote_for_session(out, word);
+        line_quote_literal(out, word);
 }
 
 void command_text_append(struct buf *out, const struct invocation *line, enum command_reader reader)

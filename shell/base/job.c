@@ -71,7 +71,8 @@ static bool descends_from(pid_t process, pid_t ancestor)
 static int open_process_list(void)
 {
     char self[NAME_SIZE] = "";
-    if (readlink("/proc/self", self, sizeof(self) - 1) < 0 || strtol(self, NULL, DECIMAL) != getpid()) return -1;
+    if (readlink("/proc/self", self, sizeof(self) - 1) < 0 || strtol(self, NULL, DECIMAL) != getpid())
+        return -1;
     return open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
@@ -89,7 +90,8 @@ static void signal_job(const struct guard *guard, int number)
         unsigned short length;
         for (long at = 0; at < size; at += length) {
             memcpy(&length, entries.bytes + at + offsetof(struct dirent64, d_reclen), sizeof(length));
-            pid_t process = (pid_t)strtol(entries.bytes + at + offsetof(struct dirent64, d_name), NULL, DECIMAL);
+            pid_t process =
+                (pid_t)strtol(entries.bytes + at + offsetof(struct dirent64, d_name), NULL, DECIMAL);
             if (process != guard->program && descends_from(process, getpid())) kill(process, number);
         }
     }
@@ -119,14 +121,16 @@ static void sleep_until(int64_t deadline, int socket)
     sigdelset(&all_but_children, SIGCHLD);
     int64_t left = deadline - clock_read(CLOCK_MONOTONIC);
     const struct timespec timeout = {.tv_sec = left / SECOND, .tv_nsec = left % SECOND};
-    if (left > 0) (void)ppoll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, &timeout, &all_but_children);
+    if (left > 0)
+        (void)ppoll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, &timeout, &all_but_children);
 }
 
 /* Takes the newest deadline from the socket, and returns whether the job may go on. */
 static bool may_go_on(struct guard *guard)
 {
     ssize_t size;
-    while ((size = recv(guard->socket, &guard->deadline, sizeof(guard->deadline), MSG_DONTWAIT)) > 0) continue;
+    while ((size = recv(guard->socket, &guard->deadline, sizeof(guard->deadline), MSG_DONTWAIT)) > 0)
+        continue;
     bool is_open = size < 0 && errno == EAGAIN;
     return is_open && clock_read(CLOCK_MONOTONIC) < guard->deadline;
 }

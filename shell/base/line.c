@@ -756,7 +756,7 @@ bool line_words_before(struct bytes text, struct arena *arena, struct words *wor
 
 static bool needs_no_quotes(struct bytes word)
 {
-    static const char special[] = "\"'|<>;&#{[";
+    static const char special[] = "\"'|<>;&#{[$`";
     if (word.size == 0 || !text_is_utf8(word)) return false;
     for (size_t i = 0; i < word.size; i++) {
         uint8_t byte = word.data[i];
@@ -767,6 +767,19 @@ static bool needs_no_quotes(struct bytes word)
     return true;
 }
 
+void line_quote_literal(struct buf *out, struct bytes word)
+{
+    struct buf quoted = {0};
+    text_go_quote(&quoted, word);
+    for (size_t i = 0; i < quoted.size; i++) {
+        if (quoted.data[i] == '$' || quoted.data[i] == '`')
+            buf_printf(out, "\\x%02x", quoted.data[i]);
+        else
+            buf_append_byte(out, quoted.data[i]);
+    }
+    buf_deinit(&quoted);
+}
+
 void line_quote_word(struct buf *out, struct bytes word, char quote)
 {
     if (quote == '\'' || (quote == 0 && needs_no_quotes(word))) {
@@ -774,7 +787,7 @@ void line_quote_word(struct buf *out, struct bytes word, char quote)
         return;
     }
     struct buf quoted = {0};
-    text_go_quote(&quoted, word);
+    line_quote_literal(&quoted, word);
     /* If the user has typed the opening quote, leave out both quotes: readline adds the closing one. */
     size_t cut = quote == '"' ? 1 : 0;
     buf_append(out, quoted.data + cut, quoted.size - 2 * cut);

@@ -124,6 +124,8 @@ size_t line_name_size(struct bytes text);
  * <. Returns false after |, where a program follows. */
 bool line_words_before(struct bytes text, struct arena *arena, struct words *words, bool *in_file);
 
+/* Appends `word` in double quotes. `$` and backticks are written as escapes, so that nothing in it is expanded. */
+void line_quote_literal(struct buf *out, struct bytes word);
 /* Appends `word`, quoted if necessary, so that line_parse reads it back as one word. `quote` is the opening
  * quote that the user has already typed, or 0. */
 void line_quote_word(struct buf *out, struct bytes word, char quote);

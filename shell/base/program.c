@@ -149,7 +149,8 @@ int program_run(const struct words *words, char **environment, const char *const
         if (place != NULL) place->process = 0;
     }
 
-    int result = failure != 0 ? program_explain_failure(&call, failure, reason) : program_explain_end(status, reason);
+    int result =
+        failure != 0 ? program_explain_failure(&call, failure, reason) : program_explain_end(status, reason);
     program_call_deinit(&call);
     return result;
 }

@@ -104,23 +104,28 @@ static int run_group(struct shell *shell, const struct invocation *line)
     return shell_fail(shell, SHELL_FAILED, "%s", arena_take_text(shell->arena, &advice));
 }
 
-/* Whether `word` is "true" after a switch, as in `--cluster true`. The switch means that without it. */
-static bool confirms_switch(const struct invocation *line, struct bytes word)
+/* Whether the word was typed after an option that takes no value, as in `--cluster true`. */
+static bool follows_switch(const struct invocation *line, struct bytes word)
 {
-    if (!bytes_equal(word, BYTES_LITERAL("true"))) return false;
     for (size_t i = 1; i < line->typed.count; i++) {
         const char *before = word_string(&line->typed, i - 1);
-        const struct flag_value *value = strncmp(before, "--", 2) == 0 ? flag_find(&line->flags, before + 2) : NULL;
-        if (value != NULL && value->flag->type == FLAG_BOOL && bytes_equal(line->typed.items[i], word)) return true;
+        const struct flag_value *value =
+            strncmp(before, "--", 2) == 0 ? flag_find(&line->flags, before + 2) : NULL;
+        if (value != NULL && value->flag->type == FLAG_BOOL && bytes_equal(line->typed.items[i], word))
+            return true;
     }
     return false;
 }
 
-/* Whether the line would lose something without the words after the first `most`. */
+/* Whether the line would lose something without the words after the first `most`. An empty word, as from an unset
+ * variable, and "true" after a switch change nothing. */
 static bool has_surplus(const struct invocation *line, size_t most)
 {
-    for (size_t i = most; i < line->words.count; i++)
-        if (line->words.items[i].size > 0 && !confirms_switch(line, line->words.items[i])) return true;
+    for (size_t i = most; i < line->words.count; i++) {
+        struct bytes word = line->words.items[i];
+        bool confirms_switch = bytes_equal(word, BYTES_LITERAL("true")) && follows_switch(line, word);
+        if (word.size > 0 && !confirms_switch) return true;
+    }
     return false;
 }
 
@@ -133,14 +138,21 @@ static int refuse_surplus(struct shell *shell, const struct invocation *line)
                       command->takes[1] == WORD_VALUE ? "; quote a value that has spaces" : "");
 }
 
-/* Finds an option with a typographic dash, as a web page gives it, that would be taken for the end of a range. A script
- * was checked before it began, where quotes can show that the word is meant; in bash, only -- can. */
+/* Finds a part of an option that would be taken for the end of a range. A script was checked before it began, where
+ * quotes can show that the word is meant; in bash, only -- can. */
 static const char *check_range_end(struct shell *shell, const struct invocation *line)
 {
     size_t end = line->command->range_end;
-    if (shell->streams.manner != SHELL_ONE_SHOT || end == 0 || end + line->flags.separated.count >= line->words.count)
+    if (shell->streams.manner != SHELL_ONE_SHOT || end == 0 ||
+        end + line->flags.separated.count >= line->words.count)
         return NULL;
-    return typo_in_value(line->words.items[end], &line->flags, shell->arena);
+
+    struct bytes word = line->words.items[end];
+    if (!word_is_listed("true false", word, true) || !follows_switch(line, word))
+        return typo_in_value(word, &line->flags, shell->arena);
+    return arena_printf(shell->arena,
+                        "%s would be the end of a range: write --OPTION=%s, or put -- before a key",
+                        word.data, word.data);
 }
 
 int shell_invoke(struct shell *shell, const struct invocation *line)

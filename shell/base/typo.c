@@ -126,8 +126,7 @@ const char *typo_in_range_end(struct bytes key, struct bytes word, const struct 
     bool is_sign =
         first.size > 0 && (first.code_point <= ' ' || strchr("-*`\\=,.:!?&", word.data[0]) != NULL);
     bool begins_alike = first.code_point == character_at(key, 0).code_point;
-    if (likely == NULL && !begins_alike &&
-        (first.lookalike == LOOKALIKE_PUNCTUATION || (is_sign && word.size <= 2)))
+    if (likely == NULL && !begins_alike && (first.lookalike != LOOKALIKE_NONE || (is_sign && word.size <= 2)))
         likely = "it does not look like a key.";
     return likely;
 }
@@ -142,7 +141,8 @@ static bool is_customary_upper_bound(struct bytes word)
 }
 
 /* Returns why the word is unlikely to end a deletion that begins at `key`, or NULL. */
-static const char *doubt_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags, struct arena *arena)
+static const char *doubt_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags,
+                                      struct arena *arena)
 {
     if (is_customary_upper_bound(word) || bytes_equal(word, key)) return NULL;
     const char *likely = typo_in_range_end(key, word, flags, arena);
@@ -156,18 +156,23 @@ static const char *doubt_deletion_end(struct bytes key, struct bytes word, const
     struct character first = character_at(word, 0);
     /* A single character is a plausible range end, as in "/app/ 0". But after a full path such as /count, it
      * is more likely a value typed by mistake. */
-    bool is_bound = word.size == 1 && (start != '/' || key.data[key.size - 1] == '/');
+    bool is_path = bytes_contains_byte(key, '/');
+    bool is_bound = word.size == 1 && (!is_path || key.data[key.size - 1] == '/');
     if (start == end || is_bound) return NULL;
-    bool is_other_kind = start < 0x80 && (ispunct(start) || (first.size > 1 && word.size > first.size));
-    return is_other_kind ? "it sorts far after the key. del takes no value, and a key with a space needs quotes."
-                         : NULL;
+    bool leaves_paths = is_path && !bytes_contains_byte(word, '/');
+    bool leaves_ascii = start < 0x80 && first.size > 1 && word.size > first.size;
+    if (!leaves_paths && !leaves_ascii && (start >= 0x80 || !ispunct(start))) return NULL;
+    return "it sorts far after the key. del takes no value, and a key with a space needs quotes.";
 }
 
-const char *typo_in_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags, struct arena *arena)
+const char *typo_in_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags,
+                                 struct arena *arena)
 {
     const char *doubt = doubt_deletion_end(key, word, flags, arena);
     if (doubt == NULL) return NULL;
-    return arena_printf(arena, "the second word would be the end of a range; %s If a range is intended, add --range", doubt);
+    return arena_printf(arena,
+                        "the second word would be the end of a range; %s If a range is intended, add --range",
+                        doubt);
 }
 
 bool typo_is_command(struct bytes line)

@@ -23,7 +23,8 @@ const char *typo_in_range_end(struct bytes key, struct bytes word, const struct 
                               struct arena *arena);
 /* A stricter check for the range end of a deletion, even a quoted one. It also finds a value, a second key, or the rest
  * of a key that contains a space. */
-const char *typo_in_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags, struct arena *arena);
+const char *typo_in_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags,
+                                 struct arena *arena);
 /* Whether a script line that should be a password looks like a command or a comment. */
 bool typo_is_command(struct bytes line);
 

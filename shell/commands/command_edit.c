@@ -369,7 +369,8 @@ static bool may_save_text(struct edit *edit)
 {
     struct shell *shell = edit->shell;
     if (!value_holds_secret(edit->after.key, edit->after.value)) return true;
-    if (shell->streams.confirm != NULL && shell_confirm(shell, "Your text is a Secret. Save it in a file for --resume?"))
+    if (shell->streams.confirm != NULL &&
+        shell_confirm(shell, "Your text is a Secret. Save it in a file for --resume?"))
         return true;
     shell_print_error(shell, "Your text is a Secret, so it was not saved in a file\n");
     return false;

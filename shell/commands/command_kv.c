@@ -388,7 +388,8 @@ const struct command command_del = {
     .summary = "Deletes one key, a range or a prefix",
     .examples = "del /app/mode\n"
                 "del --prefix /app/ --dry-run",
-    .description = "A range does not include range_end. An end that sorts before the key, or looks like a value or an option, "
+    .description = "A range does not include range_end. An end that sorts before the key, or looks like a "
+                   "value or an option, "
                    "needs --range. `revert` brings deleted keys back.",
     .flags = kv_del_flags,
     .run = run_del,

@@ -79,7 +79,8 @@ static int hold_on(struct holder *holder, const char *lost)
     begin_tenure(holder);
     wait_while(holder, TENURE_HELD);
     tenure_free(holder->tenure);
-    return has_lost(holder) ? shell_fail(holder->shell, SHELL_FAILED, "%s: %s", lost, losses[holder->state]) : SHELL_OK;
+    return has_lost(holder) ? shell_fail(holder->shell, SHELL_FAILED, "%s: %s", lost, losses[holder->state])
+                            : SHELL_OK;
 }
 
 /* Returns the status of a command that has released its key with this result. */
@@ -99,12 +100,13 @@ static const struct flag lock_flags[] = {
 
 static int report_loss(const struct holder *holder, const char *consequence)
 {
-    return shell_fail(holder->shell, SHELL_INTERRUPTED, "the lock is lost: %s. %s%s", losses[holder->state], consequence,
+    return shell_fail(holder->shell, SHELL_INTERRUPTED, "the lock is lost: %s. %s%s", losses[holder->state],
+                      consequence,
                       holder->state == TENURE_UNCONFIRMED ? "; a longer --ttl outlasts a longer outage" : "");
 }
 
-/* Moves the job's deadline on with each renewal, until the job has ended or the lock is lost. */
-static void follow_job(struct holder *holder, struct job *job)
+/* Moves the job's deadline on with each renewal, until the lock is lost. Returns true if the job has ended. */
+static bool follow_job(struct holder *holder, struct job *job)
 {
     struct pollfd ready[] = {{.fd = job->socket, .events = POLLIN},
                              {.fd = tenure_descriptor(holder->tenure), .events = POLLIN}};
@@ -117,14 +119,19 @@ static void follow_job(struct holder *holder, struct job *job)
         holder->state = tenure_update(holder->tenure, false);
     }
     blocking_release_interrupts(holder->shell->client);
+    return ready[0].revents != 0;
 }
 
 static int run_job(struct holder *holder, const struct program_call *call, struct buf *reason)
 {
     struct job job;
-    if (!job_start(&job, call, tenure_deadline(holder->tenure), tenure_grace(holder->tenure), reason)) return SHELL_FAILED;
-    follow_job(holder, &job);
-    if (has_lost(holder)) job_cancel(&job);
+    if (!job_start(&job, call, tenure_deadline(holder->tenure), tenure_grace(holder->tenure), reason))
+        return SHELL_FAILED;
+    if (!follow_job(holder, &job)) {
+        job_cancel(&job);
+        /* The wait may be long, if a process of the job belongs to another user. */
+        shell_print_error(holder->shell, "Warning: the lock is lost, so the command is being ended\n");
+    }
 
     bool was_cut_short;
     int status = job_wait(&job, &was_cut_short, reason);
@@ -154,7 +161,7 @@ static int run_program(struct holder *holder, const struct words *program)
         program_call_deinit(&call);
     }
     const char *text = arena_take_text(shell->arena, &reason);
-    if (has_lost(holder)) return report_loss(holder, "The command has been ended");
+    if (has_lost(holder)) return report_loss(holder, "The command may not have finished");
     return status == SHELL_OK ? SHELL_OK : shell_fail(shell, status, "%s", text);
 }
 
@@ -190,7 +197,8 @@ static int lock_and_hold(struct shell *shell, const struct invocation *line, str
         status = run_and_unlock(&holder, session, &program);
     } else {
         status = hold_on(&holder, "session expired");
-        if (!has_lost(&holder)) status = status_after_release(shell, status, recipe_unlock(session, &holder.hold));
+        if (!has_lost(&holder))
+            status = status_after_release(shell, status, recipe_unlock(session, &holder.hold));
     }
     recipe_hold_deinit(&holder.hold);
     return status;
@@ -220,11 +228,12 @@ const struct command command_lock = {
     .usage = "<lockname> [command [argument ...]]",
     .summary = "Waits for a lock and holds it",
     .examples = "lock /locks/deploy -- ./deploy.sh",
-    .description = "With a command: holds the lock while it runs, with ETCD_LOCK_KEY and ETCD_LOCK_REV in "
-                   "its environment, and exits with its status. Without: holds the lock until interrupted.\n\n"
-                   "The lock is lost when its key is deleted, or when no renewal has succeeded for most of the TTL. "
-                   "The command and its children then get SIGTERM, and SIGKILL within a second, and the exit status "
-                   "is 5 (without a command, 1). They are also ended if etcdctl is killed.",
+    .description =
+        "With a command: holds the lock while it runs, with ETCD_LOCK_KEY and ETCD_LOCK_REV in "
+        "its environment, and exits with its status. Without: holds the lock until interrupted.\n\n"
+        "The lock is lost when its key is deleted, or when no renewal has succeeded for most of the TTL. "
+        "The command and its children then get SIGTERM, and SIGKILL within a second, and the exit status "
+        "is 5 (without a command, 1). They are also ended if etcdctl is killed.",
     .flags = lock_flags,
     .run = run_lock,
     .refine = refine_lock,
@@ -285,7 +294,8 @@ static int campaign(struct shell *shell, const struct invocation *line)
         status = shell_fail_call(shell, SHELL_FAILED, error);
     } else {
         status = hold_on(&holder, "elect: session expired");
-        if (!has_lost(&holder)) status = status_after_release(shell, status, recipe_resign(session, &holder.hold));
+        if (!has_lost(&holder))
+            status = status_after_release(shell, status, recipe_resign(session, &holder.hold));
     }
     recipe_hold_deinit(&holder.hold);
     recipe_session_free(session);

@@ -157,10 +157,12 @@ static const struct help_section sections[] = {
     {"EXIT STATUS", ".TP\n.B 0\nsuccess\n.TP\n.B 1\nthe request failed, or the command line could not be "
                     "parsed\n.TP\n.B 2\nno connection or login\n.TP\n.B 3\nbad input in a transaction or an "
                     "interactive watch\n.TP\n.B 4\nunknown format or option value\n.TP\n.B 5\ninterrupted: "
-                    "snapshot not saved, watch canceled by the server, lock lost while its command ran\n.TP\n.B 128\nbad arguments\n"},
+                    "snapshot not saved, watch canceled by the server, lock lost while its command "
+                    "ran\n.TP\n.B 128\nbad arguments\n"},
     {"FILES",
      ".TP\n.I ~/.etcdctl_history\nlines typed into the interactive shell, except those that may "
-     "contain a password or a Kubernetes Secret\n.TP\n.I ~/.config/etcdctl/contexts.yaml\nthe contexts; below "
+     "contain a password or a Kubernetes Secret\n.TP\n.I ~/.config/etcdctl/contexts.yaml\nthe contexts; "
+     "below "
      "$XDG_CONFIG_HOME if that is set\n.TP\n.I ~/.local/state/etcdctl/\nthe series that backup follow "
      "expects in each directory; below $XDG_STATE_HOME if that is set\n"},
     {"SEE ALSO", ".BR etcd (1),\n.BR etcdutl (1),\n.BR etcdtop (1)\n"},
@@ -171,8 +173,8 @@ const struct help_manual command_manual = {
     .root = &command_root,
     .title = "command line client and interactive shell for etcd",
     .synopsis = "[\\fIoptions\\fR] [\\fIcommand\\fR [\\fIarguments\\fR]]",
-    .description =
-        "talks to the members of an etcd cluster. Options may appear anywhere on the line; the names of the commands that etcd has too "
-        "may be abbreviated as long as they stay unique;\n.B \\-\\-\nends the options.\n",
+    .description = "talks to the members of an etcd cluster. Options may appear anywhere on the line; the "
+                   "names of the commands that etcd has too "
+                   "may be abbreviated as long as they stay unique;\n.B \\-\\-\nends the options.\n",
     .sections = sections,
 };

@@ -313,7 +313,8 @@ static int run_watch(struct shell *shell, const struct invocation *line)
     struct buf reason = {0};
     bool interactive = flag_bool(&line->flags, "interactive"), refusable;
     if (interactive && line->words.count > 0)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "watch -i takes no arguments: it reads lines such as `watch KEY`");
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "watch -i takes no arguments: it reads lines such as `watch KEY`");
     if (interactive && shell->streams.in.descriptor < 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "there is no standard input to read watch commands from");

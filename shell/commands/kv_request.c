@@ -54,7 +54,8 @@ const struct flag kv_del_flags[] = {
     {"prefix", 0, FLAG_BOOL, "false", "all keys with the given prefix", NULL},
     {"prev-kv", 0, FLAG_BOOL, "false", "show what was deleted", NULL},
     {"from-key", 0, FLAG_BOOL, "false", "all keys from the given key onward, in byte order", NULL},
-    {"range", 0, FLAG_BOOL, "false", "the two keys are a range: do not pause, and accept an end that looks like a mistake", NULL},
+    {"range", 0, FLAG_BOOL, "false",
+     "the two keys are a range: do not pause, and accept an end that looks like a mistake", NULL},
     DRY_RUN_FLAG,
     {0},
 };

@@ -224,7 +224,8 @@ static bool may_follow_value(struct bytes rest)
     return rest.size == 0 || (space_size(rest) > 0 && is_comment(skip_spaces(rest)));
 }
 
-int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, struct buf *reason)
+int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare,
+                      struct buf *reason)
 {
     line = txn_trim(line);
     const uint8_t *parenthesis = bytes_find_byte(line, '(');
@@ -235,7 +236,8 @@ int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Comp
     int status = build_compare(line, &parts, arena, compare, reason);
     if (status == SHELL_OK && !may_follow_value(rest)) {
         status = malformed(reason, line, NULL);
-        buf_append_string(reason, " (text after the value: put each comparison on its own line, and write \\\" for a quote in the value)");
+        buf_append_string(reason, " (text after the value: put each comparison on its own line, and write "
+                                  "\\\" for a quote in the value)");
     }
     buf_deinit(&parts.key);
     buf_deinit(&parts.range_end);
@@ -410,7 +412,8 @@ static bool read_whole(struct bytes line, struct arena *arena, struct txn_operat
     struct line_part part = {0};
     struct buf ignored = {0};
     size_t at = 0;
-    bool is_read = line_parse_item(line, &at, LINE_THEN, LINE_BLOCKS_OF_ONE_SHOT, arena, &part, &ignored) == LINE_COMPLETE;
+    bool is_read = line_parse_item(line, &at, LINE_THEN, LINE_BLOCKS_OF_ONE_SHOT, arena, &part, &ignored) ==
+                   LINE_COMPLETE;
     buf_deinit(&ignored);
     if (!is_read || at < line.size) return false;
 
@@ -443,9 +446,12 @@ int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__Re
         return build_operation(operation, arena, request, reason);
     /* The error does not repeat the line, which may hold a secret value. */
     if (has_stray_quote)
-        buf_printf(reason, "invalid txn request: a quote after %s is not closed; write a line break as \\n", command->name);
+        buf_printf(reason, "invalid txn request: a quote after %s is not closed; write a line break as \\n",
+                   command->name);
     else
-        buf_printf(reason, "invalid txn request: too many arguments: %s takes %s; quote a key or value that has spaces",
-                   command->name, command->usage);
+        buf_printf(
+            reason,
+            "invalid txn request: too many arguments: %s takes %s; quote a key or value that has spaces",
+            command->name, command->usage);
     return SHELL_BAD_INPUT;
 }

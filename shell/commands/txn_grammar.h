@@ -21,7 +21,8 @@ struct bytes txn_trim(struct bytes line);
 
 /* Parses one comparison into *compare, with memory from the arena. Only a comment may follow the value. Returns 0, or
  * the exit code with the reason. */
-int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare, struct buf *reason);
+int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare,
+                      struct buf *reason);
 
 /* Checks the four words of a comparison (base/line.h). Returns NULL, or an error message, with the index of
  * the faulty word in *wrong. */
@@ -43,7 +44,7 @@ struct txn_operation {
     struct words words; /* all words of the line, including the command's name and the options */
     struct invocation line;
     bool is_as_in_etcd; /* etcd reads the same words; false for a line with a comment, or JSON with blanks */
-    bool warns; /* see kv_del_request */
+    bool warns;         /* see kv_del_request */
 };
 
 /* Parses one operation into *request, with memory from the arena. A line of which etcd would ignore a word or a quote

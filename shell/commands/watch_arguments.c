@@ -27,7 +27,9 @@ int watch_arguments_read(const struct words *words, const struct words *separate
     if (!has_key && own == 0) return refuse(reason, "bad number of arguments");
     if (has_key && own > 0)
         return refuse(reason, "bad number of arguments (found conflicting environment key)");
-    if (own > 2) return refuse(reason, "bad number of arguments (watch takes a key and a range end; a program follows --)");
+    if (own > 2)
+        return refuse(reason,
+                      "bad number of arguments (watch takes a key and a range end; a program follows --)");
     if (has_separator && separated->count == 0)
         return refuse(reason, "bad number of arguments (found separator --, but no commands)");
     *arguments = (struct watch_arguments){.command = *separated};

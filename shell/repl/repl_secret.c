@@ -183,11 +183,13 @@ static bool passes_value(const struct words *words, struct arena *arena)
     struct invocation line;
     if (!command_parse(words, arena, &line)) return false;
     const struct flag_value *option = flag_find(&line.flags, "value");
-    return (option != NULL && option->changed) || (line.command->takes[1] == WORD_VALUE && line.words.count > 1) ||
+    return (option != NULL && option->changed) ||
+           (line.command->takes[1] == WORD_VALUE && line.words.count > 1) ||
            line.words.count > command_words_most(line.command) || line.flags.has_separator;
 }
 
-static void examine_statement(struct values_found *found, const struct line_statement *statement, struct arena *arena)
+static void examine_statement(struct values_found *found, const struct line_statement *statement,
+                              struct arena *arena)
 {
     for (size_t i = 0; i < statement->words.count; i++) examine_text(found, statement->words.items[i]);
     found->has_value |= passes_value(&statement->words, arena);
@@ -196,7 +198,8 @@ static void examine_statement(struct values_found *found, const struct line_stat
         for (size_t i = 0; i < statement->parts[part].count; i++) {
             const struct line_statement *item = &statement->parts[part].items[i];
             examine_statement(found, item, arena);
-            found->has_value |= part == LINE_IF && bytes_starts_with(item->words.items[LINE_TARGET], BYTES_LITERAL("val"));
+            found->has_value |=
+                part == LINE_IF && bytes_starts_with(item->words.items[LINE_TARGET], BYTES_LITERAL("val"));
         }
 }
 

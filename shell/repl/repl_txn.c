@@ -506,12 +506,11 @@ static void add_to_history(struct form *form, const struct invocation *line)
     struct buf options = {0}, entry = {0};
     for (size_t i = 0; i < line->flags.count; i++) {
         const struct flag_value *value = &line->flags.values[i];
-        if (value->changed && 
+        if (value->changed &&
             !word_is_listed("interactive edit", bytes_from_string(value->flag->name), false))
             write_option(&options, value);
     }
-    txn_editor_write_entry(&form->editor, form->outcome != FORM_SENT,
-                           buf_string(&options), &entry);
+    txn_editor_write_entry(&form->editor, form->outcome != FORM_SENT, buf_string(&options), &entry);
     repl_remember(form->repl, buf_string(&entry));
     form->repl->has_edited = true;
     if (form->repl->shell->journal != NULL)

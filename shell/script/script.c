@@ -21,7 +21,8 @@ bool script_refuse(struct script_parser *parser, int status, size_t at, const ch
 
 const char *script_explain_unknown(struct bytes name, struct arena *arena)
 {
-    return arena_printf(arena, "there is no variable $%s; use '...' for a literal $", arena_string(arena, name));
+    return arena_printf(arena, "there is no variable $%s; use '...' for a literal $",
+                        arena_string(arena, name));
 }
 
 bool script_next_line(struct script_parser *parser, struct bytes *line)

@@ -84,7 +84,8 @@ static const char *find_unexpanded(const struct check *check, size_t index, stru
         return "quotes inside a word are literal: remove them, or quote the whole word";
     const char *brace = strstr(word, "${");
     size_t size = brace != NULL ? line_name_size(bytes_from_string(brace + 2)) : 0;
-    if (size > 0 && brace[2 + size] != '}') return "only $NAME and ${NAME} are expanded; use '...' for literal text";
+    if (size > 0 && brace[2 + size] != '}')
+        return "only $NAME and ${NAME} are expanded; use '...' for literal text";
     if (expansion.unknown.size == 0 || check->parser->includes) return NULL;
     return script_explain_unknown(expansion.unknown, check->parser->scratch);
 }
@@ -97,7 +98,8 @@ static const char *find_variable_in_json(const struct check *check, size_t index
         json = bytes_between(dollar + 1, json.data + json.size);
         size_t size = line_name_size(bytes_trim_start(json, "{"));
         if (size > 0 && !bytes_starts_with(bytes_skip(json, size), BYTES_LITERAL("\":")))
-            return "variables are not expanded in JSON: use \"...\" to expand them, or '...' for literal text";
+            return "variables are not expanded in JSON: use \"...\" to expand them, or '...' for literal "
+                   "text";
     }
     return NULL;
 }
@@ -113,10 +115,12 @@ static bool replace_variables(struct check *check)
         if (expands) expansion = variables_expand(&parser->variables, statement->words.items[i], &word);
         words_add(&check->words, parser->scratch, expands ? buf_bytes(&word) : statement->words.items[i]);
         buf_deinit(&word);
-        check->has_unknown_value |= expansion.unset.size > 0 || (parser->includes && expansion.unknown.size > 0);
+        check->has_unknown_value |=
+            expansion.unset.size > 0 || (parser->includes && expansion.unknown.size > 0);
 
-        const char *mistake = expands ? find_unexpanded(check, i, expansion)
-                              : is_json(check, i) ? find_variable_in_json(check, i) : NULL;
+        const char *mistake = expands             ? find_unexpanded(check, i, expansion)
+                              : is_json(check, i) ? find_variable_in_json(check, i)
+                                                  : NULL;
         /* As in etcd, $ is ordinary text for a one-shot `txn -i`, which has no variables. */
         if (mistake != NULL && parser->form == LINE_BLOCKS_OF_ONE_SHOT)
             warn(check, i, mistake);
@@ -258,7 +262,8 @@ static bool check_range_end(struct check *check, size_t end)
         likely = "a comment starts with # and a space, not with --.";
     if (likely != NULL)
         return refuse(check, SHELL_BAD_ARGUMENTS, index,
-                      arena_printf(arena, "this word would be the end of a range; %s If a range is intended, %s",
+                      arena_printf(arena,
+                                   "this word would be the end of a range; %s If a range is intended, %s",
                                    likely, deletes ? "add --range" : "quote the word"));
 
     /* build_request checks a deletion, but only if all values are known. So if the key may contain an unknown variable,

@@ -303,7 +303,8 @@ char **secret_hide_arguments(int count, char **arguments)
     copy = mem_zalloc((size_t)count + 1, sizeof(*copy));
     for (int i = 0; i < count; i++) copy[i] = mem_strdup(arguments[i]);
     for (int i = 1; i < count; i++)
-        overwrite_masked(arguments[i], secret_mask_word(arena, copy[i - 1][0] == '-' ? copy[i - 1] : "", copy[i]));
+        overwrite_masked(arguments[i],
+                         secret_mask_word(arena, copy[i - 1][0] == '-' ? copy[i - 1] : "", copy[i]));
     arena_free(arena);
     return copy;
 }

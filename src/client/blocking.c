@@ -533,7 +533,8 @@ static void start_source(void *context, struct client *client)
             client_call(client, source->rpc, source->request, source->call_options, on_posted_reply, source);
         break;
     case SOURCE_RENEWAL:
-        source->call = client_keep_alive_once(client, source->lease, source->call_options, on_posted_reply, source);
+        source->call =
+            client_keep_alive_once(client, source->lease, source->call_options, on_posted_reply, source);
         break;
     }
     source->watch_options = NULL;
@@ -591,7 +592,10 @@ struct blocking_source *blocking_post(struct blocking_inbox *inbox, enum client_
 struct blocking_source *blocking_post_renewal(struct blocking_inbox *inbox, int64_t lease,
                                               const struct client_call_options *options, void *tag)
 {
-    return source_new(inbox, &(struct blocking_source){.kind = SOURCE_RENEWAL, .lease = lease, .call_options = options, .tag = tag});
+    return source_new(inbox, &(struct blocking_source){.kind = SOURCE_RENEWAL,
+                                                       .lease = lease,
+                                                       .call_options = options,
+                                                       .tag = tag});
 }
 
 static void cancel_source(void *context, struct client *client)

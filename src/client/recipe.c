@@ -230,7 +230,8 @@ struct client_error *recipe_unlock(struct recipe_session *session, struct recipe
     struct arena *arena = arena_new();
     const Etcdserverpb__DeleteRangeResponse *response = NULL;
     blocking_hold_interrupts(session->blocking);
-    struct client_error *error = call(session->blocking, CLIENT_DELETE_RANGE, &request.base, arena, &response);
+    struct client_error *error =
+        call(session->blocking, CLIENT_DELETE_RANGE, &request.base, arena, &response);
     blocking_release_interrupts(session->blocking);
     hold->was_deleted = error == NULL && response->deleted == 0;
     arena_free(arena);

@@ -21,9 +21,9 @@ struct tenure {
     struct blocking_inbox *inbox;
     const struct recipe_hold *hold;
     enum tenure_state state;
-    int64_t ttl;        /* in nanoseconds */
-    int64_t expiry;     /* the lease cannot expire before this time */
-    int64_t next_round; /* of calls */
+    int64_t ttl;                   /* in nanoseconds */
+    int64_t expiry;                /* the lease cannot expire before this time */
+    int64_t next_round;            /* of calls */
     struct blocking_source *watch; /* NULL after it has ended */
     /* When each open renewal was sent; 0: unused. The address of its element is the tag of a renewal. */
     int64_t sent[RENEWALS_MAX];
@@ -130,7 +130,8 @@ enum tenure_state tenure_update(struct tenure *tenure, bool waits)
 {
     struct blocking_event event;
     for (int64_t until = waits ? tenure_next_update(tenure) : client_now();
-         !is_over(tenure) && blocking_next(tenure->inbox, until, &event) == BLOCKING_EVENT; until = client_now()) {
+         !is_over(tenure) && blocking_next(tenure->inbox, until, &event) == BLOCKING_EVENT;
+         until = client_now()) {
         if (event.tag != NULL)
             on_renewal(tenure, &event);
         else if (event.source == tenure->watch)

@@ -36,6 +36,14 @@ def test_an_edited_value_is_kept_aside_if_the_key_has_changed(start_shell, serve
     assert shell.run("get doc") == "doc\nmeanwhile\n"
 
 
+def test_an_edited_secret_is_kept_aside_only_on_request(start_shell, server, sandbox):
+    shell = start_shell(EDITOR="echo hunter2 >")
+    shell.enter("edit /registry/secrets/a/b").expect(QUESTION)
+    shell.enter("n").expect(r"Save it in a file for --resume\? \[y/N\] ")
+    assert "not saved" in shell.run("n")
+    assert list(sandbox.folder.glob("etcdctl-*")) == []
+
+
 @pytest.mark.parametrize("name, value", [("JSON", b'{"a": [1]}'), ("YAML", b"a: [1]\nb: 2\n")])
 def test_a_broken_format_leads_back_to_the_editor(terminal, server, name, value):
     server.client.put(b"doc", value)

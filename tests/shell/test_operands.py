@@ -5,6 +5,7 @@ import pytest
 from harness.manuals import usages_of
 from harness.programs import OURS, run
 
+# Each command, and the spelling that its own code reads.
 PREFIXES = [("export {}", "/app/"), ("du {}", "/app/"), ("diff {} --rev=1", "/app/"), ("cp {} new/app/ --dry-run", "/app/ --prefix"),
             ("mv {} new/app/ --dry-run", "/app/ --prefix"), ("revert {} --from backup.db --dry-run", "/app/ --prefix"),
             ("import all.json {} --dry-run", "--prefix /app/"), ("rule block {} --dry-run", "prefix:/app/"),
@@ -29,12 +30,12 @@ def ctl(module_sandbox):
 
 
 @pytest.mark.parametrize("key", ["/app/", *ODD_KEYS])
-@pytest.mark.parametrize(("line", "earlier"), PREFIXES)
-def test_a_prefix(ctl, line, earlier, key):
+@pytest.mark.parametrize(("line", "plain"), PREFIXES)
+def test_a_prefix(ctl, line, plain, key):
     def output(spelling):
         done = ctl(line.format(spelling).replace("/app/", key), status=1 if line.startswith("diff") else 0)
         return done.stdout.partition("\n")[0] if line.startswith("rule") else done.stdout
-    assert output(earlier) == output("--prefix /app/") == output("--prefix=/app/") != ""
+    assert output(plain) == output("--prefix /app/") == output("--prefix=/app/") != ""
 
 
 @pytest.mark.parametrize("line", ["get --prefix=/app/", "mv --prefix= /new/", "rule block user:a --prefix=", "export --exact --prefix /app/a",
@@ -65,10 +66,10 @@ def test_diagnose_never_takes_a_directory_for_a_cluster(member):
     assert run(OURS.etcdctl, "--from", member.data, input="diagnose\n", status=None).stdout == expected
 
 
-@pytest.mark.parametrize(("line", "earlier"), [("diff /app/ {}backup.db", "--from-file "), ("import {}all.json --dry-run", ""),
+@pytest.mark.parametrize(("line", "plain"), [("diff /app/ {}backup.db", "--from-file "), ("import {}all.json --dry-run", ""),
                                                ("snapshot status {}a,b.db", "")])
-def test_a_source_of_etcdctl(ctl, line, earlier):
-    assert ctl(line.format("--from "), status=None).stdout == ctl(line.format(earlier), status=None).stdout != ""
+def test_a_source_of_etcdctl(ctl, line, plain):
+    assert ctl(line.format("--from "), status=None).stdout == ctl(line.format(plain), status=None).stdout != ""
 
 
 @pytest.mark.parametrize("source", ["source", "a,b"])

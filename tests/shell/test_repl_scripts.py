@@ -144,7 +144,7 @@ def test_exit_sets_the_status_and_ends_only_its_file(shell, server, sandbox):
 @pytest.mark.parametrize(("line", "advice"), [
     ("\\c db", "\\endpoints"), ("\\d", "ls lists"), ("cd /app", "no current directory"), ("FLUSHALL", "del --prefix"),
     ("use prod", "\\endpoints"), ("move a b", "mv does"),
-    ("echo $a", "\\set lists"), ("\\udno", "did you mean \\undo"), ("\\get a", "without a backslash"), ("ls -l", "no options"),
+    ("echo a", "\\set lists"), ("\\udno", "did you mean \\undo"), ("\\get a", "without a backslash"), ("ls -l", "no options"),
     ("\\timing of", "on off"), ("\\history", "takes KEY"), ("\\dry-run on", "on its own"),
     ("--dry-run", "have no command"), ("> del b", "marks a quotation"),
     ("import none.json", "No such file"), ("put b < none", "No such file"), ("\\i none", "No such file")])
@@ -153,10 +153,14 @@ def test_a_script_is_refused_whole_with_advice(shared_member, line, advice):
     assert (done.stdout, advice in done.stderr, "line 2" in done.stderr) == ("", True, True)
 
 
-def test_what_sh_would_replace_gets_a_warning(server):
-    for line in "put /app/$ENV 1", 'put a "$(date)"', 'v=1; put a {"n": "$v"}', "put a 1\u00a0", "get ${a:-b}":
-        assert "Warning" in server.ctl(input=line).stderr
-    assert server.ctl(input="put a '$HOME'; put b pa$word; put c 5$").stderr == ""
+def test_what_sh_would_replace_is_not_stored_as_text(server, tmp_path):
+    (tmp_path / "empty").touch()
+    for line in ("put /app/$ENV 1", 'put a "at $(date)"', 'v=1; put a {"n": "$v"}', "put a ${a:-b}", "put b pa$word",
+                 f"\\i {tmp_path}/empty\nput a $unset"):
+        assert "'...'" in server.ctl(input=line, status=1).stderr
+    assert server.client.everything().count == 0
+    assert "Warning" in server.ctl(input="put a 1\u00a0").stderr
+    assert server.ctl(input="""put a '$HOME'; put b {"$ref": 1}; put c 5$""").stderr == ""
 
 
 def test_a_tilde_is_the_home_folder_in_the_names_of_files(start_shell, server, sandbox):

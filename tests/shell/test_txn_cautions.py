@@ -67,10 +67,26 @@ def test_a_password_typed_alone_stays_out_of_the_history(sandbox, start_shell):
     assert kept == ["gte /a", "exit"]
 
 
-def test_so_does_one_that_was_typed_into_the_editor(sandbox, server):
-    editor = editor_on(sandbox, server).send("mod(a) = 0\rhunter9")
-    editor.wait("hunter9")
-    editor.send("\x03").ended()
+def test_so_does_one_that_was_typed_into_the_editor(sandbox, shell):
+    shell.enter("txn").wait("Ctrl-C cancels")
+    shell.send("mod(a) = 0\rhunter9").wait("hunter9")
+    shell.send("\x03").expect("not sent")
+    shell.prompt()
+    shell.enter("exit").ended()
     history = sandbox.path(".etcdctl_history").read_text()
-    assert 'mod("a")' in history
+    assert "mod(a)" in history
     assert "hunter9" not in history
+
+
+def test_the_history_file_is_private_and_has_no_secret(sandbox, start_shell):
+    history = sandbox.path(".etcdctl_history")
+    history.write_text("get old\n")
+    history.chmod(0o644)
+    shell = start_shell()
+    for line in ("put /registry/secrets/a/b hunter1", "key=/registry/secrets/a/c", "put $key hunter2", "value=hunter3",
+                 "put /registry/secrets/a/d $value", "get /registry/secrets/a/b"):
+        shell.run(line)
+    shell.enter("exit").ended()
+    assert "hunter" not in history.read_text()
+    assert "get /registry/secrets/a/b" in history.read_text()
+    assert history.stat().st_mode & 0o777 == 0o600

@@ -1,5 +1,4 @@
 """The editor of transactions in `etcdctl txn -i` and in the shell. test_txn_faces.py has its generator."""
-import re
 import shlex
 import signal
 import termios
@@ -61,12 +60,6 @@ def test_text_that_a_program_types_stays_text(one_shot, server):
     editor.send(ENTER, "put k café1", ENTER, "put key\tv", ENTER, 'put j {"a": 1}', ENTER).wait(like("^put j .* new key"))
     assert editor.send(ENTER, ENTER).ended() == 0
     assert stored(server) == {"k": "café1", "key": "v", "key1": "old", "j": '{"a": 1}'}
-
-
-def test_a_pipe_gets_the_result_of_etcd_and_a_warning(server):
-    done = server.ctl("txn", input='ver("j") = "0" and more\n\nput j {"a": 1}\n\n\n')
-    assert (done.stdout, stored(server)) == ("SUCCESS\n\nOK\n", {"j": '{"a":'})
-    assert len(re.findall("ignor", done.stderr)) == 2, done.stderr
 
 
 @pytest.mark.parametrize("refused, then", [("put /a ", "put /b 2"), ("put ", "del /b"), ("put /a ", "putt /b 2")])
@@ -167,14 +160,18 @@ def test_it_ends_as_etcd_does_without_sending(one_shot, server):
         assert (editor.ended(), editor.child.signalstatus, stored(server)) == (*ending, {})
 
 
-def test_a_transaction_is_one_entry_of_the_history_of_both(one_shot, start_shell, server):
-    server.client.put(b"k", b"1")
+def test_a_one_shot_transaction_writes_no_history(one_shot, sandbox):
     editor = one_shot()
     editor.wait("Ctrl-C cancels")
-    assert editor.send("value(k) = 9\r\rdel k\r\r\r").ended() == 0
+    assert editor.send("\rput k v\r\r\r").ended() == 0
+    assert not sandbox.path(".etcdctl_history").exists()
+
+
+def test_a_transaction_is_one_entry_of_the_history(start_shell, server):
+    server.client.put(b"k", b"1")
     shell = start_shell()
-    shell.send(UP).wait('> txn --edit if value("k") = "9" then del k end')
-    shell.send(ENTER, "\x18").wait("send?")
+    shell.enter('txn --edit if value("k") = "9" then del k end').wait("Ctrl-C cancels")
+    shell.send("\x18").wait("send?")
     assert 'did not hold: it was "1"' in shell.run("y")
     shell.send(UP).wait('> txn if value("k") = "9" then del k end')
     assert "FAILURE" in shell.run("")
@@ -187,16 +184,16 @@ def test_a_transaction_is_one_entry_of_the_history_of_both(one_shot, start_shell
     assert stored(server) == {"k": "1"}
 
 
-def test_an_open_shell_does_not_overwrite_what_others_add_to_the_history(one_shot, start_shell):
+def test_an_open_shell_does_not_overwrite_what_others_add_to_the_history(start_shell):
     shell = start_shell()
     shell.run("get a")
-    editor = one_shot()
-    editor.wait("Ctrl-C cancels")
-    assert editor.send("\rget b\r\r\r").ended() == 0
+    other = start_shell()
+    other.run("get b")
+    assert other.send("\x04").ended() == 0
     assert shell.send("\x04").ended() == 0
     shell = start_shell()
     shell.send(UP).wait("> get a")
-    shell.send(UP).wait("> txn --edit then get b end")
+    shell.send(UP).wait("> get b")
 
 
 def test_a_dropped_transaction_comes_back_in_the_editor(shell, server):
@@ -224,11 +221,14 @@ def test_tab_completes_within_the_form_of_one_line(shell, server):
     shell.complete("txn if val\t/app/m\t\t\t then del /app/\t", r'value\("/app/mode"\) = "blue" then del /app/mode')
 
 
-def test_an_unfinished_draft_comes_back_in_its_parts(one_shot):
-    editor = one_shot()
-    editor.wait("compares:")
-    editor.send("value(k) = 5", ENTER, ENTER, "put k 8", ENTER, ENTER, "put alarm").wait("failure requests", "put alarm")
-    editor.send("\x03").ended()
+def test_an_unfinished_draft_comes_back_in_its_parts(shell, one_shot):
+    shell.enter("txn").wait("compares:")
+    for key in "value(k) = 5", ENTER, ENTER, "put k 8", ENTER, ENTER, "put alarm":
+        shell.send(key)
+    shell.wait("failure requests", "put alarm")
+    shell.send("\x03").expect("not sent")
+    shell.prompt()
+    shell.enter("exit").ended()
     editor = one_shot()
     editor.wait("compares:")
     editor.send(UP).wait(like(r"^value.*\n\nsuccess requests.*\nput k 8.*\n\nfailure requests.*\nput alarm"))

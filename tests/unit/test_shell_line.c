@@ -144,8 +144,8 @@ static void test_completion_knows_the_words_before(void **state)
 static void test_quoted_words_are_read_back(void **state)
 {
     (void)state;
-    static const char *const words[] = {"/a/b", "a b",  "",   "it's", "a\"b",     "\x01\xff", "{",
-                                        "a;b",  "a\nb", "\\", "#x",   "\\format", "a\\ b",    "C:\\x"};
+    static const char *const words[] = {"/a/b", "a b", "",   "it's",     "a\"b",  "\x01\xff", "{",    "a;b",
+                                        "a\nb", "\\",  "#x", "\\format", "a\\ b", "C:\\x",    "/a/$b"};
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
         struct arena *arena = arena_new();
         struct buf text = {0}, reason = {0};
@@ -155,6 +155,8 @@ static void test_quoted_words_are_read_back(void **state)
         assert_int_equal(line_parse(buf_bytes(&text), arena, &line, &reason), LINE_COMPLETE);
         assert_int_equal(line.statements[0].words.count, 2);
         assert_string_equal(word_string(&line.statements[0].words, 1), words[i]);
+        assert_true(strchr(words[i], '$') == NULL ||
+                    line.statements[0].marks[1].quote == '\''); /* not expanded */
         buf_deinit(&text);
         buf_deinit(&reason);
         arena_free(arena);

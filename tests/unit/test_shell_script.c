@@ -132,9 +132,10 @@ static void a_typo_is_never_the_end_of_a_range(void **state)
 static void a_deletion_does_not_reach_far_beyond_its_key(void **state)
 {
     (void)state;
-    static const char *const typos[] = {
-        "del /a 1",    "del /a y",           "del /a \"old value\"",     "del /a {\"n\": 1}",
-        "del $DIR /x", "d=/a\ndel $d/b old", "d=$(get d)\ndel /a/$d old"};
+    static const char *const typos[] = {"del /a 1",           "del /a y",
+                                        "del app/mode blue",  "del /a \"old value\"",
+                                        "del /a {\"n\": 1}",  "del /a 'old'",
+                                        "d=/a\ndel $d/b old", "d=$(get d)\ndel /a/$d old"};
     for (size_t i = 0; i < sizeof(typos) / sizeof(typos[0]); i++) REFUSED(typos[i], "far after the key");
     REFUSED("del /b /a", "two del commands");
     REFUSED("del $(cat key)", "only by NAME=$(COMMAND)");
@@ -145,22 +146,14 @@ static void a_deletion_does_not_reach_far_beyond_its_key(void **state)
     REFUSED("del --prev-kv false m", "write --prev-kv=false");
 }
 
-static void deliberate_ranges_of_earlier_releases_still_run(void **state)
+static void deliberate_ranges_run(void **state)
 {
     (void)state;
-    static const char *const ranges[] = {"del a z",
-                                         "del /a/ /b/",
-                                         "del /a/ /a0",
-                                         "del /a/ 0",
-                                         "del /a/ m",
-                                         "del _a b",
-                                         "del k5 k5",
-                                         "del /a \"old\"",
-                                         "del /a/ 'zebra'",
-                                         "del m 'b'",
-                                         "del a true",
-                                         "del --prev-kv a true",
-                                         "del a --prev-kv 'true'"};
+    static const char *const ranges[] = {"del a z",           "del /a/ /b/",     "del /a/ /a0",
+                                         "del /a/ 0",         "del /a/ m",       "del _a b",
+                                         "del k5 k5",         "del key1 key3",   "del apple cherry",
+                                         "del a/1 b/1",       "del a \"\\x00\"", "del m b --range",
+                                         "del a true --range"};
     for (size_t i = 0; i < sizeof(ranges) / sizeof(ranges[0]); i++) check(ranges[i], "<del><", false);
     MEANS("txn\n\ndel \"/a/\" \"m\"\n\n", "<txn>\n\"del\" \"/a/\" \"m\"\n\n\n");
 }
@@ -212,9 +205,9 @@ static void a_command_is_never_a_password(void **state)
 static void what_was_right_keeps_its_meaning(void **state)
 {
     (void)state;
-    MEANS("del a b; del a '#b'; del --range a prefix; del a ~; del a \u00e9",
-          "<del><a><b><del><a><#b><del><--range><a><prefix><del><a><~><del><a><\u00e9>");
-    MEANS("put a #\nput b #fff\nput c \u2014\nput d $HOME\nput txn if",
+    MEANS("del a b; get a '#b'; del --range a prefix; del a ~; del a \u00e9",
+          "<del><a><b><get><a><#b><del><--range><a><prefix><del><a><~><del><a><\u00e9>");
+    MEANS("put a #\nput b #fff\nput c \u2014\nput d '$HOME'\nput txn if",
           "<put><a><#><put><b><#fff><put><c><\u2014><put><d><$HOME><put><txn><if>");
     MEANS("del a # it's old", "<del><a>");
     MEANS("del prefix1 prefix5; get order order0; del //a/ //b/; del / zzz; get /a old",
@@ -241,7 +234,11 @@ static void lines_of_a_manual_are_understood(void **state)
 static void a_variable_stays_one_word_and_is_never_missing(void **state)
 {
     (void)state;
-    MEANS("v='a b'; put ${v}c \"$v\"; put '$v' {\"a\":\"$v\"}", "<put><a bc><a b><put><$v><{\"a\":\"$v\"}>");
+    MEANS("v='a b'; put ${v}c \"$v\"; put '$v' {\"$v\":\"$5\"}",
+          "<put><a bc><a b><put><$v><{\"$v\":\"$5\"}>");
+    REFUSED("v=1; put a {\"a\": \"$v\"}", "not expanded in JSON");
+    REFUSED("put /app/$ENV 1", "there is no variable $ENV");
+    REFUSED("txn\n\nput a \"x$v\"\n\n\n", "there is no variable $v");
     MEANS("v=1; txn if mod(k$v) = $v then del $v end", "<txn>mod(\"k1\") = \"1\"\n\n\"del\" \"1\"\n\n\n");
     REFUSED("dir=/a\ndel --prefix $dri", "line 2, column 14: there is no variable $dri");
     REFUSED("dir=''; del --prefix /a/$dir", "$dir is empty");
@@ -258,7 +255,7 @@ int main(void)
         cmocka_unit_test(a_transaction_in_doubt_is_refused),
         cmocka_unit_test(a_typo_is_never_the_end_of_a_range),
         cmocka_unit_test(a_deletion_does_not_reach_far_beyond_its_key),
-        cmocka_unit_test(deliberate_ranges_of_earlier_releases_still_run),
+        cmocka_unit_test(deliberate_ranges_run),
         cmocka_unit_test(words_that_a_command_would_refuse_are_found),
         cmocka_unit_test(a_mistake_in_any_word_is_found_beforehand),
         cmocka_unit_test(a_command_is_never_a_password),

@@ -93,30 +93,57 @@ static void a_typo_hides_no_password(void **state)
 
 static void ordinary_lines_are_kept(void **state)
 {
-    static const char *const lines[] = {"get /user/add",
-                                        "put login yes",
-                                        "put host db:5432",
-                                        "put k {\"user\": 1, \"b\": 2}",
-                                        "user list",
-                                        "user grant-role bob admin",
-                                        "gte /a",
-                                        "get a --prefx",
-                                        "\\connect host:2379",
-                                        "get user:1 | grep a:b",
-                                        "member add m --peer-urls=http://h:1",
-                                        "auth enable",
-                                        "put user:1 bob",
-                                        "lease",
-                                        "ls",
-                                        "ls -l",
-                                        "\\x",
-                                        "# a note",
-                                        "set a 1",
-                                        "etcdctl gte a",
-                                        "x=1"};
+    static const char *const lines[] = {
+        "get /user/add",
+        "put login yes",
+        "put host db:5432",
+        "put k {\"user\": 1, \"b\": 2}",
+        "user list",
+        "user grant-role bob admin",
+        "gte /a",
+        "get a --prefx",
+        "\\connect host:2379",
+        "get user:1 | grep a:b",
+        "member add m --peer-urls=http://h:1",
+        "auth enable",
+        "put user:1 bob",
+        "lease",
+        "ls",
+        "ls -l",
+        "\\x",
+        "# a note",
+        "set a 1",
+        "etcdctl gte a",
+        "get /registry/secrets/ --prefix --keys-only | grep a",
+        "del /registry/secrets/a/b",
+        "txn if mod(/registry/secrets/a/b) = 7 then del /registry/secrets/a/b end",
+        "put k {\"kind\": \"ConfigMap\", \"apiVersion\": \"v1\", \"data\": {}}",
+        "x=1"};
     (void)state;
     for (size_t i = 0; i < COUNT(lines); i++)
         if (repl_is_secret(lines[i]) || repl_is_stray_text(lines[i])) fail_msg("dropped: %s", lines[i]);
+}
+
+static void a_value_that_screens_mask_is_secret(void **state)
+{
+    static const char *const lines[] = {
+        "put /registry/secrets/a/b x",
+        "PUT \"/registry/\\x73ecrets/a/b\" x",
+        "get a && etcdctl p --prev-kv /registry/secrets/a/b x",
+        "ptu /registry/secrets/a/b x",
+        "put /registry/secrets/a/b 'x",
+        "put /registry/secrets/a/b x y",
+        "edit /registry/secrets/a/b --value=x",
+        "txn if value(/registry/secrets/a/b) = x then get a end",
+        "txn --edit then get a else put /registry/secrets/a/b x end",
+        "txn\n\nput /registry/secrets/a/b x\n\n\n",
+        "put k {\"kind\": \"Secret\", \"apiVersion\": \"v1\", \"data\": {\"a\": \"eA==\"}}",
+        "v='apiVersion: v1\nkind: Secret\ndata:\n  a: eA=='",
+        "put k \"k8s\\x00\\n\\x0c\\n\\x02v1\\x12\\x06Secret\"",
+    };
+    (void)state;
+    for (size_t i = 0; i < COUNT(lines); i++)
+        if (!repl_is_secret(lines[i])) fail_msg("kept: %s", lines[i]);
 }
 
 static void a_password_alone_is_no_command(void **state)
@@ -148,6 +175,7 @@ int main(void)
         cmocka_unit_test(two_wrappings_hide_no_password),
         cmocka_unit_test(a_typo_hides_no_password),
         cmocka_unit_test(ordinary_lines_are_kept),
+        cmocka_unit_test(a_value_that_screens_mask_is_secret),
         cmocka_unit_test(a_password_alone_is_no_command),
         cmocka_unit_test(a_password_is_followed_through_variables),
     };

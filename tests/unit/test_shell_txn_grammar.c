@@ -28,7 +28,7 @@ static void compares_become_requests(void **state)
          ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER, 0},
         {"  c(\"a\")   !=   \"2\"  ", ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE,
          ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL, 2},
-        {"mod(`a`) < \"-5\" rest", ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD,
+        {"mod(`a`) < \"-5\" # rest", ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD,
          ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS, -5},
         {"lease(\"a\") = \"1f\"", ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE,
          ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL, 0x1f},
@@ -101,9 +101,12 @@ static void only_a_comment_may_follow_the_value(void **state)
         const char *line;
         int status;
     } lines[] = {
-        {"value(\"k\") = \"{\"rps\":500}\"", 3}, {"value(\"k\") = \"1\" value(\"l\") = \"2\"", 3},
-        {"value(\"k\") = \"1\" && mod(\"l\") = \"2\"", 3}, {"value(\"k\") = \"a\"#b\"", 3},
-        {"value(\"k\") = \"1\" #one", 0}, {"value(\"k\") = \"1\"\t// one", 0},
+        {"value(\"k\") = \"{\"rps\":500}\"", 3},
+        {"value(\"k\") = \"1\" value(\"l\") = \"2\"", 3},
+        {"value(\"k\") = \"1\" && mod(\"l\") = \"2\"", 3},
+        {"value(\"k\") = \"a\"#b\"", 3},
+        {"value(\"k\") = \"1\" #one", 0},
+        {"value(\"k\") = \"1\"\t// one", 0},
     };
     struct arena *arena = arena_new();
     struct buf reason = {0};
