@@ -245,7 +245,6 @@ static void open_ports(struct loop *loop, struct loop_task *task)
 
 void ports_serve_clients(struct server *server)
 {
-    rules_watch_authentication(server->metrics.rules);
     for (size_t i = 0; i < server->io_count; i++) {
         server->io[i].open.run = open_ports;
         loop_post(server->io[i].loop, &server->io[i].open);

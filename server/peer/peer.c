@@ -44,7 +44,7 @@ struct peer_report {
         REPORT_ACTIVE
     } kind;
     int64_t since, election_timeout;
-    bool takes_reports, has_overrides, sorts_like_etcd;
+    bool takes_reports, has_overrides;
     char version[PEER_VERSION_SIZE];
     struct version version_limit;
 };
@@ -204,7 +204,6 @@ static void run_report(struct engine *engine, struct node *node, struct engine_t
     case REPORT_VERSION:
         node_peer_version(node, report->id, report->version[0] == '\0' ? NULL : report->version);
         node_peer_version_limit(node, report->id, report->version_limit);
-        node_peer_sorts_like_etcd(node, report->id, report->sorts_like_etcd);
         break;
     case REPORT_GREETING:
         node_peer_election_timeout(node, report->id, report->election_timeout);
@@ -273,7 +272,6 @@ void peer_report_version(struct peer *peer, const char *version)
     if (peer->peers->closed) return;
     struct peer_report *report = report_new(peer->id, REPORT_VERSION);
     if (version != NULL) snprintf(report->version, sizeof(report->version), "%s", version);
-    report->sorts_like_etcd = peer->prober.sorts_like_etcd;
     report->version_limit = peer->prober.version_limit;
     engine_post(peer->peers->engine, &report->task);
 }

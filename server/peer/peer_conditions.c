@@ -342,13 +342,26 @@ static uint64_t sender_of(const struct peers *peers, const Cetcdpb__Report *repo
     return sender == 0 && unnamed == 1 ? added : sender;
 }
 
-/* Masks secrets in a peer's report. Earlier releases quote the output of their ship command, and refused
- * options, without masking them. */
+/* Masks secrets in a peer's report, because this member logs it and passes it on. */
 static void mask_secrets(Cetcdpb__Report *report, struct arena *arena)
 {
     report->last_words = secret_mask_foreign(arena, report->last_words);
     for (size_t i = 0; i < report->n_conditions; i++)
         report->conditions[i]->detail = secret_mask_foreign(arena, report->conditions[i]->detail);
+}
+
+/* Warns once if the sender runs a release before 0.8.0. Those never report their stored index. Later ones report none
+ * only while they start or heal. */
+static void check_release(struct peer *sender, const Cetcdpb__Report *report)
+{
+    enum { REPORTS_UNTIL_CERTAIN = 5 };
+    bool lacks_index = report->is_serving && !report->is_fenced && report->stored_index == 0;
+    sender->reports_without_index = lacks_index ? sender->reports_without_index + 1 : 0;
+    if (sender->reports_without_index != REPORTS_UNTIL_CERTAIN) return;
+    log_warn(sender->peers->logger, "another member runs a release of cetcd that is too old for this one",
+             LOG_STRING("remote-peer-id", sender->id_text),
+             LOG_STRING("error", "beside a release before 0.8.0, rules and large roles may come to differ; "
+                                 "upgrade that member now"));
 }
 
 static void serve_report(struct http_exchange *exchange)
@@ -366,6 +379,7 @@ static void serve_report(struct http_exchange *exchange)
     } else if (peers_find(peers, report->member_id) == NULL) {
         http_error(exchange, 404, "error sender not found");
     } else {
+        check_release(peers_find(peers, report->member_id), report);
         mask_secrets(report, http_exchange_arena(exchange));
         /* Also log the peer's fatal error. With authentication on and no quorum, nobody can log in to fetch
          * the report. */

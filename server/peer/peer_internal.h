@@ -130,8 +130,8 @@ struct peer_post {
 /* A header of our responses to /version: the highest version to which this member, as leader, would raise the
  * cluster (node_peer_version_limit). */
 #define PEER_VERSION_LIMIT_HEADER "x-cluster-version-limit"
-/* A header of our responses to /version: this member can sort permissions in etcd's order
- * (node_peer_sorts_like_etcd). */
+/* A header of our responses to /version: this member sorts permissions in etcd's order.
+ * Without it, 0.8.0 would log grants in another order. */
 #define PEER_PERMISSION_ORDER_HEADER "x-permission-order"
 
 struct peer_prober {
@@ -148,7 +148,6 @@ struct peer_prober {
     char failure[256];               /* why the last round of probing failed; empty: it succeeded */
     char version[PEER_VERSION_SIZE]; /* the peer's server version; "": unknown */
     struct version version_limit;    /* PEER_VERSION_LIMIT_HEADER of the last response; zero: it had none */
-    bool sorts_like_etcd;
 };
 
 /* What is known about the connections to a member, for reports. Times are monotonic. */
@@ -220,7 +219,6 @@ struct peer {
     } certificates;
     struct {
         bool are_supported, has_failed;
-        bool are_doubted; /* the peer's last rule update was not trusted, and that has been logged */
         struct http1_client *client;
     } rules;
     /* connections for forwarded requests; the lowest free slot is used first */
@@ -232,6 +230,7 @@ struct peer {
     int64_t active_since; /* when the peer became active; 0: it is inactive */
     int64_t reported_at;  /* when the node was last told that the peer is unreachable */
     size_t receiving;     /* messages that the node has not processed yet */
+    uint64_t reports_without_index; /* in a row; they reveal a release that is too old */
     struct peer_metrics *metrics;
     struct loop_timer leaving; /* set once the member has been removed */
     bool closing;

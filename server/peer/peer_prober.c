@@ -160,19 +160,13 @@ static void version_begins(struct http1_client_request *request, int status,
 {
     struct peer_prober *prober = http1_client_request_context(request);
     struct version limit = {0}, parsed;
-    bool sorts_like_etcd = false;
+    struct bytes text;
     (void)status;
-    for (size_t i = 0; i < count; i++) {
-        sorts_like_etcd |= bytes_equal(headers[i].name, BYTES_LITERAL(PEER_PERMISSION_ORDER_HEADER));
-        if (bytes_equal(headers[i].name, BYTES_LITERAL(PEER_VERSION_LIMIT_HEADER)) &&
-            version_parse(headers[i].value, &parsed))
-            limit = parsed;
-    }
-    /* Both are reported together with a new version. */
-    if (version_compare(limit, prober->version_limit) != 0 || sorts_like_etcd != prober->sorts_like_etcd)
-        set_version(prober, "");
+    if (http_find_header(headers, count, PEER_VERSION_LIMIT_HEADER, &text) && version_parse(text, &parsed))
+        limit = parsed;
+    /* The limit is reported together with a new version. */
+    if (version_compare(limit, prober->version_limit) != 0) set_version(prober, "");
     prober->version_limit = limit;
-    prober->sorts_like_etcd = sorts_like_etcd;
 }
 
 static const struct http1_client_handler version_handler = {.on_response = version_begins,

@@ -3,9 +3,7 @@
 #include "server/peer/peer_internal.h"
 
 #include "api/message.h"
-#include "base/container.h"
 #include "rules/registers.h"
-#include "server/rules/auth_query.h"
 #include "server/rules/rules.h"
 
 #define SEND_TIMEOUT (3 * SECOND)
@@ -40,9 +38,7 @@ void peer_rules_send(struct peers *peers, struct arena *arena)
     Cetcdpb__RuleNews news = CETCDPB__RULE_NEWS__INIT;
     struct buf encoded = {0};
     struct peer *peer;
-    if (peers->config.rules == NULL) return;
-    rules_watch_authentication(peers->config.rules);
-    if (!rules_were_ever_set(peers->config.rules)) return;
+    if (peers->config.rules == NULL || !rules_were_ever_set(peers->config.rules)) return;
 
     rules_write_update(peers->config.rules, &news, arena);
     news.member_id = peers->config.member_id;
@@ -72,63 +68,6 @@ static bool is_from_member(const struct peers *peers, const Cetcdpb__RuleNews *n
     return peers_find(peers, news->member_id) != NULL;
 }
 
-static void merge_and_respond(struct http_exchange *exchange, const Cetcdpb__RuleNews *news, bool is_open)
-{
-    const struct peers *peers = http_request(exchange)->context;
-    if (call_succeeds(rules_merge_update(peers->config.rules, news, is_open)))
-        http_respond(exchange, 204, NULL, BYTES_EMPTY);
-    else
-        http_error(exchange, 412, "the rules are malformed, too many, or of another cluster");
-}
-
-static void log_doubt(const struct peers *peers, struct peer *sender)
-{
-    if (sender == NULL || sender->rules.are_doubted) return;
-    sender->rules.are_doubted = true;
-    log_warn(peers->logger,
-             "did not take over changes of rules or settings that an earlier release has accepted",
-             LOG_STRING("remote-peer-id", sender->id_text),
-             LOG_STRING("reason", "it may have missed `auth enable`; compare the members with `etcdctl rule "
-                                  "list` and `etcdctl config show`, and repeat or undo the changes"));
-}
-
-/* A rule update that is held back until it is known whether authentication is off. It is allocated in the
- * exchange's arena, and holds a reference to the exchange. */
-struct doubted_news {
-    struct auth_query query;
-    struct http_exchange *exchange;
-    const Cetcdpb__RuleNews *news;
-};
-
-static void on_queried(struct auth_query *query)
-{
-    struct doubted_news *doubted = CONTAINER(query, struct doubted_news, query);
-    struct http_exchange *exchange = doubted->exchange;
-    if (http_exchange_is_live(exchange)) {
-        const struct peers *peers = http_request(exchange)->context;
-        if (query->is_current && query->state.is_enabled && !peers->closed)
-            log_doubt(peers, peers_find(peers, doubted->news->member_id));
-        merge_and_respond(exchange, doubted->news, query->is_current && !query->state.is_enabled);
-    }
-    http_exchange_unref(exchange);
-}
-
-static void handle_rule_update(struct http_exchange *exchange, const Cetcdpb__RuleNews *news)
-{
-    const struct peers *peers = http_request(exchange)->context;
-    bool is_doubted = rules_update_is_doubted(peers->config.rules, news);
-    if (!is_doubted) peers_find(peers, news->member_id)->rules.are_doubted = false;
-    bool can_ask = !peers->closed && peers->engine != NULL && auth_query_has_leader(peers->engine);
-    if (!is_doubted || !can_ask) {
-        merge_and_respond(exchange, news, false);
-        return;
-    }
-
-    struct doubted_news *doubted = arena_alloc(http_exchange_arena(exchange), sizeof(*doubted));
-    *doubted = (struct doubted_news){.exchange = http_exchange_ref(exchange), .news = news};
-    auth_query_start(&doubted->query, peers->engine, http_exchange_loop(exchange), on_queried);
-}
-
 static void serve_news(struct http_exchange *exchange)
 {
     const struct peers *peers = http_request(exchange)->context;
@@ -139,8 +78,10 @@ static void serve_news(struct http_exchange *exchange)
         http_error(exchange, 400, "error unmarshalling request");
     else if (peers->config.rules == NULL || !is_from_member(peers, news))
         http_error(exchange, 404, "error sender not found");
+    else if (!call_succeeds(rules_merge_update(peers->config.rules, news)))
+        http_error(exchange, 412, "the rules are malformed, too many, or of another cluster");
     else
-        handle_rule_update(exchange, news);
+        http_respond(exchange, 204, NULL, BYTES_EMPTY);
 }
 
 const struct http_handler peer_rules_handler = {.on_end = serve_news, .body_limit = REGISTERS_BYTES_MAX};

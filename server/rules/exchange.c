@@ -80,12 +80,11 @@ static struct error *edit(struct rules *rules, struct registers *registers,
     }
 }
 
-/* Merges the rules that etcdctl has carried here from another member. The caller only relays them, so its
- * login does not vouch for the inherited (unverified) changes among them; see rules/rulebook.h. */
+/* Merges the rules that etcdctl has carried here from another member. */
 static struct error *merge(struct rulebook *book, const struct rules_request *request, int64_t now)
 {
     const Cetcdpb__Registers *news = ((const Cetcdpb__RuleMergeRequest *)request->message)->registers;
-    if (request->consent == CONSENT_FINAL) return rulebook_hear(book, news, !request->basis.is_enabled, now);
+    if (request->consent == CONSENT_FINAL) return rulebook_hear(book, news, now);
     const Cetcdpb__Registers *checked = rulebook_checked_part(news);
     return checked == NULL ? NULL
                            : registers_merge(rulebook_provisional(book, request->basis, now), checked, now);
@@ -96,13 +95,8 @@ static struct error *change(struct rules *rules, const struct rules_request *req
     struct rulebook *book = &rules->book;
     int64_t now = clock_monotonic();
     if (request->method == API_METHOD_RULE_MERGE) return merge(book, request, now);
-    if (request->consent != CONSENT_FINAL)
-        return edit(rules, rulebook_provisional(book, request->basis, now), request, arena);
-
-    const Cetcdpb__Registers *before = registers_to_message(&book->shared, now, arena);
-    TRY(edit(rules, &book->shared, request, arena));
-    rulebook_confirm(book, before, now);
-    return NULL;
+    if (request->consent == CONSENT_FINAL) return edit(rules, &book->shared, request, arena);
+    return edit(rules, rulebook_provisional(book, request->basis, now), request, arena);
 }
 
 static Cetcdpb__RuleStatus *status_of(const struct rules *rules, struct active_rule *active,
@@ -145,10 +139,6 @@ static void list(const struct rules *rules, struct buf *out, struct arena *arena
     else if (response.is_provisional)
         response.problem =
             arena_strdup(arena, "its latest changes are provisional until it reaches a quorum");
-    else if (rules_have_authentication(rules) && rulebook_withholds(&rules->book))
-        response.problem =
-            arena_strdup(arena, "it follows changes that an earlier release has accepted, but does "
-                                "not pass them on; repeat or undo them");
     message_pack(out, &response.base);
 }
 
@@ -218,14 +208,6 @@ bool rules_were_ever_set(struct rules *rules)
     return has_news;
 }
 
-bool rules_update_is_doubted(struct rules *rules, const Cetcdpb__RuleNews *news)
-{
-    pthread_mutex_lock(&rules->lock);
-    bool doubts = rulebook_doubts(&rules->book, news->registers);
-    pthread_mutex_unlock(&rules->lock);
-    return doubts;
-}
-
 /* Returns the slot that holds this member's share of a cap's usage. A new member takes over the slot of the
  * member that has been silent longest. */
 static struct cap_share *share_slot_of(struct active_rule *active, uint64_t member_id)
@@ -251,11 +233,11 @@ static void store_peer_share(struct rules *rules, uint64_t member_id, const Cetc
         place->held.of[measure] = rule_find_amount(share->held, share->n_held, measure, 0);
 }
 
-struct error *rules_merge_update(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
+struct error *rules_merge_update(struct rules *rules, const Cetcdpb__RuleNews *news)
 {
     pthread_mutex_lock(&rules->lock);
     uint64_t version = rulebook_version(&rules->book);
-    struct error *error = rulebook_hear(&rules->book, news->registers, is_open, clock_monotonic());
+    struct error *error = rulebook_hear(&rules->book, news->registers, clock_monotonic());
     bool has_changed = rulebook_version(&rules->book) != version;
     for (size_t i = 0; error == NULL && i < news->n_shares; i++)
         store_peer_share(rules, news->member_id, news->shares[i]);

@@ -152,23 +152,6 @@ static void log_effects(const struct rules *rules, struct active_rule *active, i
              refuses ? LOG_CODE_RULE_REFUSES : LOG_CODE_RULE_DELAYS);
 }
 
-/* Tells the rulebook if authentication is off. Waits until the node knows its users, because a joining member
- * begins without authentication, whatever its cluster uses. */
-static void note_users(struct rules *rules, struct node *node)
-{
-    if (!node_knows_its_users(node)) return;
-    rules->has_seen_users = true;
-    struct node_status status;
-    node_status(node, &status);
-    if (status.auth_enabled) return;
-
-    /* Do not let this change alone overwrite a rules file that could not be read. */
-    bool keeps_file =
-        rules->file.problem != NULL && rules->file.saved_version == rulebook_version(&rules->book);
-    rulebook_note_open(&rules->book);
-    if (keeps_file) rules->file.saved_version = rulebook_version(&rules->book);
-}
-
 void rules_refresh(struct rules *rules, struct node *node)
 {
     struct active_rule **before = rules->active;
@@ -176,7 +159,6 @@ void rules_refresh(struct rules *rules, struct node *node)
     uint64_t last_serial = rules->last_serial;
 
     pthread_mutex_lock(&rules->lock);
-    note_users(rules, node);
     rulebook_update(&rules->book, clock_monotonic());
     bool has_changed = rules->active_version != rulebook_version(&rules->book);
     if (has_changed) {
@@ -222,20 +204,6 @@ bool rules_are_active(const struct rules *rules)
 
 /* ---- settling changes that wait until users and roles are known to be current ---- */
 
-bool rules_have_authentication(const struct rules *rules)
-{
-    return metric_gauge_read(&engine_node_metrics(rules->engine)->auth_enabled) != 0;
-}
-
-void rules_watch_authentication(struct rules *rules)
-{
-    pthread_mutex_lock(&rules->lock);
-    bool is_settled = rules->book.was_open && !rulebook_has_inherited(&rules->book);
-    bool is_news = !rules->has_seen_users || (!rules_have_authentication(rules) && !is_settled);
-    pthread_mutex_unlock(&rules->lock);
-    if (is_news) rules_wake(rules);
-}
-
 void rules_settle(struct rules *rules, struct auth_state current)
 {
     pthread_mutex_lock(&rules->lock);
@@ -271,8 +239,7 @@ static void on_tick(struct loop *loop, struct loop_timer *timer)
     struct rules *rules = CONTAINER(timer, struct rules, tick);
     if (rules->is_stopped) return;
     pthread_mutex_lock(&rules->lock);
-    bool may_settle = rules->book.has_provisional ||
-                      (!rules_have_authentication(rules) && rulebook_has_inherited(&rules->book));
+    bool may_settle = rules->book.has_provisional;
     bool has_work = may_settle || rules->count > rules->built_in_count;
     for (size_t i = 0; i < rules->book.shared.count; i++)
         has_work |= rules->book.shared.values[i].expires_at != REGISTERS_NEVER;
@@ -339,12 +306,8 @@ void rules_start(struct rules *rules, struct engine *engine, const char *folder,
     rules_file_load(rules, folder);
 
     /* Record which settings were edited in the member's own configuration. These marks need no permission
-     * check, so they are confirmed at once. */
-    struct arena *arena = arena_new();
-    const Cetcdpb__Registers *before = registers_to_message(&rules->book.shared, clock_monotonic(), arena);
+     * check, so they are final at once. */
     overrides_mark_edits(rules->overrides, &rules->book.shared, member_id);
-    rulebook_confirm(&rules->book, before, clock_monotonic());
-    arena_free(arena);
 
     /* Do not let a mere start overwrite a rules file that could not be read. */
     if (rules->file.problem != NULL) rules->file.saved_version = rulebook_version(&rules->book);

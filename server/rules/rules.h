@@ -74,18 +74,11 @@ bool rules_refuse_answer(struct rules *rules, uint64_t keys, uint64_t bytes);
 
 /* Whether there has ever been a rule or an override. */
 bool rules_were_ever_set(struct rules *rules);
-/* Lets the rules notice when authentication is off, which decides whether changes inherited from earlier
- * releases are trusted (rules/rulebook.h). Call it before the first client is served, and then about once a
- * second. */
-void rules_watch_authentication(struct rules *rules);
 /* Fills in the update for other members: the rules and overrides, and this member's share of each cap's
  * usage. */
 void rules_write_update(struct rules *rules, Cetcdpb__RuleNews *news, struct arena *arena);
-/* rules_update_is_doubted returns whether a peer's update has changes that can be accepted only if authentication is off.
- * rules_merge_update merges the update; `is_open` says that a quorum has confirmed that authentication is off. See
- * rulebook_doubts and rulebook_hear in rules/rulebook.h. */
-bool rules_update_is_doubted(struct rules *rules, const Cetcdpb__RuleNews *news);
-struct error *rules_merge_update(struct rules *rules, const Cetcdpb__RuleNews *news, bool is_open)
+/* Merges a peer's update. */
+struct error *rules_merge_update(struct rules *rules, const Cetcdpb__RuleNews *news)
     __attribute__((warn_unused_result));
 
 #endif

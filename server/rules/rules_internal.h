@@ -95,7 +95,6 @@ struct rules {
 
     pthread_mutex_t lock;
     struct rulebook book;
-    bool has_seen_users; /* the node has known its users at some time in this run */
     struct active_rule **active;
     size_t count;
     LIST_HEAD(, rate_limit) streams;
@@ -135,8 +134,6 @@ struct attempt {
 
 /* Updates the active rules from the rulebook, and measures the usage of each cap. Node thread. */
 void rules_refresh(struct rules *rules, struct node *node);
-/* Whether authentication is on, by this member's own state. Any thread. */
-bool rules_have_authentication(const struct rules *rules);
 /* Makes the main thread apply and save a change of the rulebook. Any thread. */
 void rules_wake(struct rules *rules);
 /* Confirms or drops the provisional changes, given the current users and roles (rulebook_settle). Any thread,

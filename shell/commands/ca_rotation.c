@@ -148,7 +148,7 @@ static bool would_refuse_certificate(const Cetcdpb__Trust *trust, const Cetcdpb_
         if (other->authorities[i]->connections > 0 &&
             ca_rotation_find(trust, other->authorities[i]->id) == NULL)
             return true;
-    for (size_t i = 0; trust->reports_issuing && i < other->n_issuing; i++) {
+    for (size_t i = 0; i < other->n_issuing; i++) {
         const Cetcdpb__Authority *issuing = other->issuing[i], *known = ca_rotation_find(trust, issuing->id);
         bool is_shown_here = side == CA_PEER || issuing->connections > 0;
         if (is_shown_here && issuing->must_be_known && known == NULL) return true;
@@ -185,22 +185,11 @@ static enum ca_step step_needed_for_ca(const struct ca_rotation *rotation, const
     return authority->is_not_in_file ? CA_NONE : CA_DROP;
 }
 
-/* Whether the port may be using an issuing CA that is being replaced, unnoticed because its member runs an
- * earlier release, which does not report issuing CAs. */
-static bool hides_old_issuing(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust)
-{
-    for (size_t i = 0; !trust->reports_issuing && i < rotation->count * CA_SIDES; i++)
-        for (size_t k = 0; k < port_at(rotation, i)->n_issuing; k++)
-            if (ca_rotation_is_old(rotation, port_at(rotation, i)->issuing[k])) return true;
-    return false;
-}
-
 static enum ca_step step_needed_by_port(const struct ca_rotation *rotation, const Cetcdpb__Trust *trust,
                                         enum ca_side side)
 {
     if (trust->has_too_many) return CA_UNKNOWN;
     if (trust->n_authorities == 0) return CA_NONE;
-    if (hides_old_issuing(rotation, trust)) return CA_UNKNOWN;
     for (size_t i = 0; i < rotation->count; i++)
         if (would_refuse_certificate(trust, rotation->members[i].sides[side], side)) return CA_REPAIR;
     if (rotation->newest[side] != NULL && !has_in_file(trust, rotation->newest[side]->id)) return CA_TRUST;

@@ -76,13 +76,10 @@ static void print_client_storage(struct print_target *target, const void *respon
 {
     const Cetcdpb__ClientListResponse *list = response;
     struct text_table table = TABLE_OF("ID", ">LIVE", ">HISTORY", ">KEYS", ">STORED/s", "CLIENT");
-    /* Earlier releases do not measure stored bytes. Recognize them by the gauge MEASURE_OPEN_CONNECTIONS, which they lack
-     * too, and which otherwise counts at least this command's own connection. */
-    bool is_measured = measure_of(list->load, MEASURE_OPEN_CONNECTIONS) > 0;
     for (size_t i = 0; i < list->n_clients; i++) {
         add_cell(&table, list->clients[i]->id);
         for (enum measure_id id = MEASURE_LIVE; id <= MEASURE_STORED; id++)
-            add_cell(&table, is_measured ? load_text(list->clients[i]->load, id).text : "?");
+            add_cell(&table, load_text(list->clients[i]->load, id).text);
         summary_write_caller(&table.text, list->clients[i]->caller);
         end_cell(&table);
     }

@@ -20,8 +20,7 @@ static const struct {
     const char *name, *advice;
 } steps[CA_STEPS] = {
     [CA_UNKNOWN] = {"unknown",
-                    "No step is known to be safe: every member must report, and trust at most 16 CAs.\n"
-                    "Members of 0.7.0 and earlier do not report a change of the issuing CA."},
+                    "No step is known to be safe: every member must report, and trust at most 16 CAs."},
     [CA_REPAIR] =
         {"repair",
          "A certificate is in use that some members would refuse at the next connection. Restart no member:\n"
@@ -35,8 +34,7 @@ static const struct {
     [CA_DROP] =
         {"drop",
          "Only connected clients are seen: first make sure that the others have new certificates, too.\n"
-         "Then take the old CA out of all CA files (etcdutl cert rotate DIR drop).\n"
-         "A member of 0.7.0 that still lists it afterwards needs a restart."},
+         "Then take the old CA out of all CA files (etcdutl cert rotate DIR drop)."},
     [CA_NONE] = {"none", "No CA is being replaced."},
 };
 
@@ -185,8 +183,7 @@ static const struct presentation presentation = {
 
 /* ---- the command ---- */
 
-static const char too_old_message[] =
-    "it is upstream etcd or an earlier release, and does not report its CAs";
+static const char upstream_message[] = "it is upstream etcd, which does not report its CAs";
 
 static struct broadcast ask_for_trust(struct shell *shell)
 {
@@ -220,7 +217,7 @@ static void record_answers(struct shell *shell, const struct broadcast *broadcas
 {
     for (size_t i = 0; i < broadcast->failure_count; i++)
         shell_print_error(shell, "Failed to query %s (%s)\n", broadcast->failures[i].endpoint,
-                          broadcast_explain(&broadcast->failures[i], too_old_message));
+                          broadcast_explain(&broadcast->failures[i], upstream_message));
 
     for (size_t i = 0; broadcast->members != NULL && i < broadcast->members->n_members; i++) {
         uint64_t id = broadcast->members->members[i]->id;
@@ -236,7 +233,7 @@ static void record_answers(struct shell *shell, const struct broadcast *broadcas
         } else {
             rotation->lacks_members = true;
             shell_print_error(shell, "%s: %s\n", arena_escape_line(shell->arena, name),
-                              answer == NULL ? "no report" : too_old_message);
+                              answer == NULL ? "no report" : upstream_message);
         }
     }
 }
@@ -261,7 +258,7 @@ static int run_status(struct shell *shell, const struct invocation *line)
     const struct broadcast broadcast = ask_for_trust(shell);
     if (broadcast.count == 0)
         return shell_fail(shell, SHELL_FAILED, "%s: %s", broadcast.failures[0].endpoint,
-                          broadcast_explain(&broadcast.failures[0], too_old_message));
+                          broadcast_explain(&broadcast.failures[0], upstream_message));
 
     struct ca_rotation rotation = {.kept = flag_string(&line->flags, "keep"),
                                    .targets = flag_string(&line->flags, "to")};

@@ -35,8 +35,7 @@ enum { CLIENTS_REQUESTED_MIN = 1000 };
 
 /* ---- querying the members ---- */
 
-static const char too_old_message[] =
-    "this server does not track its clients: it is upstream etcd, or an earlier release";
+static const char upstream_message[] = "this server does not track its clients: it is upstream etcd";
 
 /* Sends the request to all members. Fails if none answers, and otherwise warns about those that did not. */
 static int ask_members(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
@@ -55,10 +54,10 @@ static int ask_members(struct shell *shell, const struct invocation *line, enum 
                                 shell->arena);
     if (broadcast->count == 0)
         return shell_fail(shell, SHELL_FAILED, "%s",
-                          broadcast_explain(&broadcast->failures[0], too_old_message));
+                          broadcast_explain(&broadcast->failures[0], upstream_message));
     for (size_t i = 0; i < broadcast->failure_count; i++)
         shell_print_error(shell, "Failed to query %s (%s)\n", broadcast->failures[i].endpoint,
-                          broadcast_explain(&broadcast->failures[i], too_old_message));
+                          broadcast_explain(&broadcast->failures[i], upstream_message));
     return SHELL_OK;
 }
 
@@ -345,7 +344,7 @@ static int fail_without_leader(struct shell *shell)
 {
     return shell_fail(shell, SHELL_FAILED,
                       "only the leader knows which leases are renewed, and it has changed, does not answer, "
-                      "or is upstream etcd or an earlier release; try again, or use move-leader");
+                      "or is upstream etcd; try again, or use move-leader");
 }
 
 static int find_leader(struct leak *leak, const struct broadcast *members)

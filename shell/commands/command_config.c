@@ -90,8 +90,7 @@ static struct columns columns_of(struct shell *shell, const struct broadcast *me
                       failure->text);
             continue;
         }
-        rule_warn(shell, name, "follows no overrides, and shows only its quota",
-                  "it is upstream etcd, or an earlier release");
+        rule_warn(shell, name, "follows no overrides, and shows only its quota", "it is upstream etcd");
         add_column(&columns, arena_escape_line(shell->arena, name),
                    settings_from_metrics(shell, failure->endpoint), shell->arena);
     }
@@ -282,7 +281,7 @@ static int dry_run(struct shell *shell, struct broadcast *members, const Cetcdpb
     trial.n_supposed = request->n_changes;
     if (members->count == 0)
         return shell_fail(shell, SHELL_FAILED,
-                          "these members are upstream etcd, or an earlier release: edit each one's "
+                          "these members are upstream etcd: edit each one's "
                           "configuration, and restart it");
 
     bool quota_falls = false;

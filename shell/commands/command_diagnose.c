@@ -171,8 +171,6 @@ static void report_cluster(struct diagnosis *diagnosis, struct inspection *inspe
     struct buf *out = &diagnosis->out;
     if (diagnosis->is_json) {
         json_t *root = report_json_object(model);
-        /* always null; kept because scripts may still read this field */
-        json_object_set_new(root, "earlier", json_null());
         if (timeline != NULL) json_object_set_new(root, "timeline", timeline_report_json(timeline));
         report_json_write(root, out);
         return;

@@ -6,7 +6,6 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "base/quantity.h"
-#include "rules/rulebook.h"
 #include "shell/commands/commands.h"
 
 #define SAVE_WAIT_MAX      (2 * SECOND)
@@ -14,7 +13,7 @@
 
 /* ---- asking the members ---- */
 
-static const char too_old_message[] = "it is upstream etcd, or an earlier release, and has no rules";
+static const char upstream_message[] = "it is upstream etcd, which has no rules";
 
 int rule_ask_members(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
                      struct broadcast *members)
@@ -34,7 +33,7 @@ int rule_ask_members(struct shell *shell, const struct invocation *line, enum cl
     if (members->count > 0) return SHELL_OK;
     if (rpc == CLIENT_SETTING_LIST && members->failures[0].code == GRPC_UNIMPLEMENTED) return SHELL_OK;
     return shell_fail(shell, SHELL_FAILED, "%s: %s", members->failures[0].endpoint,
-                      broadcast_explain(&members->failures[0], too_old_message));
+                      broadcast_explain(&members->failures[0], upstream_message));
 }
 
 /* Sends the request to one member. On success, the response replaces that member's entry in
@@ -76,7 +75,7 @@ static void warn_of_members(struct shell *shell, const struct broadcast *members
                   failure->code == GRPC_UNIMPLEMENTED
                       ? "does not enforce rules"
                       : "did not answer, and may have other rules until the rest reach it",
-                  broadcast_explain(failure, too_old_message));
+                  broadcast_explain(failure, upstream_message));
     }
     for (size_t i = 0; i < members->count; i++) {
         const Cetcdpb__RulesResponse *response = members->responses[i];
@@ -109,7 +108,7 @@ size_t rule_choose_origin(const struct broadcast *members)
 {
     for (size_t i = 0; i < members->count; i++) {
         const Cetcdpb__RulesResponse *response = members->responses[i];
-        if (!response->lacks_leader && rulebook_checked_part(response->registers) != NULL) return i;
+        if (!response->lacks_leader) return i;
     }
     return 0;
 }
@@ -220,13 +219,6 @@ static int run_set(struct shell *shell, const struct invocation *line)
     int status = shell_status_of(shell, SHELL_BAD_ARGUMENTS, read_rule(line, shell->arena, &request));
     if (status == SHELL_OK) status = rule_ask_members(shell, line, CLIENT_RULE_LIST, &members);
     if (status != SHELL_OK) return status;
-
-    for (size_t i = 0; i < members.count && rule_is_narrow(request.rule); i++)
-        if (!((Cetcdpb__RulesResponse *)members.responses[i])->takes_narrow_rules)
-            return shell_fail(shell, SHELL_FAILED,
-                              "nothing was changed: %s runs 0.6.0, which lacks --method and --larger-than; "
-                              "upgrade it, or leave them out",
-                              arena_escape_line(shell->arena, rule_member_name(&members, i)));
 
     const char *summary = NULL;
     status = rule_preview(shell, &members, request.rule, flag_bool(&line->flags, "dry-run"), &summary);

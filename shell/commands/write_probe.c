@@ -83,7 +83,7 @@ static void test_directly(struct bulk_client bulk, struct write_probe_member *me
 
 bool write_probe_is_confirmed(const Cetcdpb__Report *report, uint64_t index, int64_t elapsed)
 {
-    if (index != 0 && report->stored_index != 0) return report->stored_index >= index;
+    if (index != 0) return report->stored_index >= index;
 
     /* A hung log write would have been pending at least since the entry arrived. So a much shorter log_wait,
      * measured late enough, shows that the entry was stored. */

@@ -24,9 +24,9 @@ void write_probe_run(struct bulk_client bulk, struct write_probe_member *members
                      struct arena *arena);
 
 /* Whether `report` shows that its member has stored the test entry. The report was requested `elapsed`
- * nanoseconds after the entry was committed. If both the entry's `index` (0: unknown) and the member's stored
- * index are known, they are compared. Otherwise the answer is inferred from how long the member's log write
- * has been pending. No I/O. */
+ * nanoseconds after the entry was committed. If the entry's `index` is known (not 0), it is compared with the
+ * member's stored index. Otherwise the answer is inferred from how long the member's log write has been pending.
+ * No I/O. */
 bool write_probe_is_confirmed(const Cetcdpb__Report *report, uint64_t index, int64_t elapsed);
 
 #endif

@@ -32,9 +32,7 @@ enum {
     HAS_DATABASE_TAG,
     WANTS_ANSWER_TAG,
     INDEX_TAG,
-    DATABASE_TICKS_TAG,
-    IS_COPY_TAG,
-    DIGEST_TAG,
+    DIGEST_TAG = 8, /* 6 and 7 are reserved */
     HAS_AGREED_TAG,
     CANNOT_DONATE_TAG,
     HOLDS_WRITES_BACK_TAG,
@@ -52,10 +50,6 @@ void node_report_encode(const struct node_report *report, struct buf *out)
     wire_uint_field_nonzero(out, CANNOT_DONATE_TAG, report->cannot_donate);
     wire_uint_field_nonzero(out, HOLDS_WRITES_BACK_TAG, report->holds_writes_back);
     wire_uint_field_nonzero(out, INDEX_TAG, report->index);
-    /* Only release 0.6.0 reads these two fields. Report the slowest possible database, because a 0.6.0 member
-     * would stop serving, on account of its own slow database, if this member claimed to be faster. */
-    wire_uint_field_nonzero(out, IS_COPY_TAG, !report->has_agreed);
-    wire_uint_field_nonzero(out, DATABASE_TICKS_TAG, UINT32_MAX);
     for (size_t i = 0; i < NODE_DIGESTS && report->digests[i].index != 0; i++) {
         uint8_t digest[DIGEST_SIZE];
         be64_put(digest, report->digests[i].index);

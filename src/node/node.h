@@ -469,12 +469,10 @@ void node_snapshot_reported(struct node *node, uint64_t id, bool success);
  * cluster version from these. */
 void node_peer_version(struct node *node, uint64_t id, const char *version);
 /* The highest version to which that member, as the leader, would raise an existing cluster. Zero: it reports
- * none, like etcd and our releases that cannot keep a cluster at 3.4. */
+ * none, and so is the original etcd. */
 void node_peer_version_limit(struct node *node, uint64_t id, struct version limit);
 /* Whether that member, when it connected, may have had an override of the quota to pass on. */
 void node_peer_has_overrides(struct node *node, uint64_t id, bool has);
-/* Whether that member has said that it knows AUTH_ORDER_ETCD. */
-void node_peer_sorts_like_etcd(struct node *node, uint64_t id, bool does);
 /* This member's limit, for a value of node_config.max_cluster_version. */
 struct version node_version_limit(const char *max_cluster_version);
 

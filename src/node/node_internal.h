@@ -123,7 +123,7 @@ struct node_entry_view {
     struct auth_identity identity;
     uint32_t field;       /* field number of the request; 0: unknown */
     struct bytes message; /* the encoded request */
-    bool is_header_last;  /* see node_gate_grant_order */
+    bool is_header_last;  /* a grant with this layout was applied with AUTH_ORDER_STABLE */
 };
 
 /* The input and output of applying one entry. */

@@ -155,8 +155,8 @@ void node_peer_election_timeout(struct node *node, uint64_t id, int64_t timeout)
     if (peer != NULL) peer->election_timeout = timeout;
 }
 
-/* A peer's election timeout. etcd and earlier cetcd releases do not report theirs: assume the shortest that any peer
- * has reported, or the default. */
+/* A peer's election timeout. etcd does not report it: assume the shortest that any peer has
+ * reported, or the default. */
 static int64_t election_timeout_of(const struct node *node, const struct node_peer *peer)
 {
     if (peer->election_timeout != 0) return peer->election_timeout;
@@ -235,12 +235,6 @@ void node_peer_version(struct node *node, uint64_t id, const char *version)
     peer->version = parsed;
     if (!version_is_zero(parsed)) peer->last_version = parsed;
     node_check_version_now(node);
-}
-
-void node_peer_sorts_like_etcd(struct node *node, uint64_t id, bool does)
-{
-    struct node_peer *peer = node_find_peer(node, id);
-    if (peer != NULL) peer->sorts_like_etcd = does;
 }
 
 int64_t node_campaign_wake_at(const struct node *node)

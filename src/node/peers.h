@@ -15,7 +15,6 @@ struct node_peer {
     struct version last_version; /* the last value of `version` that was not zero */
     /* the highest cluster version that it would set as leader; zero: it reports none */
     struct version version_limit;
-    bool sorts_like_etcd; /* the peer is a cetcd that can sort permissions by AUTH_ORDER_ETCD */
     int64_t active_since; /* time since which a connection is up; 0: none */
     /* the peer has said, since it connected, that it has no quota override to pass on */
     bool has_no_overrides;

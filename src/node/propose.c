@@ -355,7 +355,8 @@ static struct blob *encode_nested(const struct node_request *request, uint64_t i
     return entry;
 }
 
-/* Gives an entry etcd's layout (node_gate_grant_order). Takes over the reference. */
+/* Gives a grant etcd's layout, by which members know to sort in etcd's order (is_header_last). Takes over the
+ * reference. */
 static struct blob *put_header_first(struct blob *entry, size_t request_field_size)
 {
     struct blob *turned = blob_new(entry->size);
@@ -436,7 +437,7 @@ void node_propose(struct node *node, struct node_request *request)
         blob_unref(entry);
         entry = encode_nested(request, id, &identity);
     }
-    if (is_grant && node_gate_grant_order(node) == AUTH_ORDER_ETCD)
+    if (is_grant)
         entry = put_header_first(entry, wire_bytes_field_size(NODE_FIELD_AUTH_ROLE_GRANT_PERMISSION,
                                                               request->raw.size));
     gather(node, id, entry, request);

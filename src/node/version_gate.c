@@ -233,46 +233,30 @@ bool node_gate_admits_learner(const struct node *node)
 
 /* ---- the order in which members sort a role's permissions ---- */
 
-enum sorter { EARLIER_CETCD = 1, ETCD = 2, ETCD_WITH_OLD_GO = 4 };
-
-/* Returns the kinds of sorting that the other members may use, as a set of enum sorter. Releases that know
- * both orders are left out. A disconnected member may return as any release, but then gets a snapshot
- * (node_cover_entry). */
-static unsigned other_sorters(const struct node *node)
+/* Whether a peer runs an original etcd whose Go sorted by another algorithm than today's. */
+static bool has_etcd_with_old_go(const struct node *node)
 {
-    /* The version that cetcd's first releases report. They report no version limit, and so look like etcd. */
-    const struct version first_cetcd = {.major = 3, .minor = 6, .patch = 14};
-    unsigned sorters = 0;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         struct version release = release_of(node, peer);
-        if (version_is_zero(release) || peer->sorts_like_etcd) continue;
-        sorters |= version_is_zero(peer->version_limit) ? ETCD : EARLIER_CETCD;
-        if (version_compare(release, first_cetcd) == 0) sorters |= EARLIER_CETCD;
-        if (release.minor <= 5 && release.patch < (release.minor == 5 ? 8 : 25)) sorters |= ETCD_WITH_OLD_GO;
+        if (version_is_zero(release) || !version_is_zero(peer->version_limit)) continue;
+        if (release.minor <= 5 && release.patch < (release.minor == 5 ? 8 : 25)) return true;
     }
-    return sorters == 0 && has_unknown_member(node) ? EARLIER_CETCD : sorters;
-}
-
-enum auth_order node_gate_grant_order(const struct node *node)
-{
-    return other_sorters(node) == EARLIER_CETCD ? AUTH_ORDER_STABLE : AUTH_ORDER_ETCD;
+    return false;
 }
 
 bool node_gate_admits_grant(const struct node *node, const struct node_request *request)
 {
     enum { ROLE_NAME = 1 };
     const Etcdserverpb__AuthRoleGrantPermissionRequest *grant = request->message;
-    unsigned sorters = other_sorters(node);
     const struct auth_role *role = auth_find_role(node->auth, canonical_field(request->raw, ROLE_NAME));
-    if ((sorters & ETCD) == 0 || role == NULL || grant->perm == NULL) return true;
+    if (!has_etcd_since(node, version_of(3, 0)) || role == NULL || grant->perm == NULL) return true;
     const struct auth_permission granted = {.type = (uint64_t)grant->perm->permtype,
                                             .key = message_bytes(grant->perm->key),
                                             .range_end = message_bytes(grant->perm->range_end)};
 
     const struct permission_order_doubts doubts = permission_order_doubts(role, &granted);
-    unsigned doubted = (doubts.stable ? EARLIER_CETCD : 0U) | (doubts.any_go ? ETCD : 0U) |
-                       (doubts.old_go ? ETCD_WITH_OLD_GO : 0U);
-    if ((sorters & doubted) == 0) return true;
+    bool may_differ = doubts.any_go || (doubts.old_go && has_etcd_with_old_go(node));
+    if (!may_differ) return true;
     log_refusal(node, NODE_FIELD_AUTH_ROLE_GRANT_PERMISSION);
     return false;
 }

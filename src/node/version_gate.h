@@ -48,10 +48,6 @@ bool node_gate_admits_message(const struct node *node, const struct raft_message
 /* Whether all members would agree on accepting or refusing one more learner. */
 bool node_gate_admits_learner(const struct node *node);
 
-/* The order in which the members shall sort a role's permissions after a grant. The grant's log entry encodes
- * the order in its layout: etcd writes the header before the request, and cetcd up to 0.6.0 after it. So
- * every log replays as it was applied. */
-enum auth_order node_gate_grant_order(const struct node *node);
 /* Whether all members would sort the role's permissions alike after this grant, going by the role as this
  * member has it now. A refusal is logged. The stand-in thread must not call this. */
 bool node_gate_admits_grant(const struct node *node, const struct node_request *request);

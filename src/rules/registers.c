@@ -293,45 +293,6 @@ bool registers_would_change(const struct registers *registers, const Cetcdpb__Re
     return false;
 }
 
-static bool has_other_values(const Cetcdpb__Registers *one, const Cetcdpb__Registers *other, const char *name)
-{
-    for (size_t i = 0; i < one->n_registers; i++) {
-        const Cetcdpb__Register *value = one->registers[i];
-        if (strcmp(value->name, name) == 0 && other_value(other, edit_of(value->edit)) == NULL) return true;
-    }
-    return false;
-}
-
-/* Marks a writer's last edit as seen, and takes that writer's values from `other`. The values must come
- * along, because having seen an edit means having seen all earlier ones of its writer. */
-static void merge_writer(struct registers *registers, const Cetcdpb__Registers *other,
-                         const Cetcdpb__Writer *writer, int64_t now)
-{
-    for (size_t i = 0; i < other->n_registers; i++) {
-        const Cetcdpb__Register *one = other->registers[i];
-        if (one->edit->writer != writer->last->writer || has_seen(registers, edit_of(one->edit))) continue;
-        insert(registers, one->name, message_bytes(one->value), edit_of(one->edit),
-               expiry_after(one->milliseconds_left, now));
-    }
-    mark_seen(registers, edit_of(writer->last), writer->rank);
-}
-
-void registers_merge_change(struct registers *registers, const Cetcdpb__Registers *before,
-                            const Cetcdpb__Registers *after, int64_t now)
-{
-    for (size_t i = registers->count; i-- > 0;) {
-        const struct register_value *value = &registers->values[i];
-        if (!was_removed_by(after, value->edit)) continue;
-        if (has_other_values(before, after, value->name) || has_other_values(after, before, value->name))
-            drop(registers, i);
-    }
-
-    for (size_t i = 0; i < after->n_seen; i++)
-        if (!other_has_seen(before, edit_of(after->seen[i]->last)))
-            merge_writer(registers, after, after->seen[i], now);
-    forget_early_writers(registers);
-}
-
 /* ---- the file ---- */
 
 static uint64_t checksum_of(struct bytes file)

@@ -83,10 +83,6 @@ struct error *registers_merge(struct registers *registers, const Cetcdpb__Regist
     __attribute__((warn_unused_result));
 /* Whether the other copy has an edit or a removal that this one lacks. False if a merge would fail. */
 bool registers_would_change(const struct registers *registers, const Cetcdpb__Registers *other);
-/* Merges only what has changed in another copy between its states `before` and `after`, and leaves out what
- * that copy had before. */
-void registers_merge_change(struct registers *registers, const Cetcdpb__Registers *before,
-                            const Cetcdpb__Registers *after, int64_t now);
 
 /* ---- the file ----
  *

@@ -329,11 +329,6 @@ bool rule_matches_client(const Cetcdpb__Rule *rule, const struct rule_client *cl
     return *rule->address == '\0' || matches_address(rule->address, client->host);
 }
 
-bool rule_is_narrow(const Cetcdpb__Rule *rule)
-{
-    return *rule->method != '\0' || rule->larger_than > 0;
-}
-
 bool rule_matches_method(const Cetcdpb__Rule *rule, const struct api_method *method)
 {
     if (*rule->method == '\0') return true;

@@ -73,8 +73,6 @@ struct rule_client {
 
 /* Whether the rule targets a user, a certificate or an address, rather than only a prefix. */
 bool rule_names_client(const Cetcdpb__Rule *rule);
-/* Whether the rule applies only to one method (--method) or above a size (--larger-than). */
-bool rule_is_narrow(const Cetcdpb__Rule *rule);
 bool rule_matches_client(const Cetcdpb__Rule *rule, const struct rule_client *client);
 /* Whether the rule applies to this method. A rule for a method also covers its streamed form: one for Range
  * covers RangeStream. NULL, an unknown method, matches only rules without a method. */

@@ -4,8 +4,7 @@
 
 #include <assert.h>
 
-/* Marks a message in which all changes are checked. The mark goes into the field `note`, because an older
- * etcdctl that relays the message drops fields that it does not know. */
+/* In the field `note`: all changes in the message have final consent. Members accept no others. */
 #define ALL_CHECKED "checked"
 
 static bool is_basis(const struct rulebook *book, struct auth_state state)
@@ -52,13 +51,11 @@ static bool has_changes_beyond(const struct registers *one, const struct registe
 
 void rulebook_init(struct rulebook *book, uint64_t cluster_id, uint64_t writer)
 {
-    *book = (struct rulebook){.checked.cluster_id = cluster_id,
-                              .shared = {.cluster_id = cluster_id, .writer = writer}};
+    *book = (struct rulebook){.shared = {.cluster_id = cluster_id, .writer = writer}};
 }
 
 void rulebook_deinit(struct rulebook *book)
 {
-    registers_deinit(&book->checked);
     end_provisional(book);
     registers_deinit(&book->shared);
 }
@@ -70,37 +67,10 @@ const struct registers *rulebook_in_force(const struct rulebook *book)
 
 uint64_t rulebook_version(const struct rulebook *book)
 {
-    uint64_t of_copies = book->checked.version + book->shared.version + book->provisional.version;
-    return of_copies + book->ended_versions + book->was_open;
-}
-
-bool rulebook_has_inherited(const struct rulebook *book)
-{
-    return has_changes_beyond(&book->shared, &book->checked);
-}
-
-bool rulebook_withholds(const struct rulebook *book)
-{
-    if (!book->was_open) return false;
-    if (book->shared.count != book->checked.count) return true;
-    for (size_t i = 0; i < book->shared.count; i++)
-        if (!register_edit_equal(book->shared.values[i].edit, book->checked.values[i].edit)) return true;
-    return false;
-}
-
-void rulebook_note_open(struct rulebook *book)
-{
-    book->was_open = true;
+    return book->shared.version + book->provisional.version + book->ended_versions;
 }
 
 /* ---- changes at this member ---- */
-
-void rulebook_confirm(struct rulebook *book, const Cetcdpb__Registers *before, int64_t now)
-{
-    struct arena *arena = arena_new();
-    registers_merge_change(&book->checked, before, registers_to_message(&book->shared, now, arena), now);
-    arena_free(arena);
-}
 
 struct registers *rulebook_provisional(struct rulebook *book, struct auth_state basis, int64_t now)
 {
@@ -112,7 +82,6 @@ struct registers *rulebook_provisional(struct rulebook *book, struct auth_state 
 
 void rulebook_update(struct rulebook *book, int64_t now)
 {
-    registers_expire(&book->checked, now);
     registers_expire(&book->shared, now);
     if (!book->has_provisional) return;
 
@@ -123,20 +92,9 @@ void rulebook_update(struct rulebook *book, int64_t now)
 
 bool rulebook_settle(struct rulebook *book, struct auth_state current, int64_t now)
 {
-    bool is_kept = true;
-    if (book->has_provisional) {
-        struct arena *arena = arena_new();
-        const Cetcdpb__Registers *before = registers_to_message(&book->shared, now, arena);
-        is_kept = is_basis(book, current) && merge(&book->shared, &book->provisional, now);
-        rulebook_confirm(book, before, now);
-        end_provisional(book);
-        arena_free(arena);
-    }
-
-    if (!current.is_enabled) {
-        rulebook_note_open(book);
-        merge(&book->checked, &book->shared, now);
-    }
+    if (!book->has_provisional) return true;
+    bool is_kept = is_basis(book, current) && merge(&book->shared, &book->provisional, now);
+    end_provisional(book);
     return is_kept;
 }
 
@@ -144,14 +102,8 @@ bool rulebook_settle(struct rulebook *book, struct auth_state current, int64_t n
 
 Cetcdpb__Registers *rulebook_tell(const struct rulebook *book, int64_t now, struct arena *arena)
 {
-    Cetcdpb__Registers *checked = registers_to_message(&book->checked, now, arena);
-    if (book->was_open || !rulebook_has_inherited(book)) {
-        checked->note = arena_strdup(arena, ALL_CHECKED);
-        return checked;
-    }
-
     Cetcdpb__Registers *news = registers_to_message(&book->shared, now, arena);
-    news->checked = checked;
+    news->note = arena_strdup(arena, ALL_CHECKED);
     return news;
 }
 
@@ -161,30 +113,14 @@ const Cetcdpb__Registers *rulebook_checked_part(const Cetcdpb__Registers *news)
     return strcmp(news->note, ALL_CHECKED) == 0 ? news : news->checked;
 }
 
-struct error *rulebook_hear(struct rulebook *book, const Cetcdpb__Registers *news, bool is_open, int64_t now)
+struct error *rulebook_hear(struct rulebook *book, const Cetcdpb__Registers *news, int64_t now)
 {
     if (news == NULL) return error_new(ERROR_INVALID, "the content is missing");
-    if (is_open || !book->was_open) TRY(registers_merge(&book->shared, news, now));
-
-    const Cetcdpb__Registers *checked = is_open ? news : rulebook_checked_part(news);
-    if (checked == NULL) return NULL;
-    TRY(registers_merge(&book->shared, checked, now));
-    return registers_merge(&book->checked, checked, now);
+    const Cetcdpb__Registers *checked = rulebook_checked_part(news);
+    return checked == NULL ? NULL : registers_merge(&book->shared, checked, now);
 }
 
-bool rulebook_doubts(const struct rulebook *book, const Cetcdpb__Registers *news)
-{
-    if (!book->was_open || news == NULL || !registers_would_change(&book->shared, news)) return false;
-
-    struct registers after = {.cluster_id = book->shared.cluster_id};
-    merge(&after, &book->shared, 0);
-    error_free(registers_merge(&after, rulebook_checked_part(news), 0));
-    bool has_inherited = registers_would_change(&after, news);
-    registers_deinit(&after);
-    return has_inherited;
-}
-
-/* ---- the file: the shared copy, with the other two in a cetcdpb.Annex ---- */
+/* ---- the file: the shared copy, with a cetcdpb.Annex since 0.8.0 ---- */
 
 static ProtobufCBinaryData file_of(const struct registers *registers, int64_t now, int64_t wall,
                                    struct arena *arena)
@@ -198,37 +134,53 @@ void rulebook_encode_file(struct rulebook *book, int64_t now, int64_t wall, stru
 {
     struct arena *arena = arena_new();
     Cetcdpb__Annex annex = CETCDPB__ANNEX__INIT;
-    annex.was_open = book->was_open;
-    annex.checked = file_of(&book->checked, now, wall, arena);
+    buf_clear(&book->shared.annex);
+    annex.checked = file_of(&book->shared, now, wall, arena); /* 0.8.0 vouches only for these changes */
     if (book->has_provisional) {
         annex.has_authentication = book->basis.is_enabled;
         annex.auth_revision = book->basis.revision;
         annex.provisional = file_of(&book->provisional, now, wall, arena);
     }
 
-    buf_clear(&book->shared.annex);
     message_pack(&book->shared.annex, &annex.base);
     registers_encode_file(&book->shared, now, wall, out);
     arena_free(arena);
 }
 
+/* 0.8.0 enforced changes that an earlier release had accepted without a quorum, but kept them to itself if it might
+ * have missed `auth enable`. They must not spread now, either. So they become provisional, with a basis that no quorum
+ * confirms. `checked_file` has the other changes. */
+static void set_withheld_changes_aside(struct rulebook *book, struct bytes checked_file, int64_t now,
+                                       int64_t wall)
+{
+    struct registers checked = {.cluster_id = book->shared.cluster_id, .writer = book->shared.writer};
+    error_free(registers_merge_file(&checked, checked_file, now, wall));
+    if (!has_changes_beyond(&book->shared, &checked)) {
+        registers_deinit(&checked);
+        return;
+    }
+
+    book->basis = (struct auth_state){.revision = UINT64_MAX};
+    rulebook_provisional(book, book->basis, now);
+    registers_set_note(&checked, buf_string(&book->shared.note));
+    registers_deinit(&book->shared);
+    book->shared = checked;
+}
+
 struct error *rulebook_read_file(struct rulebook *book, struct bytes file, int64_t now, int64_t wall)
 {
     TRY(registers_merge_file(&book->shared, file, now, wall));
-    if (book->shared.annex.size == 0) return NULL;
 
     struct arena *arena = arena_new();
-    const Cetcdpb__Annex *annex =
-        (void *)message_unpack(&cetcdpb__annex__descriptor, buf_bytes(&book->shared.annex), arena, NULL);
-    if (annex != NULL) {
-        book->was_open = annex->was_open;
-        error_free(registers_merge_file(&book->checked, message_bytes(annex->checked), now, wall));
-    }
+    struct bytes encoded = arena_take_bytes(arena, &book->shared.annex);
+    const Cetcdpb__Annex *annex = (void *)message_unpack(&cetcdpb__annex__descriptor, encoded, arena, NULL);
     if (annex != NULL && annex->provisional.len > 0) {
         begin_provisional(book, (struct auth_state){annex->has_authentication, annex->auth_revision});
         error_free(registers_merge_file(&book->provisional, message_bytes(annex->provisional), now, wall));
-        rulebook_update(book, now);
     }
+    if (annex != NULL && annex->was_open)
+        set_withheld_changes_aside(book, message_bytes(annex->checked), now, wall);
+    rulebook_update(book, now);
     arena_free(arena);
     return NULL;
 }

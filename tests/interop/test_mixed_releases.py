@@ -2,9 +2,10 @@
 import pytest
 from harness.client import refusal
 from harness.options import each_seed, scale
-from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, RELEASES, run
+from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, run
 from harness.users import AUTH_FAILED, OK, USER_EMPTY, User, as_user, enable
 from harness.waiting import wait_for
+from harness.wire import message
 from version_walk import ETCD, FLAGS, Walk, check_passwords, downgrade, look_with_every_tool, swap, wait_for_version
 
 STEADY = *FLAGS, "--election-timeout=3000"
@@ -29,7 +30,7 @@ def assert_all_apply(cluster):
 @pytest.mark.timeout(900)
 @each_seed(1, 2)
 def test_an_operator_walks_between_releases(sandbox, seed):
-    Walk(sandbox, seed, scale([ETCD34, ETCD35], in_soak=[*ETCD.values(), RELEASES["0.4.0"], LAST_RELEASE])).run(scale(8, in_soak=16))
+    Walk(sandbox, seed, scale([ETCD34, ETCD35], in_soak=[*ETCD.values(), LAST_RELEASE])).run(scale(8, in_soak=16))
 
 
 # ---- the way back ----
@@ -48,7 +49,7 @@ def test_etcd_3_4_takes_back_a_member_that_was_killed_after_snapshots(sandbox):
     check_passwords(cluster, {"ann": "annpw"})
 
 
-@pytest.mark.parametrize("raiser", [OURS, ETCD35, RELEASES["0.4.0"]])
+@pytest.mark.parametrize("raiser", [OURS, ETCD35])
 def test_a_cluster_that_was_raised_goes_back_to_3_4_and_can_be_upgraded_again(sandbox, raiser):
     member, = cluster = taken_over(sandbox, ETCD34)
     swap(member, raiser, "--snapshot-count=1", *["--max-cluster-version=3.6"] * (raiser is OURS))
@@ -237,3 +238,17 @@ def test_a_member_that_is_down_counts_with_its_last_release(sandbox):
     User(newer).add_user("ann", "annpw")
     swap(away, ETCD34)
     check_passwords([leader, away], {"ann": "annpw"})
+
+
+def test_a_member_says_that_a_peer_runs_a_release_before_the_last(member):
+    def reports(sender, fields):
+        for _ in range(10):
+            member.http("/members/conditions", message({1: sender, 21: True, **fields}), cluster, port=member.peer_port)
+        return len(member.records("too old"))
+    added = member.client.member_add(member.sandbox.member().peer_url, learner=True)
+    cluster = {"X-Etcd-Cluster-ID": f"{added.header.cluster_id:x}"}
+    wait_for("it knows the peer", lambda: member.http("/members", port=member.peer_port).text.count('"id"') == 2)
+
+    assert reports(added.member.ID, {42: 7}) == 0  # the stored index, which all releases since 0.8.0 report
+    wait_for("it says so", lambda: reports(added.member.ID, {}))
+    assert reports(added.member.ID, {}) == 1

@@ -24,7 +24,7 @@ def diagnose_on_host(sandbox, member):
     done = host.ctl("--local", "diagnose", "-w", "json", status=None)
     report = json.loads(done.stdout)
     print(report["health"], json.dumps(report["findings"], indent=1))
-    assert report["earlier"] is None and done.returncode == (report["health"] != "HEALTHY")
+    assert done.returncode == (report["health"] != "HEALTHY")
     return report
 
 

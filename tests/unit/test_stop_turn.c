@@ -77,15 +77,15 @@ static bool is_seen_storing(struct cluster *cluster, size_t index, const struct 
 
     /* Milliseconds since the entry was committed. Only indexes can tell about an entry that is late. */
     enum { ENTRY = 7 };
-    bool tells_index = rng_chance(&cluster->rng, 2, 3), is_index_known = rng_chance(&cluster->rng, 2, 3);
-    int64_t arrived = (int64_t)rng_below(&cluster->rng, tells_index && is_index_known ? 5000 : 500);
+    bool is_index_known = rng_chance(&cluster->rng, 2, 3);
+    int64_t arrived = (int64_t)rng_below(&cluster->rng, is_index_known ? 5000 : 500);
     int64_t asked = (int64_t)rng_below(&cluster->rng, 8000);
 
     Cetcdpb__Report *report = report_of(process->started, cluster->arena);
     report->age = (uint32_t)rng_below(&cluster->rng, 3000);
     int64_t made = asked - report->age, measured = made - (int64_t)rng_below(&cluster->rng, 1000);
     if (measured > arrived) report->log_wait = process->disk_hangs ? (uint32_t)(measured - arrived) : 5;
-    if (tells_index) report->stored_index = measured > arrived && !process->disk_hangs ? ENTRY : ENTRY - 1;
+    report->stored_index = measured > arrived && !process->disk_hangs ? ENTRY : ENTRY - 1;
 
     bool is_seen = write_probe_is_confirmed(report, is_index_known ? ENTRY : 0, asked * MILLISECOND);
     if (made >= 2000 && measured > arrived && !process->disk_hangs) assert_true(is_seen);

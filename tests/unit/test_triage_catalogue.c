@@ -739,7 +739,7 @@ static void the_codes_of_the_releases_are_explained(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(codes); i++) {
         struct buf text = {0};
         if (!manual_explain(codes[i], &text))
-            fail_msg("%s is gone: add it to merged_codes in manual.c", codes[i]);
+            fail_msg("%s is gone: say so in NEWS, and remove it from released_codes.def", codes[i]);
         buf_deinit(&text);
     }
 }

@@ -92,7 +92,7 @@ struct scrape {
     size_t young_count;
     char expiring_file[96]; /* the end of the path of the file that file_days refers to */
     int cluster_version;    /* major * 1000 + minor; 0: not reported */
-    char release[16];       /* cetcd's release number; empty before 0.6.0 */
+    char release[16];       /* cetcd's release number; empty for the original etcd */
     bool is_written_in_go;  /* the member is the original etcd, not cetcd */
     struct scrape_rotation {
         uint64_t newest; /* identifies the newest CA that the member trusts; 0: not reported */

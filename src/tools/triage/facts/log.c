@@ -173,7 +173,7 @@ static void gather_warning(const struct gathering *on, const Cetcdpb__Condition 
 
     enum fact_kind kind = kind_of(condition, sign);
     double age = on->recent_age + condition->recent[0]->age / 1e3;
-    if (kind == F_CA_DROPPED && condition->detail[0] != 0) { /* cetcd 0.7.0 sends no detail */
+    if (kind == F_CA_DROPPED) {
         ADD_FACT(on, CA_DROPPED, .sign = sign, .text = condition->detail);
         ADD_FACT(on, CA_KEPT);
     } else if (kind != F_NONE && !((message == SIGN_REJECTS_CLIENT || message == SIGN_REJECTS_PEER) &&

@@ -109,7 +109,7 @@ static void gather_free_space(const struct gathering *on)
     else if (inodes < INODES_CRITICAL || (inodes < INODES_LOW && inodes < report->inodes_total / 20))
         ADD_FACT(on, INODES_LOW, .value = (double)inodes, .text = path, .degree = inodes < INODES_CRITICAL);
 
-    /* Prefer the free space of the database's disk. Early releases report only the fuller of the two disks. */
+    /* The copy goes to the database's disk, which may not be the fuller one. */
     if (report != NULL && report->database_available > 0) space = (double)report->database_available;
     if (on->member->is_up && space < COPY_SHARE * (double)on->member->db_in_use)
         ADD_FACT(on, NO_ROOM_FOR_COPY, .value = space, .text = LABEL(on->member));

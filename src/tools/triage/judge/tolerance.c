@@ -103,8 +103,7 @@ static void check_handshakes(const struct facts *facts, struct tolerance_answer 
     } else if (tested == NULL) {
         if (mask_count(HAVING(ANSWERS)) > 1)
             add_sentence(facts, &answer->unchecked, member,
-                         "new connections from {who}; etcd and our releases before 0.6 do not test them",
-                         NULL, arena);
+                         "new connections from {who}; the original etcd does not test them", NULL, arena);
     } else if (tested->value > watched) {
         answer->awaits_links = true;
         add_sentence(facts, &answer->reasons, member, "{who} has not finished testing its links", NULL,

@@ -60,24 +60,8 @@ static bool has_id(const struct row *row, const char *id, int size)
     return catalogue_id_size(row->code) == size && strncmp(row->code, id, (size_t)size) == 0;
 }
 
-/* Maps codes that earlier releases printed to the findings that have replaced them. */
-static const struct {
-    const char *released, *current;
-} merged_codes[] = {
-    {"no-space.deleted", "no-space.history"},
-    {"quota-high.deleted", "quota-high.history"},
-};
-
-static const char *current_code(const char *code)
-{
-    for (size_t i = 0; i < ARRAY_COUNT(merged_codes); i++)
-        if (strcmp(merged_codes[i].released, code) == 0) return merged_codes[i].current;
-    return code;
-}
-
 bool manual_explain(const char *code, struct buf *out)
 {
-    code = current_code(code);
     size_t start = out->size;
     /* Make two passes, so that the row with exactly this code is printed before its variants. */
     for (size_t i = 0; i < 2 * catalogue_size(); i++) {

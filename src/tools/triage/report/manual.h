@@ -4,8 +4,7 @@
 
 #include "base/buf.h"
 
-/* Appends the row with this code, or all rows with this id. A code of an earlier release gives the row that has taken
- * its place. Returns false if there is none. */
+/* Appends the row with this code, or all rows with this id. Returns false if there is none. */
 bool manual_explain(const char *code, struct buf *out);
 /* Appends a Markdown table with one line per id. */
 void manual_table(struct buf *out);
