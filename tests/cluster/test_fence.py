@@ -8,7 +8,7 @@ import shutil
 
 import pytest
 from harness.certificates import Authority
-from harness.programs import ETCD35, OURS, RELEASES, run
+from harness.programs import ETCD35, LAST_RELEASE, OURS, run
 from harness.waiting import wait_for
 from restoring import restore, save
 
@@ -73,7 +73,7 @@ def check_healed(cluster, *members):
 
 
 @pytest.mark.parametrize("behind", [1, 2])
-@pytest.mark.parametrize("release", [OURS, ETCD35, RELEASES["0.3.0"], RELEASES["0.4.0"]])
+@pytest.mark.parametrize("release", [OURS, ETCD35, LAST_RELEASE])
 def test_followers_that_come_back_from_older_copies_heal(sandbox, release, behind):
     cluster = sandbox.cluster([release, OURS, OURS], "--election-timeout=2000").start()
     leader, victims = cluster[0], cluster[1:1 + behind]

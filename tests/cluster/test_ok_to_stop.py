@@ -8,7 +8,7 @@ from harness import users
 from harness.certificates import Authority, Security
 from harness.client import rpc
 from harness.guides import Reader, blocks_of
-from harness.programs import ETCD35, OURS, releases_since, run
+from harness.programs import ETCD35, LAST_RELEASE, OURS, run
 from harness.waiting import wait_for
 
 
@@ -79,8 +79,7 @@ def test_on_etcd_an_early_finding_does_not_end_the_watch_of_the_links(sandbox):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("release", releases_since("0.5.0"), ids=str)
-def test_going_back_to_a_release(sandbox, release):
+def test_going_back_to_the_last_release(sandbox):
     cluster = sandbox.cluster([OURS] * 3, "--snapshot-count=10").start()
     prepare, each = blocks_of("doc/upgrade.md")
     ask(cluster[0], "m1", "--wait=1m", status=0)
@@ -91,7 +90,7 @@ def test_going_back_to_a_release(sandbox, release):
             member.client.put(f"{member}/{number}".encode(), b"value")
         Reader(sandbox, ETCDCTL_ENDPOINTS=cluster.endpoints, NAME=member.name).follow([each])
         member.stop()
-        member.release = release
+        member.release = LAST_RELEASE
         member.start()
     assert cluster.catch_up() == 91
 

@@ -11,7 +11,7 @@ import pytest
 from harness import users
 from harness.client import grpc, rpc
 from harness.member import Proxy
-from harness.programs import ETCD35, OURS, RELEASES
+from harness.programs import ETCD35, OURS
 from harness.raw_http2 import DATA, END_HEADERS, HEADERS, WINDOW_UPDATE, Raw, frame, grpc_message, request_headers
 from harness.relay import Relay
 from harness.waiting import holds_for, wait_for
@@ -139,9 +139,8 @@ def test_a_follower_asks_the_leader_in_two_rounds_for_the_renewals_of_its_stream
     assert 0 < relay.posts(b"/leases/renewals") <= CONNECTIONS + 1
 
 
-@pytest.mark.parametrize("release", [ETCD35, RELEASES["0.2.0"]])
-def test_a_follower_asks_a_leader_of_another_release_in_etcds_way(sandbox, release):
-    cluster, relay = overheard(sandbox, release, "--election-timeout=3000")
+def test_a_follower_asks_a_leader_of_another_release_in_etcds_way(sandbox):
+    cluster, relay = overheard(sandbox, ETCD35, "--election-timeout=3000")
     ids = mixture(1000)
     check_stream(renew(cluster[1].client, ids), ids)
     assert relay.posts(b"/leases/renewals") == 0

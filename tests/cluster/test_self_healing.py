@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from harness.client import grpc, put_op, range_op, refusal, rpc
-from harness.programs import ETCD34, ETCD35, OURS, RELEASES, built, installed, run
+from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, built, installed, run
 from harness.waiting import wait_for
 from probing import probes, with_metrics_ports
 from restoring import restore, save
@@ -348,7 +348,7 @@ def test_the_longest_log_of_an_unfit_member_reaches_the_only_sound_one(sandbox):
     assert victim.records(REPLACED) and victim.client.get(b"acknowledged").count == 1
 
 
-@pytest.mark.parametrize("release", [ETCD34, ETCD35, RELEASES["0.5.0"]])
+@pytest.mark.parametrize("release", [ETCD34, ETCD35, LAST_RELEASE])
 @pytest.mark.parametrize("has_first_entry", [True, False])
 def test_a_member_heals_from_another_release_which_then_opens_its_directory(sandbox, release, has_first_entry):
     cluster = filled(sandbox.cluster([release, release, OURS]))
@@ -451,7 +451,7 @@ def test_the_archive_of_a_member_that_had_diverged_is_right_after_its_repair(san
     wait_for("the right value in the archive", lambda: archived() == right, pause=0.5)
 
 
-@pytest.mark.parametrize("past", [[ETCD35], [RELEASES["0.5.0"]], [OURS, ETCD35]], ids=str)
+@pytest.mark.parametrize("past", [[ETCD35], [OURS, ETCD35]], ids=str)
 def test_two_members_that_have_inherited_a_wrong_value_do_not_outvote_the_third(sandbox, past):
     cluster = filled(sandbox.cluster([past[0]] * 3, env={"ETCD_MAX_CLUSTER_VERSION": "3.5"}))
     if past[0] is OURS:
@@ -589,7 +589,7 @@ def test_the_archive_of_a_healed_member_restores_the_right_data(sandbox):
     assert archived("account") == RIGHT.decode()
 
 
-@pytest.mark.parametrize("finder, healer", [(OURS, RELEASES["0.6.0"]), (RELEASES["0.6.0"], OURS)])
+@pytest.mark.parametrize("finder, healer", [(OURS, LAST_RELEASE), (LAST_RELEASE, OURS)])
 def test_a_repair_that_one_release_has_begun_is_finished_by_the_other(sandbox, finder, healer):
     cluster = filled(sandbox.cluster(3)).confirm_data()
     victim = cluster[0]

@@ -9,12 +9,11 @@ import time
 from pathlib import Path
 
 import pytest
-from harness.programs import ETCD35, ETCD36, ETCD37, OURS, RELEASES, Release
+from harness.programs import ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS, Release
 
 from . import scenario, trial
 from .verdict import figures_of, judge, pair_up
 
-OUR_CONTROLS = list(RELEASES.values())[-2:]  # the one before the newest shows what the newest has lost
 REPEATS = 2  # of a loss, before it is reported; client libraries choose their delays and windows at random
 Figure = tuple[Release, str, str]  # the control, the stream and the figure's name
 Results = dict[Figure, tuple[float, float]]  # our value and the control's
@@ -70,7 +69,7 @@ def main() -> int:
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
-    counts = {control: collections.Counter[str]() for control in options.control or (*OUR_CONTROLS, newest_etcd())}
+    counts = {control: collections.Counter[str]() for control in options.control or (LAST_RELEASE, newest_etcd())}
     broken = 0
     for seed in range(options.seed, options.seed + options.seeds):
         chosen = scenario.choose(seed)

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# old_release.sh COMMIT: builds the server of one of our releases in ./old-release/COMMIT, unless that was done before, and prints
-# the folder. programs.py lists the releases.
+# old_release.sh COMMIT: builds etcd and etcdctl of our last release in ./old-release/COMMIT, unless that was done before, and prints
+# the folder. programs.py names the release.
 # Prints nothing if the sources are not in a git checkout that contains the release.
-# For tests that take over data directories of earlier releases, or compare with them.
 set -euo pipefail
 RELEASE=${1:?the commit of a release}
 source=$(cd "$(dirname "$0")/../.." && pwd)
@@ -14,7 +13,7 @@ if [ ! -x "$folder/etcd" ]; then
     rm -rf "$folder"
     mkdir -p "$folder"
     git -C "$source" archive "$RELEASE" | tar x -C "$folder"
-    (cd "$folder" && autoreconf -i && ./configure -q CC="$compiler" CFLAGS=-O2 && make -s -j2 etcd) >"$folder/build.log" 2>&1 ||
-        { echo "old_release.sh: $RELEASE does not build (a36cc9e needs libhttp-parser-dev, too). See $folder/build.log" >&2 && exit 1; }
+    (cd "$folder" && autoreconf -i && ./configure -q CC="$compiler" CFLAGS=-O2 && make -s -j2 etcd etcdctl) >"$folder/build.log" 2>&1 ||
+        { echo "old_release.sh: $RELEASE does not build. See $folder/build.log" >&2 && exit 1; }
 fi
 echo "$folder"

@@ -4,6 +4,8 @@
     RELEASE_DIR  a build without sanitizers, for tests of memory and system calls; by default build/
     ETCD34_BIN, ETCD35_BIN, ETCD36_BIN, ETCD37_BIN
                  folders with the programs of etcd; by default, build-etcd-VERSION/, where quickstart unpacks 3.4 and 3.5
+    LAST_RELEASE_BIN
+                 the folder with the programs of our last release; by default, they are built from the git history
 """
 import functools
 import os
@@ -122,32 +124,19 @@ def _real(version, in_check=True):
     return Release(f"etcd{version}", find, in_check=in_check)
 
 
-def _earlier(commit):
+def _last_release(commit):
     def find():
-        folder = run(SOURCE / "tests/harness/old_release.sh", commit, cwd=BUILD, env=USER_VARIABLES, timeout=3600).stdout.strip()
-        return Path(folder) if folder else pytest.skip(f"there is no git history with the release {commit}")
+        folder = os.environ.get("LAST_RELEASE_BIN") or run(SOURCE / "tests/harness/old_release.sh", commit, cwd=BUILD, env=USER_VARIABLES,
+                                                           timeout=3600).stdout.strip()
+        return Path(folder).resolve() if folder else pytest.skip(f"there is no git history with the release {commit}")
     return Release(commit, find, ours=True, in_check=False)
-
-
-def releases_since(version):
-    return list(RELEASES.values())[list(RELEASES).index(version):]
 
 
 OURS = Release("ours", lambda: built("etcd").parent, ours=True)
 OPTIMIZED = Release("optimized", _optimized, ours=True)
 PORTABLE = Release("portable", _portable, ours=True)
-# Our releases, oldest first, each named by its commit. What worked with one must keep working, and the tests of that promise take
-# them from here. Add a release when the next one begins.
-RELEASES = {version: _earlier(commit) for version, commit in {
-    "0.1.0": "a36cc9e",
-    "0.2.0": "58d8b03",
-    "0.3.0": "ea46e15d",
-    "0.4.0": "095f0506",
-    "0.5.0": "a4af88dc",
-    "0.6.0": "19f2f0ff",
-    "0.7.0": "62b885b2",
-}.items()}
-LAST_RELEASE = list(RELEASES.values())[-1]
+# Members work beside the last release, and can go back to it. Of earlier ones, only the stored data counts: tests/release/samples.
+LAST_VERSION, LAST_RELEASE = "0.8.0", _last_release("cae3bcd5")
 ETCD34 = _real("3.4")
 ETCD35 = _real("3.5")
 ETCD36, ETCD37 = _real("3.6", in_check=False), _real("3.7", in_check=False)

@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.options import each_seed
-from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OURS, RELEASES
+from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS
 from harness.users import OK, User
 from harness.waiting import wait_for
 
@@ -41,7 +41,7 @@ def test_a_large_role_has_the_same_permissions_as_in_etcd_also_after_a_crash(san
 
 
 @each_seed(5)
-@pytest.mark.parametrize("release, refuses", [(OURS, False), (ETCD35, False), (RELEASES["0.5.0"], False), (ETCD34, True)])
+@pytest.mark.parametrize("release, refuses", [(OURS, False), (ETCD35, False), (LAST_RELEASE, False), (ETCD34, True)])
 def test_all_members_agree_on_a_large_role(sandbox, release, refuses, seed):
     """Whether an etcd 3.4.23 sorts like later ones depends on who has built it."""
     cluster = sandbox.cluster([OURS, release]).start()
@@ -56,9 +56,8 @@ def test_all_members_agree_on_a_large_role(sandbox, release, refuses, seed):
     assert (codes.count(FAILED_PRECONDITION) > len(codes) / 4) == refuses
 
 
-@pytest.mark.parametrize("release", [OURS, RELEASES["0.5.0"]])
 @pytest.mark.parametrize("is_forgotten", [False, True], ids=["known", "not seen since the start"])
-def test_a_member_that_has_missed_concurrent_grants_may_return_as_any_release(cluster, release, is_forgotten):
+def test_a_member_that_has_missed_concurrent_grants_gets_a_snapshot(cluster, is_forgotten):
     first, second, away = cluster
     wait_for("they know each other's release", lambda: "not_decided" not in first.http("/version").text)
     away.stop()
@@ -70,6 +69,6 @@ def test_a_member_that_has_missed_concurrent_grants_may_return_as_any_release(cl
     user.add_role("role")
     with ThreadPoolExecutor(10) as pool:
         list(pool.map(lambda call: user.must(*call), (call for call in changes(3, count=70) if "Grant" in call[0])))
-    away.release, snapshots = release, len(away.records("applying snapshot"))
+    snapshots = len(away.records("applying snapshot"))
     assert permissions(user) == permissions(User(second)) == permissions(User(away.start()))
     assert len(away.records("applying snapshot")) > snapshots

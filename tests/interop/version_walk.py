@@ -6,7 +6,7 @@ import json
 import random
 
 from harness.load import Writer
-from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS, RELEASES
+from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS
 from harness.users import AUTH_FAILED, OK, User, as_user, enable
 from harness.waiting import wait_for
 
@@ -104,7 +104,7 @@ class Walk:
         return self.random.choice(self.cluster.members)
 
     def any_release(self):
-        allowed = OURS, OURS, ETCD[self.minor], ETCD[self.minor], ETCD.get(self.minor + 1), RELEASES["0.4.0"], LAST_RELEASE
+        allowed = OURS, OURS, ETCD[self.minor], ETCD[self.minor], ETCD.get(self.minor + 1), LAST_RELEASE
         return self.random.choice([release for release in allowed if release is OURS or release in self.releases])
 
     def swap(self, member, release, *flags):
@@ -117,9 +117,8 @@ class Walk:
             self.swap(member, release, *flags)
 
     def follow_other_programs(self):
-        """A newer etcd raises the version as soon as it leads and all members allow that. At 3.4, so does our 0.4.0."""
-        raisers = ETCD.get(self.minor + 1), RELEASES["0.4.0"] if self.minor == 4 else None
-        raiser = next((member for member in self.cluster if member.release in raisers), None)
+        """A newer etcd raises the version as soon as it leads and all members allow that."""
+        raiser = next((member for member in self.cluster if member.release is ETCD.get(self.minor + 1)), None)
         if raiser and all(int(versions(member)["etcdserver"].split(".")[1]) > self.minor for member in self.cluster):
             self.cluster.move_leader(raiser)
             self.minor += 1

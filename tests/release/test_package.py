@@ -4,7 +4,7 @@ import re
 import shutil
 
 import pytest
-from harness.programs import BUILD, RELEASES, SOURCE, built, run
+from harness.programs import BUILD, LAST_VERSION, SOURCE, built, run
 from installation import NAME, OWN_MAKE, PROGRAMS, VERSION, make, noticed_libraries, shared_libraries, take_first_steps
 
 # What a build with the system's libraries may lack, compile in, or reach only through another library.
@@ -32,9 +32,8 @@ def test_readme_and_news_begin_with_this_release():
 
 
 @pytest.mark.quick
-def test_the_tests_know_every_earlier_release():
-    _this, *earlier = re.findall(r"^(\S+).*\n=+$", (SOURCE / "NEWS").read_text(), re.M)
-    assert earlier == list(reversed(RELEASES))
+def test_the_tests_know_the_last_release():
+    assert LAST_VERSION in re.findall(r"^(\S+).*\n=+$", (SOURCE / "NEWS").read_text(), re.M)[:2]
 
 
 @pytest.mark.quick

@@ -1,17 +1,17 @@
 """A member that has missed `auth enable`, or a change of users, lets nobody change the cluster by its outdated users."""
+import itertools
 import json
 
 import pytest
 from harness import users
 from harness.certificates import Authority, Security
 from harness.client import grpc, rpc
-from harness.programs import ETCD35, OURS, RELEASES
+from harness.programs import LAST_RELEASE, OURS
 from harness.waiting import LIMIT, wait_for
 from harness.wire import message
 
 ROOT = "--user=root:rootpw"
 NO_QUORUM = "cannot know that authentication is off"
-SEVENTH = RELEASES["0.7.0"]
 
 
 def rules_at(member, *flags):
@@ -121,86 +121,18 @@ def test_a_rule_that_was_carried_to_a_member_without_a_quorum_stays_removed(sand
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("upgraded", ["while cut off", "after their return"])
-def test_what_stale_earlier_releases_have_accepted_stays_with_them(sandbox, upgraded):
-    cluster = sandbox.cluster([OURS] * 3 + [SEVENTH] * 2, network=sandbox.network()).start()
-    current, stale = cluster.members[:3], cluster.members[3:]
-    cluster.move_leader(current[0])
-    block(stale[0], "kept")
-    wait_for("all have the rule", lambda: all(rules_at(member) == {"kept"} for member in cluster))
-    for member in stale:
-        cluster.cut(member, current)
-    users.enable(current[0])
-    block(stale[0], "anonymous")
-    stale[0].ctl("rule", "remove", "kept", "--cluster=false")
-    stale[0].ctl("config", "set", "auto-defrag-threshold=7", "--cluster=false")
-    wait_for("both have the changes", lambda: overrides_at(stale[1]) == {"auto-defrag-threshold"})
-
-    if upgraded == "after their return":
-        cluster.heal()
-        current[0].wait_for_log("did not take over changes")
-        serving(stale[1])
-        serving(stale[0]).ctl(ROOT, "config", "set", "auto-defrag-min-bytes=7", release=SEVENTH, status=None)
-    for member in stale:
-        member.stop()
-        member.release = OURS
-        member.spawn()
-    cluster.heal()
-    for member in stale:
-        block(serving(member), member.name, ROOT)
-    later = {member.name for member in stale}
-    wait_for("root's rules arrive", lambda: all(rules_at(member, ROOT) == {"kept"} | later for member in current))
-    assert not any("auto-defrag-threshold" in overrides_at(member, ROOT) for member in current)
-    assert "anonymous" in rules_at(stale[0], ROOT)
-
-    current[0].ctl(ROOT, "rule", "remove", "anonymous")
-    current[0].ctl(ROOT, "config", "reset", "auto-defrag-threshold")
-    block(current[0], "kept", ROOT, "--cluster=true")
-    assert all(rules_at(member, ROOT) == {"kept"} | later for member in cluster)
-    assert not any("auto-defrag-threshold" in overrides_at(member, ROOT) for member in cluster)
-
-
-@pytest.mark.soak
-def test_the_rules_of_the_only_member_that_had_any_reach_all_in_an_upgrade(sandbox):
-    cluster = sandbox.cluster([SEVENTH, ETCD35, ETCD35]).start()
+def test_rules_and_settings_pass_through_a_rolling_upgrade_and_a_rollback(sandbox):
+    cluster = sandbox.cluster([LAST_RELEASE] * 3).start()
     users.enable(cluster[0])
-    block(cluster[0], "kept", ROOT)
-    cluster[0].ctl(ROOT, "config", "set", "quota-backend-bytes=8GiB")
-    for member in cluster:
-        member.stop()
-        member.release = OURS
-        block(member.start(), member.name, ROOT)
-    names = {"kept", *(member.name for member in cluster)}
-    wait_for("all have the rules", lambda: all(rules_at(member, ROOT) == names for member in cluster))
-    assert all(overrides_at(member, ROOT) == {"quota-backend-bytes"} for member in cluster)
-    assert not any(member.records("did not take over") for member in cluster)
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("earlier", [RELEASES["0.6.0"], SEVENTH], ids=str)
-def test_rules_pass_through_a_rolling_upgrade_with_authentication(sandbox, earlier):
-    cluster = sandbox.cluster([earlier] * 3).start()
-    users.enable(cluster[0])
+    cluster[0].ctl(ROOT, "config", "set", "auto-defrag-threshold=7")
     names = set()
-    for member in cluster:
+    for release, member in itertools.product([OURS, LAST_RELEASE], cluster):
         member.stop()
-        other = serving(cluster.others(member)[0])
-        names.add(f"without-{member.name}")
-        block(other, f"without-{member.name}", ROOT, "--cluster=true")
-        member.release = OURS
+        name, other = f"{release}-without-{member.name}", serving(cluster.others(member)[0])
+        block(other, name, ROOT, release=LAST_RELEASE if member is cluster[1] else OURS)
+        names.add(name)
+        member.release = release
         member.start()
         wait_for("all have the rules", lambda: all(rules_at(each, ROOT) == names for each in cluster))
-
-
-@pytest.mark.soak
-def test_without_authentication_an_earlier_release_passes_its_changes_on(sandbox):
-    cluster = sandbox.cluster([OURS, OURS, SEVENTH]).start()
-    block(cluster[2], "added")
-    wait_for("the rule arrives", lambda: rules_at(cluster[0]) == {"added"})
-
-
-@pytest.mark.soak
-def test_an_earlier_etcdctl_carries_a_checked_change(cluster):
-    users.enable(cluster[0])
-    done = cluster[0].ctl(ROOT, "config", "set", "auto-defrag-threshold=7", release=SEVENTH)
-    assert done.stdout.count("7 (override)") == 3
+    assert all(overrides_at(member, ROOT) == {"auto-defrag-threshold"} for member in cluster)
+    assert not any(member.records("did not take over") or member.records("too old") for member in cluster)

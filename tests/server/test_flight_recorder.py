@@ -5,7 +5,7 @@ import time
 import pytest
 from harness import flight, users
 from harness.client import refusal
-from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OPTIMIZED, OURS, RELEASES, installed, run
+from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OPTIMIZED, OURS, installed, run
 from harness.waiting import wait_for
 
 # While the file TROUBLE exists, the recorder's writes hang, or the wall clock is an hour ahead.
@@ -136,7 +136,7 @@ def test_a_member_with_a_wrong_clock_records_the_time_of_the_others_and_needs_no
     wait_for("it tells", lambda: b"peer became inactive" in flight.fetch(member.client)[0])
 
 
-@pytest.mark.parametrize("release", [ETCD34, ETCD35, ETCD36, ETCD37, RELEASES["0.4.0"]], ids=str)
+@pytest.mark.parametrize("release", [ETCD34, ETCD35, ETCD36, ETCD37], ids=str)
 def test_other_releases_take_no_notice_of_its_files(sandbox, release):
     member = sandbox.member(release=release).start()
     member.client.put(b"k", b"v")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from harness import users
 from harness.client import grpc, put_op, range_op, refusal, rpc
-from harness.programs import ETCD35, OURS, RELEASES, run
+from harness.programs import ETCD35, OURS, run
 from harness.waiting import wait_for
 from harness.wire import message
 from json_calls import WebSocket, b64
@@ -343,11 +343,8 @@ def test_a_loop_of_refused_calls_is_paced_and_does_not_hold_up_a_stop(member):
         thread.join()
 
 
-@pytest.mark.soak
-def test_a_narrow_rule_that_could_not_act_is_refused(sandbox):
-    ours, _ = sandbox.cluster([OURS, RELEASES["0.6.0"]]).start()
-    assert "m2 runs 0.6.0" in rule(ours, "cap prefix:/a --bytes=1kB --larger-than=2kB", status=1).stderr
-    assert "Put or Txn" in rule(ours, "cap prefix:/a --keys=1 --method=Range", status=128).stderr
+def test_a_narrow_rule_that_could_not_act_is_refused(member):
+    assert "Put or Txn" in rule(member, "cap prefix:/a --keys=1 --method=Range", status=128).stderr
 
 
 def test_a_watch_that_waits_for_a_throttle_counts_as_delayed(member):

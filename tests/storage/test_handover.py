@@ -9,7 +9,7 @@ import itertools
 
 import pytest
 from harness.options import scale
-from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OURS, RELEASES
+from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS
 from harness.users import OK, READ, User, as_user, enable
 from harness.waiting import holds_for, wait_for
 from harness.wire import fields_of, message
@@ -217,7 +217,7 @@ def refuse_v2_keys(cell):
 
 
 PREPARE = {"promoted": promote, "moved": move, "replaced": replace_some, "users": add_users, "leases": add_leases}
-SOURCES = ETCD34, ETCD35, ETCD36, ETCD37, *RELEASES.values()
+SOURCES = ETCD34, ETCD35, ETCD36, ETCD37, LAST_RELEASE
 SITUATIONS = "plain", *PREPARE, "v2-keys", "compacting"
 IN_CHECK = [
     (ETCD34, "leases", "snap", "killed", "rolling"),

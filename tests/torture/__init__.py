@@ -12,7 +12,7 @@ connections, membership changes, upgrades and rollbacks. Two more steps damage t
 `--without damage` leaves out the last two steps, and `--without node` the watchers that need npm. The modules are:
 
     schedule  what a seed decides: the cluster and its faults
-    limits    what etcd and our earlier releases cannot be held to
+    limits    what etcd cannot be held to
     faults    the faults
     world     the members, and the waits for their service
     patience  how long such a wait lasts

@@ -37,7 +37,7 @@ def _arguments():
 
 
 def _available(releases):
-    """Builds our earlier releases if need be."""
+    """Builds our last release if need be."""
     for release in releases:
         try:
             if release.etcd:

@@ -117,7 +117,7 @@ def at_most_once(facts):
             yield f"nobody has sent what revision {revisions[0]} holds"
         elif call.is_refused:
             yield f"a refused write was applied at revision {revisions[0]}: {call}"
-        elif len(revisions) > 1 and not facts.rules.repeats_writes:
+        elif len(revisions) > 1:
             yield f"one write was applied at the revisions {revisions}: {call}"
 
 

@@ -199,7 +199,7 @@ def _may_elect_early(world, leader, manner):
     if manner == "silence":
         return False
     seems_gone = manner == "kill" or world.schedule.shares_proxy
-    return Limit.ELECTS_EARLY in world.limits() or leader.release.ours and world.schedule.fast_election and seems_gone
+    return leader.release.ours and world.schedule.fast_election and seems_gone
 
 
 @contextlib.contextmanager

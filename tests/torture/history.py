@@ -10,7 +10,6 @@ from typing import NamedTuple
 class Rules(NamedTuple):
     """What this cluster is held to."""
     election_timeout: float
-    repeats_writes: bool = False   # some member may send a proposal twice
     leases_by_clock: bool = False  # some leader may renew leases without asking a quorum
 
 

@@ -1,21 +1,19 @@
 """What a seed decides. Who leads at a moment, and which byte passes when, depends on timing, so a seed repeats the faults but not
 always their outcome."""
 import dataclasses
-import itertools
 import random
 from typing import NamedTuple
 
-from harness.programs import ETCD35, ETCD36, ETCD37, OURS, RELEASES, Release
+from harness.programs import ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS, Release
 from tiers.environment import PROCESSOR_COUNTS
 
 from .faults import DAMAGE, FAULTS, Role
 
 STEPS = 10
 DAMAGE_STEPS = 2  # in addition
-# Which release stands beside ours. The seed's last digits choose, and our earlier releases take turns in the places of None.
-ROUND = (OURS, ETCD35, OURS, None, OURS, ETCD35, OURS, ETCD36, OURS, None, OURS, ETCD35, OURS, None, OURS, None, OURS, ETCD37, OURS, None)
-_earlier = itertools.cycle(reversed(RELEASES.values()))
-PARTNERS = tuple(partner or next(_earlier) for partner in ROUND * len(RELEASES))
+# Which release stands beside ours. The seed's last digits choose.
+PARTNERS = (OURS, ETCD35, OURS, LAST_RELEASE, OURS, ETCD35, OURS, ETCD36, OURS, LAST_RELEASE,
+            OURS, ETCD35, OURS, LAST_RELEASE, OURS, LAST_RELEASE, OURS, ETCD37, OURS, LAST_RELEASE)
 
 
 class Step(NamedTuple):

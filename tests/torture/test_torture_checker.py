@@ -1,6 +1,6 @@
 """Each check fails on a small history that breaks its promise, and passes on the nearest one that keeps it."""
 import pytest
-from harness.programs import ETCD35, OURS, RELEASES
+from harness.programs import ETCD35, OURS
 
 from . import history, schedule
 from .checker import check
@@ -43,7 +43,6 @@ TWO_PUTS = put(1, 0, 2), put(2, 2, 3, ONE), watch(ONE, TWO)
 def test_a_write_that_is_applied_twice_is_found(revision):
     records = put(1, 0, revision), watch(ONE, TWO._replace(value="1"))
     assert failed(*records) == {"at_most_once"}
-    assert failed(*records, rules=RULES._replace(repeats_writes=True)) == set()
 
 
 def test_a_failed_write_may_be_applied_however_late_unless_it_was_refused():
@@ -118,8 +117,8 @@ def test_a_header_that_is_behind_its_events_is_found():
 def test_only_other_releases_may_send_a_header_ahead():
     def held_to_header(revisions):
         events = [Event(revision, key, None) for revision in range(revisions) for key in "ab"]
-        return {release for release in (OURS, ETCD35, RELEASES["0.4.0"]) if is_resumable(events, limits_of(release))}
-    assert held_to_header(0) == {OURS, ETCD35, RELEASES["0.4.0"]}
+        return {release for release in (OURS, ETCD35) if is_resumable(events, limits_of(release))}
+    assert held_to_header(0) == {OURS, ETCD35}
     assert held_to_header(999) == {OURS, ETCD35}
     assert held_to_header(1000) == {OURS}
 

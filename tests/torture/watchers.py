@@ -11,7 +11,6 @@ from harness.programs import ETCD35, installed, node_modules
 
 from .clients import BULK, Client, prefix_range
 from .history import Batch, Event, Version, Watch
-from .limits import Limit, limits_of
 
 # Otherwise gRPC would take megabytes off the server's hands while nobody reads.
 _SMALL_WINDOW = ("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 1 << 16)
@@ -66,14 +65,10 @@ class ThirdPartyWatcher(Watcher):
 
     def __init__(self, world, number, ended):
         super().__init__(world, number, ended)
-        self.relay = world.sandbox.relay(self.suitable(world.members)[0].port, delay=0.005, deaf=False)
-
-    @staticmethod
-    def suitable(members):
-        return [member for member in members if Limit.HEADERS_AHEAD not in limits_of(member.release)]
+        self.relay = world.sandbox.relay(world.members[0].port, delay=0.005, deaf=False)
 
     def move(self):
-        if members := self.suitable(self.candidates()):
+        if members := self.candidates():
             self.relay.lead_to(self.rng.choice(members).port)
 
     def responses(self):

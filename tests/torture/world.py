@@ -56,8 +56,7 @@ class World:
         self.sandbox, self.schedule, self.has_disks = sandbox, schedule, has_disks
         self.began = time.monotonic()
         limits = limits_of(schedule.partner)
-        self.history = [Rules(schedule.election_timeout, repeats_writes=Limit.REPEATS_WRITES in limits,
-                              leases_by_clock=Limit.LEASES_BY_CLOCK in limits)]
+        self.history = [Rules(schedule.election_timeout, leases_by_clock=Limit.LEASES_BY_CLOCK in limits)]
         self.story = [str(schedule)]
         self.recorder = Recorder(self.history, self.now)
         self.network = Network(schedule.latency)
@@ -77,9 +76,6 @@ class World:
 
     def others(self, *members):
         return [other for other in self.members if other not in members]
-
-    def limits(self):
-        return limits_of(*(member.release for member in self.members))
 
     # ---- processes ----
 

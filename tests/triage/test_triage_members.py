@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from diagnosis import MIB, comes, faults, first_is, goes, run_next
 from harness.client import rpc
-from harness.programs import ETCD35, OURS, RELEASES, built, installed, run
+from harness.programs import ETCD35, OURS, built, installed, run
 from harness.waiting import wait_for
 
 
@@ -145,11 +145,6 @@ def test_even_voters(sandbox, release):
 @pytest.mark.soak
 def test_mixed_versions(sandbox):
     first_is("versions-mixed", sandbox.cluster([OURS, OURS, ETCD35]).start(), says="2 of 3 done")
-
-
-@pytest.mark.soak
-def test_a_half_done_upgrade_from_our_last_release(sandbox):
-    first_is("versions-mixed", sandbox.cluster([OURS, RELEASES["0.5.0"], RELEASES["0.5.0"]]).start(), says="1 of 3 done")
 
 
 @pytest.mark.soak
