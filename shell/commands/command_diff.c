@@ -30,6 +30,8 @@ static const struct flag diff_flags[] = {
     {"to-wal-dir", 0, FLAG_STRING, "", "like --wal-dir, but for --to-file, if both sides are stored data",
      NULL},
     {"keys-only", 0, FLAG_BOOL, "false", "list only the keys that differ, not the differences", NULL},
+    {"force", 0, FLAG_BOOL, "false", "compare an export even if it is incomplete", NULL},
+    RECORD_ENCODING_FLAG,
     {0},
 };
 
@@ -255,6 +257,12 @@ static int run_diff(struct shell *shell, const struct invocation *line)
         {.prefix = comparison.prefixes[0], .file = file_of(shell, line, "from-file")},
         {.prefix = comparison.prefixes[1], .file = file_of(shell, line, "to-file")},
     };
+
+    for (size_t i = 0; i < 2; i++) {
+        origins[i].accepts_incomplete = flag_bool(&line->flags, "force");
+        if (!record_encoding_parse(flag_string(&line->flags, "encoding"), &origins[i].encoding))
+            return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--encoding must be base64 or text");
+    }
 
     struct blocking_client *other = NULL;
     int status = time_flag_read(shell, line, "at", "rev", &(int64_t){0}, &origins[0].revision);

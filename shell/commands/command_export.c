@@ -29,7 +29,7 @@ struct target {
     struct buf text;
     /* where the keys are read; the first read fixes the revision for all later ones */
     struct key_reader_origin origin;
-    uint64_t count;
+    struct record_writer writer;
 };
 
 enum { FLUSH_THRESHOLD = 256 * 1024 };
@@ -61,7 +61,7 @@ static bool is_on_terminal(const struct target *target)
 
 /* Appends one record to the output. On the interactive shell's terminal, Kubernetes Secrets are masked even
  * without --decode. */
-static void write_record(struct target *target, struct record record, enum record_form form, bool revisions)
+static void write_record(struct target *target, struct record record)
 {
     const struct output_style *style = &target->shell->style;
     bool masks = style->on_terminal && target->descriptor < 0 && !style->values.shows_secrets;
@@ -69,25 +69,22 @@ static void write_record(struct target *target, struct record record, enum recor
     if (style->decodes || (masks && value_holds_secret(record.key, record.value)))
         value = value_decode(record.key, record.value, record.mod_revision, &style->values);
     if (value != NULL && !value_is_as_stored(value)) record.decoded = value;
-    record_write(&target->text, &record, form, revisions);
+    record_writer_add(&target->writer, &record, &target->text);
     value_free(value);
 }
 
-static struct error *export_keys(struct target *target, const struct invocation *line, enum record_form form,
-                                 struct progress *progress)
+static struct error *export_keys(struct target *target, struct progress *progress)
 {
-    bool revisions = flag_bool(&line->flags, "revisions");
     struct key_reader *reader = NULL;
     struct record record;
     struct error *error = key_reader_open(&target->origin, &reader);
     while (error == NULL && (error = key_reader_next(reader, &record)) == NULL && record.key.data != NULL) {
-        if (target->count++ == 0 && form == RECORD_YAML)
-            buf_append_string(&target->text, RECORD_YAML_FIRST "\n");
-        write_record(target, record, form, revisions);
+        if (target->writer.total == 0) target->writer.total = key_reader_count(reader);
+        write_record(target, record);
         if (target->text.size >= FLUSH_THRESHOLD) error = flush(target);
         if (error == NULL && target->shell->interrupted)
             error = error_new(ERROR_CANCELED, "context canceled");
-        progress_set(progress, target->count, key_reader_count(reader));
+        progress_set(progress, target->writer.count, target->writer.total);
     }
     if (error == NULL) target->origin.revision = key_reader_revision(reader);
     if (error == NULL && target->origin.range_end != NULL && key_reader_count(reader) == 0)
@@ -98,18 +95,17 @@ static struct error *export_keys(struct target *target, const struct invocation 
 
 static struct error *export_all(struct target *target, const struct invocation *line)
 {
-    enum record_form form =
-        strcmp(flag_string(&line->flags, "format"), "yaml") == 0 ? RECORD_YAML : RECORD_JSON;
     struct progress progress = {0};
     struct error *error = NULL;
     if (!is_on_terminal(target)) progress_begin(&progress, target->shell, line, "exporting", PROGRESS_KEYS);
     for (size_t i = 0; error == NULL && (i == 0 || i < line->words.count); i++) {
         target->origin.prefix = i < line->words.count ? line->words.items[i] : BYTES_LITERAL("");
-        error = export_keys(target, line, form, &progress);
+        error = export_keys(target, &progress);
     }
     progress_end(&progress);
-    if (target->count > 0 && form == RECORD_YAML) buf_append_string(&target->text, RECORD_YAML_LAST "\n");
-    return error == NULL ? flush(target) : error;
+    if (error != NULL) return error;
+    record_writer_finish(&target->writer, &target->text);
+    return flush(target);
 }
 
 static struct error *export_to_output(struct target *target, const struct invocation *line)
@@ -156,13 +152,18 @@ static int run_export(struct shell *shell, const struct invocation *line)
         .revision = revision,
         .leases = true,
     };
+    target.writer = (struct record_writer){
+        .form = strcmp(format, "yaml") == 0 ? RECORD_YAML : RECORD_JSON,
+        .has_revisions = flag_bool(&line->flags, "revisions"),
+        .total = flag_bool(&line->flags, "exact") ? line->words.count : 0,
+    };
     struct error *error = export_to_output(&target, line);
     buf_deinit(&target.text);
 
     if (error != NULL && error->system != EPIPE) return shell_fail_error(shell, SHELL_FAILED, error);
     if (error == NULL)
-        shell_print_error(shell, "%llu key%s of revision %lld\n", (unsigned long long)target.count,
-                          target.count == 1 ? "" : "s", (long long)target.origin.revision);
+        shell_print_error(shell, "%llu key%s of revision %lld\n", (unsigned long long)target.writer.count,
+                          target.writer.count == 1 ? "" : "s", (long long)target.origin.revision);
     status = error == NULL ? SHELL_OK : SHELL_FAILED;
     error_free(error);
     return status;
@@ -177,7 +178,8 @@ const struct command command_export = {
                 "export --prefix /app/ --from backup.db --format yaml",
     .description =
         "Text is written as text, anything else in base64 (key_base64, value_base64). Keys that have a lease "
-        "come with its id and how long it was granted for. import reads both forms. --output replaces an "
+        "come with its id and how long it was granted for. In JSON, the fields count and more show whether "
+        "the export is complete. --output replaces an "
         "earlier file only when the export is complete. With --decode, encoded values get the fields form "
         "and decoded. These are for reading only: import rejects them.",
     .flags = export_flags,

@@ -2,6 +2,7 @@
 #include "api/keys.h"
 #include "shell/base/progress.h"
 #include "shell/commands/commands.h"
+#include "shell/present/value_text.h"
 #include "shell/transfer/dry_run.h"
 #include "shell/transfer/record_file.h"
 
@@ -10,9 +11,11 @@ static const struct flag import_flags[] = {
     {"keep-existing", 0, FLAG_BOOL, "false", "skip existing keys that have a different value", NULL},
     {"prefix", 0, FLAG_STRING, "", "import only the keys with this prefix", NULL},
     {"prune", 0, FLAG_BOOL, "false", "delete the keys with that prefix that are not in the file", NULL},
-    {"without-leases", 0, FLAG_BOOL, "false", "put the keys without their leases", NULL},
-    {"encoding", 0, FLAG_STRING, "", "encoding of get -w json output, if it is ambiguous: base64 or text",
-     "base64 text"},
+    {"force", 0, FLAG_BOOL, "false",
+     "prune even if the file is incomplete, or the prefix covers more than it", NULL},
+    {"without-leases", 0, FLAG_BOOL, "false", "put the keys without their leases, so that they never expire",
+     NULL},
+    RECORD_ENCODING_FLAG,
     {"max-txn-ops", 0, FLAG_UINT, "128",
      "maximum keys per transaction; reduced if the server rejects that many", NULL},
     PROGRESS_FLAG,
@@ -23,7 +26,7 @@ struct import {
     struct plan plan;
     struct record_file file;
     struct bytes prefix;
-    bool keeps_existing, prunes;
+    bool keeps_existing, prunes, is_forced;
     size_t same, skipped, outside;
 };
 
@@ -31,12 +34,9 @@ static struct error *read_file(struct import *import, const struct invocation *l
 {
     struct shell *shell = import->plan.shell;
     const char *path = shell_input_path(shell, word_string(&line->words, 0));
-    const char *encoding = flag_string(&line->flags, "encoding");
-    TRY(record_file_read(path,
-                         encoding[0] == 0     ? RECORD_DETECT
-                         : encoding[0] == 't' ? RECORD_TEXT
-                                              : RECORD_BASE64,
-                         shell->arena, &import->file));
+    enum record_encoding encoding;
+    record_encoding_parse(flag_string(&line->flags, "encoding"), &encoding);
+    TRY(record_file_read(path, encoding, shell->arena, &import->file));
     if (import->file.overridden > 0)
         shell_print_error(
             shell, "Warning: the file has duplicate keys; the last record of each wins, and %zu %s skipped\n",
@@ -52,13 +52,42 @@ static struct error *read_file(struct import *import, const struct invocation *l
             import->outside++;
     }
 
-    if (import->prunes && import->file.is_partial)
+    const char *incomplete = import->file.incomplete_reason;
+    if (incomplete != NULL && import->prunes && !import->is_forced)
         return error_new(ERROR_INVALID,
-                         "get --limit left keys out of this file, and --prune would delete them");
+                         "%s. Nothing was changed, because --prune would delete the keys that are missing; "
+                         "if that is intended, add --force",
+                         incomplete);
+    if (incomplete != NULL) shell_print_error(shell, "Warning: %s\n", incomplete);
     if (import->prunes && import->plan.count == 0)
         return error_new(ERROR_INVALID, "the file has no key with this prefix, so --prune would delete them "
                                         "all; if that is intended, use del --prefix");
     return NULL;
+}
+
+/* Whether the key merely begins like the prefix, as /apple does for /app, rather than being that key or lying in that
+ * directory. */
+static bool is_beside_prefix(const struct import *import, struct bytes key)
+{
+    return key.size > import->prefix.size && key.data[import->prefix.size] != '/';
+}
+
+/* Fails if the file holds only the directory /app/, and --prefix=/app would also prune /apple. The first `in_file`
+ * changes of the plan are the file's keys, and the rest are deletions. */
+static struct error *check_prefix_fits_file(const struct import *import, size_t in_file)
+{
+    const struct plan *plan = &import->plan;
+    if (import->prefix.size == 0 || bytes_ends_with(import->prefix, BYTES_LITERAL("/"))) return NULL;
+    if (plan->changes[in_file - 1].key.size == import->prefix.size)
+        return NULL; /* the file has only that key */
+    size_t at = 0;
+    while (at < plan->count && !is_beside_prefix(import, plan->changes[at].key)) at++;
+    if (at < in_file || at == plan->count) return NULL;
+    return error_new(
+        ERROR_INVALID,
+        "the prefix has no final slash, so --prune would also delete %s. Add the slash; if that is "
+        "intended, add --force",
+        value_line_text(plan->changes[at].key, plan->shell->arena));
 }
 
 /* For --prune: looks up the file's keys, and plans to delete the other keys. Deletions come last, so an import that
@@ -77,7 +106,7 @@ static struct error *compare_with_prefix(struct import *import)
         else
             plan_add(plan, record->key, record, NULL);
     }
-    return NULL;
+    return import->is_forced ? NULL : check_prefix_fits_file(import, in_file);
 }
 
 /* Fails unless all leases exist. A missing lease cannot be recreated, because the output of get has no
@@ -197,10 +226,10 @@ static int apply(struct import *import, const struct invocation *line)
 static const char *check_import(const struct invocation *line)
 {
     uint64_t limit = flag_uint(&line->flags, "max-txn-ops");
-    const char *encoding = flag_string(&line->flags, "encoding");
+    enum record_encoding encoding;
     if (line->words.count != 1) return "import takes one file written by export (-: standard input)";
     if (limit == 0 || limit > 100000) return "--max-txn-ops must be between 1 and 100000";
-    if (encoding[0] != 0 && strcmp(encoding, "text") != 0 && strcmp(encoding, "base64") != 0)
+    if (!record_encoding_parse(flag_string(&line->flags, "encoding"), &encoding))
         return "--encoding must be base64 or text";
     if (flag_bool(&line->flags, "prune") && !flag_changed(&line->flags, "prefix"))
         return "--prune needs to know where it may delete: add --prefix=/app/, or --prefix='' for all keys";
@@ -216,6 +245,7 @@ static int run_import(struct shell *shell, const struct invocation *line)
         .prefix = bytes_from_string(flag_string(&line->flags, "prefix")),
         .keeps_existing = flag_bool(&line->flags, "keep-existing"),
         .prunes = flag_bool(&line->flags, "prune"),
+        .is_forced = flag_bool(&line->flags, "force"),
     };
     import.plan.operations_max = (size_t)flag_uint(&line->flags, "max-txn-ops");
 
@@ -243,7 +273,8 @@ const struct command command_import = {
     .description =
         "Reads JSON, YAML or the output of get -w json, and checks all of it before writing. Existing keys "
         "get the value from the file, even if theirs is newer; --keep-existing skips them. Leases that no "
-        "longer exist are granted again with their old ids, and kept alive until the import ends.",
+        "longer exist are granted again with their old ids, and kept alive until the import ends. "
+        "--prune refuses an export that has broken off, and empty input.",
     .flags = import_flags,
     .check = check_import,
     .operand = OPERAND_SOURCE_WORD,

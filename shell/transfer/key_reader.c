@@ -4,7 +4,7 @@
 #include "api/message.h"
 #include "base/list.h"
 #include "client/key_pager.h"
-#include "shell/transfer/record_file.h"
+#include "shell/base/text_file.h"
 
 #include "rpc.pb-c.h"
 
@@ -108,7 +108,10 @@ static struct error *read_export(struct key_reader *reader)
         return error_new(ERROR_INVALID, "%s is not a snapshot, so no revision can be selected",
                          reader->origin.file);
     struct record_file file;
-    TRY(record_file_read(reader->origin.file, RECORD_DETECT, reader->arena, &file));
+    TRY(record_file_read(reader->origin.file, reader->origin.encoding, reader->arena, &file));
+    if (file.incomplete_reason != NULL && !reader->origin.accepts_incomplete)
+        return error_new(ERROR_INVALID, "%s: %s. --force compares it as it is",
+                         text_file_name(reader->origin.file), file.incomplete_reason);
     for (size_t i = 0; i < file.records.count; i++)
         if (bytes_starts_with(file.records.items[i].key, reader->origin.prefix))
             records_add(&reader->records, reader->arena, &file.records.items[i]);

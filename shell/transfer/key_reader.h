@@ -10,6 +10,7 @@
 
 #include "base/flag.h"
 #include "shell/transfer/bulk.h"
+#include "shell/transfer/record_file.h"
 
 struct key_reader;
 
@@ -20,6 +21,8 @@ struct key_reader_origin {
     struct bulk_client bulk;       /* reads a cluster, a snapshot or an archive */
     int64_t revision;              /* 0: the current revision */
     bool leases;                   /* also read the granted TTL of each key's lease */
+    enum record_encoding encoding; /* of the file */
+    bool accepts_incomplete;       /* read the file even if it may lack keys */
 };
 
 struct error *key_reader_open(const struct key_reader_origin *origin, struct key_reader **reader)

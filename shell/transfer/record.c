@@ -105,7 +105,7 @@ static void write_decoded(struct buf *out, const struct value *value, enum recor
     buf_deinit(&text);
 }
 
-void record_write(struct buf *out, const struct record *record, enum record_form form, bool revisions)
+static void write_fields(struct buf *out, const struct record *record, enum record_form form, bool revisions)
 {
     buf_append_string(out, form == RECORD_JSON ? "{" : "- ");
     write_bytes(out, "key", record->key, form);
@@ -122,7 +122,30 @@ void record_write(struct buf *out, const struct record *record, enum record_form
         buf_printf(begin_field(out, "create_revision", form), "%lld", (long long)record->create_revision);
         buf_printf(begin_field(out, "mod_revision", form), "%lld", (long long)record->mod_revision);
     }
-    buf_append_string(out, form == RECORD_JSON ? "}\n" : "\n");
+}
+
+static void close_json_record(const struct record_writer *writer, bool has_more, struct buf *out)
+{
+    if (writer->count == 1) buf_printf(out, ",\"count\":%llu", (unsigned long long)writer->total);
+    buf_printf(out, ",\"more\":%s}\n", has_more ? "true" : "false");
+}
+
+void record_writer_add(struct record_writer *writer, const struct record *record, struct buf *out)
+{
+    if (writer->form == RECORD_YAML && writer->count == 0) buf_append_string(out, RECORD_YAML_FIRST "\n");
+    if (writer->form == RECORD_JSON && writer->count > 0) close_json_record(writer, true, out);
+    write_fields(out, record, writer->form, writer->has_revisions);
+    if (writer->form == RECORD_YAML) buf_append_byte(out, '\n');
+    writer->count++;
+}
+
+void record_writer_finish(const struct record_writer *writer, struct buf *out)
+{
+    if (writer->count == 0) return;
+    if (writer->form == RECORD_JSON)
+        close_json_record(writer, false, out);
+    else
+        buf_append_string(out, RECORD_YAML_LAST "\n");
 }
 
 /* ---- Converting, comparing and sorting records ---- */

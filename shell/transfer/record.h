@@ -2,12 +2,16 @@
  *
  * The file contains JSON lines, one object per line:
  *
- *     {"key":"/a","value":"text","lease":"2d87a28a4dd2c61e","ttl":3600}
- *     {"key":"/b","value_base64":"//8="}
+ *     {"key":"/a","value":"text","lease":"2d87a28a4dd2c61e","ttl":3600,"count":2,"more":true}
+ *     {"key":"/b","value_base64":"//8=","more":false}
  *
  * or the same fields as a YAML sequence, with multi-line text as block scalars. A key or value that is not UTF-8 is
  * written in base64 as key_base64 or value_base64. With revisions, there are also version, create_revision and
  * mod_revision, which `import` ignores. record_file.h reads such files.
+ *
+ * An export shows whether it is complete. YAML has a comment at each end. In JSON, the marks are fields, so that every
+ * line is a record and the marks pass through jq, grep and sort: the first record has the `count` of keys, and `more`
+ * is false only in the last.
  *
  * A decoded value has the fields `form` and `decoded` instead. The original bytes cannot be recovered from these, so
  * `import` refuses them. */
@@ -31,7 +35,18 @@ struct record {
 
 enum record_form { RECORD_JSON, RECORD_YAML };
 
-void record_write(struct buf *out, const struct record *record, enum record_form form, bool revisions);
+/* Writes one export. Set the first three fields, and zero the rest. */
+struct record_writer {
+    enum record_form form;
+    bool has_revisions;
+    uint64_t total; /* the number of records that the export will have */
+    uint64_t count; /* the number written so far */
+};
+
+/* Appends a record. In JSON, it stays open until the next call, so output that breaks off is not even valid JSON. */
+void record_writer_add(struct record_writer *writer, const struct record *record, struct buf *out);
+/* Marks the export as complete. An export without records is empty. */
+void record_writer_finish(const struct record_writer *writer, struct buf *out);
 
 /* The comment lines that begin and end a YAML export. Without the end marker, a file truncated between two
  * lines of a value would look complete. */

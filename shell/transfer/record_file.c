@@ -21,6 +21,8 @@ enum field {
     FIELD_VERSION,
     FIELD_CREATED,
     FIELD_MODIFIED,
+    FIELD_COUNT,
+    FIELD_MORE,
 };
 
 static const struct field_name {
@@ -37,6 +39,8 @@ static const struct field_name {
     {"version", FIELD_VERSION, false},
     {"create_revision", FIELD_CREATED, false},
     {"mod_revision", FIELD_MODIFIED, false},
+    {"count", FIELD_COUNT, false},
+    {"more", FIELD_MORE, false},
     {0},
 };
 
@@ -46,7 +50,8 @@ struct draft {
     size_t line;
     unsigned seen; /* a bit for each enum field that was read */
     bool has_base64_field;
-    bool is_from_get; /* the record is from `get -w json`, so its key and value may still be in base64 */
+    bool is_from_get; /* the record is from `get -w json` */
+    bool has_more;    /* the value of the field `more` */
     struct bytes lease;
     bool lease_is_number;
 };
@@ -56,16 +61,15 @@ struct reader {
     struct bytes text;
     struct arena *arena;
     struct record_file *file;
-    uint64_t memory_max;       /* the most bytes for the arena, which holds the text and the records */
-    bool is_first_lines_only;  /* the text is only the first lines of the file */
-    bool has_sequence;         /* a YAML sequence has begun */
-    size_t line, line_start;   /* the line that is being read, and its offset */
-    struct draft *get_records; /* records from `get -w json`, held until their encoding is known */
-    size_t get_count;
+    uint64_t memory_max;      /* the most bytes for the arena, which holds the text and the records */
+    bool is_first_lines_only; /* the text is only the first lines of the file */
+    bool has_sequence;        /* a YAML sequence has begun */
+    size_t line, line_start;  /* the line that is being read, and its offset */
     enum record_encoding encoding;
-    size_t first_line,
-        /* among the records that are not from `get`: the first one's line, and how many look like base64 */
-        encoded_count;
+    size_t first_get_line; /* of the first record from `get -w json`; 0: there is none */
+    bool has_get_value;    /* one of those records has a value */
+    /* the records of JSON exports: how many there are, and how many of them begin or end an export */
+    size_t exported_count, first_count, last_count;
 };
 
 static struct error *error_at(const struct reader *reader, size_t line, const char *what)
@@ -150,6 +154,11 @@ static const char *store_field(struct draft *draft, struct bytes name, struct by
     if (known->field == FIELD_TTL &&
         !text_parse_int64(arena_string(arena, value), 10, &draft->record.ttl, NULL))
         return "ttl must be a number of seconds";
+    if (known->field == FIELD_MORE) {
+        draft->has_more = bytes_equal(value, BYTES_LITERAL("true"));
+        if (!draft->has_more && !bytes_equal(value, BYTES_LITERAL("false")))
+            return "more must be true or false";
+    }
     if (known->field > FIELD_VALUE) return NULL;
     if (known->is_base64 && !decode(&value, arena)) return "the base64 is malformed";
     *(known->field == FIELD_KEY ? &draft->record.key : &draft->record.value) = value;
@@ -168,33 +177,9 @@ static bool read_lease(struct draft *draft, struct arena *arena)
     return true;
 }
 
-/* Whether the text is canonical base64. *is_text says whether it decodes to printable text. */
-static bool is_base64(struct bytes text, bool *is_text)
-{
-    struct buf decoded = {0}, again = {0};
-    bool good = text_parse_base64(text, &decoded);
-    text_base64(&again, buf_bytes(&decoded));
-    good = good && bytes_equal(buf_bytes(&again), text);
-    *is_text = text_is_utf8(buf_bytes(&decoded));
-    for (size_t i = 0; i < decoded.size; i++) *is_text = *is_text && decoded.data[i] >= ' ';
-    buf_deinit(&decoded);
-    buf_deinit(&again);
-    return good;
-}
-
-/* Whether a record with only a key and a value seems to be in base64, as when jq has removed the other fields
- * from the output of `get`. A key that starts with "/" encodes to "L...". */
-static bool looks_encoded(const struct draft *draft)
-{
-    bool is_text = false, ignored = false;
-    return draft->seen == (1U << FIELD_KEY | 1U << FIELD_VALUE) && !draft->has_base64_field &&
-           draft->record.key.data[0] == 'L' && is_base64(draft->record.key, &is_text) && is_text &&
-           is_base64(draft->record.value, &ignored);
-}
-
 static struct error *check_memory(const struct reader *reader)
 {
-    size_t count = reader->get_count > 0 ? reader->get_count : reader->file->records.count;
+    size_t count = reader->file->records.count;
     if (arena_footprint(reader->arena) + (uint64_t)count * EXTRA_BYTES_PER_RECORD <= reader->memory_max)
         return NULL;
     return whole_file_refuse(arena_printf(reader->arena, "%s with its records", reader->name),
@@ -202,14 +187,26 @@ static struct error *check_memory(const struct reader *reader)
 }
 
 /* Adds the record to the file, after decoding its key and value if they are in base64. */
-static struct error *add_record(struct reader *reader, const struct draft *draft, bool is_encoded)
+static struct error *add_record(struct reader *reader, const struct draft *draft)
 {
     struct record record = draft->record;
+    bool is_encoded = reader->encoding == RECORD_BASE64 && !draft->has_base64_field;
     if (is_encoded && (!decode(&record.key, reader->arena) || !decode(&record.value, reader->arena) ||
                        record.key.size == 0))
         return error_at(reader, draft->line, "the base64 is malformed");
     records_add(&reader->file->records, reader->arena, &record);
     return check_memory(reader);
+}
+
+static struct error *finish_get_record(struct reader *reader, const struct draft *draft)
+{
+    if (reader->encoding == RECORD_UNSTATED)
+        return error_at(reader, draft->line,
+                        "this is the output of get -w json, which does not state its encoding: add "
+                        "--encoding=base64, or --encoding=text if it was --readable");
+    if (reader->first_get_line == 0) reader->first_get_line = draft->line;
+    reader->has_get_value = reader->has_get_value || has_field(draft, FIELD_VALUE);
+    return add_record(reader, draft);
 }
 
 static struct error *finish_record(struct reader *reader, struct draft *draft)
@@ -218,78 +215,26 @@ static struct error *finish_record(struct reader *reader, struct draft *draft)
     if (!read_lease(draft, reader->arena))
         return error_at(reader, draft->line,
                         "this is not a lease id; export writes it in hexadecimal, in quotes");
-    if (draft->is_from_get) {
-        ARRAY_ADD_IN(reader->arena, reader->get_records, reader->get_count, *draft);
-        return check_memory(reader);
-    }
+    if (draft->is_from_get) return finish_get_record(reader, draft);
+
     draft->record.line_without_value = has_field(draft, FIELD_VALUE) ? 0 : draft->line;
     if (has_field(draft, FIELD_TTL) && !has_field(draft, FIELD_LEASE))
         return error_at(reader, draft->line,
                         "ttl applies to a lease, but the record has none; add an id, as in lease: \"1a\"");
-    if (reader->first_line == 0) reader->first_line = draft->line;
-    reader->encoded_count += looks_encoded(draft);
-    return add_record(reader, draft, reader->encoding == RECORD_BASE64 && !draft->has_base64_field);
+    if (has_field(draft, FIELD_MORE)) {
+        reader->exported_count++;
+        reader->first_count += has_field(draft, FIELD_COUNT);
+        reader->last_count += !draft->has_more;
+    }
+    return add_record(reader, draft);
 }
 
-/* ---- Detecting the encoding in the output of `get -w json` ---- */
-
-static enum record_encoding detect_encoding(const struct reader *reader)
+/* Whether a JSON export in the file lacks its last record. The order of the records does not matter, and the file may
+ * hold several exports. */
+static bool lacks_end_of_export(const struct reader *reader)
 {
-    size_t plausible = 0;
-    for (size_t i = 0; i < reader->get_count; i++) {
-        const struct record *record = &reader->get_records[i].record;
-        bool is_text = false;
-        if (reader->get_records[i].has_base64_field || !is_base64(record->value, &is_text) ||
-            !is_base64(record->key, &is_text))
-            return RECORD_TEXT;
-        plausible += is_text || record->key.data[record->key.size - 1] == '=';
-    }
-    return 2 * plausible >= reader->get_count ? RECORD_BASE64 : RECORD_DETECT;
-}
-
-/* Refuses a file in which most keys look like base64, but one record does not: it is probably damaged base64. */
-static struct error *refuse_damaged_base64(const struct reader *reader)
-{
-    const struct draft *odd = NULL;
-    size_t plausible = 0;
-    for (size_t i = 0; i < reader->get_count; i++) {
-        const struct draft *draft = &reader->get_records[i];
-        bool is_text = false, ignored = false;
-        if (draft->has_base64_field) return NULL;
-        bool has_encoded_key = is_base64(draft->record.key, &is_text);
-        plausible += has_encoded_key && is_text;
-        if (odd == NULL && (!has_encoded_key || !is_base64(draft->record.value, &ignored))) odd = draft;
-    }
-    if (odd == NULL || 2 * plausible < reader->get_count) return NULL;
-    return error_at(
-        reader, odd->line,
-        "the keys seem to be in base64, but this record is not; --encoding=text reads them all as "
-        "plain text");
-}
-
-static struct error *add_get_records(struct reader *reader, enum record_encoding encoding)
-{
-    if (reader->get_count == 0) return NULL;
-    size_t first = reader->get_records[0].line;
-    bool has_values = false;
-    for (size_t i = 0; i < reader->get_count; i++)
-        has_values = has_values || has_field(&reader->get_records[i], FIELD_VALUE);
-    if (!has_values)
-        return error_at(reader, first, "no key has a value: is this the output of get --keys-only?");
-
-    if (encoding == RECORD_DETECT) {
-        encoding = detect_encoding(reader);
-        if (encoding == RECORD_TEXT) TRY(refuse_damaged_base64(reader));
-    }
-    if (encoding == RECORD_DETECT)
-        return error_at(reader, first,
-                        "these keys could be text or base64: use --encoding=base64 for the output of get -w "
-                        "json, and --encoding=text if that was --readable");
-
-    for (size_t i = 0; i < reader->get_count; i++)
-        TRY(add_record(reader, &reader->get_records[i], encoding == RECORD_BASE64));
-    reader->file->is_from_get = true;
-    return NULL;
+    if (reader->exported_count == 0) return false;
+    return reader->last_count == 0 || reader->last_count < reader->first_count;
 }
 
 /* ---- JSON. Each value is validated first, so these functions can rely on the order of its tokens ---- */
@@ -348,7 +293,8 @@ static const char *store_json_field(struct draft *draft, struct bytes name, stru
     bool is_string = token.data[0] == '"';
     bool is_lease = bytes_equal(name, BYTES_LITERAL("lease"));
     if (is_string && !unquote(token, arena, &value)) return "the text is not UTF-8: save the file as UTF-8";
-    if (!is_string && !is_lease && !text_is_integer(arena_string(arena, token), true))
+    bool may_be_bare = is_lease || bytes_equal(name, BYTES_LITERAL("more"));
+    if (!is_string && !may_be_bare && !text_is_integer(arena_string(arena, token), true))
         return "a value must be a string: quote it";
     /* Recognise the output of get by its field order: export writes the value before the revisions, get after
      * them. */
@@ -373,9 +319,7 @@ static struct error *read_object(struct reader *reader, struct bytes *rest, bool
         struct bytes token = json_token(rest);
         if (bytes_equal(name, BYTES_LITERAL("kvs"))) {
             TRY(read_json_value(reader, rest, token, true));
-        } else if (bytes_equal(name, BYTES_LITERAL("more"))) {
-            reader->file->is_partial = reader->file->is_partial || token.data[0] == 't';
-        } else if (bytes_equal(name, BYTES_LITERAL("header")) || bytes_equal(name, BYTES_LITERAL("count"))) {
+        } else if (bytes_equal(name, BYTES_LITERAL("header"))) {
             skip_value(rest, token);
         } else {
             const char *mistake = store_json_field(&draft, name, token, reader->arena);
@@ -385,9 +329,13 @@ static struct error *read_object(struct reader *reader, struct bytes *rest, bool
         is_response = true;
     }
 
-    if (is_response && draft.seen == 0) return NULL;
-    /* A lease in quotes means an export, even if jq -S has reordered its fields. */
-    if (!is_kv && has_field(&draft, FIELD_LEASE) && !draft.lease_is_number) draft.is_from_get = false;
+    if (is_response && !has_field(&draft, FIELD_KEY)) {
+        if (draft.has_more) reader->file->incomplete_reason = "get --limit left keys out of this file";
+        return NULL;
+    }
+    /* These fields mean an export, even if jq -S has reordered it. */
+    bool has_quoted_lease = has_field(&draft, FIELD_LEASE) && !draft.lease_is_number;
+    if (!is_kv && (has_quoted_lease || has_field(&draft, FIELD_MORE))) draft.is_from_get = false;
     return finish_record(reader, &draft);
 }
 
@@ -617,8 +565,10 @@ static struct error *read_text(struct reader *reader)
 static struct error *check_first_lines(const char *name, struct bytes lines)
 {
     struct record_file file = {0};
-    struct reader reader = {name,     lines, arena_new(), &file, UINT64_MAX, .is_first_lines_only = true,
-                            .line = 1};
+    struct reader reader = {name,        lines,
+                            arena_new(), &file,
+                            UINT64_MAX,  .is_first_lines_only = true,
+                            .line = 1,   .encoding = RECORD_TEXT};
     struct error *error = read_text(&reader);
     arena_free(reader.arena);
     return error;
@@ -629,16 +579,27 @@ static struct error *parse(struct reader reader)
     struct record_file *file = reader.file;
     *file = (struct record_file){0};
     TRY(read_text(&reader));
-    if (reader.encoding == RECORD_DETECT && reader.encoded_count > 0 &&
-        reader.encoded_count == file->records.count)
-        return error_at(&reader, reader.first_line,
-                        "all keys and values seem to be in base64, as get -w json prints them: use "
-                        "--encoding=base64 for that, and --encoding=text to read them as plain text");
-    TRY(add_get_records(&reader, reader.encoding));
+    file->is_from_get = reader.first_get_line != 0;
+    if (file->is_from_get && !reader.has_get_value)
+        return error_at(&reader, reader.first_get_line,
+                        "no key has a value: is this the output of get --keys-only?");
+    if (lacks_end_of_export(&reader))
+        file->incomplete_reason =
+            "the export is incomplete: it broke off, or a filter has dropped its last record";
+
     size_t count = file->records.count;
     records_sort(&file->records);
     file->overridden = count - file->records.count;
     return NULL;
+}
+
+bool record_encoding_parse(const char *name, enum record_encoding *encoding)
+{
+    static const char *const names[] = {
+        [RECORD_UNSTATED] = "", [RECORD_TEXT] = "text", [RECORD_BASE64] = "base64"};
+    for (*encoding = 0; *encoding < ARRAY_COUNT(names); (*encoding)++)
+        if (strcmp(name, names[*encoding]) == 0) return true;
+    return false;
 }
 
 struct error *record_file_parse(const char *name, struct bytes text, enum record_encoding encoding,

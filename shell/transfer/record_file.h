@@ -2,9 +2,8 @@
  *
  * It reads what `export` writes, in UTF-8 or UTF-16, and also after an editor or jq has reformatted it: any sequence
  * of JSON objects and arrays of them, or YAML of one or more documents. The output of `get -w json` is read too,
- * whole or key by key. Its keys and values are in base64 unless --readable was given, so the encoding is guessed from
- * the content. The caller must name the encoding if both are plausible, or if plain records all look like
- * base64-encoded paths.
+ * whole or key by key. Nothing in that output says whether it is in base64 or, with --readable, in text, so the caller
+ * must name its encoding.
  *
  * Errors name the file and the line. Memory is taken from the arena. */
 #ifndef SHELL_TRANSFER_RECORD_FILE_H
@@ -12,13 +11,24 @@
 
 #include "shell/transfer/record.h"
 
-enum record_encoding { RECORD_DETECT, RECORD_TEXT, RECORD_BASE64 };
+/* The encoding of the fields `key` and `value`. RECORD_UNSTATED means text, but refuses the output of get. */
+enum record_encoding { RECORD_UNSTATED, RECORD_TEXT, RECORD_BASE64 };
+
+#define RECORD_ENCODING_FLAG                                                                                 \
+    {                                                                                                        \
+        "encoding", 0, FLAG_STRING, "",                                                                      \
+            "for the output of get -w json: base64, or text if it was --readable", "base64 text"             \
+    }
+/* Converts the value of RECORD_ENCODING_FLAG. Returns false if it names no encoding. */
+bool record_encoding_parse(const char *name, enum record_encoding *encoding);
 
 struct record_file {
     struct records records; /* sorted by key; the last record of a duplicate key wins */
     size_t overridden;      /* how many duplicates were dropped */
     bool is_from_get;       /* the file is the output of `get -w json`, which has no lease TTLs */
-    bool is_partial;        /* the file is the output of a `get --limit` that left out keys */
+    /* Why the file may lack keys, as a sentence; NULL if nothing suggests that. A JSON export that has lost its last
+     * record is no error, because a filter may have dropped that record on purpose. */
+    const char *incomplete_reason;
 };
 
 /* Reads and parses a file; "-" is standard input. The file's text and the parsed records together must fit in

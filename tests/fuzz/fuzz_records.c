@@ -25,10 +25,11 @@ static void write_and_read(struct bytes input, enum record_form form, struct are
     const struct record record = {.key = input, .value = input, .lease = -(int64_t)(input.size % 3)};
     struct buf text = {0};
     struct record_file file;
-    if (form == RECORD_YAML) buf_append_string(&text, RECORD_YAML_FIRST "\n");
-    record_write(&text, &record, form, input.size % 2 == 0);
-    if (form == RECORD_YAML) buf_append_string(&text, RECORD_YAML_LAST "\n");
-    FUZZ_CHECK(record_file_parse("export", buf_bytes(&text), RECORD_DETECT, arena, &file) == NULL);
+    struct record_writer writer = {form, .has_revisions = input.size % 2 == 0, .total = 1};
+    record_writer_add(&writer, &record, &text);
+    record_writer_finish(&writer, &text);
+    FUZZ_CHECK(record_file_parse("export", buf_bytes(&text), RECORD_UNSTATED, arena, &file) == NULL);
+    FUZZ_CHECK(file.incomplete_reason == NULL);
     FUZZ_CHECK(file.records.count == 1 && file.records.items[0].lease == record.lease);
     FUZZ_CHECK(bytes_equal(file.records.items[0].key, input) &&
                bytes_equal(file.records.items[0].value, input));
@@ -40,7 +41,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0) return 0;
     struct arena *arena = arena_new();
     struct record_file file;
-    struct error *error = record_file_parse("input", bytes_of(data, size), RECORD_DETECT, arena, &file);
+    struct error *error =
+        record_file_parse("input", bytes_of(data, size), (enum record_encoding)(size % 3), arena, &file);
     for (size_t i = 0; error == NULL && i < file.records.count; i++)
         FUZZ_CHECK(file.records.items[i].key.size > 0 &&
                    (i == 0 || bytes_compare(file.records.items[i - 1].key, file.records.items[i].key) < 0));

@@ -177,7 +177,6 @@ def test_ls_lists_a_large_folder_whole(server):
 
 def test_import_refuses_or_warns_of_records_that_hardly_mean_what_they_say(server):
     cut_down = '{"key":"L2E=","value":"MQ=="}\n'  # get -w json | jq '.kvs[] | {key, value}'
-    assert "--encoding=base64" in server.ctl("import", "-", input=cut_down, status=3).stderr
     assert "line 1: ttl" in server.ctl("import", "-", input="- {key: a, value: b, ttl: 60}\n", status=3).stderr
     server.ctl("import", "-", input=f"- {{key: a, value: b}}\n- {{key: z, value: {'x' * 1700000}}}\n", status=1)
     server.ctl("import", "-", "--encoding=base64", input=cut_down)

@@ -35,6 +35,11 @@ def records(count):
         yield {**field("key", key), **field("value", value), **({"lease": f"{i + 1:016x}", "ttl": 3600} if i % 100 == 3 else {})}
 
 
+def unmarked(line):
+    """An exported record without the fields that show whether the export is complete."""
+    return {name: value for name, value in json.loads(line).items() if name not in ("count", "more")}
+
+
 def history(member):
     answer = member.client.hash_kv()
     return answer.hash, answer.header.revision
@@ -47,7 +52,7 @@ def test_keys_of_every_kind_come_back_equal(sandbox):
     made.write_text("".join(json.dumps(record, ensure_ascii=False) + "\n" for record in records(count)), encoding="utf-8")
     assert first.ctl("import", made, timeout=600).stdout == f"{count} created, 0 changed, 0 the same\n"
     first.ctl("export", "-o", exported)
-    assert list(map(json.loads, exported.read_bytes().splitlines())) == list(records(count))
+    assert list(map(unmarked, exported.read_bytes().splitlines())) == list(records(count))
     second.ctl("import", exported, timeout=600)
     assert history(second) == history(first)  # equal keys in equal batches, including revisions and leases
     second.ctl("export", "-o", again)
@@ -147,17 +152,20 @@ def test_import_reads_the_output_of_get_for_what_it_is(server):
     server.client.put(b"/g/leased", b"1234", lease=lease)
     got, readable = (server.ctl("get", "--prefix", "/g/", "-w", "json", *more).stdout for more in ([], ["--readable"]))
     exported = [json.loads(line) for line in server.ctl("export", "--revisions").stdout.splitlines()]
-    for text in got, readable, json.dumps(json.loads(got)["kvs"], indent=2), json.dumps(exported, indent=2):
-        assert server.ctl("import", "-", input=text).stdout == "0 created, 0 changed, 3 the same\n"
-    keys_only = server.ctl("get", "--prefix", "/g/", "-w", "json", "--keys-only").stdout
-    assert "--keys-only" in server.ctl("import", "-", input=keys_only, status=3).stderr
-    either = '{"kvs":[{"key":"/app/abc","value":"true"}]}'
-    assert "--encoding=text" in server.ctl("import", "-", input=either, status=3).stderr
-    server.ctl("import", "-", "--encoding=text", input=either)
-    assert server.client.get(b"/app/abc").kvs[0].value == b"true"
+    for text, encoding in (got, "base64"), (readable, "text"), (json.dumps(json.loads(got)["kvs"], indent=2), "base64"):
+        assert "add --encoding=base64, or --encoding=text" in server.ctl("import", "-", input=text, status=3).stderr
+        assert server.ctl("import", "-", f"--encoding={encoding}", input=text).stdout == "0 created, 0 changed, 3 the same\n"
+    server.ctl("diff", "/g/", "--from-file=-", "--encoding=base64", input=got)
+    assert "3 the same" in server.ctl("import", "-", input=json.dumps(exported, indent=2, sort_keys=True)).stdout
+    keys_only, limited = (server.ctl("get", "--prefix", "/g/", "-w", "json", flag).stdout for flag in ("--keys-only", "--limit=2"))
+    encoded = "import", "-", "--encoding=base64"
+    assert "--keys-only" in server.ctl(*encoded, input=keys_only, status=3).stderr
+    assert "get --limit" in server.ctl(*encoded, "--prune", "--prefix=/g/", input=limited, status=3).stderr
+    server.ctl("import", "-", input='{"key":"L2E=","value":"true"}')
+    assert server.client.get(b"L2E=").kvs[0].value == b"true"
     server.client.revoke(lease)
-    assert "--without-leases" in server.ctl("import", "-", input=got, status=1).stderr
-    assert server.ctl("import", "-", "--without-leases", input=got).stdout == "1 created, 0 changed, 2 the same\n"
+    assert "--without-leases" in server.ctl(*encoded, input=got, status=1).stderr
+    assert server.ctl(*encoded, "--without-leases", input=got).stdout == "1 created, 0 changed, 2 the same\n"
 
 
 def test_prune_deletes_only_below_the_given_prefix(server):
@@ -170,6 +178,32 @@ def test_prune_deletes_only_below_the_given_prefix(server):
     assert server.ctl("import", "-", "--prune", "--prefix=/p/", input=exported).stdout == (
         "0 created, 0 changed, 1 the same, 2 deleted, 1 outside the prefix\n")
     assert [kv.key for kv in server.client.everything().kvs] == [b"/p/keep", b"/q"]
+
+
+def test_an_incomplete_export_neither_prunes_nor_is_compared(server):
+    server.client.fill((b"/p/%d" % i, b"1") for i in range(4))
+    lines, prune = server.ctl("export", "/p/").stdout.splitlines(keepends=True), ("import", "-", "--prune", "--prefix=/p/")
+    reformatted = [json.dumps(json.loads(line), indent=2, sort_keys=True) for line in lines]
+    for cut in lines[:1], lines[1:3], reformatted[:3], lines[:2] + lines[:1] + lines[3:]:
+        assert "--force" in server.ctl(*prune, input="".join(cut), status=3).stderr
+    assert server.client.everything().count == 4
+    start = "".join(lines[:2])
+    assert "incomplete" in server.ctl("diff", "/p/", "--to-file=-", input=start, status=2).stderr
+    assert server.ctl("diff", "/p/", "--to-file=-", "--force", input=start, status=1).stdout == "- /p/2\n- /p/3\n"
+    assert "incomplete" in server.ctl("import", "-", input=start).stderr
+
+    without_marks = [json.dumps(unmarked(line)) for line in lines[:3]]  # by hand, or by a release up to 0.8.0
+    for whole, deleted in (lines[::-1], 0), (reformatted, 0), (lines[1::2], 2), (without_marks, 1):
+        assert f"{deleted} would be deleted" in server.ctl(*prune, "--dry-run", input="".join(whole)).stdout
+    assert "2 deleted" in server.ctl(*prune, "--force", input=start).stdout
+
+
+def test_prune_spares_keys_that_only_begin_like_the_exported_directory(server):
+    server.client.fill((key, b"1") for key in (b"/app/a", b"/apple", b"/apricot"))
+    exported, prune = server.ctl("export", "/app/").stdout, ("import", "-", "--prune", "--dry-run")
+    assert "also delete /apple" in server.ctl(*prune, "--prefix=/app", input=exported, status=1).stderr
+    assert "1 would be deleted" in server.ctl(*prune, "--prefix=/app", "--force", input=exported).stdout
+    assert "2 would be deleted" in server.ctl(*prune, "--prefix=/ap", input=exported).stdout
 
 
 @pytest.mark.timed
@@ -185,7 +219,7 @@ def test_a_value_above_the_clients_usual_limit_is_imported(sandbox):
     member = sandbox.member("--max-request-bytes=4000000").start()
     record = {"key": "big", "value": "v" * 3_000_000, "lease": "ffffffffffffff00", "ttl": 600}
     member.ctl("import", "-", input=json.dumps(record))
-    assert json.loads(member.ctl("export").stdout) == record
+    assert unmarked(member.ctl("export").stdout) == record
 
 
 def test_diff_prints_json(server):
@@ -279,7 +313,7 @@ def test_an_endless_file_is_refused_before_the_memory_runs_out(server, words):
 @pytest.mark.parametrize("record", ['{"key":"/k%.0f","value":""}', '- {key: /k%.0f, value: ""}',
                                     '{"key":"/k%.0f","create_revision":1,"value":""}'])
 def test_many_small_records_count_against_the_limit(server, record):
-    command = server.ctl_command("import", "-", "--dry-run", release=OPTIMIZED)
+    command = server.ctl_command("import", "-", "--dry-run", "--encoding=text", release=OPTIMIZED)
     done = run("bash", "-c", 'ulimit -d 262144; seq -f "$0" 2000000 | "$@"', record, *command, status=3)
     assert "standard input with its records is larger than 128 MiB" in done.stderr
 

@@ -129,7 +129,7 @@ def test_a_typo_in_a_file_to_import_puts_no_value_that_is_not_in_it(server, seed
         right = rights[i % len(rights)]
         text = right if i < len(rights) else with_typo(chance, right)
         reset(server)
-        done = server.ctl("import", "-", input=text, status=None)
+        done = server.ctl("import", "-", *["--encoding=base64"] * (right is rights[-1]), input=text, status=None)
         changed = {key: value for key, value in contents(server).items() if START.get(key) != value}
         assert done.returncode == 0 or (done.returncode == 3 and not changed and re.search(r"line \d+", done.stderr)), text
         assert text != right or changed == wanted

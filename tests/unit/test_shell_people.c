@@ -114,12 +114,27 @@ static void check_records(enum record_form form)
     };
     enum { COUNT = sizeof(records) / sizeof(records[0]) };
     struct buf text = {0};
-    for (size_t i = 0; i < COUNT; i++) record_write(&text, &records[i], form, i % 2 == 0);
+    struct record_writer writer = {form, .total = COUNT};
+    for (size_t i = 0; i < COUNT; i++) {
+        writer.has_revisions = i % 2 == 0;
+        record_writer_add(&writer, &records[i], &text);
+    }
+    record_writer_finish(&writer, &text);
     struct arena *arena = arena_new();
     struct record_file file;
-    struct error *error = record_file_parse("records", buf_bytes(&text), RECORD_DETECT, arena, &file);
+    struct error *error = record_file_parse("records", buf_bytes(&text), RECORD_UNSTATED, arena, &file);
     if (error != NULL) fail_msg("%s in\n%s", error->text, buf_string(&text));
     assert_int_equal(file.records.count, COUNT);
+    assert_null(file.incomplete_reason);
+
+    /* Wherever the export is cut, it never passes for a complete one with fewer records. */
+    for (size_t size = 0; size < text.size - 1; size++) {
+        struct record_file cut;
+        error = record_file_parse("cut", bytes_of(text.data, size), RECORD_UNSTATED, arena, &cut);
+        assert_true(error != NULL || cut.incomplete_reason != NULL || cut.records.count == 0);
+        error_free(error);
+    }
+
     for (size_t i = 0; i < COUNT; i++) {
         const struct record *read = records_find(&file.records, records[i].key);
         assert_non_null(read);
