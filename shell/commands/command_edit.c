@@ -78,13 +78,14 @@ struct edit {
     const struct record *before; /* NULL: the key is new */
     struct record after;
     const struct format *format;
-    char *path;     /* the temporary file; NULL until it is created */
-    bool is_denied; /* the user lacks a permission, so retrying with another value is pointless */
+    char *path; /* the temporary file; NULL until it is created */
+    bool
+        is_final; /* retrying with another value is pointless: a permission is missing, or the lease has ended */
 };
 
 static int fail_call(struct edit *edit, struct error *error)
 {
-    edit->is_denied = edit->shell->denied != NULL;
+    edit->is_final = edit->shell->denied != NULL;
     return shell_fail_error(edit->shell, SHELL_FAILED, error);
 }
 
@@ -234,8 +235,12 @@ static int store_value(struct edit *edit)
     if (error != NULL) return fail_call(edit, error);
     if (change->state == PLAN_CONFLICT) return report_conflict(edit, now);
 
-    shell_print(shell, "OK%s\n",
-                change->loses_lease ? "; its lease has ended, so the key no longer has one" : "");
+    if (change->state == PLAN_LEASE_ENDED) {
+        edit->is_final = true;
+        return shell_fail(shell, SHELL_FAILED, "the key's lease has ended, so nothing was written");
+    }
+
+    shell_print(shell, "OK\n");
     return SHELL_OK;
 }
 
@@ -317,11 +322,11 @@ static int check_revision(struct edit *edit, int64_t opened)
 }
 
 /* Lets the user edit the value again after a failure. Returns false if the user cancels, cannot be asked, or
- * lacks the permission anyway. */
+ * would fail anyway. */
 static bool ask_again(struct edit *edit)
 {
     struct shell *shell = edit->shell;
-    if (shell->streams.ask == NULL || shell->interrupted || edit->is_denied) return false;
+    if (shell->streams.ask == NULL || shell->interrupted || edit->is_final) return false;
 
     struct buf text = {0};
     buf_append_bytes(&text, edit->after.value);
@@ -355,7 +360,14 @@ static int edit_value(struct edit *edit, const struct invocation *line)
 static void save_unsent_text(struct edit *edit)
 {
     struct error *error = edit->path == NULL ? write_file(edit) : NULL;
-    if (error == NULL)
+    /* --resume would create the key anew, without a lease. */
+    bool was_leased_and_deleted = edit->before == NULL && edit->after.lease != 0;
+    if (error == NULL && was_leased_and_deleted)
+        shell_print_error(edit->shell,
+                          "Your text is saved in %s\n(the key had the lease %llx; put KEY --lease=ID < FILE "
+                          "creates it again)\n",
+                          edit->path, (unsigned long long)edit->after.lease);
+    else if (error == NULL)
         shell_print_error(edit->shell, "Your text is saved in %s\n(edit KEY --resume FILE opens it again)\n",
                           edit->path);
     else

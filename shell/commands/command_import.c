@@ -115,7 +115,7 @@ static struct error *require_leases(struct plan *plan)
 {
     TRY(plan_check_leases(plan));
     for (size_t i = 0; i < plan->count; i++)
-        if (plan->changes[i].loses_lease)
+        if (plan->changes[i].state == PLAN_LEASE_ENDED)
             return error_new(ERROR_OTHER,
                              "lease %llx does not exist here, and the output of get does not include its "
                              "TTL; use export, or import --without-leases",

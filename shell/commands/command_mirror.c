@@ -3,13 +3,18 @@
 #include "api/message.h"
 #include "api/txn.h"
 #include "base/duration.h"
+#include "base/list.h"
+#include "base/number.h"
 #include "client/key_pager.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 
-enum { PAGE_SIZE = 1000 };
+enum {
+    PAGE_SIZE = 1000,
+    TTL_MIN = 60, /* seconds for which keys with a lease outlast an interruption of the mirror */
+};
 #define REPORT_INTERVAL (30 * SECOND)
 
 static const struct flag mirror_flags[] = {
@@ -20,6 +25,8 @@ static const struct flag mirror_flags[] = {
     {"max-txn-ops", 0, FLAG_UINT, "128", "maximum changes per transaction on the destination", NULL},
     {"dest-prefix", 0, FLAG_STRING, "", "prefix to give the keys at the destination", NULL},
     {"no-dest-prefix", 0, FLAG_BOOL, "false", "drop the prefix at the destination", NULL},
+    {"without-leases", 0, FLAG_BOOL, "false", "copy keys without their leases, so that they never expire",
+     NULL},
     {"dest-cert", 0, FLAG_STRING, "", "file with the client's TLS certificate for the destination", NULL},
     {"dest-key", 0, FLAG_STRING, "", "file with the client's TLS key for the destination", NULL},
     {"dest-cacert", 0, FLAG_STRING, "", "file with the CA certificates of the destination", NULL},
@@ -29,6 +36,12 @@ static const struct flag mirror_flags[] = {
     {"dest-password", 0, FLAG_STRING, "", "password at the destination (then --dest-user is just the name)",
      NULL},
     {0},
+};
+
+/* A lease at the destination, shared by all keys whose lease at the source has this TTL. */
+struct mirror_lease {
+    int64_t ttl, id;
+    UT_hash_handle hh;
 };
 
 struct mirror {
@@ -41,6 +54,9 @@ struct mirror {
     struct arena *arena; /* for one page or one response */
     struct progress progress;
     uint64_t expected; /* number of keys to copy; 0: unknown */
+    bool drops_leases;
+    struct mirror_lease *leases;     /* by TTL */
+    struct blocking_inbox *renewals; /* of these leases */
 };
 
 /* The key at the destination, with the first occurrence of the prefix replaced. */
@@ -71,24 +87,87 @@ static struct client_error *send(struct mirror *mirror, enum client_rpc rpc, con
     return blocking_call(mirror->destination, rpc, request, NULL, mirror->arena, NULL);
 }
 
+/* ---- Leases ----
+ *
+ * When a lease ends at the source, the mirror copies the deletion of its keys. The leases at the destination are for
+ * when the mirror has stopped: without them, a lock would be held there for ever. */
+
+static struct client_error *grant_lease(struct mirror *mirror, int64_t ttl, struct mirror_lease **lease)
+{
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    const Etcdserverpb__LeaseGrantResponse *response;
+    request.ttl = ttl;
+    struct client_error *error =
+        blocking_call(mirror->destination, CLIENT_LEASE_GRANT, &request.base, NULL, mirror->arena, &response);
+    if (error != NULL) return error;
+
+    *lease = arena_alloc(mirror->shell->arena, sizeof(**lease));
+    **lease = (struct mirror_lease){.ttl = ttl, .id = response->id};
+    HASH_ADD(hh, mirror->leases, ttl, sizeof(ttl), *lease);
+    blocking_keep_alive(mirror->renewals, response->id, *lease);
+    return NULL;
+}
+
+/* Sets *id to the lease that the key gets at the destination, or to 0. */
+static struct client_error *map_lease(struct mirror *mirror, const Mvccpb__KeyValue *kv, int64_t *id)
+{
+    *id = 0;
+    if (kv->lease == 0 || mirror->drops_leases) return NULL;
+    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    const Etcdserverpb__LeaseTimeToLiveResponse *response;
+    request.id = kv->lease;
+    struct client_error *error = blocking_call(mirror->shell->client, CLIENT_LEASE_TIME_TO_LIVE,
+                                               &request.base, NULL, mirror->arena, &response);
+    if (error != NULL) return error;
+
+    int64_t ttl = max_int64(response->grantedttl, TTL_MIN);
+    struct mirror_lease *lease;
+    HASH_FIND(hh, mirror->leases, &ttl, sizeof(ttl), lease);
+    if (lease == NULL) error = grant_lease(mirror, ttl, &lease);
+    if (error == NULL) *id = lease->id;
+    return error;
+}
+
+/* Drains the keep-alive responses, which would pause the renewals when their queue is full. Fails if a lease has ended,
+ * because the destination then lacks keys. */
+static struct client_error *check_renewals(struct mirror *mirror)
+{
+    struct blocking_event event;
+    while (blocking_next(mirror->renewals, client_now(), &event) == BLOCKING_EVENT) {
+        struct mirror_lease *lease = event.tag;
+        bool has_stopped = event.kind == CLIENT_EVENT_END;
+        bool has_ended = has_stopped && client_error_is(event.error, API_ERROR_LEASE_NOT_FOUND);
+        blocking_event_deinit(&event);
+        if (has_ended)
+            return client_error_from_text(
+                "a lease has ended at the destination, along with its keys: start make-mirror again");
+        /* A destination that was down has kept its leases. */
+        if (has_stopped) blocking_keep_alive(mirror->renewals, lease->id, lease);
+    }
+    return NULL;
+}
+
 /* ---- The copy ---- */
 
-static struct client_error *copy_page(struct mirror *mirror, const Etcdserverpb__RangeResponse *page)
+static struct client_error *copy_page(struct mirror *mirror, const Etcdserverpb__RangeResponse *page,
+                                      bool only_leased)
 {
     for (size_t i = 0; i < page->n_kvs; i++) {
+        if (only_leased && page->kvs[i]->lease == 0) continue;
         Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
         put.key = mapped_key(mirror, page->kvs[i]->key);
         put.value = page->kvs[i]->value;
-        struct client_error *error = send(mirror, CLIENT_PUT, &put.base);
+        struct client_error *error = map_lease(mirror, page->kvs[i], &put.lease);
+        if (error == NULL) error = send(mirror, CLIENT_PUT, &put.base);
         if (error != NULL) return error;
         mirror->total++;
         progress_set(&mirror->progress, mirror->total, mirror->expected);
         report(mirror);
     }
-    return NULL;
+    return check_renewals(mirror);
 }
 
-static struct client_error *copy_all(struct mirror *mirror, int64_t revision)
+static struct client_error *copy_keys(struct mirror *mirror, int64_t revision, bool only_leased)
 {
     struct bytes range_end = key_prefix_end(mirror->prefix, mirror->shell->arena);
     struct key_pager pager = key_pager_start(mirror->prefix, range_end, revision, PAGE_SIZE);
@@ -100,7 +179,7 @@ static struct client_error *copy_all(struct mirror *mirror, int64_t revision)
                               &page);
         if (error != NULL) break;
         if (mirror->expected == 0) mirror->expected = (uint64_t)page->count;
-        error = copy_page(mirror, page);
+        error = copy_page(mirror, page, only_leased);
         key_pager_advance(&pager, page);
     }
     key_pager_deinit(&pager);
@@ -143,10 +222,12 @@ static struct client_error *apply(struct mirror *mirror, const Etcdserverpb__Wat
         if (next_revision || txn.request.n_success >= mirror->operations_max) error = commit(mirror, &txn);
         last = event->kv->mod_revision;
         struct bytes key = message_bytes(mapped_key(mirror, event->kv->key));
+        int64_t lease = 0;
+        if (error == NULL) error = map_lease(mirror, event->kv, &lease);
         if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE)
             txn_delete(&txn, TXN_THEN, key);
         else
-            txn_put(&txn, TXN_THEN, key, message_bytes(event->kv->value), 0);
+            txn_put(&txn, TXN_THEN, key, message_bytes(event->kv->value), lease);
         mirror->total++;
     }
     return error != NULL ? error : commit(mirror, &txn);
@@ -164,6 +245,8 @@ static struct client_error *follow(struct mirror *mirror, int64_t revision)
     blocking_watch(inbox, &options, NULL);
     struct client_error *error = NULL;
     for (bool more = true; more && error == NULL;) {
+        error = check_renewals(mirror);
+        if (error != NULL) break;
         struct blocking_event event;
         enum blocking_wait wait = blocking_next(inbox, mirror->next_report, &event);
         report(mirror);
@@ -228,18 +311,19 @@ static int open_destination(struct shell *shell, const struct invocation *line,
     return shell_dial(shell, &options, destination);
 }
 
-static struct client_error *run_mirror(struct mirror *mirror, const struct invocation *line, int64_t revision)
+/* Copies the keys and follows them, or only follows them from revision `start` if that is above 1. Keys with a lease are
+ * copied in either case, because nobody renews the leases that an earlier mirror gave them. */
+static struct client_error *run_mirror(struct mirror *mirror, const struct invocation *line, int64_t start)
 {
-    const struct flag_set *flags = &line->flags;
-    if (revision > 1) return follow(mirror, revision);
-    /* Like etcdctl, uses the source's prefix at the destination only for a full copy. */
-    if (!flag_bool(flags, "no-dest-prefix") && mirror->destination_prefix.size == 0)
-        mirror->destination_prefix = mirror->prefix;
-    struct client_error *error = find_revision(mirror, &revision);
-    progress_begin(&mirror->progress, mirror->shell, line, "copying", PROGRESS_KEYS);
-    if (error == NULL) error = copy_all(mirror, revision);
+    bool resumes = start > 1;
+    if (resumes && mirror->drops_leases) return follow(mirror, start);
+
+    int64_t now = 0;
+    struct client_error *error = find_revision(mirror, &now);
+    if (!resumes) progress_begin(&mirror->progress, mirror->shell, line, "copying", PROGRESS_KEYS);
+    if (error == NULL) error = copy_keys(mirror, resumes ? min_int64(start, now) : now, resumes);
     progress_end(&mirror->progress);
-    return error != NULL ? error : follow(mirror, revision + 1);
+    return error != NULL ? error : follow(mirror, resumes ? start : now + 1);
 }
 
 static int run_make_mirror(struct shell *shell, const struct invocation *line)
@@ -266,8 +350,14 @@ static int run_make_mirror(struct shell *shell, const struct invocation *line)
         .operations_max = limit == 0 ? 1 : (size_t)limit,
         .next_report = client_now() + REPORT_INTERVAL,
         .arena = arena_new(),
+        .drops_leases = flag_bool(flags, "without-leases"),
+        .renewals = blocking_inbox_new(destination),
     };
+    if (!flag_bool(flags, "no-dest-prefix") && mirror.destination_prefix.size == 0)
+        mirror.destination_prefix = mirror.prefix;
     struct client_error *error = run_mirror(&mirror, line, revision);
+    HASH_CLEAR(hh, mirror.leases);
+    blocking_inbox_free(mirror.renewals);
     blocking_free(destination);
     arena_free(mirror.arena);
     if (error == NULL) return shell_fail(shell, SHELL_FAILED, "the watch on the source ended");
@@ -289,6 +379,9 @@ const struct command command_make_mirror = {
     .wrong_count = "make-mirror takes one destination argument",
     .summary = "Copies keys to another cluster, and then every change",
     .examples = "make-mirror --prefix /app/ 10.0.1.1:2379",
+    .description =
+        "A key with a lease gets a lease of the same TTL, but at least a minute, which is renewed until "
+        "the mirror stops. Such keys are also copied at the start with --rev or --at.",
     .flags = mirror_flags,
     .run = run_make_mirror,
     .properties = COMMAND_ENDLESS,

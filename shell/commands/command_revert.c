@@ -1,5 +1,6 @@
 /* revert: restores keys to an earlier state, read from the cluster's history or from a backup. It builds and
  * applies a plan (transfer/plan.h), which transfer/kube_revert.h adapts to Kubernetes. */
+#include "accounting/locks.h"
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/arena_text.h"
@@ -29,6 +30,8 @@ static const struct flag revert_flags[] = {
      NULL},
     {"overwrite", 0, FLAG_BOOL, "false", "also restore keys that now have a different value", NULL},
     {"prune", 0, FLAG_BOOL, "false", "also delete keys that did not exist then", NULL},
+    {"without-leases", 0, FLAG_BOOL, "false",
+     "also restore keys whose lease has ended; they will never expire", NULL},
     {"force", 0, FLAG_BOOL, "false", "restore a namespace in spite of warnings", NULL},
     {"settle", 0, FLAG_DURATION, "5s",
      "how long to wait before checking that Kubernetes has kept its objects", NULL},
@@ -48,6 +51,7 @@ struct revert {
     int64_t missed_revision;
     /* counts of keys left alone, because they have another value, have another lease, or are new */
     size_t changed, moved, added;
+    size_t expired, locks; /* counts of keys left out, because their lease has ended, or they are locks */
 };
 
 /* ---- Checking that --from shares the cluster's history ---- */
@@ -216,23 +220,64 @@ static struct error *suggest_revision(const struct revert *revert)
 
 /* ---- Building and applying the plan ---- */
 
-/* Filters the changes that would restore only a key's old lease. They stay in the plan only with --overwrite,
- * and only if that lease still exists. If it has ended, the key's owner has probably taken a new lease, and a
- * key restored without a lease would never expire. */
-static void filter_lease_changes(struct revert *revert, bool overwrites)
+static bool changes_only_lease(const struct plan_change *change)
 {
-    struct plan *plan = &revert->plan;
+    return change->before != NULL && change->after != NULL &&
+           bytes_equal(change->before->value, change->after->value);
+}
+
+/* Whether the change would bring back the key of a lock or an election. Its owner has probably released it, and would
+ * block all others for as long as it renews the lease for other purposes. */
+static bool revives_lock(const struct plan_change *change)
+{
+    return change->before == NULL && change->after->lease != 0 &&
+           locks_key_matches_lease(change->key, change->after->lease);
+}
+
+/* Decides whether a change stays in the plan, as far as leases matter, and counts those that do not. */
+static bool admit_change(struct revert *revert, struct plan_change *change)
+{
+    const struct flag_set *flags = &revert->line->flags;
+    bool has_ended = change->state == PLAN_LEASE_ENDED;
+    if (changes_only_lease(change)) {
+        /* If the old lease has ended, the key's owner has probably taken a new one. */
+        if (has_ended) return false;
+        revert->moved += !flag_bool(flags, "overwrite");
+        return flag_bool(flags, "overwrite");
+    }
+    if (revert->range_end.size > 0 && revives_lock(change)) {
+        revert->locks++;
+        return false;
+    }
+    if (has_ended && flag_bool(flags, "without-leases")) {
+        struct record *permanent = record_copy(change->after, revert->plan.shell->arena);
+        permanent->lease = 0;
+        change->after = permanent;
+        change->state = PLAN_PENDING;
+    }
+    return true;
+}
+
+static struct error *filter_by_leases(struct revert *revert)
+{
+    struct plan *plan = &revert->plan, expired = plan_of(plan->shell);
+    TRY(plan_check_leases(plan));
     size_t count = 0;
     for (size_t i = 0; i < plan->count; i++) {
-        const struct plan_change change = plan->changes[i];
-        bool has_moved = change.before != NULL && change.after != NULL &&
-                         bytes_equal(change.before->value, change.after->value);
-        if (!has_moved || (overwrites && !change.loses_lease))
+        struct plan_change change = plan->changes[i];
+        if (!admit_change(revert, &change)) continue;
+        if (change.state == PLAN_LEASE_ENDED)
+            *plan_add(&expired, change.key, NULL, NULL) = change;
+        else
             plan->changes[count++] = change;
-        else if (!change.loses_lease)
-            revert->moved++;
     }
     plan->count = count;
+
+    revert->expired = plan_show_ended_leases(&expired);
+    if (revert->expired == 0 || revert->range_end.size > 0) return NULL;
+    return error_new(
+        ERROR_OTHER,
+        "without its lease, the key would never expire; if that is intended, add --without-leases");
 }
 
 static struct error *make_plan(struct revert *revert)
@@ -264,8 +309,7 @@ static struct error *make_plan(struct revert *revert)
             revert->added++;
     }
 
-    TRY(plan_check_leases(plan));
-    filter_lease_changes(revert, overwrites);
+    TRY(filter_by_leases(revert));
     kube_revert_plan(&revert->kube, &now);
     return NULL;
 }
@@ -306,6 +350,25 @@ static void show_missed(const struct revert *revert)
     if (flag_bool(&revert->line->flags, "dry-run")) buf_append_string(&words, " --dry-run");
     report_command(arena_take_text(shell->arena, &words), &program, &line);
     shell_print(shell, "To include them: %s\n\n", arena_take_text(shell->arena, &line));
+}
+
+static void show_left_alone(const struct revert *revert)
+{
+    const struct {
+        size_t count;
+        const char *which, *fate;
+    } groups[] = {
+        {revert->changed, "Keys that now have a different value", "are kept unless you use --overwrite"},
+        {revert->moved, "Keys that now have a different lease", "are kept unless you use --overwrite"},
+        {revert->added, "Keys created since then", "are kept unless you use --prune"},
+        {revert->expired, "Keys whose lease has ended",
+         "are left out; with --without-leases they return, and never expire"},
+        {revert->locks, "Keys of locks and elections", "are left out unless you revert each by its name"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(groups); i++)
+        if (groups[i].count > 0)
+            shell_print(revert->plan.shell, "%s: %zu. They %s.\n", groups[i].which, groups[i].count,
+                        groups[i].fate);
 }
 
 static int confirm_and_apply(struct revert *revert)
@@ -374,17 +437,7 @@ static int run_revert(struct shell *shell, const struct invocation *line)
     }
 
     if (revert.missed.count > 0) show_missed(&revert);
-    if (revert.changed > 0)
-        shell_print(shell,
-                    "Keys that now have a different value: %zu. They are kept unless you use --overwrite.\n",
-                    revert.changed);
-    if (revert.moved > 0)
-        shell_print(shell,
-                    "Keys that now have a different lease: %zu. They are kept unless you use --overwrite.\n",
-                    revert.moved);
-    if (revert.added > 0)
-        shell_print(shell, "Keys created since then: %zu. They are kept unless you use --prune.\n",
-                    revert.added);
+    show_left_alone(&revert);
     if (revert.plan.count == 0) {
         shell_print(shell, "nothing to restore\n");
         if (revert.revision == 0)
@@ -413,7 +466,8 @@ const struct command command_revert = {
     .description =
         "Reads keys from the cluster's history or, after a compaction, from --from. Shows the differences "
         "first, and asks for confirmation on a terminal. By default it restores only missing keys. A key "
-        "that someone changes after it was shown is left alone. An expired or revoked lease is not restored. "
+        "that someone changes after it was shown is left alone. Keys whose lease has ended are left out, as "
+        "are the locks under a prefix. "
         "Kubernetes objects return after their owners, and it fails if they do not survive. --namespace "
         "needs no time and no key; a key is then the API server's --etcd-prefix, by default /registry.",
     .flags = revert_flags,

@@ -21,8 +21,8 @@ const struct command command_undo = {
     .usage = "[options]",
     .summary = "In the shell and etcdtop: undoes your last change",
     .examples = "undo --dry-run",
-    .description =
-        "Each further undo goes back one more command. A key that someone has changed since is left alone.",
+    .description = "Each further undo goes back one more command. A key that someone has changed since, or "
+                   "whose lease has ended, is left alone. Undoing lease revoke grants the lease again.",
     .flags = undo_flags,
     .run = run_undo,
     .properties = COMMAND_NEEDS_JOURNAL,

@@ -104,10 +104,9 @@ void dry_run_apply(struct dry_run *dry_run, struct plan *plan)
         if (planned->state != PLAN_PENDING) continue;
         planned->state = PLAN_APPLIED;
         if (planned->before == planned->after) continue;
-        struct record after = planned->after != NULL ? *planned->after : (struct record){0};
-        if (planned->loses_lease) after.lease = 0;
-        if (plan->grants_leases && after.lease != 0) set_lease(dry_run, after.lease, true);
-        simulate_change(dry_run, planned->key, planned->before, planned->after != NULL ? &after : NULL);
+        const struct record *after = planned->after;
+        if (plan->grants_leases && after != NULL && after->lease != 0) set_lease(dry_run, after->lease, true);
+        simulate_change(dry_run, planned->key, planned->before, after);
     }
     plan->transactions = 1;
 }

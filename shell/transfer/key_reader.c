@@ -67,24 +67,27 @@ static struct error *fetch_page(struct key_reader *reader)
     return NULL;
 }
 
+struct error *keys_granted_ttl(struct bulk_client bulk, int64_t lease, int64_t *ttl)
+{
+    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    Etcdserverpb__LeaseTimeToLiveResponse *response = NULL;
+    struct arena *arena = arena_new();
+    request.id = lease;
+    struct client_error *error = bulk_call(bulk, CLIENT_LEASE_TIME_TO_LIVE, &request.base, arena, &response);
+    *ttl = error == NULL && response->ttl >= 0 ? response->grantedttl : 0;
+    arena_free(arena);
+    return bulk_error(error);
+}
+
 static struct error *find_ttl(struct key_reader *reader, int64_t lease, int64_t *ttl)
 {
     struct lease_ttl *known;
     HASH_FIND(hh, reader->leases, &lease, sizeof(lease), known);
     if (known == NULL) {
-        Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-        Etcdserverpb__LeaseTimeToLiveResponse *response = NULL;
-        struct arena *arena = arena_new();
-        request.id = lease;
-        struct client_error *error =
-            bulk_call(reader->origin.bulk, CLIENT_LEASE_TIME_TO_LIVE, &request.base, arena, &response);
         known = arena_zalloc(reader->arena, sizeof(*known));
         known->lease = lease;
-        /* Leave the TTL at 0 if the lease has ended since the revision that is being read. */
-        if (error == NULL && response->ttl >= 0) known->ttl = response->grantedttl;
-        arena_free(arena);
+        TRY(keys_granted_ttl(reader->origin.bulk, lease, &known->ttl));
         HASH_ADD(hh, reader->leases, lease, sizeof(known->lease), known);
-        if (error != NULL) return bulk_error(error);
     }
     *ttl = known->ttl;
     return NULL;

@@ -44,6 +44,9 @@ struct error *keys_read_range(struct bulk_client bulk, struct bytes key, struct 
 /* Appends the names of a lease's keys. `keys` and `exists` may be NULL. */
 struct error *keys_of_lease(struct bulk_client bulk, int64_t lease, struct arena *arena, struct words *keys,
                             bool *exists) __attribute__((warn_unused_result));
+/* Reads the seconds for which a lease was granted; 0 if it has ended. */
+struct error *keys_granted_ttl(struct bulk_client bulk, int64_t lease, int64_t *ttl)
+    __attribute__((warn_unused_result));
 /* Calls `visit` for each past deletion that a watch with these options reports, until it returns false.
  * Starts at the last compaction if the start revision has been compacted. */
 struct error *keys_visit_deletions(struct bulk_client bulk, struct client_watch_options options,

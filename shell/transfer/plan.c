@@ -90,7 +90,7 @@ struct error *plan_check_leases(struct plan *plan)
         int64_t lease = leased[i]->after->lease;
         if (i == 0 || lease != leased[i - 1]->after->lease)
             TRY(keys_of_lease(plan_client(shell), lease, shell->arena, NULL, &exists));
-        leased[i]->loses_lease = !exists;
+        if (!exists) leased[i]->state = PLAN_LEASE_ENDED;
     }
     return NULL;
 }
@@ -137,9 +137,7 @@ static void show_change(struct shell *shell, const struct plan_change *change)
     struct buf text = {0};
     difference_key(&text, change->key, before != NULL ? &before->value : NULL,
                    after != NULL ? &after->value : NULL, &shell->style.values);
-    if (after != NULL && change->loses_lease)
-        buf_printf(&text, "    its lease %llx no longer exists\n", (unsigned long long)after->lease);
-    else if (before != NULL && after != NULL && before->lease != after->lease)
+    if (before != NULL && after != NULL && before->lease != after->lease)
         buf_printf(&text, "    lease %s -> %s\n", lease_text(before->lease, shell->arena),
                    lease_text(after->lease, shell->arena));
     shell_print_bytes(shell, buf_bytes(&text));
@@ -148,31 +146,34 @@ static void show_change(struct shell *shell, const struct plan_change *change)
 
 void plan_show(const struct plan *plan, size_t most)
 {
-    size_t count = 0, without_lease = 0;
-    for (size_t i = 0; i < plan->count; i++) {
-        if (!counts_as(&plan->changes[i], PLAN_PENDING)) continue;
-        if (count++ < most) show_change(plan->shell, &plan->changes[i]);
-        without_lease += plan->changes[i].loses_lease;
-    }
+    size_t count = 0;
+    for (size_t i = 0; i < plan->count; i++)
+        if (counts_as(&plan->changes[i], PLAN_PENDING) && count++ < most)
+            show_change(plan->shell, &plan->changes[i]);
     if (count > most) shell_print(plan->shell, "... and %zu more; --dry-run lists all\n", count - most);
-    if (without_lease > 0)
-        shell_print(
-            plan->shell,
-            "An expired or revoked lease cannot be restored: %zu key%s without one, and will not expire.\n",
-            without_lease, without_lease == 1 ? " comes back" : "s come back");
 }
 
-size_t plan_show_conflicts(const struct plan *plan)
+static size_t show_left_alone(const struct plan *plan, enum plan_state state, const char *reason)
 {
     size_t count = 0;
     for (size_t i = 0; i < plan->count; i++) {
-        if (plan->changes[i].state != PLAN_CONFLICT || count++ >= PLAN_SHOWN_TO_ASK) continue;
-        shell_print_error(plan->shell, "! %s was changed by someone else, and is left unchanged\n",
-                          value_line_text(plan->changes[i].key, plan->shell->arena));
+        if (plan->changes[i].state != state || count++ >= PLAN_SHOWN_TO_ASK) continue;
+        shell_print_error(plan->shell, "! %s %s\n", value_line_text(plan->changes[i].key, plan->shell->arena),
+                          reason);
     }
     if (count > PLAN_SHOWN_TO_ASK)
         shell_print_error(plan->shell, "! ... and %zu more\n", count - PLAN_SHOWN_TO_ASK);
     return count;
+}
+
+size_t plan_show_conflicts(const struct plan *plan)
+{
+    return show_left_alone(plan, PLAN_CONFLICT, "was changed by someone else, and is left unchanged");
+}
+
+size_t plan_show_ended_leases(const struct plan *plan)
+{
+    return show_left_alone(plan, PLAN_LEASE_ENDED, "is not restored, because its lease has ended");
 }
 
 int plan_confirm_and_apply(struct plan *plan, const char *question)

@@ -31,6 +31,7 @@ enum plan_state {
     PLAN_APPLIED,
     PLAN_ALREADY_DONE, /* somebody else has made the same change */
     PLAN_CONFLICT,     /* somebody else has changed the key; it is left alone */
+    PLAN_LEASE_ENDED, /* the lease of `after` has ended; the key is left alone, since it would never expire */
 };
 
 struct plan_change {
@@ -39,7 +40,6 @@ struct plan_change {
     const struct record *before;
     const struct record *after; /* NULL: delete the key. Same pointer as `before`: only compare */
     bool with_next;             /* belongs in one transaction with the next change */
-    bool loses_lease;           /* the lease of `after` has ended, so the key is put without one */
     /* if another client writes the key meanwhile, count that as this change, not as a conflict */
     bool yields;
     int64_t pause; /* nanoseconds to wait between the earlier changes and this one */
@@ -84,7 +84,7 @@ struct error *plan_read(struct shell *shell, struct bytes key, struct bytes rang
                         struct records *records) __attribute__((warn_unused_result));
 /* Sets `before` of all changes to the present state of their keys. */
 struct error *plan_look_up(struct plan *plan) __attribute__((warn_unused_result));
-/* Sets loses_lease for each pending put whose lease no longer exists. */
+/* Sets each pending put whose lease no longer exists to PLAN_LEASE_ENDED. */
 struct error *plan_check_leases(struct plan *plan) __attribute__((warn_unused_result));
 
 struct plan_counts {
@@ -98,10 +98,12 @@ static inline size_t plan_total(struct plan_counts counts)
 }
 /* "2 created, 0 changed, 1 deleted" for what was applied; "2 would be created, ..." for what is pending. */
 const char *plan_summary(const struct plan *plan, enum plan_state state);
-/* Prints up to `most` pending changes, as diff does. Lost leases are always mentioned. */
+/* Prints up to `most` pending changes, as diff does. */
 void plan_show(const struct plan *plan, size_t most);
 /* Names the keys that are in conflict, on the error stream, and returns their number. */
 size_t plan_show_conflicts(const struct plan *plan);
+/* Likewise for the keys whose lease has ended. */
+size_t plan_show_ended_leases(const struct plan *plan);
 
 /* Applies the pending changes and sets their states. A conflict is no error. After an error, some changes may
  * have been applied. */

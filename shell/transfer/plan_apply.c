@@ -127,8 +127,7 @@ static void choose_batch(struct run *run)
 
 static Etcdserverpb__PutRequest *add_put(struct txn_builder *txn, const struct plan_change *change)
 {
-    int64_t lease = change->loses_lease ? 0 : change->after->lease;
-    return txn_put(txn, TXN_THEN, change->key, change->after->value, lease);
+    return txn_put(txn, TXN_THEN, change->key, change->after->value, change->after->lease);
 }
 
 static void note_applied(struct run *run, const Etcdserverpb__ResponseHeader *header)
@@ -177,10 +176,7 @@ static void resolve_conflict(void *context, size_t index, const struct record *n
     struct plan_change *change = run->batch[index];
     enum plan_conflicts conflicts = run->plan->conflicts;
     if (revision_of(now) == revision_of(change->before)) return;
-    struct record wanted = change->after != NULL ? *change->after : (struct record){0};
-    if (change->loses_lease) wanted.lease = 0;
-    bool is_as_wanted =
-        change->after != change->before && plan_is_same(now, change->after != NULL ? &wanted : NULL);
+    bool is_as_wanted = change->after != change->before && plan_is_same(now, change->after);
     if (is_as_wanted && (run->is_uncertain || conflicts != PLAN_STOP)) {
         change->state = run->is_uncertain ? PLAN_APPLIED : PLAN_ALREADY_DONE;
         change->revision = revision_of(now);

@@ -21,7 +21,7 @@ struct entry {
     struct arena *arena; /* holds the entry and its records */
     const char *name;
     const char *no_undo_reason; /* why the command cannot be undone, or NULL */
-    bool is_partial;            /* the command also destroyed something that undo cannot bring back */
+    int64_t revoked_ttl; /* if the command revoked a lease, the seconds for which that was granted; else 0 */
     uint64_t cluster;
     const char *context; /* the name of the context (saved cluster settings) that the command ran in, or "" */
     struct journal_change *changes; /* sorted by key */
@@ -107,7 +107,7 @@ static void store_entry(struct undo_journal *journal, struct entry *entry, struc
         journal->has_evicted_entries = true;
     }
     journal->bytes += size;
-    journal->has_last_command = entry->no_undo_reason == NULL && !entry->is_partial;
+    journal->has_last_command = entry->no_undo_reason == NULL && entry->revoked_ttl == 0;
     TAILQ_INSERT_HEAD(&journal->entries, entry, link);
 }
 
@@ -211,16 +211,21 @@ static void add_leased_key(void *context, size_t index, const struct record *bef
 {
     struct entry *entry = context;
     (void)index;
-    if (before != NULL) entry_add(entry, before->key, record_copy(before, entry->arena), 0);
+    if (before == NULL) return;
+    struct record *copy = record_copy(before, entry->arena);
+    copy->ttl = entry->revoked_ttl;
+    entry_add(entry, copy->key, copy, 0);
 }
 
-/* Revokes a lease. Its keys are read first, because they cannot be listed afterwards. */
+/* Revokes a lease. Its keys and TTL are read first, because they cannot be read afterwards. */
 static struct client_error *revoke_lease(struct shell *shell, const Etcdserverpb__LeaseRevokeRequest *request,
                                          enum shell_call_timeout patience, ProtobufCMessage **response)
 {
     struct entry *entry = entry_new(shell->journal, 0);
     struct words keys = {0};
     struct error *read_error = keys_of_lease(plan_client(shell), request->id, shell->arena, &keys, NULL);
+    if (read_error == NULL)
+        read_error = keys_granted_ttl(plan_client(shell), request->id, &entry->revoked_ttl);
     if (read_error == NULL)
         read_error =
             bulk_error(bulk_look_up(plan_client(shell), keys.items, keys.count, 0, add_leased_key, entry));
@@ -232,7 +237,6 @@ static struct client_error *revoke_lease(struct shell *shell, const Etcdserverpb
         return error;
     }
     entry->cluster = response_header(*response)->cluster_id;
-    entry->is_partial = true;
     store_entry(shell->journal, entry, read_error);
     return NULL;
 }
@@ -313,7 +317,7 @@ static struct error *plan_undo(struct plan *plan, const struct entry *entry)
         else if (change->revision != entry->changes[i].revision)
             change->state = PLAN_CONFLICT;
     }
-    return plan_check_leases(plan);
+    return entry->revoked_ttl > 0 ? NULL : plan_check_leases(plan);
 }
 
 /* Updates older entries with the new revisions that an undo gave the restored keys. Otherwise undoing those
@@ -339,6 +343,7 @@ static int apply_pending(struct plan *plan, const struct entry *entry)
     struct plan pending = plan_of(plan->shell);
     pending.conflicts = PLAN_SKIP;
     pending.is_undo = true;
+    pending.grants_leases = entry->revoked_ttl > 0;
     pending.extent = PLAN_ATOMIC_IF_IT_FITS;
     for (size_t i = 0; i < plan->count; i++)
         if (plan->changes[i].state == PLAN_PENDING)
@@ -369,7 +374,10 @@ int undo_journal_undo(struct shell *shell, bool only_shows)
     struct plan plan = plan_of(shell);
     struct error *error = plan_undo(&plan, entry);
     if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error);
-    size_t conflicts = plan_show_conflicts(&plan);
+    size_t expired = plan_show_ended_leases(&plan);
+    if (expired > 0)
+        shell_print_error(shell, "revert --without-leases restores such keys, so that they never expire\n");
+    size_t left_alone = expired + plan_show_conflicts(&plan);
     if (only_shows) {
         plan_show(&plan, SIZE_MAX);
         shell_print(shell, "%s by undoing `%s`\n", plan_summary(&plan, PLAN_PENDING), entry->name);
@@ -379,15 +387,15 @@ int undo_journal_undo(struct shell *shell, bool only_shows)
     int status = SHELL_OK;
     if (plan_total(plan_count(&plan, PLAN_PENDING)) > 0)
         status = apply_pending(&plan, entry);
-    else if (conflicts == 0)
+    else if (left_alone == 0)
         shell_print(shell, "the keys are already as they were before `%s`\n", entry->name);
     update_older_revisions(entry, &plan);
 
     /* Keep the entry if the user declined the undo, or if it failed halfway. */
     if (plan_total(plan_count(&plan, PLAN_PENDING)) > 0) return SHELL_FAILED;
-    if (conflicts > 0)
+    if (left_alone > 0)
         status = shell_fail(shell, SHELL_FAILED, "`%s` was not undone for %zu key%s%s", entry->name,
-                            conflicts, conflicts == 1 ? "" : "s", next);
+                            left_alone, left_alone == 1 ? "" : "s", next);
     drop(journal, entry);
     return status;
 }

@@ -19,14 +19,14 @@ void undo_journal_forget(struct undo_journal *journal);
 /* Sets the command text that labels the next entry. Call it before the command runs. The text is copied. */
 void undo_journal_name(struct undo_journal *journal, const char *command);
 /* Whether the most recent command made changes that undo can fully reverse. That is not so if it revoked a
- * lease: the keys would come back without the lease, and never expire. */
+ * lease: undo grants the lease again, but its owner has stopped renewing it. */
 bool undo_journal_has_last_command(const struct undo_journal *journal);
 
 /* Records the changes of a plan that were applied. `cluster` is the cluster's id, or 0 if unknown. */
 void undo_journal_add_plan(struct undo_journal *journal, const struct plan *plan, uint64_t cluster);
 
 /* Undoes the newest entry or, with `only_shows`, prints what that would change. Keys that somebody has
- * changed since are left alone. Call it from a command, after shell_open. Returns the exit code. */
+ * changed since, or whose lease has ended, are left alone. Call it from a command, after shell_open. Returns the exit code. */
 int undo_journal_undo(struct shell *shell, bool only_shows);
 
 #endif

@@ -73,3 +73,15 @@ def test_it_asks_on_the_terminal_and_keeps_the_text_after_an_interrupt(terminal,
     assert screen.send("\x03").ended() == 1
     assert Path(re.search(r"saved in (\S+)", sandbox.path("errors").read_text())[1]).read_text() == "mine\n"
     assert server.client.get(b"doc").kvs[0].value == b"old"
+
+
+def test_a_key_that_expires_during_the_edit_is_not_made_permanent(start_shell, server):
+    lease = server.client.grant(600).ID
+    server.client.put(b"doc", b"old", lease=lease)
+    shell = start_shell(EDITOR="echo mine >")
+    shell.enter("edit doc").expect(QUESTION)
+    server.client.revoke(lease)
+    shown = shell.run("y")
+    assert "put KEY --lease=ID" in shown
+    assert "--resume" not in shown
+    assert server.client.get(b"doc").count == 0

@@ -56,7 +56,9 @@ def test_a_backup_reaches_past_a_compaction(member, sandbox):
     member.client.revoke(lease)
     member.client.compact(member.client.put(b"other").header.revision)
     assert "--from PATH" in member.ctl("revert", "secret", f"--rev={revision}", status=1).stderr
-    assert "no longer exists" in member.ctl("revert", "secret", "--from", backup).stdout
+    assert "add --without-leases" in member.ctl("revert", "secret", "--from", backup, status=1).stderr
+    assert member.client.get(b"secret").count == 0
+    member.ctl("revert", "secret", "--from", backup, "--without-leases")
     assert member.client.get(b"secret").kvs[0].value == b"\xff"
     assert "--at or --rev for an earlier one" in member.ctl("revert", "secret", "--from", backup).stderr
     assert "it ends before revision" in member.ctl("revert", "secret", "--from", backup, "--at=now", status=1).stderr
@@ -75,6 +77,23 @@ def test_a_key_goes_back_to_its_former_lease_unless_that_has_ended(server):
     assert "0 created, 2 changed" in server.ctl(*words, "--overwrite").stdout
     assert {kv.key: kv.lease for kv in client.everything().kvs} == {b"k/plain": 0, b"k/leased": living, b"k/renewed": new}
     assert server.ctl(*words, "--overwrite").stdout == "nothing to restore\n"
+
+
+def test_neither_a_key_whose_lease_has_ended_nor_a_lock_returns(server):
+    client = server.client
+    living, ended = (client.grant(600).ID for _ in range(2))
+    lock = b"k/lock/%x" % living
+    for key, lease in (b"k/plain", 0), (b"k/leased", living), (lock, living), (b"k/expired", ended), (b"k/taken", ended):
+        revision = client.put(key, b"old", lease=lease).header.revision
+    client.delete(b"k/", range_end=b"k0")
+    client.revoke(ended)
+    client.put(b"k/taken", b"new", lease=living)
+    done = server.ctl("revert", "--prefix", "k/", f"--rev={revision}", "--overwrite")
+    assert "k/expired is not restored" in done.stderr
+    assert "Keys of locks and elections: 1." in done.stdout
+    assert {kv.key: kv.lease for kv in client.everything().kvs} == {b"k/plain": 0, b"k/leased": living, b"k/taken": living}
+    server.ctl("revert", lock.decode(), f"--rev={revision}")
+    assert client.get(lock).kvs[0].lease == living
 
 
 @pytest.mark.timed

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from harness.options import scale
 from harness.programs import OPTIMIZED, OURS, run
+from harness.waiting import wait_for
 
 JSON_LINES = '{"key":"/form/1","value":"é😀"}\r\n{"key":"/form/2","value":""}'
 YAML = "- key: /form/1\n  value: é😀\n", "- key: /form/2\n  value: ''\n"
@@ -220,6 +221,19 @@ def test_a_value_above_the_clients_usual_limit_is_imported(sandbox):
     record = {"key": "big", "value": "v" * 3_000_000, "lease": "ffffffffffffff00", "ttl": 600}
     member.ctl("import", "-", input=json.dumps(record))
     assert unmarked(member.ctl("export").stdout) == record
+
+
+@pytest.mark.parametrize("resumes", [False, True])
+def test_a_mirror_keeps_the_prefix_and_lets_leased_keys_expire(server, member, sandbox, resumes):
+    short, long = server.client.grant(50).ID, server.client.grant(7200).ID
+    server.client.put(b"/m/plain", b"1")
+    revision = server.client.put(b"/m/early", b"1", lease=long).header.revision
+    sandbox.spawn(*server.ctl_command("make-mirror", "--prefix=/m/", *[f"--rev={revision + 1}"] * resumes, member.address))
+    wait_for("the copy", lambda: member.client.get(b"/m/early").count)
+    server.client.put(b"/m/late", b"1", lease=short)
+    wait_for("the change", lambda: member.client.get(b"/m/late").count)
+    ttls = {record["key"]: record.get("ttl") for record in map(json.loads, member.ctl("export").stdout.splitlines())}
+    assert ttls == {"/m/early": 7200, "/m/late": 60} | ({} if resumes else {"/m/plain": None})
 
 
 def test_diff_prints_json(server):

@@ -75,10 +75,18 @@ def test_undo_is_guarded_while_it_asks_and_tells_of_a_lease_that_has_ended(shell
     shell.enter("txn then del --prefix /l/ end").expect(r"\[y/N\] ")
     shell.run("y")
     server.client.revoke(lease)
-    assert f"its lease {lease:x} no longer exists" in shell.enter("\\undo").expect(r"\[y/N\] ")
+    assert "/l/1 is not restored, because its lease has ended" in shell.enter("\\undo").expect(r"\[y/N\] ")
     server.client.put(b"/l/2", b"meanwhile")
     assert "/l/2 was changed by someone else" in shell.run("yes")
-    assert contents(server) == {"/l/1": b"1", "/l/2": b"meanwhile"}
+    assert contents(server) == {"/l/2": b"meanwhile"}
+
+
+def test_undoing_a_revocation_grants_the_lease_again(server):
+    lease = server.client.grant(600).ID
+    server.client.put(b"k", b"1", lease=lease)
+    server.ctl(input=f"lease revoke {lease:x}\nundo\n")
+    assert server.client.get(b"k").kvs[0].lease == lease
+    assert "granted with TTL(600s)" in server.ctl("lease", "timetolive", f"{lease:x}").stdout
 
 
 def test_undo_does_not_reach_into_another_cluster(server, member):
