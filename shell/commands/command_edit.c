@@ -65,7 +65,7 @@ static const struct format *format_of(const struct record *record, struct arena 
     struct value *value =
         value_decode(record->key, record->value, 0, &(struct value_options){.shows_secrets = true});
     enum value_form form = value_form(value);
-    bool is_text = value_is_as_stored(value) && form != VALUE_BINARY;
+    bool is_text = form < VALUE_BINARY && !value_is_unpacked(value);
     value_free(value);
     if (!is_text) return NULL;
     return form == VALUE_YAML && check_yaml(record->value, arena) == NULL ? &yaml : &plain;
@@ -163,11 +163,35 @@ static bool is_changed(const struct edit *edit)
     return !bytes_equal(edit->after.value, old_value(edit));
 }
 
+/* Whether the edit would store a damaged Kubernetes object, or replace an object by bytes that are unrecognizable. */
+static bool damages_object(const struct edit *edit)
+{
+    const struct value_options options = {.shows_secrets = true,
+                                          .keyring = edit->shell->style.values.keyring};
+    struct value *before = value_decode(edit->after.key, old_value(edit), 0, &options);
+    struct value *after = value_decode(edit->after.key, edit->after.value, 0, &options);
+    enum value_form was = value_form(before), is = value_form(after);
+    bool was_object = was == VALUE_KUBERNETES || was == VALUE_ENCRYPTED || value_is_damaged(before);
+    bool is_readable = is == VALUE_KUBERNETES || is == VALUE_JSON || is == VALUE_YAML;
+    bool damages = value_is_damaged(after) || (was_object && !is_readable);
+    value_free(before);
+    value_free(after);
+    return damages;
+}
+
 /* Shows the changes, warns of a syntax error, and asks whether to store the value. Sets *is_broken if the
  * value is no longer valid JSON or YAML. */
 static bool confirm(struct edit *edit, bool may_reopen, bool *is_broken)
 {
     struct shell *shell = edit->shell;
+    if (damages_object(edit)) {
+        *is_broken = false;
+        shell_fail(
+            shell, SHELL_FAILED,
+            "the result is a damaged Kubernetes object, so nothing was written; if it is intended, use put");
+        return false;
+    }
+
     struct plan plan = plan_of(shell);
     plan_add(&plan, edit->after.key, edit->before, &edit->after);
     if (shell->streams.confirm != NULL) plan_show(&plan, SIZE_MAX);
@@ -277,6 +301,8 @@ static int open_key(struct edit *edit, const struct invocation *line)
     if (!shell->style.values.shows_secrets && value_holds_secret(edit->after.key, old_value(edit)))
         return shell_fail(shell, SHELL_FAILED, "editing would show the Secret: %s allows it",
                           shell->streams.follows_context ? "\\secrets on" : "--show-secrets");
+    if (value_holds_damage(edit->after.key, old_value(edit), shell->style.values.keyring))
+        shell_print_error(shell, "Warning: the value is a damaged Kubernetes object\n");
     const struct format *format = format_of(edit->before, shell->arena);
     if (format == NULL &&
         !shell_confirm(shell, "The value is not text, and an editor may damage it. Edit it?"))
@@ -423,7 +449,8 @@ const struct command command_edit = {
     .summary = "Edits or creates a value in $VISUAL or $EDITOR",
     .examples = "edit /app/config",
     .description = "On a terminal it shows what changed and asks for confirmation. It warns if JSON or YAML "
-                   "no longer parses. The key keeps its lease. If someone else has changed it in the "
+                   "no longer parses, and writes no damaged Kubernetes object. The key keeps its lease. If "
+                   "someone else has changed it in the "
                    "meantime, nothing is written: both versions are shown, and your text is saved in a file.",
     .flags = edit_flags,
     .check = check_edit,

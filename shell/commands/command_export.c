@@ -4,6 +4,7 @@
 #include "shell/base/progress.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
+#include "shell/present/value_text.h"
 #include "shell/transfer/key_reader.h"
 
 #include <errno.h>
@@ -30,6 +31,7 @@ struct target {
     /* where the keys are read; the first read fixes the revision for all later ones */
     struct key_reader_origin origin;
     struct record_writer writer;
+    struct words damaged; /* the keys of the Kubernetes objects that --decode has found damaged */
 };
 
 enum { FLUSH_THRESHOLD = 256 * 1024 };
@@ -69,6 +71,8 @@ static void write_record(struct target *target, struct record record)
     if (style->decodes || (masks && value_holds_secret(record.key, record.value)))
         value = value_decode(record.key, record.value, record.mod_revision, &style->values);
     if (value != NULL && !value_is_as_stored(value)) record.decoded = value;
+    if (style->decodes && value_is_damaged(value))
+        words_add(&target->damaged, target->shell->arena, arena_copy(target->shell->arena, record.key));
     record_writer_add(&target->writer, &record, &target->text);
     value_free(value);
 }
@@ -166,6 +170,9 @@ static int run_export(struct shell *shell, const struct invocation *line)
                           target.writer.count == 1 ? "" : "s", (long long)target.origin.revision);
     status = error == NULL ? SHELL_OK : SHELL_FAILED;
     error_free(error);
+    for (size_t i = 0; i < target.damaged.count; i++)
+        status = shell_fail(shell, SHELL_FAILED, "%s is damaged",
+                            value_line_text(target.damaged.items[i], shell->arena));
     return status;
 }
 

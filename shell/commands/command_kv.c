@@ -217,6 +217,18 @@ static int show_raw(struct shell *shell, const Etcdserverpb__RangeRequest *reque
     return error == NULL ? SHELL_OK : shell_fail_error(shell, SHELL_FAILED, error);
 }
 
+/* For --decode: fails if a value is a damaged Kubernetes object, and names all such keys. */
+static int report_damage(struct shell *shell, const Etcdserverpb__RangeResponse *range)
+{
+    int status = SHELL_OK;
+    for (size_t i = 0; i < range->n_kvs; i++) {
+        const Mvccpb__KeyValue *kv = range->kvs[i];
+        if (value_holds_damage(message_bytes(kv->key), message_bytes(kv->value), shell->style.values.keyring))
+            status = shell_fail(shell, SHELL_FAILED, "%s is damaged", shown_key(shell, kv->key));
+    }
+    return status;
+}
+
 /* The default --limit of get on a terminal. Nobody reads a million keys there, and finding them all would
  * burden the members. */
 enum { KEYS_ON_TERMINAL = 1000 };
@@ -258,6 +270,7 @@ static int run_get(struct shell *shell, const struct invocation *typed)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "print-value-only is only for `--write-out=simple`");
     status = shell_show(shell, &present_get, response, NULL);
     const Etcdserverpb__RangeResponse *range = (const Etcdserverpb__RangeResponse *)response;
+    if (status == SHELL_OK && shell->style.decodes) status = report_damage(shell, range);
     if (shell->streams.manner != SHELL_INTERACTIVE || status != SHELL_OK) return status;
     if (range->n_kvs == 0 && !request.count_only) note_nothing_found(shell, &request);
     if (has_default_limit && range->more)

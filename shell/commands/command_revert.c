@@ -32,7 +32,7 @@ static const struct flag revert_flags[] = {
     {"prune", 0, FLAG_BOOL, "false", "also delete keys that did not exist then", NULL},
     {"without-leases", 0, FLAG_BOOL, "false",
      "also restore keys whose lease has ended; they will never expire", NULL},
-    {"force", 0, FLAG_BOOL, "false", "restore a namespace in spite of warnings", NULL},
+    {"force", 0, FLAG_BOOL, "false", "restore Kubernetes objects in spite of warnings", NULL},
     {"settle", 0, FLAG_DURATION, "5s",
      "how long to wait before checking that Kubernetes has kept its objects", NULL},
     {"yes", 'y', FLAG_BOOL, "false", "do not ask for confirmation", NULL},
@@ -280,6 +280,15 @@ static struct error *filter_by_leases(struct revert *revert)
         "without its lease, the key would never expire; if that is intended, add --without-leases");
 }
 
+static struct error *plan_kubernetes(struct revert *revert, const struct records *now)
+{
+    const struct flag_set *flags = &revert->line->flags;
+    kube_revert_plan(&revert->kube, now);
+    if (!revert->kube.must_stop || flag_bool(flags, "force") || flag_bool(flags, "dry-run")) return NULL;
+    return error_new(ERROR_OTHER,
+                     "nothing was changed. Do what the warnings say; if one remains after that, add --force");
+}
+
 static struct error *make_plan(struct revert *revert)
 {
     struct plan *plan = &revert->plan;
@@ -310,22 +319,18 @@ static struct error *make_plan(struct revert *revert)
     }
 
     TRY(filter_by_leases(revert));
-    kube_revert_plan(&revert->kube, &now);
-    return NULL;
+    return plan_kubernetes(revert, &now);
 }
 
 static struct error *plan_namespace(struct revert *revert)
 {
     struct shell *shell = revert->plan.shell;
-    const struct flag_set *flags = &revert->line->flags;
     struct records now;
     TRY(plan_read(shell, revert->key, revert->range_end, &now));
     shell_print(shell, "The namespace as it was at revision %lld:\n", (long long)revert->revision);
-    kube_revert_plan(&revert->kube, &now);
+    TRY(plan_kubernetes(revert, &now));
     revert->changed = revert->kube.kept;
-    if (!revert->kube.is_unsafe || flag_bool(flags, "force") || flag_bool(flags, "dry-run")) return NULL;
-    return error_new(ERROR_OTHER,
-                     "nothing was changed. Do what the warnings say; if one remains after that, add --force");
+    return NULL;
 }
 
 static void show_missed(const struct revert *revert)

@@ -17,12 +17,22 @@ struct kube_revert_name {
     struct kube_revert_item *item;
 };
 
+static bool is_in_namespace(const struct kube_revert *kube, const struct object *object)
+{
+    return kube->space.size > 0 &&
+           bytes_equal(object->kind == OBJECT_NAMESPACE ? object->alias : object->space, kube->space);
+}
+
 struct kube_revert_item kube_revert_item_of(const struct kube_revert *kube, const struct record *record)
 {
     const struct shell *shell = kube->plan->shell;
-    return (struct kube_revert_item){.record = *record,
-                                     .object = object_read(record->key, record->value,
-                                                           shell->style.values.keyring, shell->arena)};
+    struct object object = object_read(record->key, record->value, shell->style.values.keyring, shell->arena);
+
+    /* Whatever is stored under a key of the namespace belongs to it, even if the value does not say so. */
+    const struct object by_key = object_from_key(record->key);
+    bool exists = record->mod_revision != 0;
+    if (exists && is_in_namespace(kube, &by_key) && !is_in_namespace(kube, &object)) object = by_key;
+    return (struct kube_revert_item){.record = *record, .object = object};
 }
 
 static void add_name(struct kube_revert_items *set, struct bytes name, struct kube_revert_item *item,
@@ -82,12 +92,6 @@ static bool will_exist(const struct kube_revert *kube, struct bytes name)
 
 /* ---- What belongs to a namespace ---- */
 
-static bool is_in_namespace(const struct kube_revert *kube, const struct object *object)
-{
-    return kube->space.size > 0 &&
-           bytes_equal(object->kind == OBJECT_NAMESPACE ? object->alias : object->space, kube->space);
-}
-
 static bool is_owned_from_inside(const struct kube_revert *kube, const struct object *object)
 {
     if (object->space.size > 0 || object->kind == OBJECT_NAMESPACE) return false;
@@ -137,6 +141,7 @@ enum hazard {
     RECREATED,
     WAS_TERMINATING,
     UNREADABLE,
+    DAMAGED,
     UNSHIELDED,
     ORPHANED,
     UNDEFINED,
@@ -157,8 +162,11 @@ static const char *const hazard_texts[] = {
     [WAS_TERMINATING] =
         "The deletion of these objects had already begun, and the controllers will finish it. Choose an "
         "earlier time; --namespace finds it if the history reaches that far",
-    [UNREADABLE] = "These values are encrypted or damaged, so their owners are unknown. Give "
+    [UNREADABLE] = "These values are encrypted or cannot be decoded, so their owners are unknown. Give "
                    "--encryption-config, or " STOP_CONTROLLERS_ADVICE,
+    [DAMAGED] =
+        "These objects are damaged, and an API server may fail to list their kind once they are back. "
+        "Choose another time or backup",
     [UNSHIELDED] = "Controllers may replace these objects while they return with their owners. To be "
                    "safe, " STOP_CONTROLLERS_ADVICE,
     [ORPHANED] = "No owner of these objects is among the keys that were read. The garbage collector deletes "
@@ -183,11 +191,22 @@ static void note_hazard(struct kube_revert_item *item, enum hazard hazard, bool 
     if (applies) item->hazards |= 1U << hazard;
 }
 
+static void check_readable(struct kube_revert_item *item)
+{
+    note_hazard(item, item->object.is_damaged ? DAMAGED : UNREADABLE, item->object.is_unreadable);
+}
+
+/* Whether the object is missing and cluster-wide, so that it would return if the namespace owned it. */
+static bool may_belong(const struct kube_revert *kube, const struct kube_revert_item *item)
+{
+    bool is_cluster_wide = item->object.space.size == 0 && item->object.kind != OBJECT_NAMESPACE;
+    return kube->space.size > 0 && is_cluster_wide && item->present == NULL;
+}
+
 static void check_returning(const struct kube_revert *kube, struct kube_revert_item *item)
 {
     const struct object *object = &item->object;
     note_hazard(item, WAS_TERMINATING, object->is_terminating);
-    note_hazard(item, UNREADABLE, object->is_unreadable);
     note_hazard(item, UNDEFINED,
                 kube_revert_find(&kube->past, object->type) != NULL && !will_exist(kube, object->type));
     note_hazard(item, VOLUME_DELETED, object->kind == OBJECT_VOLUME && !object->is_retained);
@@ -234,12 +253,14 @@ static void show_hazard(struct kube_revert *kube, enum hazard hazard)
     EACH_ITEM (item, kube->past) {
         if ((item->hazards & 1U << hazard) == 0 || count++ >= PLAN_SHOWN_TO_ASK) continue;
         if (count == 1) shell_print_error(shell, "Warning: %s:\n", hazard_texts[hazard]);
+        bool is_wanted = item->returns || item->present == NULL;
         shell_print_error(shell, "    %s%s\n", value_line_text(item->record.key, shell->arena),
-                          item->returns && !item->is_written ? " (left out)" : "");
+                          is_wanted && !item->is_written ? " (left out)" : "");
         if (hazard == TAKEN)
             shell_print_error(shell, "        see %s\n",
                               value_line_text(item->rival->record.key, shell->arena));
         kube->is_unsafe = true;
+        if (kube->space.size > 0 || hazard == DAMAGED || hazard == TAKEN) kube->must_stop = true;
     }
     if (count > PLAN_SHOWN_TO_ASK)
         shell_print_error(shell, "    ... and %zu more\n", count - PLAN_SHOWN_TO_ASK);
@@ -301,6 +322,7 @@ void kube_revert_plan(struct kube_revert *kube, const struct records *now)
         item->returns = item->is_written && !is_alive;
     }
     EACH_ITEM (item, kube->past) {
+        if (item->returns || may_belong(kube, item)) check_readable(item);
         if (item->returns) check_returning(kube, item);
         if (item->present != NULL) check_binding(kube, item);
     }

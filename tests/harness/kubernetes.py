@@ -5,6 +5,7 @@ them without their resourceVersion. That server had ENCRYPTION as its configurat
 """
 import base64
 import json
+import zlib
 from pathlib import Path
 
 from harness.wire import message
@@ -28,6 +29,18 @@ STORED = {row["key"]: (base64.b64decode(row["value_base64"]), row["kubectl"]) fo
 
 def wrapped(api_version, kind, fields):
     return b"k8s\0" + message({1: {1: api_version, 2: kind}, 2: fields})
+
+
+def framed(plain, algorithm=1):
+    """In the frame of --storage-compression-config: algorithm 0 stores the object, and 1 deflates it."""
+    head, body, checksum = b"\0k8s" + bytes([algorithm]), plain, 0xffffffff
+    if algorithm == 1:
+        body = message({1: plain})[1:-len(plain)] + zlib.compress(plain)[2:-4]  # the size as a varint, and raw DEFLATE
+    for byte in head + body:
+        checksum ^= byte
+        for _ in range(8):
+            checksum = checksum >> 1 ^ (checksum & 1) * 0x82f63b78
+    return head + (checksum ^ 0xffffffff).to_bytes(4, "little") + body
 
 
 def metadata(name, **annotations):

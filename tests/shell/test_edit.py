@@ -3,7 +3,8 @@ import re
 from pathlib import Path
 
 import pytest
-from harness.programs import OURS
+from harness.kubernetes import deployment, framed
+from harness.programs import OURS, run
 
 QUESTION = r"Put the new value\? \[y/N\] "
 
@@ -85,3 +86,16 @@ def test_a_key_that_expires_during_the_edit_is_not_made_permanent(start_shell, s
     assert "put KEY --lease=ID" in shown
     assert "--resume" not in shown
     assert server.client.get(b"doc").count == 0
+
+
+def test_no_damaged_kubernetes_object_is_written(server, sandbox):
+    def edit(value, status):
+        server.client.put(b"doc", value)
+        command = "env", "EDITOR=sed -i s/web:1/web:22/", f"TMPDIR={sandbox.folder}", *server.ctl_command("edit", "doc")
+        return run(*command, status=status).stderr
+
+    widget = b'{"apiVersion":"example.com/v1","kind":"Widget","metadata":{},"image":"web:1"}'
+    for value in deployment(), framed(deployment(), 0), widget[:-1]:
+        assert "damaged Kubernetes object, so nothing was written" in edit(value, 1)
+        assert server.client.get(b"doc").kvs[0].value == value
+    edit(widget, 0)

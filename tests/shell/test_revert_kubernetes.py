@@ -6,7 +6,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.kubernetes import ENCRYPTION, STORED, wrapped
+from harness.kubernetes import ENCRYPTION, STORED, framed, wrapped
 from harness.options import each_seed
 from harness.waiting import wait_for
 
@@ -130,6 +130,7 @@ def test_addresses_are_reserved_beside_those_of_others(member, deleted):
 
     ranges = {"30000-32767": (1, 80), "10.96.0.0/12": (262,), "fd00::/112": (257,), "10.96.0.0/24": (), "": ()}
     member.client.fill((deleted.key(f"ranges/{name}"), bitmap(name, 9)) for name in ranges)
+    member.client.put(deleted.key("ranges/30000-32767"), framed(bitmap("30000-32767", 9)))
     volume = deleted.get("PersistentVolume/disk")
     member.ctl(*NAMESPACE)
     for name, bits in ranges.items():
@@ -180,6 +181,29 @@ def test_what_an_api_server_has_encrypted_or_written_in_cbor(member, registry, s
         assert "--encryption-config, or stop" in member.ctl(*NAMESPACE, "-nt", status=1).stderr
         member.ctl(*NAMESPACE, "-nt", option)
         assert registry.contents() == stored
+
+
+def test_compressed_objects_return_and_unreadable_ones_are_named(member, registry):
+    pod = wrapped("v1", "Pod", {1: {1: "web", 3: "shop", 5: "uid"}})
+    for value, is_sound in (framed(pod), True), (framed(pod)[:-1], False), (b"\1" + framed(pod)[1:], False), (pod.replace(b"shop", b"shoq"), False):
+        member.client.put(registry.key("Pod/shop/web"), value)
+        before = registry.contents()
+        registry.delete_shop("Pod/shop/web")
+        if not is_sound:
+            assert "/registry/Pod/shop/web" in member.ctl(*NAMESPACE, status=1).stderr
+            assert registry.contents() == {}
+        member.ctl(*NAMESPACE, *["--force"] * (not is_sound))
+        assert registry.contents() == before
+
+
+def test_a_prefix_stops_for_a_damaged_object_and_a_taken_address(member, registry):
+    registry.put("Service/shop/web", spec=SERVICE)
+    revision = member.client.put(registry.key("Pod/shop/web"), b"k8s\0\xff").header.revision
+    registry.delete("Service/shop/web", "Pod/shop/web")
+    registry.put("Service/shop/other", spec=SERVICE)
+    for kind, warning in ("Pod", "are damaged"), ("Service", "given to another"):
+        assert warning in member.ctl("revert", "--prefix", f"/registry/{kind}/", f"--rev={revision}", status=1).stderr
+        assert not registry.get(f"{kind}/shop/web")
 
 
 def test_what_does_not_survive_is_reported(member, deleted):

@@ -2,9 +2,10 @@
 import base64
 import gzip
 import json
+import re
 
 import pytest
-from harness.kubernetes import ENCRYPTION, KEYS, PASSWORD, STORED, deployment, encryption, secret, tells, wrapped
+from harness.kubernetes import ENCRYPTION, KEYS, PASSWORD, STORED, deployment, encryption, framed, secret, tells, wrapped
 from harness.wire import message
 
 WEB, DB = "/registry/deployments/shop/web", "/registry/secrets/shop/db"
@@ -45,11 +46,45 @@ def test_only_a_flag_changes_what_one_shot_commands_print(server):
 
 
 def test_what_the_table_lacks_is_shown_by_number(server):
-    put(server, "/a", wrapped("apps/v1", "Deployment", {1: {1: "web"}, 2: {1: 2, 77: [{1: "new"}, {2: 5}], 5: "no number"}}))
+    put(server, "/a", wrapped("apps/v1", "Deployment", {1: {1: "web"}, 2: {1: 2, 77: [{1: "new"}, {2: 5}]}}))
     put(server, "/b", wrapped("later.example/v9", "Thing", {1: {1: "it"}, 2: {1: 7}}))
     known, unknown = (kv["decoded"] for kv in json.loads(server.ctl("get", "--prefix", "/", "--decode", "-w", "json").stdout)["kvs"])
-    assert known["spec"] == {"replicas": 2, "selector": None, "77": [{"1": "new"}, {"2": 5}], "5": "no number"}
+    assert known["spec"] == {"replicas": 2, "selector": None, "77": [{"1": "new"}, {"2": 5}]}
     assert unknown == {"apiVersion": "later.example/v9", "kind": "Thing", "metadata": {"name": "it"}, "2": {"1": 7}}
+
+
+def test_a_compressed_object_is_decoded_and_masked(server):
+    pod = wrapped("v1", "Pod", {1: {1: "web"}})
+    for algorithm in 0, 1:
+        put(server, WEB, framed(pod, algorithm))
+        assert decoded(server, WEB) == "# compressed, Pod v1 web\napiVersion: v1\nkind: Pod\nmetadata:\n  name: web\n"
+        for value, status in (framed(secret(), algorithm), 0), (framed(secret(), algorithm)[:-1], 1):
+            put(server, "/elsewhere", value)
+            assert "masked" in decoded(server, "/elsewhere", status=status)
+            assert "after_masked" in server.ctl("diff", "/elsewhere", "--rev=1", "-wjson", status=1).stdout
+
+
+def test_a_damaged_object_is_marked_and_named(server):
+    damaged = {
+        "wire-type": wrapped("apps/v1", "Deployment", {1: {1: "web"}, 2: {5: "no number"}}),
+        "nested": wrapped("v1", "Pod", {1: {1: "web"}, 2: {2: b"\x2e\0"}}),
+        "time": wrapped("v1", "Pod", {1: {8: {1: "no number"}}}),
+        "map": wrapped("v1", "ConfigMap", {2: {1: "name", 2: 7}}),
+        "secret": wrapped("v1", "Secret", {1: {12: PASSWORD.encode() + b"\xff"}}),
+        "envelope": b"k8s\0" + message({1: {1: "v1", 2: "Pod"}}),
+        "json": b'{"apiVersion":"example.com/v1","kind":"Wid',
+        "cbor": b"\xd9\xd9\xf7\xa2\x4aapiVersion",
+        "checksum": framed(deployment(), 0).replace(b"web:1", b"web:2"),
+        "algorithm": framed(deployment(), 2),
+        "in-a-frame": framed(deployment()[:-1]),
+    }
+    server.client.fill((key.encode(), value) for key, value in (damaged | {"sound": deployment()}).items())
+    for words in ["get", "--prefix", "", "--decode"], ["get", "--prefix", "", "--decode", "-wjson"], ["export", "--decode"]:
+        done = server.ctl(*words, status=1)
+        assert re.findall(r'([\w-]+)"? is damaged', done.stderr) == sorted(damaged)
+        assert not tells(done.stdout)
+    assert [record["key"] for record in map(json.loads, done.stdout.splitlines()) if "damaged" in record["form"]] == sorted(damaged)
+    assert "damaged" in decoded(server, "nested", status=1)
 
 
 AS_JSON = {"metadata": {"name": "db"}, "stringData": {"password": PASSWORD}, "kind": "Secret", "apiVersion": "v1"}
@@ -80,8 +115,8 @@ def test_secrets_are_masked_wherever_values_are_decoded(server):
     server.client.fill((key.encode(), secret("another-password")) for key in SECRETS)
     for words in (["get", "--prefix", "/", "--decode"], ["export", "--decode"], ["export", "--decode", "--format=yaml"],
                   *(["get", "--prefix", "/", "--decode", flag] for flag in ("--hex", "-wjson", "-wfields", "-wprotobuf"))):
-        assert not tells(server.ctl(*words, f"--rev={last}").stdout), words
-        assert tells(server.ctl(*words, f"--rev={last}", "--show-secrets").stdout), words
+        assert not tells(server.ctl(*words, f"--rev={last}", status=1).stdout), words  # /cut is damaged
+        assert tells(server.ctl(*words, f"--rev={last}", "--show-secrets", status=1).stdout), words
     changes = server.ctl("diff", "/", f"--rev={last}", status=1).stdout
     assert "data.password (masked, 15 bytes) → (masked, 16 bytes)" in changes
     assert not tells(changes)
@@ -173,7 +208,7 @@ def test_a_decoded_export_is_for_reading_and_cannot_be_imported(server, sandbox)
     put(server, "/json", b'{"a": 1}')
     put(server, WEB, deployment())
     plain, web = map(json.loads, server.ctl("export", "--decode").stdout.splitlines())
-    assert plain == {"key": "/json", "value": '{"a": 1}'}
+    assert plain == {"key": "/json", "value": '{"a": 1}', "count": 2, "more": True}
     assert (web["form"], web["decoded"]["spec"]["replicas"]) == ("Deployment apps/v1 shop/web", 3)
     for form in "json", "yaml":
         server.ctl("export", "--decode", f"--format={form}", "-o", sandbox.path(form))

@@ -48,8 +48,8 @@ static bool open_cbc(struct bytes secret, struct bytes key, struct bytes data, s
         !decrypt("CBC", secret, data.data, bytes_skip(data, AES_BLOCK), BYTES_EMPTY, BYTES_EMPTY, plain))
         return false;
     struct bytes text = bytes_of(plain->data + start, plain->size - start);
-    if (bytes_starts_with(text, KUBERNETES_MAGIC) || bytes_starts_with(text, TREE_CBOR_MAGIC) ||
-        tree_is_printable(text))
+    if (bytes_starts_with(text, KUBERNETES_MAGIC) || bytes_starts_with(text, KUBERNETES_FRAME_MAGIC) ||
+        bytes_starts_with(text, TREE_CBOR_MAGIC) || tree_is_printable(text))
         return true;
     plain->size = start;
     return false;

@@ -8,10 +8,15 @@
 
 #include "tools/value/tree.h"
 
-#define KUBERNETES_MAGIC BYTES_LITERAL("k8s\0")
+#define KUBERNETES_MAGIC       BYTES_LITERAL("k8s\0")
+#define KUBERNETES_FRAME_MAGIC BYTES_LITERAL("\0k8s")
 
-/* Decodes a built-in object. Fields that the schema lacks are named by their numbers. Returns NULL if the value is
- * malformed. */
+/* Appends the object that a compression frame holds. Returns NULL, or why the frame cannot be read; `plain` then has
+ * whatever could be recovered. */
+const char *kubernetes_unframe(struct bytes frame, struct buf *plain);
+
+/* Decodes a built-in object. Fields that the schema lacks are named by their numbers. Returns NULL if the envelope
+ * is malformed. A malformed field is named by its number, too, and sets budget->has_malformed_part. */
 json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget);
 
 /* Whether JSON or YAML text contains "apiVersion". Text without that word holds no object and need not be

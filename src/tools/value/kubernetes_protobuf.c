@@ -29,6 +29,19 @@ static bool is_well_formed(struct bytes message)
     return !reader.failed;
 }
 
+/* Whether the message is well formed, and its first fields have these wire types: `types` has 'v' for a varint, and 'l'
+ * for a length-delimited field. */
+static bool has_types(struct bytes message, const char *types)
+{
+    struct wire_reader reader = wire_reader_of(message);
+    struct wire_field field;
+    while (wire_next(&reader, &field)) {
+        if (field.number == 0 || field.number > strlen(types)) continue;
+        if (field.type != (types[field.number - 1] == 'v' ? WIRE_VARINT : WIRE_LENGTH)) return false;
+    }
+    return !reader.failed;
+}
+
 /* ---- messages whose JSON is not an object ---- */
 
 static json_t *time_of(struct bytes bytes, bool with_microseconds)
@@ -116,7 +129,7 @@ static bool read_entry(json_t *map, const struct schema_field *field, struct byt
                        struct tree_budget *budget)
 {
     struct wire_field wire = field_of(entry, 2);
-    if (!is_well_formed(entry)) return false;
+    if (!has_types(entry, "l") || (wire.number != 0 && wire.type != wire_type_of(field))) return false;
     bool is_nil = wire.number == 0 && field->type == SCHEMA_BYTES;
     json_t *content = is_nil ? json_null() : content_of(field, &wire, budget);
     if (content != NULL) tree_set(map, field_of(entry, 1).bytes, content);
@@ -157,16 +170,19 @@ static bool read_field(json_t *object, const struct schema_field *field, const s
     return json_object_set_new_nocheck(object, field->name, content) == 0;
 }
 
-/* Looks up a field in the schema. Returns NULL if its number is unknown, or its wire type does not fit. */
-static const struct schema_field *find_field(const struct schema_message *message,
-                                             const struct wire_field *wire)
+/* Looks up a field in the schema. Returns NULL if its number is unknown. */
+static const struct schema_field *find_field(const struct schema_message *message, uint32_t number)
 {
     const struct schema_field *field = message->fields;
-    while (field->number != 0 && field->number != wire->number) field++;
-    if (field->number == 0) return NULL;
-    if ((field->flags & SCHEMA_MAP) != 0) return wire->type == WIRE_LENGTH ? field : NULL;
+    while (field->number != 0 && field->number != number) field++;
+    return field->number != 0 ? field : NULL;
+}
+
+static bool has_wire_type_of(const struct wire_field *wire, const struct schema_field *field)
+{
+    if ((field->flags & SCHEMA_MAP) != 0) return wire->type == WIRE_LENGTH;
     bool may_be_packed = (field->flags & SCHEMA_LIST) != 0 && wire_type_of(field) == WIRE_VARINT;
-    return wire->type == wire_type_of(field) || (may_be_packed && wire->type == WIRE_LENGTH) ? field : NULL;
+    return wire->type == wire_type_of(field) || (may_be_packed && wire->type == WIRE_LENGTH);
 }
 
 static bool read_fields(json_t *object, const struct schema_message *message, struct bytes bytes,
@@ -177,11 +193,13 @@ static bool read_fields(json_t *object, const struct schema_message *message, st
     if (!is_well_formed(bytes)) return false;
 
     while (wire_next(&reader, &wire)) {
-        const struct schema_field *field = find_field(message, &wire);
+        const struct schema_field *field = find_field(message, wire.number);
         if (!tree_enter(budget)) return false;
-        /* A field that does not fit the schema may come from another Kubernetes release: show it by number. */
-        if (field == NULL || !read_field(object, field, &wire, budget))
-            tree_add_numbered(object, &wire, budget);
+        bool is_read =
+            field != NULL && has_wire_type_of(&wire, field) && read_field(object, field, &wire, budget);
+        if (!is_read) tree_add_numbered(object, &wire, budget);
+        /* Another Kubernetes release may add fields, but never changes the type of one. */
+        if (!is_read && field != NULL) budget->has_malformed_part = true;
         tree_leave(budget);
     }
 
@@ -207,7 +225,11 @@ static json_t *read_message(const struct schema_message *message, struct bytes b
     if (message->form == SCHEMA_OBJECT || message->form == SCHEMA_UNION)
         return read_object(message, bytes, budget);
 
-    if (!is_well_formed(bytes)) return NULL;
+    static const char *const types[] = {
+        [SCHEMA_TIME] = "vv",    [SCHEMA_MICRO_TIME] = "vv",     [SCHEMA_DURATION] = "v",
+        [SCHEMA_QUANTITY] = "l", [SCHEMA_INT_OR_STRING] = "vvl", [SCHEMA_EMBEDDED] = "l",
+    };
+    if (!has_types(bytes, types[message->form])) return NULL;
     struct wire_field first = field_of(bytes, 1);
     switch (message->form) {
     case SCHEMA_TIME:
@@ -230,7 +252,8 @@ json_t *kubernetes_from_protobuf(struct bytes value, struct tree_budget *budget)
     struct bytes envelope = bytes_skip(value, KUBERNETES_MAGIC.size);
     struct bytes type = field_of(envelope, 1).bytes, raw = field_of(envelope, 2).bytes;
     struct bytes api_version = field_of(type, 1).bytes, kind = field_of(type, 2).bytes;
-    if (!is_well_formed(envelope) || kind.size == 0) return NULL;
+    if (!has_types(envelope, "llll") || !has_types(type, "ll")) return NULL;
+    if (api_version.size == 0 || kind.size == 0 || field_of(envelope, 2).number == 0) return NULL;
     /* The envelope may hold JSON instead of protobuf. No protobuf message begins with "{". */
     json_t *object = bytes_starts_with(raw, BYTES_LITERAL("{"))
                          ? tree_from_json(raw, budget)

@@ -97,9 +97,9 @@ static struct object object_from_tree(const json_t *tree, struct arena *arena)
     return object;
 }
 
-/* Describes an unreadable object from its key alone. A key is PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME, in
+/* A key is PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME, in
  * which GROUP has a dot and RESOURCE has none. */
-static struct object object_from_key(struct bytes key)
+struct object object_from_key(struct bytes key)
 {
     struct object object = {.kind = OBJECT_OTHER, .is_unreadable = true};
     struct bytes outer = BYTES_EMPTY, folder = BYTES_EMPTY, name = key;
@@ -125,12 +125,14 @@ struct object object_read(struct bytes key, struct bytes stored, const struct ke
 
     const struct value_options options = {.shows_secrets = true, .keyring = keyring};
     struct value *value = value_decode(key, stored, 0, &options);
-    bool is_like_object =
-        bytes_starts_with(stored, KUBERNETES_MAGIC) || kubernetes_mentions_api_version(stored);
-    if (value->form == VALUE_KUBERNETES)
+    bool is_like_object = bytes_starts_with(value->content, KUBERNETES_MAGIC) ||
+                          kubernetes_mentions_api_version(value->content);
+    if (value->form == VALUE_KUBERNETES && !value->is_damaged)
         object = object_from_tree(value->tree, arena);
-    else if (ciphertext_parse(stored, &(struct ciphertext){0}) || (is_like_object && value->remark != NULL))
+    else if (value->is_damaged || ciphertext_parse(stored, &(struct ciphertext){0}) ||
+             (is_like_object && value->remark != NULL))
         object = object_from_key(key);
+    object.is_damaged = value->is_damaged;
     value_free(value);
     return object;
 }
@@ -170,10 +172,20 @@ static struct bytes field_of(struct bytes message, uint32_t number)
     return BYTES_EMPTY;
 }
 
+/* Returns the value without its compression frame, which an API server does not require. Empty if that is damaged. */
+static struct bytes without_frame(struct bytes stored, struct arena *arena)
+{
+    if (!bytes_starts_with(stored, KUBERNETES_FRAME_MAGIC)) return stored;
+    struct buf plain = {0};
+    if (kubernetes_unframe(stored, &plain) != NULL) buf_clear(&plain);
+    return arena_take_bytes(arena, &plain);
+}
+
 struct bytes object_reserve(struct bytes stored, const struct words *addresses, struct arena *arena)
 {
-    if (!bytes_starts_with(stored, KUBERNETES_MAGIC)) return stored;
-    struct bytes envelope = bytes_skip(stored, KUBERNETES_MAGIC.size), raw = field_of(envelope, 2);
+    struct bytes plain = without_frame(stored, arena);
+    if (!bytes_starts_with(plain, KUBERNETES_MAGIC)) return stored;
+    struct bytes envelope = bytes_skip(plain, KUBERNETES_MAGIC.size), raw = field_of(envelope, 2);
     struct bytes range = field_of(raw, 2), used = field_of(raw, 3);
     size_t room = used.size + ALLOCATION_BITS_MAX / 8;
     uint8_t *end = (uint8_t *)arena_zalloc(arena, room) + room, *start = end - used.size;

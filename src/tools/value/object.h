@@ -25,6 +25,7 @@ enum object_kind {
 struct object {
     enum object_kind kind;
     bool is_unreadable;  /* encrypted or damaged: only what its key tells is known */
+    bool is_damaged;     /* unreadable, and not because of encryption or size */
     bool is_terminating; /* its deletion has begun */
     bool is_retained;    /* a volume whose storage outlives its claim */
     struct bytes space;  /* its namespace; empty if it is cluster-wide */
@@ -45,8 +46,11 @@ struct object {
 struct object object_read(struct bytes key, struct bytes stored, const struct keyring *keyring,
                           struct arena *arena);
 
+/* Describes an unreadable object from its key alone. The result borrows the key. */
+struct object object_from_key(struct bytes key);
+
 /* Returns a copy of the RangeAllocation `stored` in which those `addresses` that lie in its range are marked
- * as used. Returns `stored` itself if all are marked already, or if `stored` is not plain protobuf. */
+ * as used. Returns `stored` itself if all are marked already, or if `stored` is encrypted or not protobuf. */
 struct bytes object_reserve(struct bytes stored, const struct words *addresses, struct arena *arena);
 
 #endif

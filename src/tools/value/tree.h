@@ -26,6 +26,7 @@ enum { TREE_NODES_MAX = 500 * 1000, TREE_DEPTH_MAX = 128 };
 struct tree_budget {
     size_t nodes, depth;
     bool is_exceeded;
+    bool has_malformed_part; /* the decoder has gone on after a part that it could not read */
 };
 
 /* Counts a node and descends one level. Returns false once any limit has been exceeded. If it returns true, call

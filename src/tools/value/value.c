@@ -1,7 +1,8 @@
-/* Decodes a value: removes encryption and gzip, detects the format, and masks Secrets. */
+/* Decodes a value: removes encryption and compression, detects the format, and masks Secrets. */
 #include "tools/value/value_internal.h"
 
 #include "api/json_scan.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "tools/value/keyring.h"
@@ -84,8 +85,30 @@ static bool gunzip(struct value *value)
     return true;
 }
 
-static void gunzip_layers(struct value *value)
+static void note_damage(struct value *value, const char *remark)
 {
+    value->is_damaged = true;
+    value->remark = remark;
+}
+
+/* Removes the API server's compression frame. */
+static void unframe(struct value *value)
+{
+    struct buf plain = {0};
+    const char *fault = kubernetes_unframe(value->content, &plain);
+    if (fault == NULL) {
+        buf_append_string(&value->layers, "compressed");
+        replace_content(value, &plain);
+        return;
+    }
+    note_damage(value, fault);
+    value->has_packed_secret = kubernetes_may_be_secret(buf_bytes(&plain));
+    buf_deinit(&plain);
+}
+
+static void decompress(struct value *value)
+{
+    if (bytes_starts_with(value->content, KUBERNETES_FRAME_MAGIC)) unframe(value);
     for (int layers = 0; bytes_starts_with(value->content, GZIP_MAGIC); layers++) {
         if (layers == VALUE_GZIP_LAYERS_MAX) value->remark = "too many layers of gzip";
         if (layers == VALUE_GZIP_LAYERS_MAX || !gunzip(value)) return;
@@ -140,6 +163,25 @@ static void read_text(struct value *value, struct tree_budget *budget)
 
 /* ---- detecting the format ---- */
 
+/* Whether the bytes begin as an API server writes an object in JSON, but are no valid JSON. */
+static bool is_broken_json_object(struct bytes bytes)
+{
+    bool begins_like_object =
+        bytes_starts_with(bytes, BYTES_LITERAL("{\"apiVersion\":\"")) ||
+        (bytes_starts_with(bytes, BYTES_LITERAL("{\"kind\":\"")) && kubernetes_mentions_api_version(bytes));
+    return begins_like_object && json_scan(&(struct json_scanner){0}, bytes, &(size_t){0}) != JSON_SCAN_VALUE;
+}
+
+/* Whether the content, which read_content has just decoded, is a Kubernetes object with a malformed part. */
+static bool is_malformed_object(const struct value *value, const struct tree_budget *budget)
+{
+    if (budget->has_malformed_part) return true;
+    if (value->tree != NULL || value->form == VALUE_JSON) return false;
+    if (bytes_starts_with(value->content, TREE_CBOR_MAGIC))
+        return kubernetes_mentions_api_version(value->content);
+    return bytes_starts_with(value->content, KUBERNETES_MAGIC) || is_broken_json_object(value->content);
+}
+
 static void read_content(struct value *value)
 {
     struct tree_budget budget = {0};
@@ -150,7 +192,6 @@ static void read_content(struct value *value)
     } else if (bytes_starts_with(value->content, KUBERNETES_MAGIC)) {
         value->tree = kubernetes_from_protobuf(value->content, &budget);
         value->form = VALUE_BINARY;
-        if (value->tree == NULL) value->remark = "a damaged Kubernetes object";
     } else {
         bool is_cbor = bytes_starts_with(value->content, TREE_CBOR_MAGIC);
         value->tree =
@@ -158,7 +199,10 @@ static void read_content(struct value *value)
         value->form = value->tree == NULL ? VALUE_BINARY : is_cbor ? VALUE_CBOR : VALUE_PROTOBUF;
     }
 
-    if (budget.is_exceeded) value->remark = "too large or too deep to decode";
+    if (budget.is_exceeded)
+        value->remark = "too large or too deep to decode";
+    else if (is_malformed_object(value, &budget))
+        note_damage(value, "a damaged Kubernetes object");
     if (kubernetes_is_object(value->tree)) value->form = VALUE_KUBERNETES;
 }
 
@@ -184,7 +228,7 @@ static bool is_packed_secret(struct search *search, struct bytes base64)
     inner->content = buf_bytes(&bytes);
 
     if (!is_secret && bytes.size > 0) {
-        gunzip_layers(inner);
+        decompress(inner);
         search->unpacked += inner->remark != NULL ? VALUE_UNPACKED_MAX / NESTING_MAX : inner->unpacked.size;
         if (!value_is_plain(BYTES_EMPTY, inner->content)) read_content(inner);
         search->depth++;
@@ -227,9 +271,12 @@ static void mask_and_fold(struct value *value, struct bytes key, const struct va
     if (value->form == VALUE_KUBERNETES && !options->shows_managed_fields)
         value->folded = kubernetes_take_managed_fields(value->tree);
     bool masks = !options->shows_secrets && value->form != VALUE_EMPTY;
-    if (masks && kubernetes_is_secret(value->tree)) {
+    bool is_secret = kubernetes_is_secret(value->tree);
+    /* In a damaged Secret, the sensitive data may be in any field. */
+    if (masks && is_secret && !value->is_damaged) {
         value->shown = kubernetes_mask(value->tree);
-    } else if (masks && (kubernetes_is_key_of_secret(key) || contains_secret(value, &(struct search){0}))) {
+    } else if (masks && (is_secret || kubernetes_is_key_of_secret(key) ||
+                         contains_secret(value, &(struct search){0}))) {
         value->form = VALUE_MASKED;
     } else {
         value->shown = json_incref(value->tree);
@@ -247,7 +294,7 @@ struct value *value_decode(struct bytes key, struct bytes stored, int64_t revisi
         return value;
     }
 
-    gunzip_layers(value);
+    decompress(value);
     read_content(value);
     if (value->form == VALUE_KUBERNETES) kubernetes_complete(value->tree, revision);
     mask_and_fold(value, key, options);
@@ -267,9 +314,10 @@ void value_free(struct value *value)
 
 bool value_is_plain(struct bytes key, struct bytes stored)
 {
-    return !bytes_starts_with(stored, BYTES_LITERAL("k8s")) && !bytes_starts_with(stored, GZIP_MAGIC) &&
-           !bytes_starts_with(stored, TREE_CBOR_MAGIC) && !kubernetes_mentions_api_version(stored) &&
-           !kubernetes_is_key_of_secret(key);
+    const struct bytes magics[] = {BYTES_LITERAL("k8s"), KUBERNETES_FRAME_MAGIC, GZIP_MAGIC, TREE_CBOR_MAGIC};
+    for (size_t i = 0; i < ARRAY_COUNT(magics); i++)
+        if (bytes_starts_with(stored, magics[i])) return false;
+    return !kubernetes_mentions_api_version(stored) && !kubernetes_is_key_of_secret(key);
 }
 
 bool value_holds_secret(struct bytes key, struct bytes stored)
@@ -279,6 +327,22 @@ bool value_holds_secret(struct bytes key, struct bytes stored)
     bool is_masked = value_is_masked(value);
     value_free(value);
     return is_masked;
+}
+
+bool value_holds_damage(struct bytes key, struct bytes stored, const struct keyring *keyring)
+{
+    if (value_is_plain(key, stored)) return false;
+    struct value *value =
+        value_decode(key, stored, 0,
+                     &(const struct value_options){.shows_secrets = true, .keyring = keyring});
+    bool is_damaged = value->is_damaged;
+    value_free(value);
+    return is_damaged;
+}
+
+bool value_is_damaged(const struct value *value)
+{
+    return value->is_damaged;
 }
 
 bool value_is_unpacked(const struct value *value)
@@ -293,7 +357,7 @@ enum value_form value_form(const struct value *value)
 
 bool value_is_as_stored(const struct value *value)
 {
-    return value->form <= VALUE_BINARY && value->layers.size == 0;
+    return value->form <= VALUE_BINARY && value->layers.size == 0 && !value->is_damaged;
 }
 
 bool value_is_masked(const struct value *value)

@@ -1,6 +1,6 @@
 /* value: decodes stored values into readable text, and compares them. Every tool that shows a value uses it.
  *
- *     stored bytes ─▶ decrypt (keyring.h), gunzip ─▶ Kubernetes object, CBOR or protobuf ─▶ tree ─▶ YAML
+ *     stored bytes ─▶ decrypt (keyring.h), unpack ─▶ Kubernetes object, CBOR or protobuf ─▶ tree ─▶ YAML
  *                                                 └▶ JSON, indented; YAML and other text, as it is; hex
  *
  * Any input is safe. A value that is malformed, or exceeds the limits of tree.h, is shown as text or in hex. Secrets
@@ -16,7 +16,7 @@
 
 enum {
     VALUE_HEX_MAX = 256 * 1024,            /* the most bytes of a value that a hex dump shows */
-    VALUE_UNPACKED_MAX = 16 * 1024 * 1024, /* the most bytes that gzip data are decompressed to */
+    VALUE_UNPACKED_MAX = 16 * 1024 * 1024, /* the most bytes that a value is decompressed to */
     VALUE_GZIP_LAYERS_MAX = 4,
 };
 
@@ -59,8 +59,12 @@ bool value_holds_secret(struct bytes key, struct bytes stored);
 enum value_form value_form(const struct value *value);
 /* Whether the value was decrypted or decompressed. */
 bool value_is_unpacked(const struct value *value);
-/* Whether the value needs no decoding: it is empty, text, JSON, YAML or plain binary, and was not unpacked. */
+/* Whether the value needs no decoding: it is empty, text, JSON, YAML or plain binary, and is neither unpacked nor damaged. */
 bool value_is_as_stored(const struct value *value);
+/* Whether the value is a Kubernetes object that cannot be read in full. Its label and its content both say so. */
+bool value_is_damaged(const struct value *value);
+/* The same for stored bytes. */
+bool value_holds_damage(struct bytes key, struct bytes stored, const struct keyring *keyring);
 /* Whether any part of the value is masked. The stored bytes must then not be shown or copied. */
 bool value_is_masked(const struct value *value);
 
@@ -86,7 +90,7 @@ struct value_change {
 };
 typedef void value_change_fn(void *context, const struct value_change *change);
 
-/* Whether both values are objects with fields, as value_compare requires. */
+/* Whether both values are undamaged objects with fields, as value_compare requires. */
 bool value_can_compare(const struct value *before, const struct value *after);
 /* Calls `visit` for each field that differs. A masked field shows that it has changed, but not how. */
 void value_compare(const struct value *before, const struct value *after, value_change_fn *visit,

@@ -182,6 +182,7 @@ static void compare(struct comparison *comparison, struct side before, struct si
 
 bool value_can_compare(const struct value *before, const struct value *after)
 {
+    if (before->is_damaged || after->is_damaged) return false;
     return json_is_object(before->shown) && json_is_object(after->shown);
 }
 

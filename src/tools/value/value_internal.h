@@ -9,9 +9,10 @@ struct value {
     enum value_form form;
     struct bytes content; /* the stored bytes, or `unpacked` */
     struct buf unpacked;
-    struct buf layers;      /* the label's prefix, such as "gzip, "; for VALUE_ENCRYPTED, the whole label */
-    const char *remark;     /* why the value is not decoded further, or NULL */
-    bool has_packed_secret; /* a Secret was seen in gzip data that could only be read in part */
+    struct buf layers;  /* the label's prefix, such as "gzip, "; for VALUE_ENCRYPTED, the whole label */
+    const char *remark; /* why the value is not decoded further, or NULL */
+    bool is_damaged;
+    bool has_packed_secret; /* a Secret was seen in compressed data that could only be read in part */
     /* The decoded fields; NULL for text and binary. `shown` is `tree` itself, or a copy with masked Secrets. */
     json_t *tree, *shown;
     json_t *folded; /* metadata.managedFields, which was removed from `tree` and `shown` */

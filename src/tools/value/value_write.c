@@ -23,6 +23,7 @@ void value_write_label(const struct value *value, struct buf *out)
     };
     size_t start = out->size;
     buf_append_bytes(out, buf_bytes(&value->layers));
+    if (value->is_damaged) buf_append_string(out, "damaged ");
     if (value->form == VALUE_KUBERNETES)
         kubernetes_describe(out, value->shown);
     else
