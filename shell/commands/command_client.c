@@ -323,9 +323,10 @@ struct leak {
     /* The client is still connected and --idle was not given, so a lease that it has never renewed may yet
      * be. */
     bool may_begin_renewing;
+    bool deletes_keys; /* --with-keys */
     int64_t *leases;
     size_t count;
-    uint64_t keys, renewed, undecided, young;
+    uint64_t keys, renewed, undecided, young, with_keys;
 };
 
 static int ask_lease_states(struct shell *shell, const char *endpoint, int64_t *leases, size_t count,
@@ -359,7 +360,8 @@ static int find_leader(struct leak *leak, const struct broadcast *members)
 }
 
 /* Decides whether a lease is leaked, and adds it to leak->leases or counts it as kept. Clients renew a lease
- * after a third or a half of its TTL, so it is overdue after three quarters. */
+ * after a third or a half of its TTL, so it is overdue after three quarters. But a lease with keys may exist only to
+ * make them expire, which nothing but the operator can tell from a leak. */
 static void judge_lease(struct leak *leak, const Cetcdpb__LeaseState *lease)
 {
     if (lease->ttl == 0) return;
@@ -370,6 +372,8 @@ static void judge_lease(struct leak *leak, const Cetcdpb__LeaseState *lease)
         leak->undecided++;
     } else if (lease->idle_seconds < leak->idle_seconds_min) {
         leak->young++;
+    } else if (lease->keys > 0 && !leak->deletes_keys) {
+        leak->with_keys++;
     } else {
         leak->leases[leak->count++] = lease->id;
         leak->keys += lease->keys;
@@ -487,6 +491,7 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
                         .idle_seconds_min = flag_int(&line->flags, "idle") / SECOND,
                         .may_begin_renewing =
                             client->connection_count > 0 && !flag_changed(&line->flags, "idle"),
+                        .deletes_keys = flag_bool(&line->flags, "with-keys"),
                         .leases = client->leases,
                         .count = client->n_leases};
     status = find_leader(&leak, &broadcast);
@@ -503,12 +508,17 @@ static int run_revoke_leases(struct shell *shell, const struct invocation *line)
     shell_print(shell, "%8" PRIu64 " kept: idle for less than --idle=%" PRId64 "s\n", leak.young,
                 leak.idle_seconds_min);
     if (leak.undecided > 0)
-        shell_print(
-            shell,
-            "%8" PRIu64
-            " kept: never renewed, but not overdue yet. Their keys may be in use, also by other programs\n"
-            "         on that host; --idle=0s --dry-run counts them\n",
-            leak.undecided);
+        shell_print(shell,
+                    "%8" PRIu64
+                    " kept: never renewed, but not overdue yet, and the client is connected; an explicit\n"
+                    "         --idle includes them\n",
+                    leak.undecided);
+    if (leak.with_keys > 0)
+        shell_print(shell,
+                    "%8" PRIu64
+                    " kept: not renewed, but they have keys, which may be meant to last until their TTL.\n"
+                    "         If you know that nobody needs those keys, --with-keys deletes them\n",
+                    leak.with_keys);
     if (leak.count > 0 && !flag_bool(&line->flags, "dry-run"))
         status = confirm_revocation(&leak, line) ? revoke_leaked(&leak, line) : SHELL_FAILED;
     return status == SHELL_OK && broadcast.failure_count > 0 ? SHELL_FAILED : status;
@@ -556,6 +566,7 @@ static const struct flag get_flags[] = {
 };
 static const struct flag revoke_flags[] = {
     {"idle", 0, FLAG_DURATION, "30s", "keep leases that were granted or renewed within this time", NULL},
+    {"with-keys", 0, FLAG_BOOL, "false", "also revoke leases that have keys, and so delete the keys", NULL},
     {"dry-run", 0, FLAG_BOOL, "false", "only show the preview", NULL},
     {"progress", 0, FLAG_BOOL, "true", "on a terminal, show progress", NULL},
     {"yes", 'y', FLAG_BOOL, "false", "do not ask for confirmation", NULL},
@@ -624,11 +635,11 @@ static const struct command client_kill = {
 static const struct command client_revoke_leases = {
     .name = "revoke-leases",
     .usage = "<id>",
-    .summary = "Revokes a client's leaked leases, and so deletes their keys",
+    .summary = "Revokes a client's leaked leases",
     .examples = "client revoke-leases 3f9a1c07b2de --dry-run",
-    .description = "A lease is leaked if it was never renewed, or not for three quarters of its TTL. That "
-                   "includes leases that only make keys expire, as for Kubernetes' events. It shows how many "
-                   "leases and keys would end, and on a terminal asks first.",
+    .description =
+        "A lease is leaked if it has no keys, and was never renewed, or not for three quarters of its TTL. "
+        "It shows how many leases would end, and on a terminal asks first.",
     .flags = revoke_flags,
     .run = run_revoke_leases};
 

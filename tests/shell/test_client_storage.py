@@ -1,5 +1,6 @@
 """What clients have stored, and the leases that they have leaked."""
 import json
+import re
 
 from harness.outsider import Outsider
 from harness.programs import OURS
@@ -46,6 +47,8 @@ def test_only_leaked_leases_are_revoked(sandbox, terminal):
     command = "client", "revoke-leases", listed(here, leaker)["id"]
     assert "59 kept: never renewed, but not overdue" in here.ctl(*command).stdout
     assert "59 kept: idle" in here.ctl(*command, "--idle=5m").stdout
+    assert re.search(r"(?s)56 leaked; keys that end with them: 0.* 3 kept: not renewed", here.ctl(*command, "--idle=0s", "--dry-run").stdout)
+    command += ("--with-keys",)
     assert "59 leaked; keys that end with them: 3" in here.ctl(*command, "--idle=0s", "--dry-run").stdout
     asking = terminal(OURS.etcdctl, f"--endpoints={here.endpoint}", *command, "--idle=0s")
     asking.wait("Revoke the leaked leases (59)")

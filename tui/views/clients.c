@@ -205,7 +205,7 @@ static const struct binding bindings[] = {
      run_rule,
      .why_not = why_no_rule},
     {.label = "revoke leaked leases",
-     .help = "revoke the client's leases that it does not renew; previews, and asks",
+     .help = "revoke the client's idle leases that have no keys; previews, and asks",
      .flags = CHANGES_CLIENT,
      .run = run_revoke_leases,
      .why_not = why_no_leases},
