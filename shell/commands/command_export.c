@@ -34,7 +34,9 @@ struct target {
     struct words damaged; /* the keys of the Kubernetes objects that --decode has found damaged */
 };
 
-enum { FLUSH_THRESHOLD = 256 * 1024 };
+/* How much text is gathered before it is written. Standard output waits longer, so that a smaller export writes nothing
+ * at all if the cluster fails. That protects `import --prune` even behind a filter that drops the field `more`. */
+enum { FLUSH_THRESHOLD = 256 * 1024, PIPE_FLUSH_THRESHOLD = 32 * 1024 * 1024 };
 
 static struct error *flush(struct target *target)
 {
@@ -79,13 +81,15 @@ static void write_record(struct target *target, struct record record)
 
 static struct error *export_keys(struct target *target, struct progress *progress)
 {
+    bool may_be_piped = target->descriptor < 0 && !is_on_terminal(target);
+    size_t threshold = may_be_piped ? PIPE_FLUSH_THRESHOLD : FLUSH_THRESHOLD;
     struct key_reader *reader = NULL;
     struct record record;
     struct error *error = key_reader_open(&target->origin, &reader);
     while (error == NULL && (error = key_reader_next(reader, &record)) == NULL && record.key.data != NULL) {
         if (target->writer.total == 0) target->writer.total = key_reader_count(reader);
         write_record(target, record);
-        if (target->text.size >= FLUSH_THRESHOLD) error = flush(target);
+        if (target->text.size >= threshold) error = flush(target);
         if (error == NULL && target->shell->interrupted)
             error = error_new(ERROR_CANCELED, "context canceled");
         progress_set(progress, target->writer.count, target->writer.total);

@@ -4,6 +4,7 @@ import hashlib
 import json
 import random
 import socket
+import subprocess
 import tarfile
 from pathlib import Path
 
@@ -197,6 +198,14 @@ def test_an_incomplete_export_neither_prunes_nor_is_compared(server):
     for whole, deleted in (lines[::-1], 0), (reformatted, 0), (lines[1::2], 2), (without_marks, 1):
         assert f"{deleted} would be deleted" in server.ctl(*prune, "--dry-run", input="".join(whole)).stdout
     assert "2 deleted" in server.ctl(*prune, "--force", input=start).stdout
+
+
+def test_a_small_export_is_read_whole_before_a_pipe_gets_any_of_it(member):
+    member.client.fill((b"/p/%03d" % i, b"v" * 2000) for i in range(300))
+    with subprocess.Popen(member.ctl_command("export"), stdout=subprocess.PIPE) as export:
+        export.stdout.readline()
+        member.client.compact(member.client.put(b"other").header.revision)
+        assert len(export.stdout.readlines()) == 299
 
 
 def test_prune_spares_keys_that_only_begin_like_the_exported_directory(server):
