@@ -26,7 +26,8 @@ bool undo_journal_has_last_command(const struct undo_journal *journal);
 void undo_journal_add_plan(struct undo_journal *journal, const struct plan *plan, uint64_t cluster);
 
 /* Undoes the newest entry or, with `only_shows`, prints what that would change. Keys that somebody has
- * changed since, or whose lease has ended, are left alone. Call it from a command, after shell_open. Returns the exit code. */
+ * changed since, or whose lease has ended, are left alone. Call it from a command, after shell_open. Returns the
+ * exit code. */
 int undo_journal_undo(struct shell *shell, bool only_shows);
 
 #endif

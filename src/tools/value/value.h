@@ -59,7 +59,8 @@ bool value_holds_secret(struct bytes key, struct bytes stored);
 enum value_form value_form(const struct value *value);
 /* Whether the value was decrypted or decompressed. */
 bool value_is_unpacked(const struct value *value);
-/* Whether the value needs no decoding: it is empty, text, JSON, YAML or plain binary, and is neither unpacked nor damaged. */
+/* Whether the value needs no decoding: it is empty, text, JSON, YAML or plain binary, and is neither unpacked
+ * nor damaged. */
 bool value_is_as_stored(const struct value *value);
 /* Whether the value is a Kubernetes object that cannot be read in full. Its label and its content both say so. */
 bool value_is_damaged(const struct value *value);
