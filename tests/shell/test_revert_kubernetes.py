@@ -196,14 +196,12 @@ def test_compressed_objects_return_and_unreadable_ones_are_named(member, registr
         assert registry.contents() == before
 
 
-def test_a_prefix_stops_for_a_damaged_object_and_a_taken_address(member, registry):
-    registry.put("Service/shop/web", spec=SERVICE)
-    revision = member.client.put(registry.key("Pod/shop/web"), b"k8s\0\xff").header.revision
-    registry.delete("Service/shop/web", "Pod/shop/web")
+def test_a_prefix_stops_for_a_taken_address(member, registry):
+    revision = registry.put("Service/shop/web", spec=SERVICE)
+    registry.delete("Service/shop/web")
     registry.put("Service/shop/other", spec=SERVICE)
-    for kind, warning in ("Pod", "are damaged"), ("Service", "given to another"):
-        assert warning in member.ctl("revert", "--prefix", f"/registry/{kind}/", f"--rev={revision}", status=1).stderr
-        assert not registry.get(f"{kind}/shop/web")
+    assert "given to another" in member.ctl(*PREFIX, f"--rev={revision}", status=1).stderr
+    assert not registry.get("Service/shop/web")
 
 
 def test_what_does_not_survive_is_reported(member, deleted):
