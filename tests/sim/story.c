@@ -49,6 +49,8 @@ static const ProtobufCMessageDescriptor *answer_to(enum node_operation operation
         return &etcdserverpb__auth_enable_response__descriptor;
     case NODE_USER_ADD:
         return &etcdserverpb__auth_user_add_response__descriptor;
+    case NODE_USER_DELETE:
+        return &etcdserverpb__auth_user_delete_response__descriptor;
     case NODE_USER_GRANT_ROLE:
         return &etcdserverpb__auth_user_grant_role_response__descriptor;
     case NODE_ROLE_ADD:
@@ -129,7 +131,7 @@ static void on_watch(void *context, size_t member, struct watch_message *message
     const void *response =
         message_unpack(&etcdserverpb__watch_response__descriptor, buf_bytes(&bytes), arena, NULL);
     assert_non_null(response);
-    watch->is_aborted = message->is_aborted;
+    watch->is_aborted = message->is_aborted || message->is_revoked;
     if (!watch->is_aborted) note_response(watch, response);
     watch_delivered(watch->stream, message->size);
     watch_message_free(message);
@@ -393,7 +395,7 @@ void story_watch(struct story *story, struct story_watch *watch, size_t member, 
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
     watch->stream = node_watch_open(story_node(story, member), watch);
-    node_watch_request(story_node(story, member), watch->stream, &(const struct node_identity){0}, &request);
+    node_watch_request(story_node(story, member), watch->stream, &story->identity, &request);
     sim_member_wake(sim_cluster_member(story->cluster, member));
     story_until(story, is_created, watch);
 }

@@ -70,6 +70,56 @@ static void come_back(struct absence *absence)
     assert_true(installs(absence) > before);
 }
 
+static void add_administrator(const struct absence *absence, const char *name, const char *hash)
+{
+    Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    add.name = grant.user = (char *)(uintptr_t)name;
+    add.hashedpassword = (char *)(uintptr_t)hash;
+    grant.role = (char *)(uintptr_t) "root";
+    assert_non_null(story_ask(absence->story, absence->leader, NODE_USER_ADD, &add.base));
+    assert_non_null(story_ask(absence->story, absence->leader, NODE_USER_GRANT_ROLE, &grant.base));
+}
+
+static void delete_user(const struct absence *absence, const char *name)
+{
+    Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
+    request.name = (char *)(uintptr_t)name;
+    assert_non_null(story_ask(absence->story, absence->leader, NODE_USER_DELETE, &request.base));
+}
+
+static void watches_of_users_who_were_deleted_meanwhile_end(void **state)
+{
+    enum { DELETED, REPLACED, ROOT, USERS };
+    static const char *const names[USERS] = {"deleted", "replaced", "root"};
+    static struct story_watch watches[USERS];
+    const Etcdserverpb__AuthEnableRequest enable = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    struct absence absence = begin_absence(1);
+    struct story *story = absence.story;
+    (void)state;
+    for (size_t i = 0; i < USERS; i++) add_administrator(&absence, names[i], "b25l");
+    assert_non_null(story_ask(story, absence.leader, NODE_AUTH_ENABLE, &enable.base));
+    wait_equal(&absence);
+    for (size_t i = 0; i < USERS; i++) {
+        story->identity =
+            (struct node_identity){.kind = NODE_IDENTITY_CERTIFICATE, .text = bytes_from_string(names[i])};
+        story_watch(story, &watches[i], absence.away, 0);
+    }
+
+    go_away(&absence);
+    delete_user(&absence, names[DELETED]);
+    delete_user(&absence, names[REPLACED]);
+    add_administrator(&absence, names[REPLACED], "dHdv");
+    write_much(&absence);
+    come_back(&absence);
+    story_run(story, SECOND);
+    for (size_t i = 0; i < USERS; i++) {
+        assert_int_equal(watches[i].is_aborted, i != ROOT);
+        assert_int_equal(watches[i].count, i == ROOT ? MANY : 0);
+    }
+    story_free(story);
+}
+
 /* Reconnects the member and intercepts the database that is sent to it. */
 static void catch_image(struct absence *absence)
 {
@@ -940,6 +990,7 @@ int main(void)
         cmocka_unit_test(a_learner_promoted_while_it_was_away_is_a_voter),
         cmocka_unit_test(it_learns_which_members_were_removed),
         cmocka_unit_test(alarms_match_the_clusters),
+        cmocka_unit_test(watches_of_users_who_were_deleted_meanwhile_end),
         cmocka_unit_test(a_second_snapshot_waits_for_the_first),
         cmocka_unit_test(a_late_snapshot_is_ignored_and_its_file_removed),
         cmocka_unit_test(a_damaged_image_is_refused),
