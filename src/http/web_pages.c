@@ -1,5 +1,6 @@
 #include "http/web_pages.h"
 
+#include "base/buf.h"
 #include "net/transport.h"
 
 #include <arpa/inet.h>
@@ -120,10 +121,18 @@ bool web_pages_allow_host(const struct web_pages *pages, const struct http_excha
            is_listed(pages->hosts, BYTES_LITERAL("*")) || is_listed(pages->hosts, web_pages_host(exchange));
 }
 
+/* --cors needs a port, but browsers leave out the scheme's own. */
 bool web_pages_allow_origin(const struct web_pages *pages, struct bytes origin)
 {
-    return is_listed(pages->origins, BYTES_LITERAL("*")) ||
-           (origin.size > 0 && is_listed(pages->origins, origin));
+    if (is_listed(pages->origins, BYTES_LITERAL("*"))) return true;
+    if (origin.size == 0) return false;
+
+    struct buf with_port = {0};
+    buf_append_bytes(&with_port, origin);
+    buf_append_string(&with_port, bytes_starts_with(origin, BYTES_LITERAL("https:")) ? ":443" : ":80");
+    bool is_allowed = is_listed(pages->origins, origin) || is_listed(pages->origins, buf_bytes(&with_port));
+    buf_deinit(&with_port);
+    return is_allowed;
 }
 
 bool web_pages_admit(const struct web_pages *pages, struct http_exchange *exchange)
@@ -134,7 +143,8 @@ bool web_pages_admit(const struct web_pages *pages, struct http_exchange *exchan
     struct bytes origin;
     const char *text = "this port does not serve web pages; to open it in a browser, use its IP address";
     if (pages != NULL && http_request_header(exchange, "origin", &origin))
-        text = "web pages of this origin may not use the member; to allow them, start it with --cors=ORIGIN";
+        text = "web pages of this origin may not use the member; to allow them, start it with "
+               "--cors=SCHEME://HOST:PORT";
     else if (pages != NULL)
         text = "browsers may not use the member under this host name; use its IP address, or list all its "
                "names in "

@@ -52,7 +52,7 @@ BUT_BOB = r"admits at .*: \[('alice'|)(?:, )?(.*)\] <> \[\1(?:, )?'bob'(?:, )?\2
 NOBODY = r"admits at .*: \[\] <>"
 KNOWN = [
     # We protect more.
-    Known("", r"/\S+ at .*: 403 <> |value of cors: \[\] <> \['\*'\]", "",
+    Known("", r"for a page at .*: 403 <> |value of cors: \[\] <> \['\*'\]", "",
           "a request from a web page is refused unless --cors allows its origin"),
     Known("etcd", r"admits at|start: refused .*(mutually exclusive|no such file|PEM|both be present)", r"(?i)auto.tls",
           "with a generated certificate, etcd forgets the trusted CAs and all other TLS files and checks; we keep them"),
@@ -171,13 +171,14 @@ class Listener:
         except OSError as error:
             return "ALERT" in str(error)
 
-    def get(self, context, path):
-        """Returns the status and the origin that may read the answer, or None if HTTP/1 is not served."""
-        request = f"GET {path} HTTP/1.1\r\nHost: a.test\r\nOrigin: http://a.test:80\r\nConnection: close\r\n\r\n"
+    def get(self, context, path, is_page=False):
+        """Returns the status, for a web page also the origin that may read the answer; None if HTTP/1 is not served."""
+        origin = "Origin: http://a.test:80\r\n" * is_page
+        request = f"GET {path} HTTP/1.1\r\nHost: a.test\r\n{origin}Connection: close\r\n\r\n"
         answer = self.exchange(context, request.encode())[0].decode("latin-1")
         if not answer.startswith("HTTP/1.") or "HTTP request to an HTTPS server" in answer:
             return None
-        return " ".join([answer.split()[1], *re.findall(r"(?i)access-control-allow-origin: (\S+)", answer)])
+        return " ".join([answer.split()[1], *re.findall(r"(?i)access-control-allow-origin: (\S+)", answer) * is_page])
 
     def enter(self, context):
         """Returns the cipher suite, "plain", or None if the client is served neither HTTP/1 nor HTTP/2."""
@@ -206,6 +207,7 @@ class Listener:
         if seen["plain"] or seen["admits"]:
             context = None if seen["plain"] else visitors.context(seen["admits"][0])
             seen.update({path: self.get(context, path) for path in ("/version", "/metrics", "/debug/pprof/")})
+            seen["/version for a page"] = self.get(context, "/version", is_page=True)
         return seen
 
 

@@ -16,7 +16,7 @@ def metrics_port(module_sandbox):
 
 @pytest.fixture(scope="module")
 def server(module_sandbox, metrics_port):
-    return module_sandbox.member(f"--listen-metrics-urls=http://127.0.0.1:{metrics_port}", f"--cors={LISTED}",
+    return module_sandbox.member(f"--listen-metrics-urls=http://127.0.0.1:{metrics_port}", f"--cors={LISTED},https://c.example:443",
                                  "--host-whitelist=127.0.0.1").start()
 
 
@@ -88,6 +88,8 @@ def test_only_a_listed_origin_is_allowed(server):
     status, _, headers = server.http("/version", method="OPTIONS", headers={"Origin": LISTED})
     assert (status, headers["Access-Control-Allow-Origin"]) == (200, LISTED)
     assert "Access-Control-Allow-Origin" not in server.http("/version", headers={"Origin": UNLISTED}).headers
+    for origin, status in ("https://c.example", 200), ("http://c.example", 403), (UNLISTED, 403):
+        assert server.http("/version", headers={"Origin": origin}).status == status
 
 
 @pytest.fixture(scope="module")
