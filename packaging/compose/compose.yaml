@@ -54,6 +54,7 @@ x-member: &member
     timeout: 10s
     start_period: 1m
 
+# The backups are in a folder of the host, because `docker compose down -v` deletes volumes.
 # Certificates are mounted as folders: a file that is mounted alone would not change when it is renewed.
 services:
   etcd-1:
@@ -66,7 +67,7 @@ services:
     ports: ["127.0.0.1:23791:2379"]
     volumes:
       - data-1:/var/lib/etcd
-      - backups:/var/backups/etcd
+      - ./backups:/var/backups/etcd:z
       - scratch:/var/tmp
       - ./certificates/etcd-1:/etc/etcd/tls:ro,z
 
@@ -80,7 +81,7 @@ services:
     ports: ["127.0.0.1:23792:2379"]
     volumes:
       - data-2:/var/lib/etcd
-      - backups:/var/backups/etcd
+      - ./backups:/var/backups/etcd:z
       - scratch:/var/tmp
       - ./certificates/etcd-2:/etc/etcd/tls:ro,z
 
@@ -94,7 +95,7 @@ services:
     ports: ["127.0.0.1:23793:2379"]
     volumes:
       - data-3:/var/lib/etcd
-      - backups:/var/backups/etcd
+      - ./backups:/var/backups/etcd:z
       - scratch:/var/tmp
       - ./certificates/etcd-3:/etc/etcd/tls:ro,z
 
@@ -102,5 +103,4 @@ volumes:
   data-1:
   data-2:
   data-3:
-  backups:
   scratch:

@@ -103,7 +103,7 @@ def test_the_compose_file_survives_the_loss_of_a_member_and_of_its_volume_and_ca
     docker.until(f"{diagnose} | grep '^HEALTHY .* may fail: 1'")
     docker.until(f"{client_of(1)} put key first")
     assert docker.attempt("curl -sf --cacert certificates/ca.crt https://127.0.0.1:23791/version").returncode in (55, 56)
-    docker.until("find /var/lib/docker/volumes/etcd_backups -name '*.db' | grep .")
+    docker.until("find backups -name '*.db' | grep .")
 
     # As deploy.md advises. This restarts all members, so it must not wait until a volume is lost: a member without data
     # exits if no other one is listening yet, as in etcd, and that fails `up --wait`.
