@@ -574,13 +574,10 @@ static void print_settings(struct replacement *replacement)
                 "    start it with these options, and its usual ones for directories, client URLs, listening "
                 "and TLS:\n\n",
                 step_number_text(replacement, STEP_START), preparation);
-    /* For `member replace`, print the settings as flags whatever form was chosen, because scripts parse
-     * them. */
-    if (is_replaced && replacement->form != JOINING_FLAGS)
-        shell_print(shell, "%s\n    The same, for its configuration:\n\n",
-                    joining_write(&settings, JOINING_FLAGS, shell->arena));
     shell_print(shell, "%s\n", joining_write(&settings, replacement->form, shell->arena));
-    if (replacement->form == JOINING_FLAGS)
+    bool is_form_known = flag_string(&replacement->line->flags, "settings-as")[0] != 0 ||
+                         replacement->settings_location[0] != 0;
+    if (!is_form_known && replacement->form == JOINING_FLAGS)
         shell_print(shell, "    Or, if it is configured by variables, as under systemd:\n\n%s\n",
                     joining_write(&settings, JOINING_ENVIRONMENT, shell->arena));
     if (replacement->settings_location[0] != 0)
@@ -741,11 +738,6 @@ static int check_urls(struct replacement *replacement)
     if (flag_bool(&replacement->line->flags, "skip-url-check") ||
         !member_warn_of_urls(shell, urls, replacement->list, leaving))
         return SHELL_OK;
-
-    /* For `member replace`, doubtful URLs are not an error: they may work from other hosts or later, and
-     * scripts rely on the command to continue. */
-    if (replacement->job == &replacing)
-        return shell_confirm(shell, "Use it anyway?") ? SHELL_OK : SHELL_FAILED;
     return shell_fail(shell, SHELL_FAILED, "nothing was changed; if the URL is right, add --skip-url-check");
 }
 

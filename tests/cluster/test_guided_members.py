@@ -88,11 +88,12 @@ def test_a_wrong_url_changes_nothing(sandbox):
     assert len(member.client.member_list_().members) == 1
 
 
-def test_replace_only_warns_of_a_url_that_may_work_later(sandbox):
+def test_replace_takes_a_doubtful_url_only_if_told_to(sandbox):
     member, new = sandbox.member().start(), sandbox.member().start()
     replace = "member", "replace", new.name, f"--peer-urls={new.peer_url}"
-    done = member.ctl(*replace, "--no-wait")
-    assert "already answers" in done.stderr
+    assert "already answers" in member.ctl(*replace, "--no-wait", status=1).stderr
+    done = member.ctl(*replace, "--no-wait", "--skip-url-check", "--settings-as=env")
+    assert done.stdout.count(f"{member.name}={member.peer_url}") == 1
     new.stop()
     new.data = sandbox.path("empty")
     start_as_printed(new, done.stdout)
