@@ -14,6 +14,9 @@
 /* How long to wait for the state of the links between members. */
 #define LINKS_WAIT_MAX (12 * SECOND)
 
+/* How long a plain yes reserves the turn. Once the member is down, the others see that for themselves. */
+#define BRIEF_RESERVATION MINUTE
+
 static const char *const answers[] = {[MODEL_NOT_KNOWN] = "unknown", [MODEL_YES] = "yes", [MODEL_NO] = "no"};
 
 /* The result of one examination, in the shell's arena. */
@@ -21,6 +24,7 @@ struct outcome {
     struct tolerance_answer answer;
     /* the names of the members to stop, and of the voters left to count on */
     struct words stopped, remaining;
+    bool is_reserved;
 };
 
 static struct words names_of(const struct model *model, uint64_t members, struct arena *arena)
@@ -88,28 +92,45 @@ static void add_sentence(struct words *list, struct arena *arena, const char *se
     words_add(list, arena, bytes_from_string(arena_strdup(arena, sentence)));
 }
 
-/* Checks the reservation (stop_turn.h), and with --reserve makes one. Changes a yes to no while another
- * member holds the reservation, and to "unknown" if it cannot be read or written. */
-static void check_reservation(const struct flag_set *flags, struct stop_turn turn,
+/* Returns for how long a yes reserves the turn, or 0. */
+static int64_t reservation_time(const struct flag_set *flags)
+{
+    if (!flag_bool(flags, "reserve")) return 0;
+    bool is_asked_for = flag_changed(flags, "reserve") || flag_changed(flags, "reserve-for");
+    return is_asked_for ? flag_int(flags, "reserve-for") : BRIEF_RESERVATION;
+}
+
+/* Checks the reservation (stop_turn.h), and makes one. Changes a yes to no while another member holds the
+ * reservation, and to "unknown" if it cannot be read or written. Returns whether it has made one. */
+static bool check_reservation(const struct flag_set *flags, struct stop_turn turn,
                               struct tolerance_answer *answer, struct arena *arena)
 {
-    if (flag_bool(flags, "reserve")) turn.reserve_for = flag_int(flags, "reserve-for");
+    turn.reserve_for = reservation_time(flags);
     struct error *error = stop_turn_acquire(&turn, arena);
+    bool is_reserved = error == NULL && turn.reserve_for != 0;
     if (error_is(error, ERROR_LOCKED)) {
         answer->may_stop = MODEL_NO;
         add_sentence(&answer->reasons, arena, error->text);
+    } else if (error_is(error, ERROR_NO_SPACE) && !flag_changed(flags, "reserve")) {
+        /* A restart with a larger quota is one of the ways out of that alarm. */
+        add_sentence(&answer->unchecked, arena,
+                     "whether another host gets a yes, too: a full database takes no reservation");
     } else if (error != NULL) {
         answer->may_stop = MODEL_NOT_KNOWN;
         error = error_wrap(error, "cannot %s in the key " STOP_TURN_KEY,
                            turn.reserve_for != 0 ? "reserve the turn" : "look for a reservation");
         add_sentence(&answer->reasons, arena, error->text);
-    } else if (turn.reserve_for != 0 && stop_turn_untraceable(&turn) != 0) {
+        if (turn.reserve_for != 0)
+            add_sentence(&answer->reasons, arena,
+                         "if nobody else stops members at the same time, add --reserve=false");
+    } else if (is_reserved && turn.reserve_for > BRIEF_RESERVATION && stop_turn_untraceable(&turn) != 0) {
         const char *names = listed(names_of(turn.model, stop_turn_untraceable(&turn), arena), arena);
         add_sentence(&answer->unchecked, arena,
                      arena_printf(arena, "when %s started; so a restart does not end the reservation",
                                   names));
     }
     error_free(error);
+    return is_reserved;
 }
 
 /* Returns the bit set of those `tested` members that succeed in storing a test entry. */
@@ -136,8 +157,9 @@ static uint64_t find_storing(struct bulk_client bulk, const struct model *model,
 /* Verifies a yes with the checks that passive observation cannot make: that the remaining voters can write to
  * their disks, and then that no other member holds the reservation. Returns a shell status. */
 static int verify_may_stop(struct shell *shell, const struct flag_set *flags, const struct model *model,
-                           uint64_t stopped, struct tolerance_answer *answer)
+                           uint64_t stopped, struct outcome *outcome)
 {
+    struct tolerance_answer *answer = &outcome->answer;
     struct arena *arena = shell->arena;
     struct bulk_client bulk = {.timeout = shell->command_timeout};
     struct client_options quiet = shell->options;
@@ -150,7 +172,7 @@ static int verify_may_stop(struct shell *shell, const struct flag_set *flags, co
                                    .model = model,
                                    .stopped = stopped,
                                    .sound = answer->remaining};
-    if (answer->may_stop == MODEL_YES) check_reservation(flags, turn, answer, arena);
+    if (answer->may_stop == MODEL_YES) outcome->is_reserved = check_reservation(flags, turn, answer, arena);
     blocking_free(bulk.client);
     return SHELL_OK;
 }
@@ -165,6 +187,7 @@ static int examine(struct shell *shell, const struct invocation *line, struct ou
     const struct model *model = examine_model(inspection.examination);
     struct tolerance_answer *answer = &outcome->answer;
     uint64_t stopped;
+    outcome->is_reserved = false;
     do {
         inspection_observe(&inspection);
         status = choose_members_to_stop(&inspection, &line->words, &stopped);
@@ -173,7 +196,7 @@ static int examine(struct shell *shell, const struct invocation *line, struct ou
     } while (status == SHELL_OK && answer->awaits_links && shell->interrupted == 0 &&
              model->now - begun < LINKS_WAIT_MAX);
     if (status == SHELL_OK && answer->may_stop == MODEL_YES)
-        status = verify_may_stop(shell, &line->flags, model, stopped, answer);
+        status = verify_may_stop(shell, &line->flags, model, stopped, outcome);
 
     if (answer->may_stop != MODEL_YES && model->finding_count > 0 &&
         model->findings[0].severity != MODEL_NOTE)
@@ -232,7 +255,8 @@ static int run_ok_to_stop(struct shell *shell, const struct invocation *line)
     int64_t begun = clock_monotonic();
     if (flag_changed(&line->flags, "reserve-for") &&
         (!flag_bool(&line->flags, "reserve") || flag_int(&line->flags, "reserve-for") < SECOND))
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--reserve-for needs --reserve, and at least 1s");
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          "--reserve-for needs at least 1s, and contradicts --reserve=false");
     int status = shell_set_format(shell, &line->flags);
     bool is_json = shell->style.format == OUTPUT_JSON;
     for (bool has_printed = false;; has_printed = true) {
@@ -247,10 +271,10 @@ static int run_ok_to_stop(struct shell *shell, const struct invocation *line)
     }
 
     shell_print(shell, "%s", (is_json ? as_json : as_text)(&outcome, shell->arena));
-    if (!is_json && outcome.answer.may_stop == MODEL_YES && flag_bool(&line->flags, "reserve"))
-        shell_print(
-            shell,
-            "    reserved: other members get a no until this restart is over, or --reserve-for has passed\n");
+    if (!is_json && outcome.is_reserved)
+        shell_print(shell,
+                    "    reserved: other members get a no until this restart is over, or %s has passed\n",
+                    reservation_time(&line->flags) == BRIEF_RESERVATION ? "a minute" : "--reserve-for");
     shell->has_reported = true;
     return outcome.answer.may_stop == MODEL_YES ? SHELL_OK : SHELL_FAILED;
 }
@@ -261,9 +285,10 @@ static void refine(const struct invocation *line, struct command_traits *traits)
 }
 
 static const struct flag stop_flags[] = {
-    {"reserve", 0, FLAG_BOOL, "false", "after a yes, say no to others until these members have restarted",
+    {"reserve", 0, FLAG_BOOL, "true",
+     "after a yes, say no to others until these members have restarted; for a minute at most, unless given",
      NULL},
-    {"reserve-for", 0, FLAG_DURATION, "30m", "when the reservation expires", NULL},
+    {"reserve-for", 0, FLAG_DURATION, "30m", "when the reservation of --reserve expires", NULL},
     {"wait", 0, FLAG_DURATION, "0s", "keep asking for this long, until the answer is yes", NULL},
     {0},
 };

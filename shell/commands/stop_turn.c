@@ -82,13 +82,19 @@ uint64_t stop_turn_untraceable(const struct stop_turn *turn)
     return members;
 }
 
+static struct error *write_error(struct client_error *error)
+{
+    bool is_full = error != NULL && error->known == API_ERROR_NO_SPACE;
+    return is_full ? client_error_convert(error, ERROR_NO_SPACE) : bulk_error(error);
+}
+
 /* Writes the key, unless it has changed since it was read at `mod_revision`. */
 static struct error *reserve(const struct stop_turn *turn, int64_t mod_revision, struct arena *arena)
 {
     Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     Etcdserverpb__LeaseGrantResponse *granted;
     grant.ttl = turn->reserve_for / SECOND;
-    TRY(bulk_error(bulk_call(turn->bulk, CLIENT_LEASE_GRANT, &grant.base, arena, &granted)));
+    TRY(write_error(bulk_call(turn->bulk, CLIENT_LEASE_GRANT, &grant.base, arena, &granted)));
 
     Etcdserverpb__Compare unchanged = ETCDSERVERPB__COMPARE__INIT;
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
@@ -107,7 +113,7 @@ static struct error *reserve(const struct stop_turn *turn, int64_t mod_revision,
     txn.n_compare = txn.n_success = 1;
     txn.compare = (Etcdserverpb__Compare *[]){&unchanged};
     txn.success = (Etcdserverpb__RequestOp *[]){&operation};
-    TRY(bulk_error(bulk_call(turn->bulk, CLIENT_TXN, &txn.base, arena, &done)));
+    TRY(write_error(bulk_call(turn->bulk, CLIENT_TXN, &txn.base, arena, &done)));
     return done->succeeded ? NULL : error_new(ERROR_LOCKED, "another host has just reserved the turn");
 }
 

@@ -24,7 +24,7 @@ struct stop_turn {
 };
 
 /* Checks that no other member has the turn, and reserves it if reserve_for is set. Returns ERROR_LOCKED if
- * another member has it. Any other error means that the reservation could not be read or written. */
+ * another member has it, and ERROR_NO_SPACE if the database is full. Any other error means that the reservation could not be read or written. */
 struct error *stop_turn_acquire(const struct stop_turn *turn, struct arena *arena)
     __attribute__((warn_unused_result));
 

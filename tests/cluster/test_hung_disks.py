@@ -226,7 +226,7 @@ def test_a_log_that_is_very_slow_but_makes_progress_turns_nobody_away(sandbox):
 
 
 def may_stop(at, member, *words, status):
-    return json.loads(at.ctl("member", "ok-to-stop", member.name, "-w", "json", *words, status=status).stdout)
+    return json.loads(at.ctl("member", "ok-to-stop", member.name, "-w", "json", "--reserve=false", *words, status=status).stdout)
 
 
 @pytest.mark.parametrize("release, is_hidden", [(OURS, False), (OURS, True), (ETCD35, False), (ETCD34, False)], ids=str)

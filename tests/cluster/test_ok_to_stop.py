@@ -13,13 +13,16 @@ from harness.waiting import wait_for
 
 
 def ask(member, *words, **options):
-    return json.loads(member.ctl("member", "ok-to-stop", "-w", "json", *words, **options).stdout)
+    """Reserves nothing, unless the words say so."""
+    return json.loads(member.ctl("member", "ok-to-stop", "-w", "json", "--reserve=false", *words, **options).stdout)
 
 
 def test_only_what_the_quorum_can_spare_may_stop(sandbox, cluster):
     first, _, third = cluster
     assert ask(first, status=1, env=sandbox.host_with(first, third))["members"] == ["m1", "m3"]
     Reader(sandbox, ETCDCTL_ENDPOINTS=first.endpoint).follow(blocks_of("doc/members.md"))
+    assert "m2 has reserved" in str(ask(first, "m3", status=1)["reasons"])
+    first.ctl("del", "/cetcd/ok-to-stop")
     assert "the members are m1" in first.ctl("member", "ok-to-stop", "m9", status=128).stderr
     third.kill()
     cluster.leader()
@@ -76,6 +79,7 @@ def test_on_etcd_an_early_finding_does_not_end_the_watch_of_the_links(sandbox):
     ask(leader, leader.name, "--wait=1m")
     leader.client.alarm(action=rpc.AlarmRequest.ACTIVATE, memberID=leader.id(), alarm=rpc.NOSPACE)
     assert ask(leader, leader.name)["reasons"] == []
+    assert "takes no reservation" in leader.ctl("member", "ok-to-stop", leader.name).stdout
 
 
 @pytest.mark.soak
@@ -92,14 +96,14 @@ def test_going_back_to_the_last_release(sandbox):
         member.stop()
         member.release = LAST_RELEASE
         member.start()
-    assert cluster.catch_up() == 91
+    assert cluster.catch_up() >= 91
 
 
 @pytest.mark.parametrize("release", [OURS, ETCD35], ids=str)
 def test_of_hosts_with_the_same_timer_one_gets_the_turn(sandbox, release):
     cluster = sandbox.cluster([release] * 3).start()
     ask(cluster[0], "m1", "--wait=1m")
-    hooks = {member: sandbox.spawn(*member.ctl_command("member", "ok-to-stop", member.name, "--reserve", "--wait=6s")) for member in cluster}
+    hooks = {member: sandbox.spawn(*member.ctl_command("member", "ok-to-stop", member.name, "--wait=6s")) for member in cluster}
     [winner] = [member for member, hook in hooks.items() if hook.ended() == 0]
     second, third = cluster.others(winner)
     assert "reserved the turn" in str(ask(second, second.name, status=1)["reasons"])

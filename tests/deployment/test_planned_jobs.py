@@ -156,7 +156,7 @@ def check_a_configuration(admin):
 
 def ask_before_a_reboot(admin):
     ask = manual("members", "etcdctl member ok-to-stop m2")
-    admin.do([f"{ask} --wait=1m"], Slip(f"{ask} m3", "quorum"), Slip(ask, "m3 is down", **stopped(3)),
+    admin.do([f"{ask} --wait=1m --reserve=false"], Slip(f"{ask} m3", "quorum"), Slip(ask, "m3 is down", **stopped(3)),
              Slip(ask, "could not come back", **overwritten(2, "ca.crt", "web/tls.crt")))
 
 

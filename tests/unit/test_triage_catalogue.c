@@ -613,8 +613,9 @@ static void the_advice_fits_the_role_and_the_server(void **state)
         {"disk-slow", 0, false, "--endpoints=m1 move-leader m2", "send its clients"},
         {"disk-slow", 1, false, "", "disk"},
         {"no-space.smaller", 1, false, "config set quota-backend-bytes=words", "config set"},
-        {"no-space.smaller", 1, true, "member ok-to-stop --wait=1m m2", "--quota-backend-bytes=words"},
-        {"syncs-off", 1, false, "member ok-to-stop --wait=1m m2", "member ok-to-stop"},
+        {"no-space.smaller", 1, true, "member ok-to-stop --reserve=false --wait=1m m2",
+         "--quota-backend-bytes=words"},
+        {"syncs-off", 1, false, "member ok-to-stop --reserve=false --wait=1m m2", "member ok-to-stop"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const struct row *row = catalogue_find(cases[i].code);

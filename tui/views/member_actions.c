@@ -344,7 +344,7 @@ static void run_ok_to_stop(struct view *view, struct app *app)
         if (list_is_marked(list, &list->rows[i]))
             members = app_format(app, "%s %s", members, member_argument(app, list->rows[i].item));
     if (members[0] == 0) members = app_format(app, " %s", member_argument(app, member_rows_selected(view)));
-    app_command(app, app_format(app, "member ok-to-stop%s", members));
+    app_command(app, app_format(app, "member ok-to-stop --reserve=false%s", members));
 }
 
 #define CHANGES (BINDING_CHANGES | BINDING_ROOT)
