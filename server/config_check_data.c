@@ -145,7 +145,10 @@ void config_check_data(struct config_check *check)
     struct options options = *check->options;
     if (options.force_new_cluster)
         config_check_warn(check, "--force-new-cluster",
-                          error_new(ERROR_INVALID, "a start removes all other members"));
+                          error_new(ERROR_INVALID,
+                                    member_would_ignore_force(fs_real(), options.data_dir, options.wal_dir)
+                                        ? "it was left in place, so a start ignores it"
+                                        : "a start removes all other members"));
     config_check_expect(check, "--backup-dir", check_writable(options.backup_dir, check->arena));
     config_check_expect(check, "--wal-dir", check_writable(options.wal_dir, check->arena));
     if (!config_check_expect(check, "--data-dir", check_writable(options.data_dir, check->arena))) return;

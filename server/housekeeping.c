@@ -7,37 +7,12 @@
 #include "server/maintenance/start_check.h"
 #include "server/process/descriptors.h"
 #include "server/startup.h"
-#include "wal/wal.h"
 
 #define HOUSEKEEPING_INTERVAL (30 * SECOND)
-
-/* Returns an error if the database or the WAL has disappeared. If the check itself fails, for example for
- * lack of file descriptors, the files are assumed to exist. */
-struct error *housekeeping_check_files(const struct server *server)
-{
-    const struct datadir *directory = &server->member.directory;
-    bool has_database = true, has_log = true;
-    /* Tolerate a missing database file if the member can heal: the scrub treats that as damage, which only
-     * another member's database can repair. The file's folder must still exist. */
-    const struct fitness *fitness = engine_fitness(server->engine);
-    bool may_lack_file = !fitness_allows(fitness, MAY_APPLY) ||
-                         (server->options->scrub_rate != 0 && !fitness_is(fitness, FITNESS_DATA_DEGRADED));
-    struct error *error =
-        fs_exists(fs_real(), may_lack_file ? directory->snap : directory->database, &has_database);
-    if (error == NULL) error = wal_exists(fs_real(), directory->wal, &has_log);
-    bool is_known = call_succeeds(error);
-    if (!is_known || (has_database && has_log)) return NULL;
-    return error_new(ERROR_NOT_FOUND, "%s%s was removed or moved while the member was running",
-                     has_database ? "the log in " : "", has_database ? directory->wal : directory->database);
-}
 
 static void housekeeping_run(uv_work_t *work)
 {
     struct server *server = work->data;
-    bool is_first = server->chores_at == 0; /* no check needed: startup has just opened the files */
-    struct error *missing = is_first ? NULL : housekeeping_check_files(server);
-    if (missing != NULL) engine_fail(server->engine, missing);
-
     int64_t applied = metric_gauge_read(&server->metrics.node->proposals_applied);
     int64_t saved = metric_gauge_read(&server->metrics.node->saved_snapshot);
     struct error *error = member_purge(&server->member, server->options->max_wals,

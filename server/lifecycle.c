@@ -37,11 +37,18 @@ static void serve_clients(struct loop *loop, struct loop_task *task)
     (void)loop;
     check->is_published = true;
     if (check->under_way || check->error != NULL || server->is_stopping) return;
+    if (metric_gauge_read(&server->metrics.is_held) != 0 || server->self_monitor.is_serving) return;
     server->self_monitor.is_serving = true;
     self_monitor_measure(server);
     atomic_store(&server->services.is_open, true);
     ports_serve_clients(server);
     notify_init_daemon(server);
+}
+
+void lifecycle_release_clients(void *context)
+{
+    struct server *server = context;
+    if (server->initial_check.is_published) serve_clients(server->control, &server->published);
 }
 
 static void on_published(void *context)

@@ -111,7 +111,7 @@ static void log_notes(const struct logger *logger, const struct options_parsed *
 static int run(struct options_parsed *parsed, const struct logger *logger, int *signal_number)
 {
     bool has_member = false;
-    const char *failure = "the data directory cannot be read";
+    struct server_failure failure = {LOG_FATAL, "the data directory cannot be read"};
     permission_add_own_folder(parsed->options.data_dir);
     permission_add_own_folder(parsed->options.wal_dir);
     permission_add_own_folder(parsed->options.backup_dir);
@@ -119,7 +119,7 @@ static int run(struct options_parsed *parsed, const struct logger *logger, int *
     if (error == NULL) error = server_run(&parsed->options, logger, has_member, signal_number, &failure);
     if (error == NULL) return 0;
     log_warn(logger, "failed to start", LOG_STRING("error", error->text));
-    LOG_AT(logger, LOG_FATAL, failure, LOG_STRING("error", error->text));
+    LOG_AT(logger, failure.level, failure.message, LOG_STRING("error", error->text));
     /* After a failed start, leave threads and sockets to the operating system. */
     _exit(EXIT_CONFIGURATION);
 }

@@ -70,6 +70,12 @@ static void step(uv_work_t *work)
 {
     struct scrubber *scrubber = CONTAINER(work, struct scrubber, work);
     scrubber->bytes = 0;
+    if (!member_is_in_place(&scrubber->server->member)) { /* other files would pass for damage */
+        scrubber->error = NULL;
+        scrubber->is_pass_over = true;
+        return;
+    }
+
     do scrubber->error = scrubber->is_at_log ? read_log(scrubber) : read_database(scrubber);
     while (scrubber->error == NULL && !scrubber->is_pass_over && scrubber->bytes < STEP_BYTES);
 }
@@ -124,6 +130,11 @@ struct scrubber *scrubber_start(struct server *server, struct wal *wal)
                                   .renewal.run = ask_for_snapshot};
     loop_timer_set(server->control, &scrubber->timer, clock_monotonic() + pause_between_passes(server));
     return scrubber;
+}
+
+bool scrubber_renews_log(const struct scrubber *scrubber)
+{
+    return scrubber != NULL && wal_scrub_renewal_index(scrubber->log) != 0;
 }
 
 void scrubber_stop(struct scrubber *scrubber)

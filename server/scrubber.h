@@ -4,6 +4,8 @@
 #ifndef SERVER_SCRUBBER_H
 #define SERVER_SCRUBBER_H
 
+#include <stdbool.h>
+
 struct scrubber;
 struct server;
 struct wal;
@@ -12,5 +14,7 @@ struct wal;
 struct scrubber *scrubber_start(struct server *server, struct wal *wal) __attribute__((warn_unused_result));
 /* Runs the loop until the current step has ended. Call it before the engine stops. Accepts NULL. */
 void scrubber_stop(struct scrubber *scrubber);
+/* Whether the scrub has found the WAL damaged, so that new entries go to a new segment. Accepts NULL. Any thread. */
+bool scrubber_renews_log(const struct scrubber *scrubber);
 
 #endif

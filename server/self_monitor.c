@@ -17,13 +17,11 @@
 #include "server/server_internal.h"
 #include "server/settings/overrides.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #define TICK                 (100 * MILLISECOND)
@@ -60,56 +58,7 @@ static bool count_inodes(const char *path, struct self_monitor_inodes *fewest)
     return true;
 }
 
-/* Returns the path's inode number, or 0 if it cannot be found. */
-static ino_t inode_of(const char *path)
-{
-    struct stat status;
-    return stat(path, &status) == 0 ? status.st_ino : 0;
-}
-
-static struct error *error_replaced(const char *path)
-{
-    return error_new(ERROR_NOT_FOUND,
-                     "%s was replaced while the member was running; it still uses the old files", path);
-}
-
-/* Fails if the folder was replaced since startup, as by a restore. The member would still be writing to the old
- * files. */
-static struct error *check_folder(const char *path, ino_t first)
-{
-    ino_t now = inode_of(path);
-    return first == 0 || now == 0 || now == first ? NULL : error_replaced(path);
-}
-
-/* Whether this process has the file open. Also returns true if /proc/self/fd cannot be read. */
-static bool may_be_open(const struct stat *file)
-{
-    DIR *folder = opendir("/proc/self/fd");
-    if (folder == NULL) return true;
-    bool is_open = false;
-    for (const struct dirent *entry; !is_open && (entry = readdir(folder)) != NULL;) {
-        struct stat status;
-        is_open = fstatat(dirfd(folder), entry->d_name, &status, 0) == 0 && status.st_dev == file->st_dev &&
-                  status.st_ino == file->st_ino;
-    }
-    closedir(folder);
-    return is_open;
-}
-
-/* Fails if the database file was replaced from outside: two checks in a row find a file at `path` that this
- * process does not have open. One check is not enough, because the member replaces the file itself during a
- * defragmentation or when installing a snapshot. */
-static struct error *check_database(struct self_monitor *monitor, const char *path)
-{
-    struct stat status;
-    ino_t before = monitor->unopened;
-    monitor->unopened = 0;
-    if (stat(path, &status) != 0 || status.st_ino == monitor->database) return NULL;
-    *(may_be_open(&status) ? &monitor->database : &monitor->unopened) = status.st_ino;
-    return before != 0 && monitor->unopened == before ? error_replaced(path) : NULL;
-}
-
-/* Warns of missing files, and of low space or inodes. The log, the snapshots and the database may be on different
+/* Warns of low space or inodes. The log, the snapshots and the database may be on different
  * volumes. */
 static void check_disks(struct server *server)
 {
@@ -129,18 +78,6 @@ static void check_disks(struct server *server)
         if (count_inodes(paths[i], &server->self_monitor.disks_seen.inodes)) most_crowded = paths[i];
         uint64_t space = UINT64_MAX;
         struct error *error = fs_space(fs_real(), paths[i], &space);
-        if (error == NULL && paths[i] == directory->snap)
-            error = check_folder(paths[i], server->self_monitor.folder);
-        if (error == NULL && paths[i] == directory->wal) error = housekeeping_check_files(server);
-        if (error == NULL && paths[i] == directory->database)
-            error = check_database(&server->self_monitor, paths[i]);
-
-        if (error != NULL && may_warn) {
-            log_warn(server->logger, "cannot find the member's files", LOG_STRING("error", error->text),
-                     LOG_CODE(FILES_GONE));
-            server->self_monitor.warned_at = now;
-        }
-
         if (error == NULL && paths[i] == directory->database)
             server->self_monitor.disks_seen.database_space = space;
         bool is_fullest = error == NULL && space < least;
@@ -227,8 +164,6 @@ static void report_settings(const struct options *options, Cetcdpb__Report *repo
     add_setting(report, "pre-vote", options->pre_vote ? "true" : "false", arena);
     add_setting(report, "auth-token", arena_printf(arena, "%.*s", (int)strcspn(token, ","), token), arena);
     add_setting(report, "unsafe-no-fsync", options->unsafe_no_fsync ? "true" : "false", arena);
-    /* This setting is reported only if it is on, so that it does not count as a difference between members. */
-    if (options->force_new_cluster) add_setting(report, "force-new-cluster", "true", arena);
 }
 
 /* Replaces the report's memory usage and limit with those of this rlimit, if a larger share of the rlimit is
@@ -348,6 +283,8 @@ void self_monitor_measure(struct server *server)
     const struct options current = overrides_current(rules_overrides(server->metrics.rules));
     report.configured_quota = options_quota(server->options);
     report_settings(&current, &report, arena);
+    /* This setting is reported only if it has acted, so that it does not count as a difference between members. */
+    if (server->member.is_forced) add_setting(&report, "force-new-cluster", "true", arena);
     read_control_group(monitor, now);
     report.throttled_percent = monitor->throttled_percent;
     report_memory(monitor, &report, now);
@@ -384,7 +321,6 @@ void self_monitor_start(struct server *server)
 {
     struct self_monitor *monitor = &server->self_monitor;
     monitor->overflows = tcp_counters_overflows();
-    monitor->folder = inode_of(server->member.directory.snap);
     run_history_begin(&monitor->runs, server->member.directory.member, server->metrics.started_at / SECOND,
                       read_named_number("/proc/vmstat", "oom_kill "));
     /* The first check runs at once, so that it sees the files that the member started with. */

@@ -24,9 +24,6 @@ struct self_monitor {
     uint64_t lost_lines; /* lines that the log has lost, at the last reading */
     struct run_history runs;
     struct restart_check restart_check; /* owned by libuv's pool during disk_work */
-    ino_t folder;                       /* inode of the database's folder at startup; 0: unknown */
-    ino_t database;                     /* inode of the database file last seen open in this process */
-    ino_t unopened;                     /* inode found at the last check, if not open here; else 0 */
     uv_work_t disk_work;                /* checks the disks on libuv's pool, because a disk may hang */
     bool is_checking_disks;
     struct self_monitor_disks {

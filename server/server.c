@@ -16,6 +16,7 @@
 #include "server/conditions/conditions.h"
 #include "server/confinement.h"
 #include "server/fatal_signals.h"
+#include "server/file_watch.h"
 #include "server/http/not_ready.h"
 #include "server/maintenance/start_check.h"
 #include "server/peer/discovery.h"
@@ -452,6 +453,7 @@ static struct error *make_engine(struct server *server)
     if (server->accounting == NULL) {
         struct audit *audit = server->metrics.audit;
         if (audit != NULL) audit_set_member(audit, server->member.id, server->member.directory.member);
+        if (audit != NULL && server->member.is_forced) audit_set_forced(audit);
         server->accounting = accounting_new(server->member.id, audit);
         trust_report_init(server->accounting, server->security.client, server->security.peer,
                           server->security.dial);
@@ -593,10 +595,14 @@ static struct error *open_member(struct server *server)
         .now = now_nanoseconds,
         .on_purgeable = housekeeping_purge_soon,
         .purge_context = server,
+        .is_in_place = file_watch_is_in_place,
+        .place_context = server,
     };
     if (options->is_dry_run) return found.initial_cluster == NULL ? NULL : member_check_new(&member);
     TRY(load_or_repair(server, &member));
-    return start_check_refuse_split(&server->member, options);
+    struct error *refusal = start_check_refuse_split(&server->member, options);
+    server->is_refused = refusal != NULL;
+    return refusal;
 }
 
 static struct error *open_audit_log(struct server *server)
@@ -608,7 +614,6 @@ static struct error *open_audit_log(struct server *server)
         .events = options->audit_log_events,
         .prefixes = options->audit_log_prefixes,
         .excluded_prefixes = options->audit_log_exclude_prefixes,
-        .force_new_cluster = options->force_new_cluster,
     };
     return audit_open(&audit, server->logger, &server->metrics.audit);
 }
@@ -638,7 +643,11 @@ static void check_start(struct server *server)
         .options = server->options,
         .logger = server->logger,
         .reminder = &conditions_unlogged,
+        .bootstrap = &server->bootstrap,
         .former_until = &server->former_until,
+        .is_held = &server->metrics.is_held,
+        .on_release = lifecycle_release_clients,
+        .context = server,
     });
 }
 
@@ -657,6 +666,7 @@ static struct error *start_archiver(struct server *server)
         .logger = server->logger,
         .reminder = &conditions_unlogged,
         .former_until = &server->former_until,
+        .is_held = &server->metrics.is_held,
     };
     TRY(archiver_new(&config, &server->archiver));
     server->metrics.archiver = server->archiver;
@@ -667,8 +677,10 @@ static struct error *start_archiver(struct server *server)
 static struct error *start_engine(struct server *server)
 {
     TRY(member_begin(&server->member));
+    TRY(member_record_start(&server->member, server->options->force_new_cluster));
     TRY(startup_defragment(server->options, server->member.backend, server->logger));
     server->scrubber = scrubber_start(server, server->member.wal);
+    server->file_watch = file_watch_start(server, server->member.wal);
     server->member.wal = NULL;
     check_start(server);
     TRY(start_archiver(server));
@@ -724,6 +736,7 @@ static struct error *make_auto_maintenance(struct server *server)
         .logger = server->logger,
         .member_directory = server->member.directory.member,
         .former_until = &server->former_until,
+        .is_held = &server->metrics.is_held,
     };
     TRY(auto_maintenance_new(&config, &server->peer.maintenance));
     server->metrics.maintenance = server->peer.maintenance;
@@ -835,11 +848,13 @@ static struct error *start(struct server *server)
         if (server->bound[i].traffic < TRAFFIC_GRPC_HTTP) listener_start(server->bound[i].listener);
     ports_answer_early(server);
     log_serving(server);
-    return check_initially(server);
+    struct error *refusal = start_check_ask_peers(server->start_check);
+    server->is_refused = refusal != NULL;
+    return refusal != NULL ? refusal : check_initially(server);
 }
 
 struct error *server_run(const struct options *options, const struct logger *logger, bool member_initialized,
-                         int *signal_number, const char **failure)
+                         int *signal_number, struct server_failure *failure)
 {
     struct server *server = mem_zalloc(1, sizeof(*server));
     server->options = options;
@@ -850,13 +865,14 @@ struct error *server_run(const struct options *options, const struct logger *log
     server->snap_metrics = (struct snap_metrics)SNAP_METRICS_INIT;
     lifecycle_init(server);
     struct error *error = start(server);
-    *failure =
+    failure->level = server->is_refused ? LOG_ERROR : LOG_FATAL;
+    failure->message =
         error == NULL ? "the member has failed" : startup_name_failure(error, server->is_bootstrapping);
     if (error != NULL) {
         confinement_log_refusals(server->logger);
         confinement_undo_folders();
         self_monitor_fail_to_start(options, server->security.dial, error);
-        LOG_AT(&flight_recorder_unlogged, LOG_FATAL, *failure, LOG_STRING("error", error->text));
+        LOG_AT(&flight_recorder_unlogged, failure->level, failure->message, LOG_STRING("error", error->text));
         return error; /* the process ends, and the operating system cleans up */
     }
     lifecycle_catch_signals(server);
@@ -876,7 +892,7 @@ struct error *server_run(const struct options *options, const struct logger *log
     fatal_signals_release();
     error = server_stop(server);
     if (error != NULL)
-        LOG_AT(&flight_recorder_unlogged, LOG_FATAL, *failure, LOG_STRING("error", error->text));
+        LOG_AT(&flight_recorder_unlogged, failure->level, failure->message, LOG_STRING("error", error->text));
     flight_recorder_close();
     *signal_number = server->signal_number;
     cluster_urls_deinit(&server->client_urls);

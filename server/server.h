@@ -13,10 +13,19 @@
 #include "base/log.h"
 #include "server/options/options.h"
 
+/* How to log the error with which the process ends. */
+struct server_failure {
+    /* LOG_FATAL, except for a start that is refused although the member's data are sound: wrappers such as
+     * Bitnami's delete the data of a member that logs a fatal line. */
+    enum log_level level;
+    const char *message; /* static */
+};
+
 /* Runs the member until SIGTERM, SIGINT or its removal from the cluster. Stores the signal in *signal_number,
  * or 0 after a removal. member_initialized: the data directory already contains a member; for the log. Waits
- * if another process has locked the database. Tells systemd when clients are served (NOTIFY_SOCKET). With an error, *failure is a static title for it. */
+ * if another process has locked the database. Tells systemd when clients are served (NOTIFY_SOCKET). Sets *failure for an error. */
 struct error *server_run(const struct options *options, const struct logger *logger, bool member_initialized,
-                         int *signal_number, const char **failure) __attribute__((warn_unused_result));
+                         int *signal_number, struct server_failure *failure)
+    __attribute__((warn_unused_result));
 
 #endif

@@ -135,6 +135,7 @@ struct server {
     uv_signal_t signals[2];
     struct start_check *start_check;
     metric_gauge former_until; /* set by that */
+    bool is_refused;           /* that has refused the start; the member's data are sound */
     uv_work_t housekeeping_work;
     struct loop_timer housekeeping;
     int64_t chores_at;      /* when housekeeping next does more than remove old files */
@@ -156,6 +157,7 @@ struct server {
         struct error *error;
     } initial_check;
     struct scrubber *scrubber;
+    struct file_watch *file_watch; /* NULL until the data directory is complete */
     int signal_number;
     bool is_stopping; /* control loop: a signal has arrived, or the member was removed */
     bool is_housekeeping;
@@ -189,6 +191,8 @@ bool ports_overlap(const char *address, const char *other);
 void lifecycle_init(struct server *server);
 /* Sets the engine's callbacks to those of the server. */
 void lifecycle_connect_engine(struct server *server, struct engine_config *config);
+/* Lets the clients in if nothing else holds them back. For start_check_config.on_release. */
+void lifecycle_release_clients(void *context);
 void lifecycle_catch_signals(struct server *server);
 /* Another member reports that this one has been removed, and refuses to talk to it. Any thread. */
 void lifecycle_told_removed(void *context);
@@ -201,8 +205,6 @@ void withdrawal_set(void *context, bool withdraws);
 /* ---- housekeeping.c ---- */
 
 void housekeeping_start(struct server *server);
-/* Fails if the database or the log is gone. Writes to open files still succeed, but no restart would find them. */
-struct error *housekeeping_check_files(const struct server *server);
 /* Removes old files without waiting for the next round. `context` is the server. Any thread. */
 void housekeeping_purge_soon(void *context);
 /* Waits for a round that has begun. Call it before the log is closed, because only their locks keep the

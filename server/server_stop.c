@@ -2,6 +2,7 @@
  * it has accepted. Only then does it leave its peers, commit the last writes and close everything. */
 #include "base/duration.h"
 #include "base/error_combine.h"
+#include "server/file_watch.h"
 #include "server/http/gateway_websocket.h"
 #include "server/scrubber.h"
 #include "server/server_internal.h"
@@ -235,6 +236,7 @@ struct error *server_stop(struct server *server)
     if (server->dismissed_at != 0) finish_removal(server);
     leave_peers(server);
     sampler_stop(server->sampler);
+    file_watch_stop(server->file_watch);
     scrubber_stop(server->scrubber);
     housekeeping_stop(server);
     rules_stop(server->metrics.rules);

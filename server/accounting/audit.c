@@ -120,7 +120,6 @@ struct error *audit_open(const struct audit_options *options, const struct logge
 
     struct audit *audit = mem_zalloc(1, sizeof(*audit));
     audit->arena = arena_new();
-    audit->is_forced = options->force_new_cluster;
     parse_prefixes(audit, options->prefixes, false);
     parse_prefixes(audit, options->excluded_prefixes, true);
     for (size_t i = 0; i < audit->prefix_count; i++) {
@@ -162,6 +161,11 @@ void audit_set_member(struct audit *audit, uint64_t id, const char *folder)
 {
     audit->member_id = id;
     audit->past = audit_file_read_past(audit->file, folder, id);
+}
+
+void audit_set_forced(struct audit *audit)
+{
+    audit->is_forced = true;
 }
 
 void audit_write_metrics(struct metrics_writer *writer, struct audit *audit)

@@ -26,7 +26,6 @@ struct audit_options {
     const char *path, *rotation;
     const char *events;
     const char *prefixes, *excluded_prefixes;
-    bool force_new_cluster; /* logged as a gap, because it removes members without a request */
 };
 
 /* Checks the options and opens the file. Sets *audit to NULL if no path is configured. */
@@ -38,6 +37,8 @@ struct error *audit_start(struct audit *audit) __attribute__((warn_unused_result
 void audit_close(struct audit *audit);
 /* Sets the member's id, and reads how far earlier runs have logged. `folder` is DATA-DIR/member. */
 void audit_set_member(struct audit *audit, uint64_t id, const char *folder);
+/* Has --force-new-cluster logged as a gap, because it removes members without a request. */
+void audit_set_forced(struct audit *audit);
 /* Writes the counters of written and dropped lines. Any thread. */
 void audit_write_metrics(struct metrics_writer *writer, struct audit *audit);
 

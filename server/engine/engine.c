@@ -217,6 +217,7 @@ static void *run_worker(void *argument)
 static struct error *write_commit(struct engine *engine)
 {
     TRY(backend_commit(engine->backend, engine->commit.batch));
+    if (engine->commit.snapshot.index == 0 || !member_is_in_place(engine->config.member)) return NULL;
     return snap_save(&engine->log.snap, engine->snap_directory, &engine->commit.snapshot);
 }
 

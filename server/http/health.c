@@ -42,6 +42,9 @@ static bool is_excluded(struct http_exchange *exchange, const char *name)
 static const char *result_if_unfit(const struct http_exchange *exchange, bool is_liveness)
 {
     struct node_metrics *node = node_of(exchange);
+    if (metric_gauge_read(&endpoints_of(exchange)->metrics->is_held) != 0)
+        return is_liveness ? "" : "this member may have started on the wrong data; see its log";
+
     bool is_fit = fitness_allows(engine_fitness(endpoints_of(exchange)->engine), MAY_SERVE);
     if (is_fit && metric_gauge_read(&node->disk_hangs) == 0) return NULL;
     bool is_alive = metric_gauge_read(&node->needs_restart) == 0;

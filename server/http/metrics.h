@@ -38,6 +38,7 @@ struct metrics_sources {
     _Atomic uint64_t quota_bytes;
     metric_counter scrubs, log_repairs;
     metric_gauge disk_space; /* free bytes on the data or WAL disk; -1: not measured yet */
+    metric_gauge is_held;    /* not 0: start_check keeps clients out; only the health checks show it */
     int64_t started_at;      /* the process's start, in nanoseconds since 1970 */
     struct inflight_budget *budget;
     struct snap_metrics *snap;

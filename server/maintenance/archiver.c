@@ -156,7 +156,8 @@ static bool collect_view_and_changes(void *context, struct backlog *backlog, str
         .clock = read_clock(archiver),
         .time = clock_wall(),
         .is_leader = metric_gauge_read(&node->is_leader) != 0,
-        .is_current = revision_clock_is_current(archiver->config.clock),
+        .is_current = revision_clock_is_current(archiver->config.clock) &&
+                      metric_gauge_read(archiver->config.is_held) == 0,
         .divergences = metric_read(&node->divergences),
         .is_corrupt = archiver_is_member_corrupt(archiver->config.engine, archiver->config.member_id),
         .is_in_doubt = metric_gauge_read(&node->alarm_corrupt) != 0,

@@ -29,6 +29,7 @@ struct archiver_config {
     /* a logger that keeps a warning in the member's report, without logging it again */
     const struct logger *reminder;
     metric_gauge *former_until; /* not 0: keep the backups of lost data (start_check.h) */
+    metric_gauge *is_held;      /* not 0: the member's data may be the wrong ones, so save none (the same) */
 };
 
 /* Forks the helper process for --backup-ship-command, if that is set. Call it once, before the server has

@@ -102,6 +102,7 @@ static struct maintainer_view current_view(struct auto_maintenance *maintenance)
         .is_full = find_nospace(maintenance) != 0,
         .is_occupied = metric_gauge_read(&backend_metrics(maintenance->config.backend)->defragmenting) != 0,
         .is_behind = metric_gauge_read(&maintenance->node->published) == 0 ||
+                     metric_gauge_read(maintenance->config.is_held) != 0 ||
                      metric_gauge_read(&maintenance->node->applying_snapshot) != 0,
         .is_corrupt = archiver_is_member_corrupt(maintenance->config.engine, maintenance->config.member_id),
         .backup_progressed_at = atomic_load(&maintenance->backup_progressed_at),

@@ -30,6 +30,7 @@ struct auto_maintenance_config {
     const struct logger *logger;
     const char *member_directory; /* borrowed */
     metric_gauge *former_until;   /* not 0: keep the backups of lost data (start_check.h) */
+    metric_gauge *is_held; /* not 0: the member's data may be the wrong ones, so save none (the same) */
 };
 
 /* Call this before the loop runs. Returns an error if --backup-dir cannot be used. */

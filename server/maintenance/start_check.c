@@ -2,6 +2,7 @@
 
 #include "archive/format/rows.h"
 #include "base/container.h"
+#include "base/cstring.h"
 #include "base/detached_thread.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -9,6 +10,7 @@
 #include "member/marker_files.h"
 #include "net/loop.h"
 #include "server/maintenance/earlier_data.h"
+#include "server/peer/bootstrap.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -17,8 +19,9 @@
 #include <unistd.h>
 
 #define INTERVAL (500 * MILLISECOND)
-/* How long the start waits for --backup-dir. */
+/* How long the start waits for --backup-dir, and how long the clients do. */
 #define SEARCH_WAIT (2 * SECOND)
+#define SEARCH_HOLD (10 * SECOND)
 
 enum { NOTE_SIZE_MAX = 128 };
 
@@ -38,12 +41,20 @@ struct start_check {
     struct cluster_initial initial;
 
     bool may_be_apart, is_apart;
+    struct inquiry {
+        uv_work_t work;
+        bool is_pending; /* until it has shown that no other cluster answers */
+        bool is_running;
+        struct cluster_urls urls;
+        const char *answered; /* one of them, or NULL */
+    } inquiry;
 
     enum { FORMER_NONE, FORMER_SEARCHING, FORMER_FOUND, FORMER_LOST } state;
     struct search *search;
     struct earlier_data former;
     char *note_path;
-    bool is_alone; /* the member has founded a cluster of one */
+    int64_t hold_search_until;
+    bool holds; /* no client has been served since the empty start */
     bool has_note, was_current, has_logged_loss;
 };
 
@@ -161,6 +172,62 @@ struct error *start_check_refuse_split(const struct member *member, const struct
     return error;
 }
 
+/* ---- asking the peers of a member that was restored without them ---- */
+
+static void list_peers(const struct start_check *check, struct cluster_urls *urls)
+{
+    const struct options *options = check->config.options;
+    for (size_t i = 0; i < check->initial.count; i++) {
+        const struct cluster_initial_member *member = &check->initial.items[i];
+        if (strcmp(member->name, options->name) == 0) continue;
+        for (size_t k = 0; k < member->peer_urls.count; k++)
+            if (!comma_list_has(options->initial_advertise_peer_urls, member->peer_urls.items[k]))
+                cluster_urls_append(urls, bytes_from_string(member->peer_urls.items[k]));
+    }
+}
+
+static void update_hold(struct start_check *check)
+{
+    bool is_held = check->inquiry.is_pending || (check->state != FORMER_NONE && check->holds);
+    bool was_held = metric_gauge_read(check->config.is_held) != 0;
+    metric_set(check->config.is_held, is_held);
+    if (was_held && !is_held) check->config.on_release(check->config.context);
+}
+
+static void run_inquiry(uv_work_t *work)
+{
+    struct start_check *check = CONTAINER(work, struct start_check, inquiry.work);
+    check->inquiry.answered = bootstrap_find_cluster(check->config.bootstrap, &check->inquiry.urls);
+}
+
+static void on_inquiry_done(uv_work_t *work, int status)
+{
+    (void)status;
+    CONTAINER(work, struct inquiry, work)->is_running = false;
+}
+
+struct error *start_check_ask_peers(struct start_check *check)
+{
+    struct inquiry *inquiry = &check->inquiry;
+    struct loop *loop = check->config.loop;
+    if (inquiry->urls.count == 0) return NULL;
+
+    inquiry->is_running = uv_queue_work(loop_uv(loop), &inquiry->work, run_inquiry, on_inquiry_done) == 0;
+    while (inquiry->is_running) loop_run_once(loop, 10 * MILLISECOND);
+    if (inquiry->answered != NULL)
+        return error_new(
+            ERROR_INVALID,
+            "%s was restored as a cluster of one, but another cluster answers at %s, which --initial-cluster "
+            "names as a peer, so each would keep its own writes. Stop all members, and restore them together "
+            "with `etcdutl restore BACKUP` (restore.md). To run this member alone, take the others out of "
+            "--initial-cluster",
+            check->config.member->directory.root, inquiry->answered);
+
+    inquiry->is_pending = false;
+    update_hold(check);
+    return NULL;
+}
+
 /* ---- detecting an empty start while backups hold earlier data ---- */
 
 static void free_search(void *context)
@@ -192,16 +259,15 @@ static void begin_search(struct start_check *check)
 
     if (!call_succeeds(detached_start(&search->detached, "etcd-search", run_search))) run_search(search);
 
-    /* Rely on the search alone only if it has ended in time. Later, it may find backups that this run has
-     * written. */
-    check->is_alone =
-        detached_wait(&search->detached, SEARCH_WAIT) && config->member->is_new && check->initial.count == 1;
+    check->hold_search_until = clock_monotonic() + SEARCH_HOLD;
+    (void)detached_wait(&search->detached, SEARCH_WAIT);
 }
 
 static void write_note(struct start_check *check)
 {
-    char *text = mem_printf("1 %" PRId64 " %" PRIu32 " %" PRId64 " %d\n", check->former.revision,
-                            check->former.digest, check->former.last_backup, check->state == FORMER_LOST);
+    char *text = mem_printf("1 %" PRId64 " %" PRIu32 " %" PRId64 " %d %d\n", check->former.revision,
+                            check->former.digest, check->former.last_backup, check->state == FORMER_LOST,
+                            check->holds);
     check->has_note =
         call_succeeds(output_file_write(check->note_path, OUTPUT_FILE_PRIVATE, bytes_from_string(text)));
     free(text);
@@ -218,7 +284,8 @@ static void read_note(struct start_check *check)
         check->former.revision = strtoll(buf_string(&text) + 2, &at, 10);
         check->former.digest = (uint32_t)strtoul(at, &at, 10);
         check->former.last_backup = strtoll(at, &at, 10);
-        check->state = strtol(at, NULL, 10) != 0 ? FORMER_LOST : FORMER_FOUND;
+        check->state = strtol(at, &at, 10) != 0 ? FORMER_LOST : FORMER_FOUND;
+        check->holds = strtol(at, NULL, 10) != 0;
     }
     buf_deinit(&text);
 }
@@ -248,20 +315,51 @@ static struct error *compare_with_cluster(struct start_check *check, const struc
     return NULL;
 }
 
+static void follow_search(struct start_check *check)
+{
+    if (detached_wait(&check->search->detached, 0)) {
+        check->former = check->search->found;
+        check->state = check->former.revision > 1 ? FORMER_FOUND : FORMER_NONE;
+        if (check->state == FORMER_FOUND) write_note(check);
+        if (check->state == FORMER_NONE && check->has_note)
+            error_free(fs_remove(fs_real(), check->note_path));
+    } else if (check->holds && clock_monotonic() >= check->hold_search_until) {
+        log_warn(check->config.logger,
+                 "--backup-dir does not respond; serving without knowing whether it has earlier data",
+                 LOG_STRING("path", check->search->directory));
+        check->holds = false;
+        write_note(check);
+    }
+}
+
+/* Ends the check once the operator has deleted the note. */
+static void look_for_decision(struct start_check *check)
+{
+    if (!check->has_note || access(check->note_path, F_OK) == 0 || errno != ENOENT) return;
+    log_info(check->config.logger, "the empty start was accepted, so the earlier backups can expire");
+    check->state = FORMER_NONE;
+}
+
+/* A held member that is alone gets no writes. If it has some, a program that ignores the note has served them. */
+static bool has_served_alone(const struct start_check *check)
+{
+    int64_t revision = metric_gauge_read(&engine_node_metrics(check->config.engine)->revision);
+    return revision > 1 && !has_had_other_members(check->config.member);
+}
+
 static void report_loss(struct start_check *check)
 {
-    if (check->has_note && access(check->note_path, F_OK) != 0 && errno == ENOENT) {
-        log_info(check->config.logger, "the empty start was accepted, so the earlier backups can expire");
-        check->state = FORMER_NONE;
-        return;
+    if (check->holds && has_served_alone(check)) {
+        check->holds = false;
+        write_note(check);
     }
 
     const char *directory = check->config.options->backup_dir;
-    char *found =
-        mem_printf("%s has its earlier data, up to revision %" PRId64, directory, check->former.revision);
+    char *found = mem_printf("%s has its earlier data, up to revision %" PRId64 "%s", directory,
+                             check->former.revision, check->holds ? ", so it serves no clients" : "");
     char *advice =
-        mem_printf("if its volume is not mounted, mount it; otherwise run `etcdutl restore %s` (restore.md). "
-                   "If this is intended, delete %s; until then, the earlier backups are kept",
+        mem_printf("stop it, and either mount its volume or run `etcdutl restore %s` (restore.md). "
+                   "To go on without that data, delete %s; the earlier backups can then expire",
                    directory, check->note_path);
     log_error(check->has_logged_loss ? check->config.reminder : check->config.logger,
               "this member started empty beside the backups and archive of its former data",
@@ -289,13 +387,9 @@ static struct error *check_database(struct start_check *check)
 static void step(struct loop *loop, struct loop_timer *timer)
 {
     struct start_check *check = CONTAINER(timer, struct start_check, timer);
-    if (check->state == FORMER_SEARCHING && detached_wait(&check->search->detached, 0)) {
-        check->former = check->search->found;
-        check->state = check->former.revision <= 1 ? FORMER_NONE
-                       : check->is_alone           ? FORMER_LOST
-                                                   : FORMER_FOUND;
-    }
-    if (check->state >= FORMER_FOUND && !check->has_note) write_note(check);
+    if (check->state == FORMER_SEARCHING) follow_search(check);
+    if (check->state != FORMER_NONE && !check->has_note) write_note(check);
+    if (check->state != FORMER_NONE) look_for_decision(check);
     error_free(check_database(check));
     if (check->state == FORMER_LOST) report_loss(check);
 
@@ -303,6 +397,7 @@ static void step(struct loop *loop, struct loop_timer *timer)
     metric_set(check->config.former_until, check->state == FORMER_NONE        ? 0
                                            : check->state == FORMER_SEARCHING ? INT64_MAX
                                                                               : until);
+    update_hold(check);
     if (check->may_be_apart || check->state != FORMER_NONE)
         loop_timer_set(loop, timer, clock_monotonic() + INTERVAL);
 }
@@ -317,14 +412,18 @@ struct start_check *start_check_new(const struct start_check_config *config)
 
     /* After the first start, a member runs even with a malformed --initial-cluster. */
     struct error *error = cluster_initial_parse(config->options->initial_cluster, &check->initial);
-    check->may_be_apart = error == NULL && check->initial.count > 1 && member->recovery.origin > 1 &&
-                          !config->options->force_new_cluster;
+    check->may_be_apart =
+        error == NULL && check->initial.count > 1 && member->recovery.origin > 1 && !member->is_forced;
+    if (error == NULL && member->is_unnamed && check->initial.count > 1)
+        list_peers(check, &check->inquiry.urls);
+    check->inquiry.is_pending = check->inquiry.urls.count > 0;
     error_free(error);
 
     if (*config->options->backup_dir != '\0') {
         bool is_founding = member->unsaved.has_origin && member->recovery.snapshot_index == 0;
         read_note(check);
-        if (is_founding && !check->has_note) begin_search(check);
+        if (!check->has_note) check->holds = is_founding;
+        if (check->has_note ? check->former.revision == 0 : is_founding) begin_search(check);
     }
 
     step(config->loop, &check->timer);
@@ -335,6 +434,7 @@ void start_check_free(struct start_check *check)
 {
     loop_timer_clear(check->config.loop, &check->timer);
     if (check->search != NULL) detached_release(&check->search->detached);
+    cluster_urls_deinit(&check->inquiry.urls);
     cluster_initial_deinit(&check->initial);
     free(check->note_path);
     free(check);

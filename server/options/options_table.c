@@ -392,7 +392,7 @@ const struct option option_table[] = {
          "SetMemberLocalAddr, StopGRPCServiceOnDefrag and TxnModeWriteWithSharedBuffer."),
     LIVE("force-new-cluster", OPTION_BOOL, force_new_cluster, "false",
          "Create a new cluster with this member's data and this member only. The other members are removed "
-         "permanently."),
+         "permanently. If it is left in place, it is ignored once the cluster has three voters again."),
 
     LIVE("discovery-srv", OPTION_STRING, discovery_srv, "",
          "DNS domain whose SRV records list the members, for the first start."),

@@ -14,10 +14,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define NEW_TIMEOUT     SECOND        /* to wait for a response when creating a cluster */
-#define RUNNING_TIMEOUT (10 * SECOND) /* the same when joining one */
-#define ASK_AGAIN       (100 * MILLISECOND)
-#define RESOLVE_TIMEOUT (30 * SECOND)
+#define NEW_TIMEOUT      SECOND        /* to wait for a response when creating a cluster */
+#define RUNNING_TIMEOUT  (10 * SECOND) /* the same when joining one */
+#define STRANGER_TIMEOUT (3 * SECOND)  /* the same after a restore */
+#define ASK_AGAIN        (100 * MILLISECOND)
+#define RESOLVE_TIMEOUT  (30 * SECOND)
 /* Only a cluster with a quorum can tell whether a downgrade is in progress. A cluster that grows from one
  * member to two has no quorum until the second member runs, so a longer wait would leave it without a
  * leader. */
@@ -492,6 +493,25 @@ struct error *bootstrap_check_force(void *context, const struct cluster *cluster
     members_free(members.items, members.count);
     cluster_urls_deinit(&urls);
     return error;
+}
+
+/* ---- after a restore ---- */
+
+static bool is_from_cluster(void *context, const struct answer *answer)
+{
+    (void)context;
+    return answer->failure == NULL && answer->cluster_id[0] != '\0';
+}
+
+const char *bootstrap_find_cluster(const struct bootstrap *bootstrap, const struct cluster_urls *urls)
+{
+    struct asking asking;
+    asking_init(&asking, bootstrap, urls);
+    const struct answer *answer =
+        ask_all(&asking, bootstrap, "/members", STRANGER_TIMEOUT, is_from_cluster, NULL);
+    const char *url = answer == NULL ? NULL : answer->url;
+    asking_deinit(&asking);
+    return url;
 }
 
 /* ---- starting over ---- */

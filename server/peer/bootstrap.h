@@ -1,11 +1,12 @@
 /* bootstrap: the requests that a member sends to other members' peer URLs at its first start, with
- * --force-new-cluster, or when it starts over.
+ * --force-new-cluster, after a restore, or when it starts over.
  *
  *     a new cluster       GET /members   to check that this member has not been started before
  *     a running cluster   GET /members   for its ID, its origin and its members, which must match
  *                                        --initial-cluster, and for the same check
  *                         GET /version, /downgrade/enabled   to check that this release may join
  *     a forced cluster    GET /downgrade/enabled, /members   to check that the others have no quorum
+ *     restored alone      GET /members   to check that no other cluster runs at their URLs
  *     starting over       the same, and GET /version         to check that they have one
  *
  * Each request goes to all members at once, and the first conclusive response counts. The functions block the
@@ -52,6 +53,8 @@ struct error *bootstrap_check_force(void *context, const struct cluster *cluster
 struct error *bootstrap_find_working(void *context, const struct cluster_urls *urls, uint64_t id,
                                      uint64_t *cluster_id, int64_t *origin)
     __attribute__((warn_unused_result));
+/* Returns the first of `urls` at which any cluster answers within a few seconds, or NULL. */
+const char *bootstrap_find_cluster(const struct bootstrap *bootstrap, const struct cluster_urls *urls);
 /* Compares two lists of URLs after resolving their host names, which takes at most 30 seconds. */
 bool bootstrap_same_urls(void *context, const struct cluster_urls *a, const struct cluster_urls *b);
 

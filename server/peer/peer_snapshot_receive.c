@@ -349,6 +349,10 @@ void peer_receiving_begin(struct peers *peers, struct peer *from, struct http_ex
         http_error(exchange, 500, "failed to save KV snapshot (too many are being received)");
         return;
     }
+    if (fitness_is(engine_fitness(peers->engine), FITNESS_FILES_GONE)) {
+        http_error(exchange, 500, "failed to save KV snapshot (the member's files are gone)");
+        return;
+    }
     struct peer_receiving *receiving = mem_zalloc(1, sizeof(*receiving));
     receiving->peers = peers;
     receiving->exchange = http_exchange_ref(exchange);

@@ -5,6 +5,7 @@
 #include "base/shell_word.h"
 #include "base/temporary.h"
 #include "fs/output_file.h"
+#include "member/marker_files.h"
 #include "member/restore.h"
 #include "rescue/device_check.h"
 #include "shell/base/operand.h"
@@ -541,6 +542,11 @@ static void advise(struct buf *out, const struct examination *examination)
                                 "If its cluster has permanently lost quorum, start the member of %s once "
                                 "with --force-new-cluster, and add the others again.",
                                 furthest->path);
+        const char *wal = wal_of(sources, (size_t)(best - examination->findings));
+        if (member_would_ignore_force(fs_real(), furthest->root, wal))
+            rescue_report_paragraph(out, "",
+                                    "It last ran with that flag, so first delete member/" MARKER_FORCED
+                                    " in its data directory.");
     } else if (overall->failure != NULL) {
         rescue_report_paragraph(out, "", "%s%s.", out->size > before ? "Otherwise: " : "", overall->failure);
     } else {

@@ -54,7 +54,7 @@ struct flight_writer {
     struct arena *arena;
     Cetcdpb__FlightHead *head;
     struct stream streams[TIERS];
-    bool is_open, is_full;
+    bool is_open, was_open, is_full;
     unsigned entries;
     struct error *problem;
     struct buf body, records;
@@ -294,12 +294,26 @@ static void charge_earlier_record(void *context, const struct chunk_record *reco
     writer->minutes.spent += (double)(record->body.size + RECORD_OVERHEAD);
 }
 
+/* Once the writer has run, a missing parent means that the data directory was moved or deleted. A new one in its
+ * place would keep the operator from moving it back. */
+static struct error *make_folder(const struct flight_writer *writer, const struct tier *any)
+{
+    char *parent = fs_parent(any->folder);
+    bool may_make = true;
+    struct error *error = writer->was_open ? fs_exists(any->fs, parent, &may_make) : NULL;
+    if (error == NULL)
+        error = may_make ? fs_make_directory(any->fs, any->folder)
+                         : error_new(ERROR_NOT_FOUND, "%s is missing", parent);
+    free(parent);
+    return error;
+}
+
 static struct error *open_folder(struct flight_writer *writer)
 {
     const struct tier *any = &writer->streams[0].tier;
     bool exists;
     TRY(fs_exists(any->fs, any->folder, &exists));
-    if (!exists) TRY(fs_make_directory(any->fs, any->folder));
+    if (!exists) TRY(make_folder(writer, any));
 
     writer->minutes = (struct token_bucket){0};
     memset(&writer->topics, 0, sizeof(writer->topics));
@@ -307,7 +321,7 @@ static struct error *open_folder(struct flight_writer *writer)
         end_chunk(&writer->streams[i]);
         TRY(tier_open(&writer->streams[i].tier, i == SECONDS ? NULL : charge_earlier_record, writer));
     }
-    writer->is_open = true;
+    writer->is_open = writer->was_open = true;
     return NULL;
 }
 

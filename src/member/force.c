@@ -42,6 +42,33 @@ static struct error *find_others(struct others *others, const struct raft_snapsh
     return error;
 }
 
+static bool is_in_every_majority(const struct others *others, uint64_t id)
+{
+    return raft_ids_contain(&others->voters, id) && others->voters.count <= 2;
+}
+
+struct error *member_take_census(uint64_t id, const struct raft_snapshot *snapshot,
+                                 const struct wal_content *content, struct member_census *census)
+{
+    const struct raft_entries *entries = &content->entries;
+    struct others others = {0};
+    struct error *error = find_others(&others, snapshot, &(const struct raft_entries){0});
+
+    census->is_in_majority = true;
+    for (size_t i = 0; error == NULL && i < entries->count; i++) {
+        if (entries->items[i].index > content->hard_state.commit)
+            census->is_in_majority &= is_in_every_majority(&others, id);
+        error = take_entry(&others, &entries->items[i]);
+    }
+    census->is_in_majority &= is_in_every_majority(&others, id);
+
+    raft_ids_remove(&others.voters, id);
+    raft_ids_remove(&others.learners, id);
+    census->has_others = others.voters.count + others.learners.count > 0;
+    others_deinit(&others);
+    return error;
+}
+
 static void append(struct wal_content *content, const struct cluster_change *change)
 {
     struct buf context = {0}, data = {0};

@@ -7,7 +7,8 @@
 static struct error *save_snapshot(struct member_log *log, const struct node_log_write *write)
 {
     const struct raft_snapshot *snapshot = write->snapshot;
-    if (!write->has_snapshot_file) TRY(snap_save(&log->snap, log->snap_directory, snapshot));
+    if (!write->has_snapshot_file && member_is_in_place(log->member))
+        TRY(snap_save(&log->snap, log->snap_directory, snapshot));
     TRY(wal_save_snapshot(log->wal, snapshot->index, snapshot->term, &snapshot->conf_state));
     return write->has_snapshot_file ? NULL : wal_sync(log->wal);
 }
@@ -28,7 +29,7 @@ struct error *member_log_write(struct member_log *log, const struct mail *writes
         must_sync = must_sync || write->must_sync;
         if (write->fence != NODE_FENCE_SAME) TRY(change_fence(log, write));
         for (enum node_mark mark = 0; mark < NODE_MARKS; mark++)
-            if (write->marks[mark] != NODE_MARK_SAME)
+            if (write->marks[mark] != NODE_MARK_SAME && member_is_in_place(log->member))
                 TRY(marker_set(log->member, mark, write->marks[mark] == NODE_MARK_SET));
         if (write->snapshot != NULL) {
             TRY(save_snapshot(log, write));

@@ -90,9 +90,19 @@ struct restore_marker marker_read_restore(const struct member *member)
     return restore;
 }
 
-struct error *marker_save_alone(const struct member *member)
+/* ---- markers without content ---- */
+
+struct error *marker_exists(const struct member *member, const char *name, bool *exists)
 {
-    return save(member, MARKER_ALONE, mem_strdup(MARKER_ALONE " 1\n"));
+    char *path = path_of(member, name);
+    struct error *error = fs_exists(member->wal_options.fs, path, exists);
+    free(path);
+    return error;
+}
+
+struct error *marker_put(const struct member *member, const char *name, bool exists)
+{
+    return exists ? save(member, name, mem_printf("%s 1\n", name)) : remove_marker(member, name);
 }
 
 /* ---- origin ---- */
@@ -255,19 +265,14 @@ static const char *const mark_names[NODE_MARKS] = {[NODE_MARK_DIVERGED] = "diver
 
 struct error *marker_set(const struct member *member, enum node_mark mark, bool is_set)
 {
-    const char *name = mark_names[mark];
-    return is_set ? save(member, name, mem_printf("%s 1\n", name)) : remove_marker(member, name);
+    return marker_put(member, mark_names[mark], is_set);
 }
 
 struct error *marker_load_marks(struct member *member)
 {
-    struct error *error = NULL;
-    for (enum node_mark mark = 0; mark < NODE_MARKS && error == NULL; mark++) {
-        char *path = path_of(member, mark_names[mark]);
-        error = fs_exists(member->wal_options.fs, path, &member->recovery.marks[mark]);
-        free(path);
-    }
-    return error;
+    for (enum node_mark mark = 0; mark < NODE_MARKS; mark++)
+        TRY(marker_exists(member, mark_names[mark], &member->recovery.marks[mark]));
+    return NULL;
 }
 
 void marker_check_agreement(struct member *member)

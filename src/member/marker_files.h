@@ -22,6 +22,11 @@
  *     member/alone     alone 1                         a cluster of several was restored as this one member, because
  *                                                      nobody named the members
  *
+ *     member/unnamed   unnamed 1                       the member was restored without its name and address, and is
+ *                                                      still alone. Its first start writes this
+ *
+ *     member/forced    forced 1                        the last start had --force-new-cluster (force.h)
+ *
  * A member whose log has no entry from a leader starts in spite of any fence, because it asks its peers about its past
  * again. Version 1 of member/fenced has no line "until".
  */
@@ -67,9 +72,16 @@ struct error *marker_save_restore(const struct member *member, const struct rest
 /* Reads member/restored. Returns zeros if the file cannot be read. */
 struct restore_marker marker_read_restore(const struct member *member);
 
-#define MARKER_ALONE "alone"
+/* These markers only exist or do not. */
+#define MARKER_ALONE   "alone"
+#define MARKER_UNNAMED "unnamed"
+#define MARKER_FORCED  "forced"
 
-struct error *marker_save_alone(const struct member *member) __attribute__((warn_unused_result));
+struct error *marker_exists(const struct member *member, const char *name, bool *exists)
+    __attribute__((warn_unused_result));
+/* Creates or removes the marker, durably. */
+struct error *marker_put(const struct member *member, const char *name, bool exists)
+    __attribute__((warn_unused_result));
 
 /* Any thread may call the functions below. */
 

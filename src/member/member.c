@@ -412,6 +412,84 @@ static struct error *force_alone(const struct member_options *options, struct me
     return NULL;
 }
 
+static struct error *find_force_spent(const struct member *member, const struct raft_snapshot *snapshot,
+                                      const struct wal_content *content, bool *is_spent)
+{
+    struct member_census census;
+    TRY(marker_exists(member, MARKER_FORCED, is_spent));
+    if (!*is_spent) return NULL;
+
+    TRY(member_take_census(member->id, snapshot, content, &census));
+    *is_spent = !census.is_in_majority;
+    return NULL;
+}
+
+static struct error *decide_on_force(const struct member_options *options, struct member *member,
+                                     const struct raft_snapshot *snapshot, const struct wal_content *content)
+{
+    bool is_spent = false;
+    if (!options->force_new_cluster) return NULL;
+    TRY(find_force_spent(member, snapshot, content, &is_spent));
+    member->is_forced = !is_spent;
+    if (!is_spent) return NULL;
+
+    char *advice = mem_printf("take the flag out of this member's settings. If the quorum is lost for good, "
+                              "stop this member, delete %s/" MARKER_FORCED ", and start it with the flag",
+                              member->directory.member);
+    log_warn(options->logger,
+             "ignoring --force-new-cluster, because it was left in place and the cluster has grown since",
+             LOG_STRING("advice", advice));
+    free(advice);
+    return NULL;
+}
+
+bool member_would_ignore_force(struct fs *fs, const char *data_directory, const char *wal_directory)
+{
+    struct member member = {.wal_options = {.fs = fs, .logger = &log_discard}};
+    struct raft_snapshot snapshot = {0};
+    struct wal_content log = {.thinning = {.up_to = UINT64_MAX, .is_needed = cluster_replays_entry}};
+    bool found = false, is_spent = false;
+    datadir_init(&member.directory, data_directory, wal_directory);
+
+    struct error *error = member_find_snapshot(&member, &snapshot, &found);
+    if (error == NULL)
+        error = wal_read(&member.wal_options, member.directory.wal, snapshot.index, snapshot.term, &log);
+    if (error == NULL) error = take_metadata(&member, buf_bytes(&log.metadata));
+    if (error == NULL) error = find_force_spent(&member, &snapshot, &log, &is_spent);
+
+    wal_content_deinit(&log);
+    raft_snapshot_deinit(&snapshot);
+    datadir_deinit(&member.directory);
+    return call_succeeds(error) && is_spent;
+}
+
+/* Whether a restore has listed this member at the address that it uses if none is given. */
+static bool has_default_address(const struct member *member, const struct raft_snapshot *snapshot)
+{
+    struct cluster *cluster = cluster_new(&(const struct cluster_options){.logger = NULL});
+    bool is_loaded = snapshot->index > 0 && call_succeeds(cluster_load(cluster, member->backend));
+    const struct cluster_member *own = is_loaded ? cluster_member(cluster, member->id) : NULL;
+    bool is_default =
+        own != NULL && own->peer_urls.count == 1 && strcmp(own->peer_urls.items[0], DEFAULT_PEER_URL) == 0;
+    cluster_free(cluster);
+    return is_default;
+}
+
+/* Goes by the files that any restore leaves, also etcd's. A directory that has served without the marker
+ * is left in peace, since its operator may have been relying on it for long. */
+static struct error *find_unnamed(struct member *member, const struct raft_snapshot *snapshot,
+                                  const struct wal_content *content, bool has_served)
+{
+    struct member_census census;
+    TRY(marker_exists(member, MARKER_UNNAMED, &member->is_unnamed));
+    if (!has_served) member->is_unnamed = has_default_address(member, snapshot);
+    if (!member->is_unnamed) return NULL;
+
+    TRY(member_take_census(member->id, snapshot, content, &census));
+    member->is_unnamed = !census.has_others && !member->is_forced;
+    return NULL;
+}
+
 /* Entries are durable before they are applied or count as committed, so no torn write can take them away. */
 static struct error *check_log_is_whole(const struct member *member, const struct raft_snapshot *snapshot,
                                         const struct wal_content *content)
@@ -500,7 +578,7 @@ static struct error *fill_placeholder(const struct member_options *options, stru
 
     struct error *error = standing_init(&standing, options, member);
     bool is_voter = standing.own != NULL && !standing.own->is_learner;
-    bool is_alone = options->force_new_cluster || (is_voter && cluster_voter_count(standing.cluster) == 1);
+    bool is_alone = member->is_forced || (is_voter && cluster_voter_count(standing.cluster) == 1);
     standing_deinit(&standing);
     if (error != NULL || !is_alone) return error;
     member->fault = MEMBER_FAULT_ONLY_DATABASE;
@@ -529,8 +607,9 @@ static struct error *load_log(const struct member_options *options, struct membe
     TRY(take_metadata(member, buf_bytes(&content->metadata)));
     const struct raft_entries *entries = &content->entries;
     uint64_t last_term = entries->count > 0 ? entries->items[entries->count - 1].term : snapshot->term;
-    if (!options->force_new_cluster) TRY(marker_load_fence(member, last_term));
-    if (!options->force_new_cluster) TRY(marker_load_marks(member));
+    TRY(decide_on_force(options, member, snapshot, content));
+    if (!member->is_forced) TRY(marker_load_fence(member, last_term));
+    if (!member->is_forced) TRY(marker_load_marks(member));
     marker_check_agreement(member);
     TRY(check_log_is_whole(member, snapshot, content));
     TRY(membership_check_v2_keys(&sources, content->hard_state.commit, options->pass_over_v2_keys));
@@ -542,7 +621,8 @@ static struct error *load_log(const struct member_options *options, struct membe
             ? fill_placeholder(options, member, &sources, content->hard_state.commit)
             : match_database(options, member, preload, &sources));
     restore_commit(member, &content->hard_state);
-    if (options->force_new_cluster) TRY(force_alone(options, member, snapshot, content));
+    if (member->is_forced) TRY(force_alone(options, member, snapshot, content));
+    TRY(find_unnamed(member, snapshot, content, last_term > CLUSTER_FIRST_TERM));
     log_info(options->logger, "restarting local member", LOG_HEX("cluster-id", member->cluster_id),
              LOG_HEX("local-member-id", member->id), LOG_UINT("commit-index", content->hard_state.commit));
     give_to_raft(member->recovery.log, content);
@@ -623,6 +703,8 @@ struct error *member_open(const struct member_options *options, struct member *m
         .no_zero_fill = options->wal_no_zero_fill,
         .on_purgeable = options->on_purgeable,
         .purge_context = options->purge_context,
+        .is_in_place = options->is_in_place,
+        .place_context = options->place_context,
     };
     datadir_init(&member->directory, options->data_directory, options->wal_directory);
     member->recovery.log = mem_alloc(sizeof(*member->recovery.log));
@@ -668,6 +750,25 @@ struct error *member_begin(struct member *member)
     return marker_begin(member);
 }
 
+/* Writes only if something changes, because the disk may be full. */
+static struct error *update_marker(const struct member *member, const char *name, bool must_exist)
+{
+    bool exists = false;
+    TRY(marker_exists(member, name, &exists));
+    return exists == must_exist ? NULL : marker_put(member, name, must_exist);
+}
+
+struct error *member_record_start(const struct member *member, bool has_force_flag)
+{
+    TRY(update_marker(member, MARKER_FORCED, has_force_flag));
+    return update_marker(member, MARKER_UNNAMED, member->is_unnamed);
+}
+
+bool member_is_in_place(const struct member *member)
+{
+    return wal_is_in_place(&member->wal_options);
+}
+
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,
                            uint64_t saved_snapshot, uint64_t applied)
 {
@@ -675,6 +776,8 @@ struct error *member_purge(const struct member *member, uint64_t max_wals, uint6
     size_t removed = 0;
     uint64_t loaded = member->recovery.snapshot_index;
     uint64_t needed = saved_snapshot > loaded ? saved_snapshot : loaded;
+    if (!member_is_in_place(member)) return NULL;
+
     TRY(wal_purge(&member->wal_options, member->directory.wal, max_wals, &removed));
     TRY(snap_purge(&snap, member->directory.snap, max_snapshots, needed, &removed));
     return release_databases(member, applied);

@@ -80,6 +80,9 @@ struct member_options {
     /* Optional; called on any thread when member_purge may have segments to remove. */
     void (*on_purgeable)(void *context);
     void *purge_context;
+    /* Optional; as in struct wal_options. */
+    bool (*is_in_place)(void *context);
+    void *place_context;
 };
 
 /* What is to blame if member_open, or node_new after it, has found damage. */
@@ -95,6 +98,9 @@ struct member {
     uint64_t id;
     uint64_t cluster_id;
     bool is_new;
+    bool is_forced; /* --force-new-cluster has acted at this start */
+    /* It was restored without its name and address, and is still alone (MARKER_UNNAMED). */
+    bool is_unnamed;
     struct datadir directory;
     struct wal_options wal_options; /* borrowed by the log */
     struct wal *wal;                /* NULL after another owner has taken it */
@@ -117,6 +123,13 @@ struct error *member_check_new(const struct member_options *options) __attribute
  * snapshot files aside, and stores corrected members and a forced new cluster. Call it once, before the node
  * runs and before another owner takes the log. */
 struct error *member_begin(struct member *member) __attribute__((warn_unused_result));
+/* Call it after member_begin if the member will serve: the next start goes by what this one records.
+ * `has_force_flag` tells whether --force-new-cluster is set, even if it has not acted. */
+struct error *member_record_start(const struct member *member, bool has_force_flag)
+    __attribute__((warn_unused_result));
+/* Whether a start on this directory would ignore --force-new-cluster as spent (force.h). Locks and changes
+ * nothing. Returns false if the files cannot be read. */
+bool member_would_ignore_force(struct fs *fs, const char *data_directory, const char *wal_directory);
 /* Loads the snapshot that a restart would begin with. Needs only the member's directory and wal_options, and
  * changes nothing. */
 struct error *member_find_snapshot(const struct member *member, struct raft_snapshot *snapshot, bool *found)
@@ -128,6 +141,9 @@ struct error *member_find_snapshot(const struct member *member, struct raft_snap
  * at a time. */
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,
                            uint64_t saved_snapshot, uint64_t applied) __attribute__((warn_unused_result));
+/* Whether the member's folders are still at their paths (wal_options.is_in_place). Otherwise nothing may be
+ * created or removed there, because other files may have taken their place. Any thread. */
+bool member_is_in_place(const struct member *member);
 /* Returns the last index that an earlier process has certainly committed: a sole voter commits all that it logs. Call it
  * before another owner takes the log. */
 uint64_t member_known_committed(const struct member *member);

@@ -224,7 +224,7 @@ static struct error *mark_if_alone(const struct restore *restore)
     log_warn(restore->options->logger,
              "this makes a separate cluster of one; `etcdutl restore` restores all members",
              LOG_UINT("former-members", restore->former_members));
-    return marker_save_alone(&member);
+    return marker_put(&member, MARKER_ALONE, true);
 }
 
 /* Creates the log last, because a directory with a log counts as complete. */

@@ -19,6 +19,7 @@
 
 #include "node/gossip.h"
 #include "node/log_memory.h"
+#include "node/lost_files.h"
 #include "node/rejoin.h"
 #include "node/repair.h"
 #include "node/stand_in.h"
@@ -169,6 +170,7 @@ struct error *node_message(struct node *node, const struct raft_message *message
 {
     if (node->fence->reason != NULL || raft_ids_contain(&node->fence->ignored, message->from)) return NULL;
     if (node_log_refuses(node, message) || !node_gate_admits_message(node, message)) return NULL;
+    if (node_lost_files_refuse_message(node, message)) return NULL;
     if (node_stands_in(node) && message->type == RAFT_SNAP)
         return error_new(ERROR_INVALID, "raft message refused: a snapshot must wait for the node");
 

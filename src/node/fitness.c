@@ -27,6 +27,9 @@ static const struct row {
     ROW(DISK,   STALLED,     1,   0,   1,    1,    1,     1,  TO(DISK_SOUND) | TO(DISK_HUNG)),
     ROW(DISK,   HUNG,        1,   0,   1,    0,    0,     0,  TO(DISK_SOUND) | TO(DISK_STALLED)),
 
+    ROW(FILES,  SOUND,       1,   1,   1,    1,    1,     1,  TO(FILES_GONE)),
+    ROW(FILES,  GONE,        1,   0,   1,    0,    0,     1,  TO(FILES_SOUND)),
+
     ROW(DATA,   SOUND,       1,   1,   1,    1,    1,     1,  TO(DATA_DISPUTED) | TO(DATA_DEGRADED) | TO(DATA_DAMAGED) | TO(DATA_BROKEN) | TO(DATA_DIVERGED)),
     ROW(DATA,   DISPUTED,    1,   1,   1,    1,    0,     1,  TO(DATA_SOUND) | TO(DATA_DEGRADED) | TO(DATA_DAMAGED) | TO(DATA_BROKEN) | TO(DATA_DIVERGED)),
     ROW(DATA,   DEGRADED,    1,   1,   1,    1,    0,     1,  TO(DATA_SOUND) | TO(DATA_DAMAGED) | TO(DATA_BROKEN) | TO(DATA_DIVERGED)),
@@ -43,8 +46,8 @@ static const struct row {
 
 void fitness_init(struct fitness *fitness)
 {
-    *fitness =
-        (struct fitness){{FITNESS_LOG_SOUND, FITNESS_DISK_SOUND, FITNESS_DATA_SOUND, FITNESS_REPAIR_NONE}};
+    *fitness = (struct fitness){{FITNESS_LOG_SOUND, FITNESS_DISK_SOUND, FITNESS_FILES_SOUND,
+                                 FITNESS_DATA_SOUND, FITNESS_REPAIR_NONE}};
 }
 
 bool fitness_is(const struct fitness *fitness, enum fitness_state state)

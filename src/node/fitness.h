@@ -1,10 +1,10 @@
-/* fitness: the states of a member's log, disk, data and repair, and what the member may do in them.
+/* fitness: the states of a member's log, disk, files, data and repair, and what the member may do in them.
  *
  * Faults come together: a member may lose its log while it waits for a database. So it is in one state of each aspect,
- * and may do only what all four allow. The table in fitness.c has those rights and the legal transitions.
+ * and may do only what all five allow. The table in fitness.c has those rights and the legal transitions.
  *
  * This module decides nothing else and calls nothing. rejoin.c and fence.c move the state of the log, stall.c that of
- * the disk, healing.c that of the data, and repair.c that of the repair. One thread at a time changes an aspect; any
+ * the disk, lost_files.c that of the files, healing.c that of the data, and repair.c that of the repair. One thread at a time changes an aspect; any
  * thread may read.
  */
 #ifndef NODE_FITNESS_H
@@ -12,7 +12,14 @@
 
 #include <stdbool.h>
 
-enum fitness_aspect { FITNESS_OF_LOG, FITNESS_OF_DISK, FITNESS_OF_DATA, FITNESS_OF_REPAIR, FITNESS_ASPECTS };
+enum fitness_aspect {
+    FITNESS_OF_LOG,
+    FITNESS_OF_DISK,
+    FITNESS_OF_FILES,
+    FITNESS_OF_DATA,
+    FITNESS_OF_REPAIR,
+    FITNESS_ASPECTS
+};
 
 enum fitness_state {
     FITNESS_LOG_SOUND,
@@ -24,6 +31,9 @@ enum fitness_state {
     FITNESS_DISK_SOUND,
     FITNESS_DISK_STALLED, /* committed entries or calls wait for a disk */
     FITNESS_DISK_HUNG,    /* clients time out because of the disk, while another member could serve them */
+
+    FITNESS_FILES_SOUND,
+    FITNESS_FILES_GONE, /* the open files are no longer at their paths, so no restart would find them */
 
     FITNESS_DATA_SOUND,
     FITNESS_DATA_DISPUTED, /* the data differ from another member's, and nothing shows which are right */

@@ -224,6 +224,11 @@ static void propose(struct node *node, struct node_request *request, const struc
 {
     struct buf context = {0};
     struct raft_conf_change conf_change = {0};
+    if (node_is(node, FITNESS_FILES_GONE)) {
+        node_reply(node, request, API_ERROR_UNFIT);
+        return;
+    }
+
     cluster_change_write(change, &context, &conf_change);
     conf_change.id = node_next_id(node);
     request->node.member = change->member.id;

@@ -495,6 +495,8 @@ void node_rebuilt(struct node *node, bool success);
 /* Has a snapshot saved at this index or a later one. Call it repeatedly: until the index is applied, each call
  * proposes an entry without an effect. */
 void node_save_snapshot_from(struct node *node, uint64_t index);
+/* Tells whether the log or the database is no longer where a restart would look for it (lost_files.h). */
+void node_set_files_gone(struct node *node, bool are_gone);
 /* Changes node_config.tolerates_divergence. */
 void node_tolerate_divergence(struct node *node, bool tolerates);
 /* Changes node_limits.quota_bytes. Members may differ in it: it decides whether a write is proposed and how it is

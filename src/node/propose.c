@@ -22,6 +22,7 @@
 #include "base/wire.h"
 #include "node/authorize.h"
 #include "node/log_memory.h"
+#include "node/lost_files.h"
 #include "node/peers.h"
 #include "node/queuing.h"
 #include "node/snapshot.h"
@@ -472,13 +473,18 @@ static void pass_gate(struct node *node)
     size_t admitted = 0;
     for (size_t i = 0; i < node->proposals->count; i++) {
         struct node_proposal proposal = node->proposals->items[i];
-        if (node_gate_admits(node, blob_bytes(proposal.entry))) {
+        bool would_be_lost = node_lost_files_refuse_entry(node, blob_bytes(proposal.entry));
+        if (!would_be_lost && node_gate_admits(node, blob_bytes(proposal.entry))) {
             node->proposals->items[admitted++] = proposal;
             continue;
         }
         blob_unref(proposal.entry);
         struct node_request *request = node_take_waiter(node, proposal.id);
-        if (request != NULL) refuse_for_old_member(node, request);
+        if (request == NULL) continue;
+        if (would_be_lost)
+            node_reply(node, request, API_ERROR_UNFIT);
+        else
+            refuse_for_old_member(node, request);
     }
     node->proposals->count = admitted;
 }

@@ -16,6 +16,7 @@
 #include "base/number.h"
 #include "node/cost.h"
 #include "node/jobs.h"
+#include "node/lost_files.h"
 #include "node/prefetch.h"
 #include "node/propose.h"
 #include "node/snapshot.h"
@@ -190,7 +191,8 @@ static void report_idle_time(struct node *node)
 void node_admit_write(struct node *node, struct node_request *request)
 {
     request->node.is_write = true;
-    if (node_stall_blocks_writes(node) && !request->internal) {
+    bool would_be_lost = node_lost_files_refuse(node, node_operation_row(request->operation)->field);
+    if (would_be_lost || (node_stall_blocks_writes(node) && !request->internal)) {
         node_reply(node, request, API_ERROR_UNFIT);
         return;
     }

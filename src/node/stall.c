@@ -2,6 +2,7 @@
 
 #include "node/gossip.h"
 #include "node/healing.h"
+#include "node/lost_files.h"
 #include "node/page_fetch.h"
 #include "node/peers.h"
 #include "node/persist.h"
@@ -90,7 +91,7 @@ static bool log_hangs(const struct node *node)
 
 bool node_is_held_up(const struct node *node)
 {
-    return !node_is(node, FITNESS_DISK_SOUND) || log_hangs(node);
+    return !node_is(node, FITNESS_DISK_SOUND) || node_is(node, FITNESS_FILES_GONE) || log_hangs(node);
 }
 
 bool node_holds_writes_back(const struct node *node)
@@ -320,7 +321,7 @@ void node_stall_turn_away(struct node *node)
         turn_away_from(node, QUEUE_FAIR_WRITES);
         turn_away_from(node, QUEUE_WRITES_WITHOUT_MEMORY);
     }
-    if (node_stall_blocks_writes(node) && lacks_entries(node)) {
+    if (node_is_left_behind(node) || (node_stall_blocks_writes(node) && lacks_entries(node))) {
         turn_away_from(node, QUEUE_READS_WAITING);
         turn_away_from(node, QUEUE_READS_CONFIRMED);
         turn_away_from(node, QUEUE_UNIDENTIFIED);
@@ -335,7 +336,8 @@ void node_stall_turn_away(struct node *node)
  * a page from one that has no events. */
 static void turn_away_watchers(struct node *node)
 {
-    if (node_stall_blocks_writes(node) && node_scan_waits(node, NODE_SCAN_ENTRY))
+    if (node_is_left_behind(node) ||
+        (node_stall_blocks_writes(node) && node_scan_waits(node, NODE_SCAN_ENTRY)))
         watch_hub_abort_streams(node->watches);
     else if (calls_would_time_out(node, node->stall->read_ticks))
         watch_hub_abort_fetching(node->watches);

@@ -240,6 +240,17 @@ static uint64_t segment_size(const struct wal *wal)
     return wal->options.segment_size == 0 ? WAL_SEGMENT_SIZE : wal->options.segment_size;
 }
 
+bool wal_is_in_place(const struct wal_options *options)
+{
+    return options->is_in_place == NULL || options->is_in_place(options->place_context);
+}
+
+char *wal_current_path(struct wal *wal)
+{
+    struct wal_segment current = wal_inventory_segment(&wal->inventory, wal->inventory.newest);
+    return wal_segment_path(wal->directory, current.sequence, current.index);
+}
+
 static char *spare_path(const struct wal *wal, unsigned number)
 {
     return mem_printf("%s/%u.tmp", folder_of(wal), number);
@@ -276,6 +287,7 @@ struct wal_spare *wal_begin_next(struct wal *wal)
     bool is_idle = wal->written < segment_size(wal) / IDLE_FRACTION;
     if (is_idle || wal->is_next_begun || wal->next_has_failed || wal->failure != NULL) return NULL;
     if (has_filled_next(wal) || (wal->next != NULL && !is_worth_filling(wal))) return NULL;
+    if (!wal_is_in_place(&wal->options)) return NULL;
     struct wal_spare *spare = wal->next != NULL ? wal->next : new_spare(wal);
     spare->has_zeros = is_worth_filling(wal);
     wal->next = NULL;
@@ -348,6 +360,17 @@ static void notify_purgeable(const struct wal *wal)
     if (wal->options.on_purgeable != NULL) wal->options.on_purgeable(wal->options.purge_context);
 }
 
+/* Somebody may have deleted the prepared segment, which could then not be renamed. */
+static struct error *forget_next_if_deleted(struct wal *wal)
+{
+    bool exists = true;
+    if (wal->next != NULL) TRY(fs_exists(wal->options.fs, wal->next->path, &exists));
+    if (exists) return NULL;
+    wal_spare_free(wal->next);
+    wal->next = NULL;
+    return NULL;
+}
+
 /* Syncs and truncates the current segment, and starts the next one. The truncation needs no sync of its own,
  * because a reader accepts zeros after the last record. */
 static struct error *start_next_segment(struct wal *wal)
@@ -355,6 +378,7 @@ static struct error *start_next_segment(struct wal *wal)
     TRY(write_and_sync(wal));
     wal_inventory_note(&wal->inventory, tail_of(wal));
     TRY(fs_file_truncate(tail_of(wal)->file, wal->writer.offset));
+    TRY(forget_next_if_deleted(wal));
     wal->is_filled = has_filled_next(wal);
     wal->next_has_failed = false;
     if (wal->next == NULL) TRY(make_next(wal));
@@ -383,7 +407,7 @@ static struct error *start_next_segment(struct wal *wal)
  * prepared one already has its space. */
 static struct error *make_room(struct wal *wal, uint64_t size)
 {
-    if (wal->inventory.renewal_index == WAL_RENEWAL_UNKNOWN) {
+    if (wal->inventory.renewal_index == WAL_RENEWAL_UNKNOWN && wal_is_in_place(&wal->options)) {
         TRY(start_next_segment(wal));
         wal->renewed_from = tail_of(wal)->sequence;
         wal->inventory.renewal_index = tail_of(wal)->index;
@@ -391,7 +415,7 @@ static struct error *make_room(struct wal *wal, uint64_t size)
 
     bool fits_here = wal_offset(wal) + size <= wal->allocated;
     bool fits_next = wal->next != NULL && size < wal->next->size;
-    return !fits_here && fits_next ? start_next_segment(wal) : NULL;
+    return !fits_here && fits_next && wal_is_in_place(&wal->options) ? start_next_segment(wal) : NULL;
 }
 
 static struct error *finish_save(struct wal *wal)
@@ -399,7 +423,8 @@ static struct error *finish_save(struct wal *wal)
     /* Syncs are slower in a segment that was not filled, so switch to a filled one as soon as there is
      * one. */
     bool is_better = !wal->is_filled && has_filled_next(wal);
-    if (is_better || wal_offset(wal) >= segment_size(wal)) return start_next_segment(wal);
+    bool is_full = wal_offset(wal) >= segment_size(wal);
+    if ((is_better || is_full) && wal_is_in_place(&wal->options)) return start_next_segment(wal);
     return wal_writer_pending(&wal->writer) >= WAL_PENDING_MAX ? write_pending(wal) : NULL;
 }
 

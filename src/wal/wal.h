@@ -70,7 +70,13 @@ struct wal_options {
      * have something to do. */
     void (*on_purgeable)(void *context);
     void *purge_context;
+    /* Optional; whether the log's folder is still at its path. While it is not, no segment is created, and the
+     * current one grows instead. Called on any thread, but not for each save. */
+    bool (*is_in_place)(void *context);
+    void *place_context;
 };
+
+bool wal_is_in_place(const struct wal_options *options);
 
 /* The position of a snapshot. */
 struct wal_snapshot {
@@ -191,5 +197,7 @@ struct error *wal_close(struct wal *wal) __attribute__((warn_unused_result));
 /* The size of the current segment, including collected data, and its sequence number. */
 uint64_t wal_offset(const struct wal *wal);
 uint64_t wal_sequence(const struct wal *wal);
+/* Returns the path of the segment that is being written, which the caller frees. Any thread. */
+char *wal_current_path(struct wal *wal) __attribute__((returns_nonnull, warn_unused_result));
 
 #endif

@@ -73,7 +73,7 @@ src/tools/triage/catalogue
 src/tools/triage/judge   base http triage triage/collect triage/facts triage/catalogue
 src/tools/triage/past    base api logs triage triage/collect triage/facts triage/judge
 src/tools/triage/report  base triage triage/collect triage/facts triage/judge triage/past
-src/tools/host           base fs raft wal cluster logs net tls http client triage triage/collect triage/facts triage/past
+src/tools/host           base fs raft wal cluster member logs net tls http client triage triage/collect triage/facts triage/past
 src/tools/playback       base api fs net client logs triage triage/collect triage/facts triage/judge flight
 src/tools/incident       base flight logs host playback triage/judge triage/past
 shell/present            base api value

@@ -37,7 +37,46 @@ def wait_until_own_files_expire(member, directory, older):
 
 # ---- a start that contradicts what the member sees ----
 
-def test_an_empty_start_is_named_and_keeps_the_former_data_until_it_is_accepted(sandbox):
+def assert_held(member):
+    before = member.log().count("so it serves no clients")
+    member.spawn()
+    wait_for("it says so", lambda: member.log().count("so it serves no clients") > before)
+    assert member.ctl("get", "precious", "--consistency=s", "--command-timeout=300ms", status=None).returncode != 0
+
+
+def test_an_empty_start_is_undone_by_a_restore(sandbox):
+    member, directory = archiving(sandbox, *BRISK)
+    member.client.put(b"precious")
+    wait_until_archived(member)
+    member.stop()
+    shutil.rmtree(member.data)
+    assert_held(member)
+    member.stop()
+    run(OURS.etcdutl, "restore", directory, f"--data-dir={member.data}")
+    assert member.start().client.get(b"precious").count == 1
+
+
+def test_an_empty_start_that_has_served_keeps_the_former_data_and_goes_on(sandbox):
+    member, directory = archiving(sandbox, *BRISK)
+    member.client.put(b"precious")
+    wait_for_backup(member, directory, "precious")
+    member.stop()
+    former = {*directory.glob("*.db"), *directory.glob("archive/*/*")}
+    shutil.rmtree(member.data)
+    assert_held(member)
+    member.stop()
+
+    note = member.data / "member/former"
+    note.write_text(" ".join(note.read_text().split()[:5]) + "\n")  # as cetcd 0.8.0 wrote it
+    assert findings(member.start())[0] == "started-empty"
+    wait_until_own_files_expire(member, directory, former)
+    assert all(map(Path.exists, former))
+    member.client.compact_(revision=member.client.revision(), physical=True)
+    wait_until_own_files_expire(member, directory, former)
+    assert "went on without that data" in etcdutl("verify", directory, status=1).stdout
+
+
+def test_an_empty_start_serves_nobody_until_it_is_accepted(sandbox):
     member, directory = archiving(sandbox, *BRISK)
     member.client.put(b"precious")
     wait_for_backup(member, directory, "precious")
@@ -45,17 +84,16 @@ def test_an_empty_start_is_named_and_keeps_the_former_data_until_it_is_accepted(
     former = {*directory.glob("*.db"), *directory.glob("archive/*/*")}
     shutil.rmtree(member.data)
 
-    member.start().wait_for_log("started empty beside")
-    wait_until_own_files_expire(member, directory, former)
-    member.stop()
-    assert findings(member.start())[0] == "started-empty"
-    assert all(map(Path.exists, former))
-    member.client.compact_(revision=member.client.revision(), physical=True)
-    wait_until_own_files_expire(member, directory, former)
-    assert "went on without that data" in etcdutl("verify", directory, status=1).stdout
+    for _ in "first", "second":
+        assert_held(member)
+        assert findings(member)[0] == "started-empty"
+        member.stop()
+    assert {*directory.glob("*.db"), *directory.glob("archive/*/*")} == former
+    assert '"fatal"' not in member.log()
 
+    assert_held(member)
     (member.data / "member/former").unlink()
-    member.wait_for_log("empty start was accepted")
+    assert member.wait_until_ready().client.put(b"new")
     assert "started-empty" not in findings(member)
     wait_for("the former series has expired", lambda: len(list(directory.glob("archive/*Z-*"))) == 1, pause=0.2)
 
@@ -74,8 +112,10 @@ def test_a_late_founder_is_no_alarm_but_a_cluster_that_lost_all_its_volumes_is(s
     for member in cluster:
         member.kill()
         shutil.rmtree(member.data)
-    for member in cluster.start():
-        member.wait_for_log("started empty beside")
+    for member in cluster:
+        member.spawn()
+    for member in cluster:
+        member.wait_for_log("so it serves no clients")
 
 
 def test_a_restored_cluster_of_one_under_options_for_two_is_named_until_it_is_reshaped(sandbox):
@@ -120,7 +160,7 @@ def test_a_restored_cluster_lets_its_source_expire_but_not_its_neighbour(sandbox
     shutil.rmtree(member.data)
     for path in heirs:  # now only the name and the address tell whose files these are
         path.unlink()
-    member.start().wait_for_log("started empty beside")
+    assert_held(member)
 
 
 # ---- lost files ----

@@ -79,15 +79,3 @@ def test_few_large_entries_do_not_make_the_log_grow(sandbox):
     write_large_entries(member)
     # The regular removal comes every 30 seconds, later than this waits.
     wait_for("old segments are removed", lambda: not first.exists() and segments_before_snapshot(member) <= 1, limit=20)
-
-
-def test_a_member_stops_when_its_data_directory_or_its_log_is_removed(sandbox):
-    members = sandbox.member().start(), sandbox.member("--scrub-rate=0").start()  # the scrub would renew its log
-    members[0].freeze()  # or it may make new files meanwhile
-    shutil.rmtree(members[0].data)
-    members[0].thaw()
-    for segment in (members[1].data / "member/wal").glob("*.wal"):
-        segment.unlink()
-    for member in members:
-        assert member.ended(limit=90) != 0  # it looks every 30 seconds
-        assert "was removed or moved" in member.log()

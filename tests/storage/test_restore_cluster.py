@@ -249,7 +249,9 @@ def test_an_empty_start_is_a_rival_until_a_restore_has_chosen(sandbox, restore, 
     (member,), backups = archiving(sandbox)
     member.kill()
     shutil.rmtree(member.data)
-    write(member.start(), b"heartbeat", heartbeats)
+    member.spawn().wait_for_log("started empty beside")
+    (member.data / "member/former").unlink()
+    write(member.wait_until_ready(), b"heartbeat", heartbeats)
     then = f"--at=@{time.time()}"
     member.stop()
 

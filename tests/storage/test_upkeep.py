@@ -192,7 +192,8 @@ def test_a_member_starts_while_its_backup_directory_hangs(sandbox):
     member, = with_backups(sandbox.member(*ALONE))
     backup_folder(member).mkdir()
     with lease_on(backup_folder(member) / "etcd-20200101T000000Z.db", fcntl.F_WRLCK):
-        assert "failed to make a backup" in member.start().log()
+        member.start().wait_for_log("failed to make a backup")
+        assert "serving without knowing" in member.log()
     member.wait_for_log('"made a backup"')
 
 

@@ -8,7 +8,8 @@ static void check_rights(const struct fitness *fitness)
     bool applies = fitness_allows(fitness, MAY_APPLY), serves = fitness_allows(fitness, MAY_SERVE);
     bool is_foreign = fitness_is(fitness, FITNESS_LOG_FOREIGN);
     assert_int_equal(fitness_allows(fitness, MAY_VOTE), fitness_is(fitness, FITNESS_LOG_SOUND));
-    assert_int_equal(serves, fitness_cause(fitness) == NODE_FIT && !is_foreign);
+    bool has_files = fitness_is(fitness, FITNESS_FILES_SOUND);
+    assert_int_equal(serves, fitness_cause(fitness) == NODE_FIT && !is_foreign && has_files);
     assert_int_equal(applies, fitness_cause(fitness) < NODE_DAMAGED && !is_foreign);
     if (fitness_allows(fitness, MAY_LEAD)) assert_true(serves && fitness_allows(fitness, MAY_VOTE));
     if (fitness_allows(fitness, MAY_DONATE)) assert_true(fitness_is(fitness, FITNESS_DATA_SOUND));

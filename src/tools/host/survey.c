@@ -1,3 +1,4 @@
+#include "member/member.h"
 #include "tools/host/survey_internal.h"
 
 #include "base/arena_text.h"
@@ -156,7 +157,9 @@ static void survey_member(struct survey *survey)
     ADD_FACT(HOST_CHANGE_FLAG, .text = STEP(CHANGE_FLAG));
     ADD_FACT(HOST_READ_LOG, .text = STEP(READ_LOG));
     if (STEP(RENEW)[0] != 0) ADD_FACT(HOST_RENEW_ALL, .text = STEP(RENEW));
-    if (strspn(survey->member->settings[HOST_FORCE_NEW_CLUSTER], "tT1") > 0)
+    const char *const *settings = survey->member->settings;
+    if (strspn(settings[HOST_FORCE_NEW_CLUSTER], "tT1") > 0 &&
+        !member_would_ignore_force(fs_real(), settings[HOST_DATA_DIR], settings[HOST_WAL_DIR]))
         ADD_FACT(HOST_FORCED, .degree = !survey_is_alone(survey));
     survey_replacement(survey);
 

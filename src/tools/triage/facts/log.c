@@ -10,7 +10,7 @@ enum {
     REPORTED_WINDOW = 60,
     REPEATED_WINDOW = 10,
     SYNC_LATE = 1,           /* a sync this long counts as slow; etcd logs no shorter one */
-    FILES_GONE_WINDOW = 35,  /* a member whose files are gone stops within this time */
+    FILES_GONE_WINDOW = 35,  /* a member whose files are gone says so again within this time */
     JUST_HEALED_WINDOW = 30, /* failed calls are remembered this long after a repair */
     /* an outvoted member repeats its warning within this time, as long as it keeps its former database */
     OUTVOTED_REPEATS = 4,

@@ -54,9 +54,10 @@ static void judge_service(const struct facts *facts, int quorum, struct model_ve
     bool are_all_unread = answering != 0 && (answering & ~HAVING(CANNOT_READ)) == 0;
     bool is_stuck = are_all_unread || (HAVING(WRITES_STUCK) & HAVING(LEADER)) != 0 ||
                     mask_count(alive & ~(HAVING(DISK_HANGS) | HAVING(WRITES_STUCK))) < quorum;
+    bool can_store = mask_count(alive & ~HAVING(FILES_GONE)) >= quorum;
     verdict->reads = has_quorum && !are_all_unread ? MODEL_YES : MODEL_NO;
-    verdict->writes =
-        has_quorum && !HOLDS(ALARMED) && (!is_stuck || HAVING(WRITES_COMMIT) != 0) ? MODEL_YES : MODEL_NO;
+    bool commits = can_store && (!is_stuck || HAVING(WRITES_COMMIT) != 0);
+    verdict->writes = has_quorum && !HOLDS(ALARMED) && commits ? MODEL_YES : MODEL_NO;
     verdict->health = verdict->writes == MODEL_NO ? MODEL_CRITICAL : MODEL_HEALTHY;
     /* Besides the quorum, clients need one member that they can reach. */
     uint64_t closed = (HAVING(NOT_FOR_US) | HAVING(URL_ASTRAY)) & ~HAVING(ANSWERS);
