@@ -318,8 +318,10 @@ static void snapshot_is_settled(struct rpc *rpc)
 static void snapshot_on_message(struct grpc_call *call, struct bytes message)
 {
     struct service_context *service = grpc_call_server_context(call);
-    if (service_decode(call, &etcdserverpb__snapshot_request__descriptor, message) == NULL) return;
+    const void *request = service_decode(call, &etcdserverpb__snapshot_request__descriptor, message);
+    if (request == NULL) return;
     struct snapshot *snapshot = mem_zalloc(1, sizeof(*snapshot));
+    snapshot->rpc.request.message = request;
     snapshot->service = service;
     snapshot->call = grpc_call_ref(call);
     snapshot->began = clock_monotonic();

@@ -256,9 +256,9 @@ struct error *bolt_cursor_prev(struct bolt_cursor *cursor) __attribute__((warn_u
  *
  * An image is the state of a read transaction in the form of a file, as in etcd's snapshots. It can be read
  * while the database is written to. It has exactly bolt_size(tx) bytes. They are read from the file on which
- * the transaction began, even if that file was renamed or replaced. The image begins with two new meta pages;
- * all other pages are copied unchanged, and checked. Reading it may wait for a commit, and fails from the moment
- * at which bolt_refuse_damaged does.
+ * the transaction began, even if that file was renamed or replaced. The image begins with two new meta pages.
+ * The pages of the state are copied unchanged, and checked; all others are zeros, so it has no trace of deleted rows.
+ * Reading it includes bolt_verify, may wait for a commit, and fails from the moment at which bolt_refuse_damaged does.
  *
  * What the disk has to read for an image is removed from the page cache again, so that it displaces nothing. The
  * transaction keeps track of that, so only one thread at a time may read its image.

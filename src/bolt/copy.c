@@ -34,6 +34,21 @@ static struct error *read_image_pages(const struct bolt_tx *tx, uint64_t offset,
     TRY(bolt_note_damage(tx->db, bolt_read_pages(tx, tx->db->file, offset, pages, size)));
     for (size_t at = 0; at < size && (offset + at) / page_size < 2; at += page_size)
         image_meta_page(tx, (offset + at) / page_size, pages + at);
+
+    /* Free pages still hold rows that were deleted. Pages in use do not: we and bbolt pad them with zeros. */
+    for (size_t at = 0; at < size; at += page_size)
+        if (!freelist_bitmap_has(tx->own_pages, (offset + at) / page_size)) memset(pages + at, 0, page_size);
+    return NULL;
+}
+
+/* Learns from the freelist which pages belong to the transaction's state, so that none has to be read twice. */
+static struct error *find_own_pages(struct bolt_tx *tx)
+{
+    struct bolt *db = tx->db;
+    TRY(bolt_verify(db));
+    pthread_mutex_lock(&db->writer_lock);
+    tx->own_pages = freelist_pages_of_state(&db->freelist, tx->meta.txid, tx->meta.high_water);
+    pthread_mutex_unlock(&db->writer_lock);
     return NULL;
 }
 
@@ -55,6 +70,7 @@ struct error *bolt_image_read(struct bolt_tx *tx, uint64_t offset, void *data, s
     TRY(bolt_refuse_damaged(tx->db));
     if (offset >= end) return NULL;
     if (size > end - offset) size = (size_t)(end - offset);
+    if (tx->own_pages == NULL) TRY(find_own_pages(tx));
     borrow_chunks(tx, offset, size);
 
     /* Only whole pages can be checked. */

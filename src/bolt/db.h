@@ -39,6 +39,7 @@ struct bolt_tx {
     /* For reading its image */
     struct bolt_extents borrowed; /* in the page cache only for that */
     uint64_t next_chunk;          /* the disk was asked for those before it */
+    uint64_t *own_pages;          /* a bitmap of the pages of its state; NULL until the image is read */
 
     /* The remaining fields are for write transactions. Everything they allocate is in `arena`. */
     struct arena *arena;

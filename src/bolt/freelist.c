@@ -252,3 +252,30 @@ bool freelist_is_pending(const struct freelist *list, uint64_t page)
 {
     return page < list->limit && bit_get(list->pending, page);
 }
+
+uint64_t *freelist_pages_of_state(const struct freelist *list, uint64_t txid, uint64_t count)
+{
+    assert(count <= list->limit && list->current.count == 0);
+    size_t words = (size_t)(list->limit / WORD_BITS + 1);
+    uint64_t *pages = mem_alloc(words * sizeof(*pages));
+    for (size_t i = 0; i < words; i++) pages[i] = ~(list->free[i] | list->pending[i]);
+
+    /* Add the pages that were freed after that state, and then take away all that were written after it. */
+    const struct freelist_batch *batch;
+    SLIST_FOREACH(batch, &list->batches, link)
+    {
+        if (batch->txid < txid) break;
+        for (size_t i = 0; i < batch->spans.count; i++) {
+            const struct span *span = &batch->spans.items[i];
+            for (uint64_t page = span->page; page < span->page + span->count; page++) bit_set(pages, page);
+        }
+    }
+    for (uint64_t page = 0; page < count; page++)
+        if (list->written[page] > txid) bit_clear(pages, page);
+    return pages;
+}
+
+bool freelist_bitmap_has(const uint64_t *bitmap, uint64_t page)
+{
+    return bit_get(bitmap, page);
+}

@@ -85,5 +85,10 @@ void freelist_release(struct freelist *list, const uint64_t *readers, size_t cou
 
 bool freelist_is_free(const struct freelist *list, uint64_t page);
 bool freelist_is_pending(const struct freelist *list, uint64_t page);
+/* Returns a bitmap of the first `count` pages, in which those are set that the state `txid` contains. That state must
+ * have an open reader, and no transaction may be under way. The caller frees the bitmap. */
+uint64_t *freelist_pages_of_state(const struct freelist *list, uint64_t txid, uint64_t count)
+    __attribute__((returns_nonnull, warn_unused_result));
+bool freelist_bitmap_has(const uint64_t *bitmap, uint64_t page);
 
 #endif

@@ -161,6 +161,8 @@ static struct error *scan_all(struct scan *scan)
 static void free_unvisited_pages(struct scan *scan)
 {
     uint64_t high_water = scan->db->meta.high_water, start = 0;
+    freelist_extend(&scan->db->freelist,
+                    high_water); /* a read-only file has none yet, and needs it only for images */
     for (uint64_t id = 2; id <= high_water; id++) {
         bool unseen = id < high_water && !has_bit(scan->seen, id);
         if (unseen && start == 0) start = id;
@@ -169,6 +171,7 @@ static void free_unvisited_pages(struct scan *scan)
         assert(added);
         start = 0;
     }
+    if (scan->db->read_only) return;
     pthread_mutex_lock(&scan->db->mutex);
     bolt_publish_free_counts(scan->db);
     pthread_mutex_unlock(&scan->db->mutex);
@@ -228,7 +231,7 @@ struct error *bolt_verify(struct bolt *db)
 
     struct error *error = scan_file(&scan);
     if (error == NULL) error = check_rows(db, scan.rows);
-    if (error == NULL && !db->read_only) free_unvisited_pages(&scan);
+    if (error == NULL) free_unvisited_pages(&scan);
     db->is_verified = error == NULL;
     if (db->is_verified)
         db->checksums = scan.checksums;

@@ -53,6 +53,7 @@ void bolt_end_read(struct bolt_tx *tx)
     bolt_map_release(db, tx->map);
     pthread_mutex_unlock(&db->mutex);
     free(tx->borrowed.items);
+    free(tx->own_pages);
     free(tx);
 }
 

@@ -335,3 +335,55 @@ struct error *snapshot_file_save(struct fs_file *file, const struct snapshot_sou
     free(save.chunk);
     return error;
 }
+
+static struct error *read_image(void *tx, uint64_t offset, void *data, size_t size)
+{
+    size_t read;
+    return bolt_image_read(tx, offset, data, size, &read);
+}
+
+static bool always_go_on(void *context)
+{
+    (void)context;
+    return true;
+}
+
+static struct error *save_image(struct bolt_tx *tx, struct fs_file *file)
+{
+    const struct snapshot_source source = {bolt_size(tx), read_image, always_go_on, tx};
+    uint8_t digest[SNAPSHOT_DIGEST_SIZE];
+    return snapshot_file_save(file, &source, digest);
+}
+
+struct error *snapshot_file_save_database(struct fs *fs, const char *database, struct fs_file *file)
+{
+    struct bolt *bolt;
+    struct bolt_tx *tx;
+    TRY(open_image(fs, database, false, &bolt, &tx));
+    return close_image(bolt, tx, save_image(tx, file));
+}
+
+/* Writes the image over the file that it comes from. Each part is read before it is written, and the pages in use stay
+ * the same. */
+static struct error *overwrite_with_image(struct fs *fs, const char *path, struct bolt_tx *tx)
+{
+    struct fs_file *file;
+    TRY(fs_open(fs, path, FS_WRITE, &file));
+    struct error *error = fs_file_truncate(file, bolt_size(tx));
+    if (error == NULL) error = save_image(tx, file);
+    return error_first(error, fs_file_close(file));
+}
+
+struct error *snapshot_file_clear_free_pages(struct fs *fs, const char *path)
+{
+    struct bolt *bolt;
+    struct bolt_tx *tx;
+    uint32_t sum;
+    struct error *error = open_image(fs, path, false, &bolt, &tx);
+    if (error != NULL) return error_ignore(ERROR_CORRUPT, error);
+
+    bool is_from_etcd = !bolt_rows_checksum(tx, &sum);
+    bool must_clear =
+        is_from_etcd && call_succeeds(copy_file(fs, path, NULL, false)) && call_succeeds(bolt_verify(bolt));
+    return close_image(bolt, tx, must_clear ? overwrite_with_image(fs, path, tx) : NULL);
+}

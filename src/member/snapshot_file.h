@@ -58,5 +58,14 @@ struct snapshot_source {
  * file, as printed by sha256sum. The file does not stay in the page cache. After an error it may be incomplete. */
 struct error *snapshot_file_save(struct fs_file *file, const struct snapshot_source *source,
                                  uint8_t digest[SNAPSHOT_DIGEST_SIZE]) __attribute__((warn_unused_result));
+/* The same for the database file `database`, which nobody may be writing. */
+struct error *snapshot_file_save_database(struct fs *fs, const char *database, struct fs_file *file)
+    __attribute__((warn_unused_result));
+
+/* The original etcd sends its free pages as they are, with the deleted values in them. If it has made this snapshot,
+ * overwrites those pages with zeros, renews the digest and syncs the file. A file with a wrong digest or a damaged
+ * database is left as it is, for a restore to refuse and a rescue to search. */
+struct error *snapshot_file_clear_free_pages(struct fs *fs, const char *path)
+    __attribute__((warn_unused_result));
 
 #endif

@@ -243,6 +243,16 @@ static void serve_keep_alive(struct node *node, struct node_request *request)
     node_reply(node, request, API_OK);
 }
 
+/* Whether a snapshot taken now would contain values that were compacted before it was requested. A damaged database
+ * is not compacted any further, so there is nothing to wait for. */
+static bool awaits_compaction(const struct node *node, const struct node_request *request)
+{
+    bool is_snapshot =
+        request->operation == NODE_BACK_UP || (request->operation == NODE_SETTLE && request->message != NULL);
+    return is_snapshot && !node_is(node, FITNESS_DATA_DEGRADED) &&
+           mvcc_compact_finished(node->store) < request->node.revision;
+}
+
 /* Hashes and snapshots read the committed backend, so they wait until everything applied so far is
  * committed. */
 struct error *node_serve_settled(struct node *node)
@@ -250,7 +260,7 @@ struct error *node_serve_settled(struct node *node)
     struct node_request *request, *next;
     for (request = TAILQ_FIRST(&node->queues[QUEUE_SETTLING]); request != NULL; request = next) {
         next = TAILQ_NEXT(request, node.link);
-        if (!node_is_settled(node, request)) continue;
+        if (awaits_compaction(node, request) || !node_is_settled(node, request)) continue;
         node_queue_remove(request);
         if (request->operation == NODE_HASH) {
             node_work_begin(request, node_clock(node));
@@ -285,6 +295,7 @@ static struct error *serve_operation(struct node *node, struct node_request *req
     case NODE_HASH:
     case NODE_SETTLE:
     case NODE_BACK_UP:
+        request->node.revision = mvcc_compact_revision(node->store);
         node_queue_put(&node->queues[QUEUE_SETTLING], request);
         return NULL;
     case NODE_STATUS:

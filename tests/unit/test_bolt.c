@@ -672,6 +672,68 @@ static void an_image_is_one_state_while_writing_goes_on(void **state)
     must(bolt_close(db));
 }
 
+enum { MARKED_ROWS = 60, MARKED_COMMITS = 80, MARKED_READERS = 4 };
+
+/* A reader, and the number in the value of each row that it sees; 0: there is no such row. */
+struct marked_state {
+    struct bolt_tx *reader;
+    unsigned marks[MARKED_ROWS];
+};
+
+/* Each value consists of its number, over and over. The image must have the state's numbers, and no others. */
+static void expect_only_own_marks(const struct marked_state *state)
+{
+    size_t size = (size_t)bolt_size(state->reader), read;
+    char *image = mem_zalloc(size + 1, 1);
+    bool is_found[MARKED_ROWS] = {0};
+    must(bolt_image_read(state->reader, 0, image, size, &read));
+    for (char *at = image; (at = memmem(at, size - (size_t)(at - image), "<mark ", 6)) != NULL; at++) {
+        unsigned mark = (unsigned)strtoul(at + 6, NULL, 10);
+        assert_int_equal(state->marks[mark % MARKED_ROWS], mark);
+        is_found[mark % MARKED_ROWS] = true;
+    }
+    for (size_t i = 0; i < MARKED_ROWS; i++) assert_int_equal(is_found[i], state->marks[i] != 0);
+    free(image);
+}
+
+static void change_marked_rows(struct bolt *db, unsigned commit, unsigned *marks, struct rng *rng)
+{
+    struct bolt_tx *tx;
+    struct bolt_bucket bucket;
+    must(bolt_begin_write(db, &tx));
+    must(bolt_bucket_create(tx, BYTES_LITERAL("key"), &bucket));
+    for (uint64_t left = rng_below(rng, 20); left > 0; left--) {
+        uint8_t row = (uint8_t)rng_below(rng, MARKED_ROWS);
+        struct buf value = {0};
+        marks[row] = rng_chance(rng, 1, 3) ? 0 : commit * MARKED_ROWS + row;
+        for (uint64_t i = 1 + rng_below(rng, rng_chance(rng, 1, 5) ? 900 : 20); i > 0; i--)
+            buf_printf(&value, "<mark %u>", marks[row]);
+        must(marks[row] == 0 ? bolt_delete(&bucket, bytes_of(&row, 1), NULL)
+                             : bolt_put(&bucket, bytes_of(&row, 1), buf_bytes(&value)));
+        buf_deinit(&value);
+    }
+    must(bolt_commit(tx));
+}
+
+static void an_image_has_no_trace_of_earlier_or_later_rows(void **state)
+{
+    struct bolt *db = open_db(*state);
+    struct marked_state open[MARKED_READERS] = {0};
+    unsigned marks[MARKED_ROWS] = {0};
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (unsigned commit = 1; commit <= MARKED_COMMITS; commit++) {
+        change_marked_rows(db, commit, marks, &rng);
+        struct marked_state *slot = &open[rng_below(&rng, MARKED_READERS)];
+        if (slot->reader != NULL) expect_only_own_marks(slot);
+        bolt_end_read(slot->reader);
+        must(bolt_begin_read(db, &slot->reader));
+        memcpy(slot->marks, marks, sizeof(marks));
+    }
+    for (size_t i = 0; i < MARKED_READERS; i++) bolt_end_read(open[i].reader);
+    must(bolt_close(db));
+}
+
 static void any_part_of_an_image_can_be_read(void **state)
 {
     struct bolt *db = two_buckets(*state, 100, 200);
@@ -1163,6 +1225,7 @@ int main(void)
         test(other_page_sizes_are_taken_from_the_file),
         test(an_image_is_one_state_while_writing_goes_on),
         test(any_part_of_an_image_can_be_read),
+        test(an_image_has_no_trace_of_earlier_or_later_rows),
         test(a_compact_copy_has_all_rows_and_no_free_pages),
         test(a_cancelled_copy_leaves_no_file),
         test(nested_buckets_are_read_kept_copied_and_deleted),

@@ -72,31 +72,16 @@ struct error *named_point_check_name(struct fs *fs, const char *directory, const
     return error;
 }
 
-static struct error *read_part(void *file, uint64_t offset, void *data, size_t size)
-{
-    size_t read;
-    TRY(fs_file_pread(file, data, size, offset, &read));
-    return read == size ? NULL : error_new(ERROR_IO, "the database was truncated while being read");
-}
-
-static bool always_continue(void *context)
-{
-    (void)context;
-    return true;
-}
-
 /* Copies the database to the snapshot file `part` and verifies it. Fails unless enough disk space would
  * remain for a full backup. */
-static struct error *copy(struct fs *fs, struct fs_file *from, uint64_t size, const char *folder,
+static struct error *copy(struct fs *fs, const char *database, uint64_t size, const char *folder,
                           const char *part)
 {
-    const struct snapshot_source source = {size, read_part, always_continue, from};
-    uint8_t digest[SNAPSHOT_DIGEST_SIZE];
     struct fs_file *to;
     TRY(datadir_make_folder(fs, folder));
-    TRY(space_require(fs, folder, source.size, source.size));
+    TRY(space_require(fs, folder, size, size));
     TRY(fs_open(fs, part, FS_WRITE | FS_CREATE | FS_TRUNCATE, &to));
-    struct error *error = snapshot_file_save(to, &source, digest);
+    struct error *error = snapshot_file_save_database(fs, database, to);
     error_free(fs_file_close(to));
     return error != NULL ? error : snapshot_file_verify(fs, part, false);
 }
@@ -107,14 +92,11 @@ struct error *named_point_add(struct fs *fs, const char *directory, const char *
     const char *folder = arena_printf(arena, "%s/" NAMED_POINT_FOLDER, directory);
     const char *part = arena_printf(arena, "%s/%s" SERIES_PART_SUFFIX, folder, point->name);
     struct snapshot_status status;
-    struct fs_file *from;
     point->path = arena_printf(arena, "%s/%s-%" PRId64 "-%" PRId64 ".db", folder, point->name,
                                point->revision, point->time);
     TRY(named_point_check_name(fs, directory, point->name));
     TRY(snapshot_file_status(fs, database, &status));
-    TRY(fs_open(fs, database, FS_READ, &from));
-    struct error *error = copy(fs, from, status.size, folder, part);
-    error_free(fs_file_close(from));
+    struct error *error = copy(fs, database, status.size, folder, part);
     if (error == NULL) error = fs_rename(fs, part, point->path);
     if (error != NULL) error_free(fs_remove(fs, part));
     return error != NULL ? error : fs_sync_directory(fs, folder);

@@ -604,6 +604,8 @@ struct error *writer_end_base(struct writer *writer, struct fs_file *file, struc
 {
     assert(file != NULL && writer->part != NULL);
     error_free(fs_file_close(file)); /* close first: on SMB, the lock would block the verification */
+    if (error == NULL && writer->config.is_from_api)
+        error = snapshot_file_clear_free_pages(writer->config.fs, writer->part);
     if (error == NULL) error = verify_and_rename_base(writer, mark);
     if (error != NULL) error_free(fs_remove(writer->config.fs, writer->part));
     return error;
