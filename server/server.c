@@ -626,7 +626,6 @@ static struct error *make_clock(struct server *server)
         .backend = server->member.backend,
         .directory = server->member.directory.member,
         .cluster_id = server->member.cluster_id,
-        .election_timeout = (int64_t)server->options->election_timeout * MILLISECOND,
         .log = server->former_log,
         .logger = server->logger,
     };

@@ -46,7 +46,8 @@ struct revision_clock {
     struct loop_timer timer;
     struct rpc read;
     Etcdserverpb__MemberListRequest read_request;
-    int64_t read_at; /* when the linearizable read began; 0: none is under way */
+    bool is_reading;
+    int64_t read_at; /* when the last linearizable read began, by the dater's steady clock */
     struct saving saving;
 
     pthread_mutex_t mutex; /* guards the dater */
@@ -62,7 +63,6 @@ static struct dater_view view_of(struct revision_clock *clock)
         .steady = clock_read(CLOCK_BOOTTIME),
         .is_published = metric_gauge_read(&clock->node->published) != 0,
         .has_leader = metric_gauge_read(&clock->node->has_leader) != 0,
-        .is_leader = metric_gauge_read(&clock->node->is_leader) != 0,
     };
 }
 
@@ -185,10 +185,10 @@ static void on_read_done(struct rpc *rpc)
     pthread_mutex_lock(&clock->mutex);
     if (rpc->request.error == API_OK) revision_dater_on_read(&clock->dater, view_of(clock), clock->read_at);
     pthread_mutex_unlock(&clock->mutex);
-    clock->read_at = 0;
+    clock->is_reading = false;
 }
 
-static void begin_read(struct revision_clock *clock)
+static void begin_read(struct revision_clock *clock, int64_t steady)
 {
     clock->read = (struct rpc){
         .request = {.operation = NODE_MEMBER_LIST, .message = &clock->read_request, .internal = true},
@@ -196,7 +196,8 @@ static void begin_read(struct revision_clock *clock)
         .done = on_read_done,
         .context = clock,
     };
-    clock->read_at = clock_wall();
+    clock->is_reading = true;
+    clock->read_at = steady;
     rpc_start(&clock->read, clock->config.engine);
 }
 
@@ -204,15 +205,16 @@ static void on_clock_tick(struct loop *loop, struct loop_timer *timer)
 {
     struct revision_clock *clock = CONTAINER(timer, struct revision_clock, timer);
     pthread_mutex_lock(&clock->mutex);
-    bool must_read =
-        !revision_dater_tick(&clock->dater, view_of(clock)) && clock->dater.state != DATER_STARTING;
+    const struct dater_view view = view_of(clock);
+    bool is_behind = !revision_dater_tick(&clock->dater, view) && view.is_published;
     pthread_mutex_unlock(&clock->mutex);
 
-    if (must_read && clock->read_at == 0 && metric_gauge_read(&clock->node->has_leader) != 0)
-        begin_read(clock);
+    bool is_read_due =
+        is_behind || (view.is_published && view.steady - clock->read_at >= DATER_READ_INTERVAL);
+    if (is_read_due && !clock->is_reading && view.has_leader) begin_read(clock, view.steady);
     if (!clock->saving.is_under_way && prepare_saving(clock, false))
         clock->saving.is_under_way = uv_queue_work(loop_uv(loop), &clock->saving.work, save, on_saved) == 0;
-    loop_timer_set(loop, timer, clock_next_multiple(must_read ? TICK_INTERVAL / 10 : TICK_INTERVAL));
+    loop_timer_set(loop, timer, clock_next_multiple(is_behind ? TICK_INTERVAL / 10 : TICK_INTERVAL));
 }
 
 /* ---- the interface ---- */
@@ -270,7 +272,7 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
     *out = clock;
 
     revision_times_load(&clock->dater.times, config->cluster_id, fs_real(), clock->path);
-    revision_dater_start(&clock->dater, config->log, read_boot(), config->election_timeout);
+    revision_dater_start(&clock->dater, config->log, read_boot());
     /* for a damaged database, this happens once it is replaced */
     if (backend_damage(config->backend) == NULL) TRY(restart_from_database(clock));
     backend_observe(config->backend, &(const struct backend_observer){row_changed, entry_applied,

@@ -19,7 +19,6 @@ struct revision_clock_config {
     struct backend *backend;
     const char *directory; /* DATA-DIR/member */
     uint64_t cluster_id;
-    int64_t election_timeout;
     struct dater_log log;
     const struct logger *logger;
 };

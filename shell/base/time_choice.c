@@ -147,7 +147,7 @@ static bool all_sources_are_files(const struct time_choice *choice)
     return true;
 }
 
-bool time_choice_is_future(const struct time_answer *answer, int64_t now)
+static bool is_future(const struct time_answer *answer, int64_t now)
 {
     return answer->doubt == TIME_AFTER_END && answer->time > now;
 }
@@ -156,7 +156,7 @@ static void write_reason(const struct time_choice *choice, struct buf *out)
 {
     const struct time_answer *answer = &choice->answer;
     bool of_files = all_sources_are_files(choice);
-    if (time_choice_is_future(answer, choice->now)) {
+    if (is_future(answer, choice->now)) {
         buf_printf(out, "%s is in the future: %s clock shows %s", moment_text(answer->time).text,
                    of_files ? "this host's" : "the member's", moment_text(choice->now).text);
         return;

@@ -28,8 +28,6 @@ struct time_choice {
     size_t source_count;
 };
 
-/* Whether the requested time has no revision because it lies in the future. */
-bool time_choice_is_future(const struct time_answer *answer, int64_t now);
 /* Appends, on a new line, the user's command with `option` in place of the flag `time_flag`. */
 void time_choice_write_command(struct shell *shell, const struct invocation *line, const char *time_flag,
                                struct time_option option, struct buf *out);

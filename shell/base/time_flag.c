@@ -2,7 +2,6 @@
 
 #include "api/keys.h"
 #include "net/loop.h"
-#include "tools/source/source.h"
 
 /* The timeout used if --command-timeout has not been read yet, as when a background watch is the first
  * command of a session. */
@@ -74,27 +73,18 @@ struct error *time_flag_resolve(struct shell *shell, const struct invocation *li
     return time_choice_refuse(shell, line, &choice);
 }
 
-/* Whether a failure to resolve the time exits with SHELL_BAD_ARGUMENTS. Scripts rely on these codes. With an
- * archive, that is the case if a clock was wrong around that time; with a member or its directory, if the
- * time is in the future. */
-static bool blames_argument(const struct shell *shell, const struct blocking_client *client,
-                            const struct times_found *found)
-{
-    const struct source *source = client == shell->session ? shell->session_source : shell->source;
-    return source != NULL && source_is_archive(source) ? found->answer.doubt == TIME_WRONG_CLOCK
-                                                       : time_choice_is_future(&found->answer, found->now);
-}
-
 int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
                   struct time_flags flags, int64_t *revision)
 {
     struct times_found found;
     const struct times_source source = {client, shell->command_timeout > 0 ? shell->command_timeout
                                                                            : BACKGROUND_TIMEOUT};
-    struct error *error = time_flag_resolve(shell, line, &source, 1, flags, &found);
-    if (error != NULL && blames_argument(shell, client, &found))
-        return shell_fail_error(shell, SHELL_BAD_ARGUMENTS, error_wrap(error, "--%s", flags.time));
+    struct error *error =
+        moment_parse(flag_string(&line->flags, flags.time), clock_wall(), &(struct moment){0});
     if (error != NULL) return fail(shell, flags.time, error);
+
+    error = time_flag_resolve(shell, line, &source, 1, flags, &found);
+    if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error_wrap(error, "--%s", flags.time));
 
     *revision = found.answer.lower.revision + flags.offset;
     shell_note(shell, "revision %lld", (long long)found.answer.lower.revision);

@@ -32,33 +32,11 @@ Cetcdpb__RevisionTimesResponse *time_message_new(const struct time_answer *answe
     response->reason = (Cetcdpb__RevisionTimesResponse__Reason)answer->doubt;
     if (answer->doubt == TIME_NO_EVIDENCE || answer->doubt == TIME_EXACT) return response;
 
-    struct time_period doubt = {answer->lower.time, answer->upper.revision != 0 ? answer->upper.time : now};
-    /* Clear the period's start, because a client that does not know the field `reason` would mistake a short
-     * period for an exact answer. */
-    if (answer->doubt == TIME_WRONG_CLOCK && doubt.latest - doubt.earliest <= TIME_TOLERANCE)
-        doubt.earliest = 0;
+    const struct time_period doubt = {answer->lower.time,
+                                      answer->upper.revision != 0 ? answer->upper.time : now};
     response->doubt = message_of(doubt, arena);
     response->revision_after_doubt = answer->upper.revision;
     return response;
-}
-
-/* Handles a response without a known `reason`: treats its revisions and period of doubt as an excerpt of the
- * member's clock readings, and resolves `time` against those. */
-static struct time_answer resolve_excerpt(const Cetcdpb__RevisionTimesResponse *response, int64_t time)
-{
-    const struct time_period doubt = {response->doubt->earliest, response->doubt->latest};
-    struct time_record record = {.focus = time};
-    if (response->revision > 0)
-        time_record_add(&record,
-                        (struct time_reading){response->revision, .at = {doubt.earliest, doubt.earliest}});
-    if (response->revision_after_doubt > 0)
-        time_record_add(&record, (struct time_reading){response->revision_after_doubt, .at = doubt,
-                                                       .is_change = true});
-
-    struct time_resolver *resolver = time_resolver_new(&record, NULL);
-    const struct time_answer answer = time_resolve(resolver, time);
-    time_resolver_free(resolver);
-    return answer;
 }
 
 struct time_answer time_message_answer(const Cetcdpb__RevisionTimesResponse *response, int64_t time)
@@ -73,7 +51,7 @@ struct time_answer time_message_answer(const Cetcdpb__RevisionTimesResponse *res
     if (doubt->earliest < 0 || doubt->latest < 0) return (struct time_answer){.time = time};
 
     int reason = (int)response->reason;
-    if (reason <= TIME_EXACT || reason > TIME_WRONG_CLOCK) return resolve_excerpt(response, time);
+    if (reason <= TIME_EXACT || reason > TIME_WRONG_CLOCK) reason = TIME_NOT_DATED;
     return (struct time_answer){time, (enum time_doubt)reason,
                                 .lower = {response->revision,
                                           .time = doubt->earliest != 0 ? doubt->earliest : time},

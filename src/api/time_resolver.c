@@ -5,21 +5,16 @@
 
 #include <stdlib.h>
 
-/* A clock drifts by less than one part in this many. */
-enum { DRIFT_RATIO = 1000 };
-/* If a clock ran for longer than this before it was set, its earlier readings are trusted. The limit is lower
- * when counted from the start of the record, because that is rarely a boot, at which a clock could have gone
- * wrong. */
-#define WRONG_SINCE_BREAK_MAX (7 * DAY)
-#define WRONG_SINCE_START_MAX DAY
-
 /* The resolver's conclusions about one reading. */
 struct place {
     /* its changes may have happened after `earliest`, and certainly have by `latest` */
     struct time_period made;
     bool is_set_aside; /* the clock was certainly wrong at this reading */
     bool is_suspect;   /* `made` was widened to allow for a wrong clock */
-    bool goes_back;    /* the clock went back, so this begins a new "stretch": a run of rising times */
+    /* the clocks before and after a jump contradict each other; if the other one was right, `made` began at `rival_start` */
+    bool is_contested;
+    int64_t rival_start;
+    bool goes_back; /* the clock went back, so this begins a new "stretch": a run of rising times */
 };
 
 struct time_resolver {
@@ -119,20 +114,31 @@ static void set_aside(struct time_resolver *resolver, struct range range)
     for (size_t i = range.first; i < range.end; i++) resolver->places[i].is_set_aside = true;
 }
 
-/* The clock goes backwards at reading `back`. Decides whether the readings before or after it were wrong, and
- * marks those as set aside. The side whose other end is a clock step is the likeliest; a pause may be a mere
- * outage, and the start of the record is the weakest evidence. On a tie, both sides are set aside. */
+/* Notes when the changes in `range` may have been made if their clock was ahead by `error`, but not before `since`. */
+static void contest(struct time_resolver *resolver, struct range range, int64_t error, int64_t since)
+{
+    for (size_t i = range.first; i < range.end; i++) {
+        const struct time_reading *reading = &resolver->readings[i];
+        int64_t shown = reading->at.earliest;
+        if (i > 0 && reading->skips_changes) shown = min_int64(shown, clock_at(resolver, i - 1));
+        resolver->places[i].is_contested = true;
+        resolver->places[i].rival_start = max_int64(shown - error, since);
+    }
+}
+
+/* The clock goes backwards at reading `back`, so the readings before it were ahead, or those after it were behind.
+ * Sets aside the side that the clocks around it contradict. If both stories fit, the periods will cover both. */
 static void judge_backward_jump(struct time_resolver *resolver, size_t back)
 {
-    enum { NONE, BY_START, BY_PAUSE, BY_STEP };
     const struct range ahead = find_readings_ahead(resolver, back),
                        behind = find_readings_behind(resolver, back);
-    int for_ahead = ahead.first == 0 ? BY_START : is_clock_step(resolver, ahead.first) ? BY_STEP : BY_PAUSE;
-    int for_behind = behind.end == 0 ? NONE : is_clock_step(resolver, behind.end) ? BY_STEP : BY_PAUSE;
-    if (is_jump_undone(resolver, back)) for_behind = BY_STEP;
+    set_aside(resolver, behind.end != 0 ? behind : ahead);
+    if (ahead.end == 0 || behind.end == 0 || is_jump_undone(resolver, back)) return;
 
-    if (for_ahead >= for_behind) set_aside(resolver, ahead);
-    if (for_behind >= for_ahead) set_aside(resolver, behind);
+    int64_t since = ahead.first > 0 ? clock_before(resolver, ahead.first) : 0;
+    int64_t error = -clock_jump_at(resolver, back) + TIME_PRECISION;
+    contest(resolver, ahead, is_clock_step(resolver, back) ? error : INT64_MAX, since);
+    contest(resolver, behind, 0, since);
 }
 
 /* ---- computing the period in which each reading's changes were made ---- */
@@ -204,7 +210,7 @@ static void date_between(struct time_resolver *resolver, struct range range)
 }
 
 /* Finds the readings whose error the clock's jump at reading `end` may have corrected. Returns an empty range
- * if they are to be trusted. */
+ * if the jump was across a pause, and no earlier break can have begun an error. */
 static struct range find_corrected(const struct time_resolver *resolver, size_t end)
 {
     int64_t correction = clock_jump_at(resolver, end);
@@ -213,12 +219,7 @@ static struct range find_corrected(const struct time_resolver *resolver, size_t 
            !can_shift_clock(resolver, first, -correction))
         first--;
 
-    int64_t length = clock_at(resolver, end - 1) - clock_at(resolver, first);
-    int64_t length_max = first > 0                      ? WRONG_SINCE_BREAK_MAX
-                         : is_clock_step(resolver, end) ? WRONG_SINCE_START_MAX
-                                                        : -1;
-    bool is_believed = length > length_max || length / DRIFT_RATIO > llabs(correction);
-    return is_believed ? (struct range){0} : (struct range){first, end};
+    return first > 0 || is_clock_step(resolver, end) ? (struct range){first, end} : (struct range){0};
 }
 
 /* Returns the most by which the clock can have been wrong in `range`. If the correction came during a pause,
@@ -288,6 +289,12 @@ struct time_resolver *time_resolver_new(struct time_record *record, const void *
         const struct range range =
             is_correction(resolver, i) ? find_corrected(resolver, i) : (struct range){0};
         if (range.end != 0) widen_for_clock_error(resolver, range);
+    }
+
+    for (struct place *place = places; place < places + count; place++) {
+        if (!place->is_contested) continue;
+        place->made.earliest = min_int64(place->made.earliest, place->rival_start);
+        place->is_suspect = true;
     }
 
     /* Within a run of rising times, cap each period so that it ends no later than the next one. */

@@ -10,9 +10,10 @@
  *   periods have ended by then, and the upper bound also those whose periods have begun. A period no longer than
  *   TIME_PRECISION counts as the instant of its end.
  * - A clock that jumped forward and later back over the same time, or the reverse, was wrong in between. The changes
- *   of that interval get the period between the good readings on both sides.
+ *   of that interval get the period between the good readings on both sides. If the jumps fit either reading, the periods
+ *   cover both.
  * - Any other step of a clock may have corrected an error that began at an earlier break. The periods since that break
- *   are widened by the error, unless the clock ran for so long that drift or a suspended host explains the step better.
+ *   are widened by the error.
  * - If a clock showed a time twice, the bounds cover both occurrences. A clock may have run on for TIME_TOLERANCE after
  *   its last reading.
  * - A time that is no more than TIME_TOLERANCE after the end of all records gets their last revision.

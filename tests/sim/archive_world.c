@@ -146,12 +146,12 @@ void archive_writer_apply(struct archive_writer *writer)
     if (writer->is_starting) writer->log.date = view.now; /* an election writes to the log */
     writer->is_starting = false;
     if (writer->applied + 1 == model->count && archive_model_last(model)->time == writer->world->now)
-        revision_dater_on_read(&writer->dater, view, view.now);
+        revision_dater_on_read(&writer->dater, view, view.steady);
     else if (writer->applied < model->count)
         revision_dater_fall_behind(&writer->dater);
 
     while (writer->applied < model->count) apply_next(writer);
-    revision_dater_on_read(&writer->dater, view, view.now);
+    revision_dater_on_read(&writer->dater, view, view.steady);
 }
 
 /* The member's times go through their file, and get one period for a snapshot from the others. */
@@ -164,7 +164,7 @@ static void start_dater(struct archive_writer *writer, struct changes_position p
     revision_times_read(&dater->times, 0, buf_bytes(&writer->times_file));
 
     revision_dater_start(dater, writer->world->has_real_starts ? writer->log : (struct dater_log){0},
-                         writer->boot, SECOND);
+                         writer->boot);
     revision_dater_stamp(dater, view_of(writer, false), position.revision, position.index);
 }
 

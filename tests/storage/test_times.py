@@ -59,17 +59,15 @@ def check_exact(sandbox, member, backups, moment, revision):
         assert result_of(sandbox, [*words, "--at", moment]) == result_of(sandbox, [*words, f"--rev={revision}"]), words
 
 
-def status_of(words, of_member, of_archive):
-    """The exit code of a refusal. Those of get and export depend on the source; scripts rely on them."""
-    if "get" in words or "export" in words:
-        return of_archive if "--from" in words else of_member
+def status_of(words):
+    """The exit code of a refusal."""
     return 2 if "diff" in words else 1
 
 
 def check_choice(sandbox, member, backups, moment, bounds, differing):
     """A wrong clock. Of the `differing` keys, /k is one."""
     for words in commands(member, backups):
-        refusal = run(*words, "--at", moment, status=status_of(words, of_member=1, of_archive=128)).stderr
+        refusal = run(*words, "--at", moment, status=status_of(words)).stderr
         offers = re.findall(r"revision (\d+), as of \S+\n +(.*)", refusal)
         assert [int(revision) for revision, _ in offers] == bounds, refusal
         assert ("1 key differs" if "/k" in words else f"{differing} keys differ") in refusal
@@ -109,7 +107,7 @@ def test_every_command_refuses_the_future_in_the_same_words(sandbox):
     revision = member.client.put(b"/k").header.revision
     wait_until_archived(member)
     for words in commands(member, backups):
-        refusal = run(*words, "--at", "2100-01-01", status=status_of(words, of_member=128, of_archive=1)).stderr
+        refusal = run(*words, "--at", "2100-01-01", status=status_of(words)).stderr
         assert re.search(rf"is in the future: .*\nThe nearest state is:\n  revision {revision},", refusal), refusal
 
 

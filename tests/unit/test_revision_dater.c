@@ -91,7 +91,7 @@ static void run_for(struct life *life, int64_t length, bool has_writes)
         life->now += TICK;
         if (has_writes && rng_chance(&life->rng, 1, life->pace)) commit(life);
         apply(life);
-        revision_dater_on_read(&life->dater, view_of(life, true), life->now + life->error);
+        revision_dater_on_read(&life->dater, view_of(life, true), life->now);
         if (life->now - life->saved_at >= SAVE_INTERVAL) save(life);
         if (life->now - life->synced_at < SYNC_INTERVAL) continue;
         copy_files(&life->durable, &life->cached);
@@ -106,7 +106,7 @@ static void start(struct life *life, int64_t waiting)
     life->dater = (struct revision_dater){0};
     revision_times_read(&life->dater.times, 0, buf_bytes(&life->cached.times));
     revision_dater_start(&life->dater, (struct dater_log){(uint64_t)life->revision, life->cached.date},
-                         life->boot, SECOND);
+                         life->boot);
 
     life->applied = max_int64(life->revision - draw(life, 1, 4), 0);
     for (; waiting > 0; waiting--) commit(life);
@@ -153,6 +153,17 @@ static void have_pause(struct life *life)
     life->now += MILLISECOND;
     commit(life);
     life->now += draw(life, 0, rng_chance(&life->rng, 1, 2) ? 3 * SECOND : MINUTE);
+    apply(life);
+}
+
+/* The member's disk or link stalls. It runs and has a leader, but learns of no commit, and no read succeeds. */
+static void have_stall(struct life *life)
+{
+    for (int64_t end = life->now + draw(life, SECOND, 20 * SECOND); life->now < end;) {
+        life->now += TICK;
+        if (rng_chance(&life->rng, 1, life->pace)) commit(life);
+        revision_dater_tick(&life->dater, view_of(life, true));
+    }
     apply(life);
 }
 
@@ -203,6 +214,8 @@ static void live(struct life *life)
         run_for(life, 20 * SECOND, true);
         if (i == wrong_in)
             have_wrong_clock(life);
+        else if (rng_chance(&life->rng, 1, 4))
+            have_stall(life);
         else if (rng_chance(&life->rng, 1, 3))
             have_pause(life);
         else
@@ -306,27 +319,27 @@ static enum time_doubt doubt_before_jump(int64_t length, int64_t jump, bool is_s
             revision_times_add(&times, (struct revision_period){i + 2, now, .latest = now});
         revision_times_confirm(&times, now);
     }
-    enum time_doubt doubt = resolve(&times, START + length / 2).doubt;
+    enum time_doubt doubt = resolve(&times, START + length / 2 + (jump < 0 ? -SECOND : SECOND)).doubt;
     revision_times_deinit(&times);
     return doubt;
 }
 
-static void a_long_history_is_not_doubted_for_drift_or_a_suspended_host(void **unused)
+static void any_step_casts_doubt_but_a_suspended_host_does_not(void **unused)
 {
     (void)unused;
     assert_int_equal(doubt_before_jump(5 * HOUR, -2 * HOUR, false), TIME_WRONG_CLOCK);
     assert_int_equal(doubt_before_jump(5 * HOUR, 2 * HOUR, false), TIME_WRONG_CLOCK);
     assert_int_equal(doubt_before_jump(5 * HOUR, 2 * HOUR, true), TIME_EXACT);
-    assert_int_equal(doubt_before_jump(5 * HOUR, -8 * SECOND, false), TIME_EXACT);
-    assert_int_equal(doubt_before_jump(5 * HOUR, 8 * SECOND, false), TIME_EXACT);
-    assert_int_equal(doubt_before_jump(8 * DAY, 2 * HOUR, false), TIME_EXACT);
+    assert_int_equal(doubt_before_jump(5 * HOUR, -8 * SECOND, false), TIME_WRONG_CLOCK);
+    assert_int_equal(doubt_before_jump(5 * HOUR, 8 * SECOND, false), TIME_WRONG_CLOCK);
+    assert_int_equal(doubt_before_jump(8 * DAY, 2 * HOUR, false), TIME_WRONG_CLOCK);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_answer_holds_the_truth),
-        cmocka_unit_test(a_long_history_is_not_doubted_for_drift_or_a_suspended_host),
+        cmocka_unit_test(any_step_casts_doubt_but_a_suspended_host_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -208,21 +208,24 @@ static void a_time_that_a_step_skipped_is_bounded_by_its_corrected_place(void **
     revision_times_deinit(&times);
 }
 
-static void the_doubt_of_a_member_that_states_no_reason_is_judged_like_any_other(void **unused)
+/* The clock is set back by two hours, and is ahead again after an outage. Nothing shows which of the three was wrong. */
+static void a_time_between_contradicting_clocks_gets_the_bounds_of_both(void **unused)
 {
-    Cetcdpb__RevisionTimesResponse response = CETCDPB__REVISION_TIMES_RESPONSE__INIT;
-    Cetcdpb__Period doubt = CETCDPB__PERIOD__INIT;
+    struct revision_times times = {0};
     (void)unused;
-    response.revision = 5;
-    response.revision_after_doubt = 9;
-    response.doubt = &doubt;
-    doubt.earliest = NOW - SECOND / 2;
-    doubt.latest = NOW + SECOND / 2;
-    assert_int_equal(time_message_answer(&response, NOW).doubt, TIME_EXACT);
+    for (int64_t i = 1; i <= 180; i++) {
+        int64_t now = NOW + i * SECOND - (i > 60 && i <= 120 ? 2 * HOUR : 0);
+        revision_times_read_clock(&times, now, i * SECOND + (i > 120 ? HOUR : 0));
+        revision_times_add(&times, (struct revision_period){i, now, .latest = now});
+        revision_times_confirm(&times, now);
+    }
 
-    doubt.latest = NOW + MINUTE;
-    assert_int_equal(time_message_answer(&response, NOW).doubt, TIME_NOT_DATED);
-    assert_int_equal(time_message_answer(&response, NOW).upper.revision, 9);
+    const struct time_answer answer = resolve(&times, NOW + 30 * SECOND);
+    assert_int_equal(answer.doubt, TIME_WRONG_CLOCK);
+    assert_int_equal(answer.lower.revision, 30);
+    assert_int_equal(answer.upper.revision, 120);
+    assert_int_equal(resolve(&times, NOW + 150 * SECOND).doubt, TIME_EXACT);
+    revision_times_deinit(&times);
 }
 
 static void a_local_time_that_occurred_twice_is_refused_with_both_choices(void **unused)
@@ -248,7 +251,7 @@ int main(void)
         cmocka_unit_test(a_local_time_that_occurred_twice_is_refused_with_both_choices),
         cmocka_unit_test(the_map_stays_small_and_true_and_survives_in_its_file),
         cmocka_unit_test(a_time_that_a_step_skipped_is_bounded_by_its_corrected_place),
-        cmocka_unit_test(the_doubt_of_a_member_that_states_no_reason_is_judged_like_any_other),
+        cmocka_unit_test(a_time_between_contradicting_clocks_gets_the_bounds_of_both),
         cmocka_unit_test(what_a_member_has_not_seen_is_in_doubt),
     };
     setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);

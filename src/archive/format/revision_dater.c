@@ -2,11 +2,9 @@
 
 #include "base/number.h"
 
-void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint32_t boot,
-                          int64_t election_timeout)
+void revision_dater_start(struct revision_dater *dater, struct dater_log log, uint32_t boot)
 {
     dater->boot = boot;
-    dater->election_timeout = election_timeout;
     dater->committed = log.committed;
 
     if (boot == 0 || dater->times.boot == 0 || log.date == 0) return;
@@ -22,50 +20,54 @@ void revision_dater_start(struct revision_dater *dater, struct dater_log log, ui
 
 void revision_dater_fall_behind(struct revision_dater *dater)
 {
-    if (dater->state != DATER_STARTING) dater->state = DATER_BEHIND;
-}
+    if (dater->state != DATER_CURRENT) return;
+    dater->state = DATER_BEHIND;
 
-/* Handles the loss of the leader. A follower takes up to two election timeouts to notice that it is cut off,
- * so `known_until` is moved back by that much. */
-static void lose_leader(struct revision_dater *dater)
-{
+    /* Since the last read, it was only assumed that nothing else had changed. Take that back. */
     struct revision_times *times = &dater->times;
     int64_t last_change = revision_times_find(times, revision_times_newest(times)).latest;
-    times->known_until = max_int64(times->known_until - 2 * dater->election_timeout, last_change);
-    dater->state = DATER_LEADERLESS;
+    int64_t proved_until = times->known_until - (dater->assumed_at - dater->proved_at);
+    times->known_until = clamp_int64(last_change, proved_until, times->known_until);
 }
 
-static void finish_start(struct revision_dater *dater, int64_t now)
+static bool has_recent_proof(const struct revision_dater *dater, struct dater_view view)
 {
+    return view.steady - dater->proved_at <= TIME_PRECISION;
+}
+
+/* Publishing itself proves as much as a read does. The member cannot have begun it before it had a leader. */
+static void follow_start(struct revision_dater *dater, struct dater_view view)
+{
+    if (dater->proved_at == 0 || !view.has_leader) dater->proved_at = view.steady;
+    if (!view.is_published) return;
+
     if (dater->stamped < revision_times_newest(&dater->times)) dater->needs_rewrite = true;
     revision_times_cut(&dater->times, dater->stamped);
     dater->times.boot = dater->boot; /* by now the log has been written in this boot */
-    dater->state = DATER_CURRENT;
+    dater->state = has_recent_proof(dater, view) ? DATER_CURRENT : DATER_BEHIND;
     dater->is_replaying = false;
-    dater->looked_at = now;
 }
 
 bool revision_dater_tick(struct revision_dater *dater, struct dater_view view)
 {
-    if (dater->state == DATER_STARTING && view.is_published) finish_start(dater, view.now);
+    if (!has_recent_proof(dater, view)) revision_dater_fall_behind(dater);
+    if (dater->state == DATER_STARTING) follow_start(dater, view);
     /* Record no clock reading during replay, because the replayed entries must come before the outage. */
     if (!dater->is_replaying && revision_times_read_clock(&dater->times, view.now, view.steady))
         dater->needs_rewrite = true;
+    if (dater->state != DATER_CURRENT) return false;
 
-    if (view.now - dater->looked_at > TIME_PRECISION) revision_dater_fall_behind(dater);
-    dater->looked_at = view.now;
-    if (dater->state == DATER_CURRENT && !view.has_leader) lose_leader(dater);
-    /* A member that wins the election is current again, because it has all committed entries. */
-    if (dater->state == DATER_LEADERLESS && view.is_leader) dater->state = DATER_CURRENT;
-
-    if (dater->state == DATER_CURRENT) revision_times_confirm(&dater->times, view.now);
-    return dater->state == DATER_CURRENT;
+    revision_times_confirm(&dater->times, view.now);
+    dater->assumed_at = view.steady;
+    return true;
 }
 
 void revision_dater_on_read(struct revision_dater *dater, struct dater_view view, int64_t began)
 {
     revision_dater_tick(dater, view);
-    if (dater->state != DATER_STARTING && view.now - began <= TIME_PRECISION) dater->state = DATER_CURRENT;
+    if (dater->state == DATER_STARTING) return;
+    dater->proved_at = max_int64(dater->proved_at, began);
+    if (has_recent_proof(dater, view)) dater->state = DATER_CURRENT;
     revision_dater_tick(dater, view);
 }
 

@@ -116,11 +116,6 @@ void source_close(struct source *source)
     release(source);
 }
 
-bool source_is_archive(const struct source *source)
-{
-    return source->service.cache.is_archive;
-}
-
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest)
 {
     const struct state_cache *cache = &source->service.cache;

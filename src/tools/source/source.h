@@ -25,7 +25,6 @@ struct error *source_open(const char *path, const char *wal, struct source **sou
 /* Releases a reference to a source. The last release closes the connections and the files. Accepts NULL. */
 void source_close(struct source *source);
 
-bool source_is_archive(const struct source *source);
 /* Returns the first and the last readable revision. For an archive *oldest is 0, because older states are restored on
  * demand. */
 void source_revisions(const struct source *source, int64_t *oldest, int64_t *newest);
