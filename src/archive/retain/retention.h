@@ -3,7 +3,7 @@
  * It removes a *generation* at a time: a base, and the changes up to the next one. Ages are measured by the steady
  * clock of the writer's series, so neither a wrong wall clock nor a time without a writer makes anything expire.
  *
- * A series is *spared* if the cluster may have been restored from it, or may need to be: its log does not lead to the
+ * A series is *spared* if the cluster may have been restored from it, or may need to be: its log is not known to lead to the
  * writer's. That lasts until the writer's series has run for a day or the policy's age, and the cluster has passed the
  * spared series' last revision. The files of another cluster or another kind of writer are never touched, unless the
  * writer's cluster has replaced that cluster (replaced_cluster.h).
