@@ -155,6 +155,13 @@ static const char *check_range_end(struct shell *shell, const struct invocation 
                         word.data, word.data);
 }
 
+static int run_command(struct shell *shell, const struct invocation *line)
+{
+    int status = line->command->run(shell, line);
+    bool has_lost_result = shell->has_lost_output && (line->command->properties & COMMAND_ONLY_READS) != 0;
+    return status == SHELL_OK && has_lost_result ? SHELL_FAILED : status;
+}
+
 int shell_invoke(struct shell *shell, const struct invocation *line)
 {
     const struct command *command = line->command;
@@ -166,12 +173,12 @@ int shell_invoke(struct shell *shell, const struct invocation *line)
     size_t most = command_words_most(command), count = line->words.count;
     if (command->wrong_count != NULL && (count > most || count < command_words_least(command)))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", command->wrong_count);
-    if (count <= most || command->surplus == SURPLUS_LEFT_TO_RUN) return command->run(shell, line);
+    if (count <= most || command->surplus == SURPLUS_LEFT_TO_RUN) return run_command(shell, line);
     if (has_surplus(line, most)) return refuse_surplus(shell, line);
 
     struct invocation trimmed = *line;
     trimmed.words.count = most;
-    return command->run(shell, &trimmed);
+    return run_command(shell, &trimmed);
 }
 
 static int run_words(struct shell *shell, const struct words *words)
@@ -259,8 +266,8 @@ static int write_escaped_if_needed(struct shell *shell, struct bytes bytes)
     return failure;
 }
 
-/* Writes to the output. A failed write causes only a warning, because etcd's commands succeed even then, and
- * scripts rely on their exit status. In a session, the frontend that owns the output handles its failures. */
+/* Writes to the output. After a failed write, a command that only reads fails. One that has changed the cluster
+ * only warns, so that nobody repeats it. In a session, the frontend that owns the output handles its failures. */
 static void write_output(struct shell *shell, struct bytes bytes)
 {
     const struct shell_streams *streams = &shell->streams;
