@@ -1,5 +1,6 @@
 #include "server/maintenance/archiver.h"
 
+#include "archive/format/rule_copies.h"
 #include "archive/ship/shipper.h"
 #include "archive/write/member_archive.h"
 #include "base/clock.h"
@@ -8,6 +9,7 @@
 #include "base/memory.h"
 #include "member/backup.h"
 #include "net/loop.h"
+#include "rules/registers.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -31,12 +33,15 @@ struct archiver {
     /* the archiver's thread may use it only between enter() and detached_leave() */
     struct archiver_config config;
     struct arena *arena;
-    const char *directory, *data_directory, *wal_directory, *note_path;
+    const char *directory, *data_directory, *wal_directory, *note_path, *rules_path;
     struct series_memory_file memory_file;
     struct shipper *shipper;
     /* Only the archiver's thread uses this and `shares_disk`. NULL: archiving is off, and there is no thread. */
     struct member_archive *archive;
     bool shares_disk; /* --backup-dir is on the disk of the data or the log */
+    /* For the archiver's thread: its series, and when the file of rules that it has copied there was written. */
+    char *series_path;
+    struct timespec copied_rules;
     struct loop_timer timer;
     int64_t reminded_at; /* when remind_of_loss last repeated its warning; loop thread only */
     struct archive_health health;
@@ -59,6 +64,7 @@ static void free_archiver(void *context)
     struct archiver *archiver = context;
     if (archiver->archive != NULL) member_archive_free(archiver->archive);
     backlog_deinit(&archiver->fresh);
+    free(archiver->series_path);
     arena_free(archiver->arena);
     pthread_mutex_destroy(&archiver->fresh_mutex);
     free(archiver);
@@ -228,7 +234,9 @@ static void save_series_memory(void *context, const struct archive_series *serie
                                const struct series_memory *memory)
 {
     struct archiver *archiver = context;
-    (void)series;
+    free(archiver->series_path);
+    archiver->series_path = mem_strdup(series->path);
+    archiver->copied_rules = (struct timespec){0};
     if (!enter(archiver)) return;
     /* If this file cannot be written, a restart merely needs a new base snapshot. */
     error_free(series_memory_write(&archiver->memory_file, memory));
@@ -299,6 +307,27 @@ bool archiver_is_same_disk(const char *one, const char *other)
     return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
 }
 
+/* Copies the member's file of rules and overrides into its series, if it has changed and ever had any. */
+static struct error *copy_rules(struct archiver *archiver)
+{
+    struct stat status;
+    if (archiver->series_path == NULL || stat(archiver->rules_path, &status) != 0) return NULL;
+    if (memcmp(&status.st_mtim, &archiver->copied_rules, sizeof(status.st_mtim)) == 0) return NULL;
+
+    struct arena *arena = arena_new();
+    struct buf content = {0};
+    const Cetcdpb__Registers *rules;
+    struct error *error = fs_read_file(fs_real(), archiver->rules_path, REGISTERS_BYTES_MAX, &content);
+    if (error == NULL) error = registers_unpack_file(buf_bytes(&content), arena, &rules);
+    if (error == NULL && rules->n_seen > 0)
+        error = rule_copies_add(fs_real(), archiver->series_path, archiver->config.member_id,
+                                buf_bytes(&content));
+    if (error == NULL) archiver->copied_rules = status.st_mtim;
+    buf_deinit(&content);
+    arena_free(arena);
+    return error;
+}
+
 static void run(void *context)
 {
     struct archiver *archiver = context;
@@ -307,6 +336,7 @@ static void run(void *context)
         archiver->shares_disk = archiver_is_same_disk(archiver->directory, archiver->data_directory) ||
                                 archiver_is_same_disk(archiver->directory, archiver->wal_directory);
         struct error *error = member_archive_step(archiver->archive);
+        if (error == NULL) error_free(copy_rules(archiver)); /* after a failure, the next step tries again */
         if (!enter(archiver)) {
             error_free(error);
             return;
@@ -415,6 +445,7 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
         (struct series_memory_file){arena_printf(archiver->arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE,
                                                  config->member_directory),
                                     config->member_id, archiver->directory};
+    archiver->rules_path = arena_printf(archiver->arena, "%s/rules", config->member_directory);
     archiver->note_path = arena_printf(archiver->arena, "%s/" SERIES_LOST_NOTE, archiver->directory);
     metric_set(&archiver->health.fresh_at, read_clock(archiver));
     archiver->seen_at = clock_monotonic();

@@ -4,6 +4,7 @@
 #include "base/log_code.h"
 #include "base/memory.h"
 #include "net/loop.h"
+#include "rules/register_names.h"
 #include "server/log/logging.h"
 #include "server/options/changeable.h"
 
@@ -58,7 +59,7 @@ struct options overrides_current(struct overrides *overrides)
 
 static const char *register_name(const struct changeable *changeable, struct arena *arena)
 {
-    return arena_printf(arena, "setting/%s", changeable->name);
+    return arena_printf(arena, REGISTER_OF_SETTING "%s", changeable->name);
 }
 
 /* Returns `own` with the overrides in `rows` applied. Errors are ignored, because the rows have been
@@ -74,7 +75,7 @@ static struct options options_with(const struct options *own, const struct overr
 
 /* ---- edits of the members' own configurations ---- */
 
-#define MARK_PREFIX "edited/%s/"
+#define MARK_PREFIX REGISTER_OF_EDIT "%s/"
 
 static const char *own_mark(const struct overrides *overrides, const struct changeable *changeable)
 {

@@ -1,16 +1,22 @@
 /* snapshot: saves a snapshot of the backend to a file. */
+#include "archive/format/rows.h"
 #include "base/arena_text.h"
 #include "base/duration.h"
+#include "base/text.h"
 #include "fs/fs.h"
 #include "fs/output_file.h"
 #include "fs/space.h"
+#include "member/snapshot_file.h"
+#include "shell/base/environment.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/read_barrier.h"
 #include "shell/offline/etcdutl.h"
 
 #include <ctype.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -27,7 +33,11 @@ enum {
 #define SILENCE_FIRST (3 * SECOND)
 #define SILENCE_AGAIN (30 * SECOND)
 
+#define ALLOW_STALE_VARIABLE "ETCDCTL_ALLOW_STALE"
+
 struct download {
+    bool allows_stale;
+    int64_t acknowledged; /* the revision that the snapshot must have reached; 0: unknown */
     struct output_file file;
     uint64_t size;               /* bytes received so far */
     bool is_output;              /* the file is the standard output */
@@ -86,24 +96,93 @@ static struct error *check_download(struct download *download)
     return NULL;
 }
 
-/* Logs why no data arrives. The stream waits for a connection without reporting errors, so make a short
- * Status call to the same member to learn the reason. */
-static void explain_silence(struct shell *shell, const struct download *download, const char *endpoint)
+static void log_wait(struct shell *shell, const struct download *download, const char *endpoint,
+                     const char *reason)
 {
-    const struct client_call_options options = {.deadline = client_deadline_after(SECOND),
-                                                .endpoint = endpoint};
-    struct client_error *error =
-        blocking_call(shell->client, CLIENT_STATUS, EMPTY_REQUEST, &options, shell->arena, NULL);
-    const char *reason = error == NULL || !error->local ? "the member answers, but sends no data"
-                         : error->cause != NULL         ? error->cause
-                                                        : "the member does not answer";
     const struct log_field fields[] = {
         LOG_STRING("endpoint", endpoint != NULL ? endpoint : blocking_endpoint(shell->client, 0)),
         LOG_SIZE("received", download->size),
         LOG_STRING("reason", reason),
     };
     shell_log(shell, LOG_WARN, "still waiting for the snapshot; --command-timeout sets a limit", fields, 3);
+}
+
+/* Returns why the member has not answered a Status call by the deadline, or NULL if it has. */
+static const char *why_unanswered(struct shell *shell, const char *endpoint, int64_t deadline)
+{
+    const struct client_call_options options = {.deadline = deadline, .endpoint = endpoint};
+    struct client_error *error =
+        blocking_call(shell->client, CLIENT_STATUS, EMPTY_REQUEST, &options, shell->arena, NULL);
+    const char *reason = NULL;
+    if (error != NULL && error->local)
+        reason =
+            arena_strdup(shell->arena, error->cause != NULL ? error->cause : "the member does not answer");
     client_error_free(error);
+    return reason;
+}
+
+/* Logs why no data arrives. The stream waits for a connection without reporting errors, so make a short
+ * call to the same member to learn the reason. */
+static void explain_silence(struct shell *shell, const struct download *download, const char *endpoint)
+{
+    const char *reason = why_unanswered(shell, endpoint, client_deadline_after(SECOND));
+    log_wait(shell, download, endpoint, reason != NULL ? reason : "the member answers, but sends no data");
+}
+
+/* Like etcd's command, this one waits for a member that is not up yet, for as long as the options allow. */
+static struct error *wait_for_member(struct shell *shell, const struct download *download,
+                                     const struct client_call_options *options)
+{
+    for (int64_t silence = SILENCE_FIRST;; silence = SILENCE_AGAIN) {
+        int64_t deadline = client_deadline_after(silence);
+        bool is_last = options->deadline != 0 && options->deadline <= deadline;
+        const char *reason = why_unanswered(shell, options->endpoint, is_last ? options->deadline : deadline);
+        if (reason == NULL) return NULL;
+        if (shell->interrupted) return error_new(ERROR_CANCELED, "context canceled");
+        if (is_last) return error_new(ERROR_TIMEOUT, "context deadline exceeded: %s", reason);
+        log_wait(shell, download, options->endpoint, reason);
+    }
+}
+
+/* Takes ownership of `reason`. */
+static struct error *refuse_stale(struct error *reason)
+{
+    struct error *error = error_new(
+        ERROR_UNAVAILABLE,
+        "the member cannot confirm that it has all acknowledged writes (%s). Save the snapshot at another "
+        "member. If the cluster has lost its quorum, add --allow-stale, or set " ALLOW_STALE_VARIABLE
+        "=true, to save what this member has",
+        reason->text);
+    error_free(reason);
+    return error;
+}
+
+/* A member sends a snapshot of whatever it has, even if it has long been cut off. So first let it catch up. */
+static struct error *wait_until_current(struct shell *shell, struct download *download,
+                                        const struct client_call_options *options)
+{
+    if (download->allows_stale || shell->source != NULL) return NULL;
+    TRY(wait_for_member(shell, download, options));
+    struct error *error = read_barrier_wait(shell, options->endpoint, &download->acknowledged);
+    return error_is(error, ERROR_UNAVAILABLE) ? refuse_stale(error) : error;
+}
+
+/* Checks the revision of a complete temporary file, because a proxy may have passed the two calls to different members.
+ * Then removes the deleted values from it. The file is named by its descriptor, which nobody else can redirect. */
+static struct error *finish_file(struct shell *shell, const struct download *download)
+{
+    if (download->file.part == NULL) return NULL;
+    if (fflush(download->file.stream) != 0) return error_system(errno, "write %s", download->file.part);
+    const char *path = arena_printf(shell->arena, "/proc/self/fd/%d", fileno(download->file.stream));
+
+    struct changes_mark mark;
+    if (!call_succeeds(rows_read_file_mark(fs_real(), path, &mark)))
+        return NULL; /* `snapshot verify` says why */
+    if (mark.position.revision < download->acknowledged)
+        return refuse_stale(error_new(ERROR_UNAVAILABLE,
+                                      "its snapshot has revision %" PRId64 ", not %" PRId64,
+                                      mark.position.revision, download->acknowledged));
+    return snapshot_file_clear_free_pages(fs_real(), path);
 }
 
 /* Waits for the next event of the stream, and logs a warning during long silences. Returns false after an
@@ -165,7 +244,10 @@ static int save(struct shell *shell, const char *path, const struct client_call_
     const struct log_field created = LOG_STRING("path", download->file.part);
     if (download->file.part != NULL) shell_log(shell, LOG_INFO, "created temporary db file", &created, 1);
     download->is_output = download->file.is_output;
-    error = output_file_close(&download->file, receive(shell, download, options));
+    error = wait_until_current(shell, download, options);
+    if (error == NULL) error = receive(shell, download, options);
+    if (error == NULL) error = finish_file(shell, download);
+    error = output_file_close(&download->file, error);
     if (error != NULL) return fail(shell, error);
     const struct log_field fields[] = {LOG_SIZE("size", download->size), LOG_STRING("path", path)};
     shell_log(shell, LOG_INFO, "saved", fields, 2);
@@ -180,8 +262,8 @@ static int refuse_endpoints(struct shell *shell, const struct flag_value *endpoi
                       arena_join(shell->arena, endpoints->list, endpoints->list_size, " "));
 }
 
-/* Selects the member to ask: a reachable follower that votes and has applied the most. NULL after the error
- * was printed. */
+/* Selects the member to ask: a reachable follower that votes and has applied the most. One without a leader is the
+ * last resort. NULL after the error was printed. */
 static const char *pick_endpoint(struct shell *shell, const struct flag_value *endpoints)
 {
     const char *best = NULL;
@@ -194,6 +276,7 @@ static const char *pick_endpoint(struct shell *shell, const struct flag_value *e
         if (error != NULL) continue;
         bool leads = status->header != NULL && status->header->member_id == status->leader;
         uint64_t rank = 1 + 2 * status->raftappliedindex + (leads ? 0 : 1);
+        if (status->leader != 0) rank |= UINT64_C(1) << 63;
         if (status->islearner || rank <= best_rank) continue;
         best = endpoints->list[i];
         best_rank = rank;
@@ -205,7 +288,23 @@ static const char *pick_endpoint(struct shell *shell, const struct flag_value *e
     return best;
 }
 
+static const char *const save_variables[] = {ALLOW_STALE_VARIABLE, NULL};
+
+/* The option also has a variable, for tools whose command line cannot be changed. */
+static bool allows_stale(struct shell *shell, const struct invocation *line)
+{
+    const char *text = environment_get(shell->environment, ALLOW_STALE_VARIABLE);
+    bool is_set = false;
+    if (text == NULL || flag_changed(&line->flags, "allow-stale"))
+        return flag_bool(&line->flags, "allow-stale");
+    return text_parse_bool(text, &is_set, NULL) && is_set;
+}
+
 static const struct flag save_flags[] = {
+    {"allow-stale", 0, FLAG_BOOL, "false",
+     "without a quorum, save what the member has, which may lack acknowledged writes "
+     "(also " ALLOW_STALE_VARIABLE ")",
+     NULL},
     {"any-endpoint", 0, FLAG_BOOL, "false", "if there are several endpoints, pick one instead of failing",
      NULL},
     PROGRESS_FLAG,
@@ -231,7 +330,7 @@ static int run_save(struct shell *shell, const struct invocation *line)
         options.endpoint = pick_endpoint(shell, endpoints);
         if (options.endpoint == NULL) return SHELL_INTERRUPTED;
     }
-    struct download download = {.digest = EVP_MD_CTX_new()};
+    struct download download = {.allows_stale = allows_stale(shell, line), .digest = EVP_MD_CTX_new()};
     EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL);
     /* Large databases take long, so there is no time limit unless one was given. */
     if (flag_changed(&line->flags, "command-timeout"))
@@ -254,10 +353,12 @@ static const struct command snapshot_save = {
     .wrong_count = "snapshot save expects one argument <filename>",
     .summary = "Backs up the cluster to a file, from one member",
     .examples = "snapshot save backup.db",
-    .description = "With - as the file, the snapshot goes to standard output. `etcdutl snapshot verify` "
+    .description = "The snapshot has every write that was acknowledged before the command began. With - as "
+                   "the file, it goes to standard output. `etcdutl snapshot verify` "
                    "checks the file, and `etcdutl restore` restores it.",
     .flags = save_flags,
     .run = run_save,
+    .variables = save_variables,
     .takes = {WORD_FILE},
     .properties = COMMAND_ONLY_READS | COMMAND_TAKES_LONG};
 

@@ -174,30 +174,30 @@ void load_result_deinit(struct load_result *result)
     result->error_count = 0;
 }
 
-/* ---- Metrics ---- */
+/* ---- Pages and metrics ---- */
 
-enum { METRICS_SIZE_MAX = 16 * 1024 * 1024 };
+enum { PAGE_BYTES_MAX = 16 * 1024 * 1024 };
 
-struct metrics_page {
+struct http_page {
     int status;
     bool done;
-    struct buf body;
+    struct buf *body;
     struct error *error;
 };
 
 static void on_done(struct http1_client_request *request, const struct error *error)
 {
-    struct metrics_page *page = http1_client_request_context(request);
+    struct http_page *page = http1_client_request_context(request);
     page->done = true;
     page->status = http1_client_request_status(request);
-    buf_append_bytes(&page->body, http1_client_request_body(request));
+    buf_append_bytes(page->body, http1_client_request_body(request));
     if (error != NULL) page->error = error_new(error->kind, "%s", error->text);
 }
 
-static const struct http1_client_handler metrics_handler = {.on_done = on_done};
+static const struct http1_client_handler page_handler = {.on_done = on_done};
 
-static void fetch(const struct endpoint *endpoint, const struct transport_security *security, int64_t timeout,
-                  struct metrics_page *page)
+static void fetch(const struct endpoint *endpoint, const struct transport_security *security,
+                  const char *target, int64_t timeout, struct http_page *page)
 {
     struct loop *loop = loop_new();
     struct http1_client *client =
@@ -207,10 +207,10 @@ static void fetch(const struct endpoint *endpoint, const struct transport_securi
                                                              .connect_timeout = timeout});
     http1_client_request(client, &(struct http1_client_options){
                                      .method = "GET",
-                                     .target = "/metrics",
+                                     .target = target,
                                      .deadline = client_deadline_after(timeout),
-                                     .gather_limit = METRICS_SIZE_MAX,
-                                     .handler = &metrics_handler,
+                                     .gather_limit = PAGE_BYTES_MAX,
+                                     .handler = &page_handler,
                                      .context = page,
                                  });
     while (!page->done) loop_run_once(loop, -1);
@@ -218,12 +218,26 @@ static void fetch(const struct endpoint *endpoint, const struct transport_securi
     loop_free(loop);
 }
 
-static struct error *find_sample(struct metrics_page *page, const char *name, double *value)
+struct error *load_read_page(const struct client_options *options, const char *target, int64_t timeout,
+                             struct buf *body)
 {
-    if (page->error != NULL) return page->error;
-    if (page->status != 200) return error_new(ERROR_OTHER, "status %d", page->status);
+    struct endpoint where;
+    if (!endpoint_parse(options->endpoints[0], &where))
+        return error_new(ERROR_INVALID, "%s is not a valid endpoint", options->endpoints[0]);
+    struct http_page page = {.body = body};
+    struct tls *tls = NULL;
+    if (client_wants_tls(options, &where)) page.error = client_tls_new(&options->tls, &log_discard, &tls);
+    if (page.error == NULL)
+        fetch(&where, tls == NULL ? NULL : tls_http1_security(tls), target, timeout, &page);
+    tls_free(tls);
+    endpoint_deinit(&where);
+    if (page.error != NULL || page.status == 200) return page.error;
+    return error_new(ERROR_OTHER, "status %d", page.status);
+}
+
+static struct error *find_sample(const char *line, const char *name, double *value)
+{
     size_t size = strlen(name);
-    const char *line = buf_string(&page->body);
     while (*line != 0) {
         if (strncmp(line, name, size) == 0 && line[size] == ' ') {
             *value = strtod(line + size, NULL);
@@ -238,20 +252,9 @@ static struct error *find_sample(struct metrics_page *page, const char *name, do
 struct error *load_read_metric(const struct client_options *options, const char *name, int64_t timeout,
                                double *value)
 {
-    struct endpoint where;
-    const char *endpoint = options->endpoints[0];
-    if (!endpoint_parse(endpoint, &where))
-        return error_new(ERROR_INVALID, "%s is not a valid endpoint", endpoint);
-    struct metrics_page page = {.status = 0};
-    struct tls *tls = NULL;
-    struct error *error = NULL;
-    if (client_wants_tls(options, &where)) error = client_tls_new(&options->tls, &log_discard, &tls);
-    if (error == NULL) {
-        fetch(&where, tls == NULL ? NULL : tls_http1_security(tls), timeout, &page);
-        error = find_sample(&page, name, value);
-    }
-    tls_free(tls);
-    endpoint_deinit(&where);
-    buf_deinit(&page.body);
-    return error == NULL ? NULL : error_wrap(error, "read metrics of %s", endpoint);
+    struct buf page = {0};
+    struct error *error = load_read_page(options, "/metrics", timeout, &page);
+    if (error == NULL) error = find_sample(buf_string(&page), name, value);
+    buf_deinit(&page);
+    return error == NULL ? NULL : error_wrap(error, "read metrics of %s", options->endpoints[0]);
 }

@@ -37,8 +37,11 @@ struct error *load_run(const struct load_plan *plan, const struct client_options
                        void *context, struct load_result *result) __attribute__((warn_unused_result));
 void load_result_deinit(struct load_result *result);
 
-/* Reads the sample `name` from the /metrics page of the first endpoint, by HTTP or by HTTPS with the TLS
- * options. Blocks. */
+/* Appends the page `target` of the first endpoint to `body`, by HTTP or by HTTPS with the TLS options. Any status
+ * but 200 is an error. Blocks. */
+struct error *load_read_page(const struct client_options *options, const char *target, int64_t timeout,
+                             struct buf *body) __attribute__((warn_unused_result));
+/* Reads the sample `name` from that endpoint's /metrics page. */
 struct error *load_read_metric(const struct client_options *options, const char *name, int64_t timeout,
                                double *value) __attribute__((warn_unused_result));
 

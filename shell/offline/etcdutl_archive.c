@@ -1,6 +1,7 @@
 #include "shell/offline/etcdutl_archive.h"
 
 #include "archive/format/named_point.h"
+#include "archive/format/rows.h"
 #include "archive/restore/restore_checked.h"
 #include "archive/restore/verify.h"
 #include "base/arena_text.h"
@@ -102,6 +103,7 @@ struct restoring {
     /* `input` and `options` are set only for `snapshot restore`. */
     struct stored_input *input;
     struct restore_options *options;
+    int64_t continues_at; /* the revision at which the restored cluster starts */
 };
 
 /* Initializes `restoring`, and turns the progress line on unless --progress was given. That is safe because
@@ -115,6 +117,21 @@ static void restoring_init(struct restoring *restoring, struct shell *shell, con
     *restoring = (struct restoring){.restore = {place, .progress = {show_step, &restoring->steps}},
                                     .steps = {.shell = shell, .line = line},
                                     .accepted = accepted};
+}
+
+/* Parses a restore point. It may be followed by ".REVISION", at which the other members of the restored cluster have
+ * started; *continues_at is 0 without that. */
+static bool parse_point(const char *text, struct arena *arena, struct archive_point *point,
+                        int64_t *continues_at)
+{
+    const char *dot = strchrnul(text, '.');
+    uint64_t revision = 0;
+    *continues_at = 0;
+    if (*dot == '.' && (!text_parse_uint64(dot + 1, 10, &revision, NULL) || revision > INT64_MAX))
+        return false;
+    if (!point_parse(arena_printf(arena, "%.*s", (int)(dot - text), text), point)) return false;
+    *continues_at = (int64_t)revision;
+    return true;
 }
 
 int etcdutl_read_target(struct shell *shell, const struct invocation *line, const struct opened *opened,
@@ -136,7 +153,7 @@ int etcdutl_read_target(struct shell *shell, const struct invocation *line, cons
     if (!flag_changed(&line->flags, "point")) return SHELL_OK;
     if (target->time != 0 || target->revision != 0)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "choose one of --at, --rev and --point");
-    if (!point_parse(point, &target->point)) target->name = point;
+    if (!parse_point(point, shell->arena, &target->point, &(int64_t){0})) target->name = point;
     return SHELL_OK;
 }
 
@@ -238,6 +255,99 @@ static void print_restored(struct shell *shell, const char *verb, const struct a
         shell_print_error(shell, "Note: %s\n", restored->notes.texts[i]);
 }
 
+/* ---- the revision at which a member of `snapshot restore` continues ---- */
+
+struct error *etcdutl_revision_above(int64_t seen, int64_t *revision)
+{
+    if (seen > INT64_MAX / 2)
+        return error_new(ERROR_INVALID, "revision %" PRId64 " is too high to continue above", seen);
+    *revision = (seen / ETCDUTL_REVISION_STEP + 2) * ETCDUTL_REVISION_STEP;
+    return NULL;
+}
+
+static bool restores_several_members(const struct restoring *restoring)
+{
+    return strchr(flag_string(&restoring->steps.line->flags, "initial-cluster"), ',') != NULL;
+}
+
+/* Whether the other members have been restored alike and run already. The archive's higher revisions then come from the
+ * restored cluster itself. */
+static bool joins_running_members(const struct restoring *restoring)
+{
+    const struct archive_extent *extent = &restoring->restored.extent;
+    bool is_being_written = extent->time > restoring->began - CATCH_UP_MAX;
+    bool has_same_start = extent->origin < 0 || extent->origin == restoring->continues_at;
+    return flag_changed(&restoring->steps.line->flags, "point") && restores_several_members(restoring) &&
+           is_being_written && has_same_start;
+}
+
+/* Refuses a raise so small that revisions in the archive would be used again. Whoever wants no raise at all
+ * has said so with --bump-revision=0. */
+static struct error *check_raise_is_enough(const struct restoring *restoring)
+{
+    const struct archive_restored *restored = &restoring->restored;
+    int64_t seen = restored->extent.revision;
+    if (restoring->continues_at == restored->revision || restoring->continues_at > seen ||
+        joins_running_members(restoring))
+        return NULL;
+
+    uint64_t bump = flag_uint(&restoring->steps.line->flags, "bump-revision");
+    struct arena *arena = restoring->steps.shell->arena;
+    const char *remedy = bump != 0
+                             ? arena_printf(arena, "use --bump-revision %" PRIu64 " for all members",
+                                            (uint64_t)(seen - restored->revision) + bump)
+                             : arena_printf(arena, "restore all members again, the first with --point %s",
+                                            point_text(restored->point).text);
+    return error_new(ERROR_INVALID,
+                     "clients have seen revisions up to %" PRId64
+                     ", which this restore would repeat: %s, or use `etcdutl restore`",
+                     seen, remedy);
+}
+
+/* Sets restoring->continues_at: as --bump-revision or --point says, or else above all revisions in the files. */
+static struct error *choose_revision(struct restoring *restoring)
+{
+    const struct flag_set *flags = &restoring->steps.line->flags;
+    const struct archive_restored *restored = &restoring->restored;
+    int64_t agreed;
+    parse_point(flag_string(flags, "point"), restoring->steps.shell->arena, &(struct archive_point){0},
+                &agreed);
+    if (agreed == 0 && !flag_changed(flags, "bump-revision"))
+        return etcdutl_revision_above(restored->extent.revision, &restoring->continues_at);
+
+    uint64_t bump = flag_uint(flags, "bump-revision");
+    if (bump > (uint64_t)(INT64_MAX - restored->revision))
+        return error_new(ERROR_INVALID, "revision %" PRId64 " cannot be raised by %" PRIu64,
+                         restored->revision, bump);
+    restoring->continues_at =
+        flag_changed(flags, "bump-revision") ? restored->revision + (int64_t)bump : agreed;
+    if (agreed != 0 && agreed != restoring->continues_at)
+        return error_new(ERROR_INVALID,
+                         "--point says that the other members continue at revision %" PRId64
+                         ": leave out --bump-revision",
+                         agreed);
+    return check_raise_is_enough(restoring);
+}
+
+/* Returns the value of --point that gives the same state. For the other members of a cluster, it also has the revision. */
+static const char *point_to_repeat(const struct restoring *restoring)
+{
+    struct arena *arena = restoring->steps.shell->arena;
+    const struct point_text point = point_text(restoring->restored.point);
+    if (!restores_several_members(restoring)) return arena_strdup(arena, point.text);
+    return arena_printf(arena, "%s.%" PRId64, point.text, restoring->continues_at);
+}
+
+static void print_raise(const struct restoring *restoring)
+{
+    if (restoring->continues_at > restoring->restored.revision)
+        shell_print(restoring->steps.shell,
+                    "The cluster continues at %" PRId64 ", and all earlier revisions count as compacted\n",
+                    restoring->continues_at);
+}
+
+/* ---- snapshot restore ---- */
+
 static int try_restore(struct shell *shell, struct restoring *restoring)
 {
     const struct archive_restored *restored = &restoring->restored;
@@ -245,36 +355,28 @@ static int try_restore(struct shell *shell, struct restoring *restoring)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS,
                           "--dry-run needs an archive; `etcdutl snapshot verify` checks a snapshot file and "
                           "shows what it holds");
+    restoring->began = clock_wall();
     struct error *error = restore_into_scratch(restoring, ARCHIVE_FOR_TRIAL);
     remove_scratch(restoring);
+    if (error == NULL) error = choose_revision(restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
+
     print_restored(shell, "Would restore", restored);
+    print_raise(restoring);
     shell_print(shell,
                 "Keys: %" PRIu64 ", leases: %" PRIu64 ", users: %" PRIu64
                 "\nRestore exactly this with --point %s\n",
-                restored->keys, restored->leases, restored->users, point_text(restored->point).text);
+                restored->keys, restored->leases, restored->users, point_to_repeat(restoring));
     return SHELL_OK;
 }
 
-/* Refuses a --bump-revision so small that revisions in the archive would be used again. The exception is a
- * member that is restored after the other members have started, since the higher revisions then come from the
- * restored cluster itself. */
-static struct error *check_bump_is_enough(const struct restoring *restoring)
+/* A snapshot file or a data directory shows no revision beyond its own. */
+static struct error *read_own_revision(const char *database, struct archive_restored *restored)
 {
-    const struct flag_set *flags = &restoring->steps.line->flags;
-    const struct archive_restored *restored = &restoring->restored;
-    uint64_t bump = flag_uint(flags, "bump-revision"),
-             lead = (uint64_t)(restored->extent.revision - restored->revision);
-    bool joins_others = flag_changed(flags, "point") &&
-                        strchr(flag_string(flags, "initial-cluster"), ',') != NULL &&
-                        restored->extent.time > restoring->began - CATCH_UP_MAX &&
-                        (restored->extent.origin < 0 ||
-                         (uint64_t)restored->extent.origin == (uint64_t)restored->revision + bump);
-    if (bump == 0 || bump > lead || joins_others) return NULL;
-    return error_new(ERROR_INVALID,
-                     "clients have seen revisions up to %" PRId64 ", which this restore would repeat: use "
-                     "--bump-revision %" PRIu64 " for all members, or `etcdutl restore`",
-                     restored->extent.revision, lead + bump);
+    struct changes_mark mark;
+    TRY(rows_read_file_mark(fs_real(), database, &mark));
+    restored->revision = restored->extent.revision = mark.position.revision;
+    return NULL;
 }
 
 /* The make_database callback of member_restore. Opens the input here, if it is not open yet: by now the new
@@ -288,13 +390,22 @@ static struct error *make_members_database(void *context, const char *path)
     if (input->opened.path == NULL) TRY(stored_input_open(input, &options->snapshot, 1, ""));
     options->is_alone_by_default =
         input->opened.kind != OPENED_SNAPSHOT && !flag_changed(&line->flags, "initial-cluster");
-    if (input->opened.kind != OPENED_BACKUPS)
-        return stored_input_to_database(input, path, options->skip_hash_check);
+    if (input->opened.kind == OPENED_BACKUPS) {
+        restoring->restore.place = input->opened.place;
+        restoring->began = clock_wall();
+        TRY(make_database(restoring, path));
+    } else {
+        TRY(stored_input_to_database(input, path, options->skip_hash_check));
+        /* etcd's form of the command raises the revision only on request. */
+        if (!flag_changed(&line->flags, "from")) return NULL;
+        TRY(read_own_revision(path, &restoring->restored));
+    }
 
-    restoring->restore.place = input->opened.place;
-    restoring->began = clock_wall();
-    TRY(make_database(restoring, path));
-    return check_bump_is_enough(restoring);
+    TRY(choose_revision(restoring));
+    options->bump_revision = 0;
+    if (restoring->continues_at > restoring->restored.revision)
+        options->first_revision = restoring->continues_at;
+    return NULL;
 }
 
 /* Whether the command uses only what etcd's `snapshot restore` has: one file or pipe, and no flag that
@@ -337,15 +448,16 @@ int etcdutl_restore_input(struct stored_input *input, const struct invocation *l
     options->context = NULL;
     if (is_plain) progress_end(&progress);
     if (error != NULL) return stored_input_fail(input, error);
+    if (input->opened.kind == OPENED_BACKUPS) print_restored(shell, "Restored", &restoring.restored);
+    print_raise(&restoring);
     if (input->opened.kind != OPENED_BACKUPS) return SHELL_OK;
 
-    print_restored(shell, "Restored", &restoring.restored);
     /* Print the exact point, because "10m" or "the last state" would select another state a moment later. */
     shell_print(shell, "%s --point %s\n",
-                strchr(options->initial_cluster, ',') != NULL
+                restores_several_members(&restoring)
                     ? "All members must get the same state: restore the others from the same files, with"
                     : "The same state can be restored again with",
-                point_text(restoring.restored.point).text);
+                point_to_repeat(&restoring));
     return SHELL_OK;
 }
 

@@ -19,7 +19,14 @@
             NULL                                                                                             \
     }
 
+/* A restore skips at least this many revisions, because clients may have seen revisions that are in no file. */
+#define ETCDUTL_REVISION_STEP INT64_C(1000000000)
+
 extern const struct command etcdutl_snapshot_keep, etcdutl_snapshot_release;
+
+/* Chooses the revision at which a restored cluster continues, if `seen` is the highest that is known to have existed.
+ * It is rounded, so that hosts usually agree on it even if their files end at different revisions. */
+struct error *etcdutl_revision_above(int64_t seen, int64_t *revision) __attribute__((warn_unused_result));
 
 /* Returns the directories given with --from, and as arguments from `first_word` on. */
 struct archive_place etcdutl_source_directories(struct shell *shell, const struct invocation *line,

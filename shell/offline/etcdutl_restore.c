@@ -15,16 +15,13 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/etcdutl_archive.h"
+#include "shell/offline/restore_rules.h"
 #include "shell/offline/restore_site.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
-
-/* A restore skips at least this many revisions, because clients may have seen revisions that are in no
- * file. */
-#define REVISION_STEP INT64_C(1000000000)
 
 #define TEXT(...) arena_printf(job->shell->arena, __VA_ARGS__)
 
@@ -50,6 +47,7 @@ struct job {
     struct plan plan;
     int64_t seen; /* the highest revision that is known to have existed */
     struct stored_members backup;
+    struct restore_rules rules;
     const char *list;
     struct cluster_initial members;
     const struct cluster_initial_member *own; /* this host's member; NULL only in a dry run */
@@ -122,19 +120,16 @@ static int64_t highest_revision_near_source(const struct job *job)
     return revision;
 }
 
-/* Makes the plan on the first host. The new revision is rounded, so that hosts usually reach the same plan
- * even if each is run without --plan. */
+/* Makes the plan on the first host. */
 static struct error *make_plan(struct job *job)
 {
     const int64_t known[] = {job->state.revision, highest_revision_near_source(job), job->site.revision,
                              highest_revision_in(job->site.backups), flag_int(&job->line->flags, "above")};
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
         if (known[i] > job->seen) job->seen = known[i];
-    if (job->seen > INT64_MAX / 2)
-        return error_new(ERROR_INVALID, "revision %" PRId64 " is too high to continue above", job->seen);
 
     job->plan.point = job->state.point;
-    job->plan.revision = (job->seen / REVISION_STEP + 2) * REVISION_STEP;
+    TRY(etcdutl_revision_above(job->seen, &job->plan.revision));
     job->plan.check = plan_checksum(job);
     return NULL;
 }
@@ -160,12 +155,12 @@ static struct error *check_plan(const struct job *job)
                      has_backups(job) ? TEXT(" and with --point %s", point_text(job->plan.point).text) : "");
 }
 
-/* Whether `revision` is newer than the restored state. On later hosts, a revision at least REVISION_STEP
+/* Whether `revision` is newer than the restored state. On later hosts, a revision at least ETCDUTL_REVISION_STEP
  * ahead does not count: it follows a restore, and may come from members that have already started. */
 static bool is_later(const struct job *job, int64_t revision)
 {
     return revision > job->state.revision &&
-           (job->is_first_host || revision - job->state.revision < REVISION_STEP);
+           (job->is_first_host || revision - job->state.revision < ETCDUTL_REVISION_STEP);
 }
 
 /* Fails if the newest state was requested, but this host has a later one. The source may be from a member
@@ -276,6 +271,10 @@ static void show_plan(const struct job *job)
         shell_print(shell, "%-10s%s at %s%s\n", i == 0 ? "Members" : "", member->name, urls_of(job, member),
                     member == job->own ? " (this host)" : "");
     }
+
+    struct buf rules = {0};
+    restore_rules_describe(&job->rules, shell->arena, &rules);
+    shell_print(shell, "%s", arena_take_text(shell->arena, &rules));
     if (job->own != NULL)
         shell_print(shell, "Directory %s%s\n", job->site.data,
                     job->site.origin[0] != '\0' ? TEXT(", from %s", job->site.origin) : "");
@@ -364,6 +363,7 @@ static struct error *restore_database_and_plan(struct job *job, const char *fold
     TRY(choose_members(job));
     TRY(find_own_member(job));
     TRY(job->is_first_host ? make_plan(job) : check_plan(job));
+    restore_rules_find(&job->rules, &job->site, &job->input.opened, job->state.series);
     show_plan(job);
     return check_is_newest(job);
 }
@@ -391,9 +391,14 @@ static struct error *move_database(void *context, const char *path)
     return fs_rename(fs_real(), ((const struct job *)context)->database, path);
 }
 
+static const char *cluster_token(const struct job *job)
+{
+    return TEXT("restored-%" PRId64 "-%08" PRIx32 "-%08" PRIx32, job->state.revision, job->plan.point.check,
+                job->plan.check);
+}
+
 static struct error *make_member(struct job *job)
 {
-    const struct plan *plan = &job->plan;
     return member_restore(&(const struct restore_options){
         .snapshot = job->database,
         .make_database = move_database,
@@ -402,10 +407,9 @@ static struct error *make_member(struct job *job)
         .data_directory = job->site.new_data,
         .wal_directory = job->site.new_wal,
         .initial_cluster = job->list,
-        .initial_cluster_token = TEXT("restored-%" PRId64 "-%08" PRIx32 "-%08" PRIx32, job->state.revision,
-                                      plan->point.check, plan->check),
+        .initial_cluster_token = cluster_token(job),
         .initial_advertise_peer_urls = urls_of(job, job->own),
-        .first_revision = plan->revision,
+        .first_revision = job->plan.revision,
         .drops_alarms = true,
         .fs = fs_real(),
         .logger = &log_discard,
@@ -429,6 +433,9 @@ static struct error *restore(struct job *job)
     if (!shell_confirm(job->shell, "Restore this?")) return error_new(ERROR_CANCELED, "nothing was changed");
 
     TRY(make_member(job));
+    TRY(restore_rules_save(&job->rules, site,
+                           &(const struct restored_cluster){&job->members, cluster_token(job),
+                                                            &job->backup}));
     TRY(restore_site_install(site, job->plan.revision, &job->backup));
     show_next_steps(job);
     return NULL;
@@ -490,6 +497,7 @@ static int run_restore(struct shell *shell, const struct invocation *line)
         error = job.is_dry_run ? dry_run(&job) : advise(&job, restore(&job));
 
     restore_site_clean(&job.site);
+    restore_rules_deinit(&job.rules);
     cluster_initial_deinit(&job.members);
     stored_input_deinit(&job.input);
     if (status == SHELL_OK && error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
@@ -533,7 +541,8 @@ const struct command etcdutl_restore = {
                 "restore backups --at 14:32",
     .description = "Stop all members, and run this on one host. It takes the members from the backup, and "
                    "this member's name, directory and user from its unit, manifest or configuration. It sets "
-                   "the old files aside, continues above every known revision, and prints the command for "
+                   "the old files aside, keeps the rules and live settings, continues above every known "
+                   "revision, and prints the command for "
                    "each other host. If the backup leaves a doubt, it changes nothing and lists the choices.",
     .flags = flags,
     .run = run_restore,

@@ -198,7 +198,9 @@ const struct flag etcdutl_restore_flags[] = {
     {"initial-cluster-token", 0, FLAG_STRING, "etcd-cluster",
      "Token that identifies the new cluster; use the same one for all its members", NULL},
     {"bump-revision", 0, FLAG_UINT, "0",
-     "Add this to the revision, so that clients never see it go back; needs --mark-compacted", NULL},
+     "Add this to the revision, so that clients never see it go back; needs --mark-compacted. With --from, 0 "
+     "keeps the revision",
+     NULL},
     {"mark-compacted", 0, FLAG_BOOL, "false",
      "Mark all earlier revisions as compacted, so that watchers start over; needs --bump-revision", NULL},
     ETCDUTL_ARCHIVE_FLAG,
@@ -284,7 +286,8 @@ const struct command etcdutl_snapshot_restore = {
     .description =
         "The snapshot may be packed or in a directory, and may come from a pipe; - is standard input. With "
         "--from, any point in a continuous archive can be restored: --at, --rev, --point, or else the "
-        "latest. For a whole cluster, `etcdutl restore` needs none of these options.",
+        "latest. The revision is then raised, so that watchers start over. For a whole cluster, `etcdutl "
+        "restore` needs none of these options.",
     .flags = etcdutl_restore_flags,
     .run = run_restore,
 };

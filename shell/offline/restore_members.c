@@ -42,6 +42,14 @@ static const uint64_t *ids_of(const struct cluster *cluster, struct arena *arena
     return ids;
 }
 
+static const char *const *names_of(const struct cluster *cluster, struct arena *arena)
+{
+    const char **names = arena_alloc(arena, (cluster_member_count(cluster) + 1) * sizeof(*names));
+    for (size_t i = 0; i < cluster_member_count(cluster); i++)
+        names[i] = arena_strdup(arena, name_for_list(cluster, cluster_member_at(cluster, i), arena));
+    return names;
+}
+
 struct error *restore_members_read(const char *database, struct arena *arena, struct stored_members *members)
 {
     const struct backend_options options = {.read_only = true, .logger = &log_discard};
@@ -53,7 +61,8 @@ struct error *restore_members_read(const char *database, struct arena *arena, st
     struct error *error = cluster_load(cluster, backend);
     if (error == NULL)
         *members = (struct stored_members){list_of(cluster, false, arena), list_of(cluster, true, arena),
-                                           ids_of(cluster, arena), cluster_member_count(cluster)};
+                                           ids_of(cluster, arena), names_of(cluster, arena),
+                                           cluster_member_count(cluster)};
     cluster_free(cluster);
     error_free(backend_close(backend));
     return error;

@@ -16,6 +16,7 @@ struct stored_members {
      * voter as either. */
     const char *voters;
     const uint64_t *ids;
+    const char *const *names; /* one for each id */
     size_t count;
 };
 

@@ -275,6 +275,20 @@ bool restore_site_is_foreign(const struct restore_site *site, const struct store
 
 /* ---- replacing the files ---- */
 
+const char *restore_site_last_files(const struct restore_site *site)
+{
+    const char *last = site->data;
+    if (exists(TEXT("%s/member", site->data)) || !exists(TEXT("%s/" DATADIR_UNFINISHED, site->data)))
+        return last;
+
+    struct fs_listing files;
+    error_free(fs_list_in(fs_real(), site->data, site->arena, &files));
+    for (size_t i = 0; i < files.count; i++)
+        if (string_starts_with(files.names[i], ASIDE) && strverscmp(files.paths[i], last) > 0)
+            last = files.paths[i];
+    return last;
+}
+
 struct error *restore_site_check_stopped(const struct restore_site *site)
 {
     if (!site->is_running && !is_locked(TEXT("%s/member/snap/db", site->data))) return NULL;

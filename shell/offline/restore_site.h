@@ -55,6 +55,10 @@ struct error *restore_site_find(struct restore_site *site, const char *name, con
  * replaced it. */
 bool restore_site_is_foreign(const struct restore_site *site, const struct stored_members *backup);
 
+/* Returns the data directory with the member's last files. That is `data`, unless a restore was interrupted just after
+ * it had set them aside. */
+const char *restore_site_last_files(const struct restore_site *site);
+
 /* Fails if the member is running. The error includes the command that stops it. */
 struct error *restore_site_check_stopped(const struct restore_site *site) __attribute__((warn_unused_result));
 /* Creates the folders for the new files, and locks the data directory against other restores. */

@@ -315,21 +315,33 @@ void registers_encode_file(const struct registers *registers, int64_t now, int64
     arena_free(arena);
 }
 
-struct error *registers_merge_file(struct registers *registers, struct bytes file, int64_t now, int64_t wall)
+struct error *registers_unpack_file(struct bytes file, struct arena *arena,
+                                    const Cetcdpb__Registers **message)
 {
     if (!bytes_starts_with(file, BYTES_LITERAL(FILE_VERSION)))
         return error_new(ERROR_CORRUPT, "it is damaged, or in the format of a later release");
     if (file.size < MESSAGE_OFFSET || be64_get(file.data + CHECKSUM_OFFSET) != checksum_of(file))
         return error_new(ERROR_CORRUPT, "it is damaged: its checksum is wrong");
+    *message = (void *)message_unpack(&cetcdpb__registers__descriptor, bytes_skip(file, MESSAGE_OFFSET),
+                                      arena, NULL);
+    return *message != NULL ? NULL : error_new(ERROR_CORRUPT, "it is damaged: its content is malformed");
+}
 
+struct error *registers_merge_file(struct registers *registers, struct bytes file, int64_t now, int64_t wall)
+{
     struct arena *arena = arena_new();
+    const Cetcdpb__Registers *other;
+    struct error *error = registers_unpack_file(file, arena, &other);
+    if (error != NULL) {
+        arena_free(arena);
+        return error;
+    }
+
     int64_t saved_at = clamp_int64((int64_t)be64_get(file.data + WALL_CLOCK_OFFSET), 0, wall);
-    const Cetcdpb__Registers *other = (void *)message_unpack(&cetcdpb__registers__descriptor,
-                                                             bytes_skip(file, MESSAGE_OFFSET), arena, NULL);
     /* Do not refuse a file without values or writers for being from another cluster: it holds at most a
      * note. */
-    bool is_empty = other != NULL && other->n_seen + other->n_registers == 0;
-    struct error *error = is_empty ? NULL : registers_merge(registers, other, now - (wall - saved_at));
+    bool is_empty = other->n_seen + other->n_registers == 0;
+    error = is_empty ? NULL : registers_merge(registers, other, now - (wall - saved_at));
     if (error == NULL && other->cluster_id == registers->cluster_id) {
         registers_set_note(registers, other->note);
         buf_clear(&registers->annex);

@@ -93,6 +93,9 @@ bool registers_would_change(const struct registers *registers, const Cetcdpb__Re
  */
 
 void registers_encode_file(const struct registers *registers, int64_t now, int64_t wall, struct buf *out);
+/* Checks a file of any cluster, and sets *message to what it holds. */
+struct error *registers_unpack_file(struct bytes file, struct arena *arena,
+                                    const Cetcdpb__Registers **message) __attribute__((warn_unused_result));
 /* Merges the content of a file. Changes nothing if it fails. */
 struct error *registers_merge_file(struct registers *registers, struct bytes file, int64_t now, int64_t wall)
     __attribute__((warn_unused_result));

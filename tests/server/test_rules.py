@@ -3,7 +3,9 @@ import contextlib
 import http.client
 import json
 import queue
+import re
 import shlex
+import shutil
 import threading
 import time
 from pathlib import Path
@@ -309,12 +311,32 @@ def test_a_rule_acts_under_nospace_and_is_saved_when_the_disk_allows(member):
     wait_for("the file", file.exists)
 
 
-def test_a_restored_cluster_has_no_rules(member):
-    rule(member, "block user:a")
-    member.ctl("snapshot", "save", copy := member.sandbox.path("copy"))
+def test_a_restore_keeps_the_last_rules_and_settings(sandbox):
+    def restore_and_check(source):
+        plan = run(OURS.etcdutl, "restore", source, f"--data-dir={member.data}", f"--name={member.name}").stdout
+        assert "Rule      kept: block user:a\n" in plan and "Setting   auto-compaction-retention=periodic:72h" in plan
+        assert list(listed(member.start("--backup-keep=300"))) == ["kept"]
+        shown = member.ctl("config", "show").stdout
+        assert re.search(r"auto-compaction-retention +72h\S* \(override", shown) and re.search(r"backup-keep +300 \(flag", shown)
+        member.stop()
+
+    backups = sandbox.path("backups")
+    member = sandbox.member(f"--backup-dir={backups}").start()
+    rule(member, "block user:b --name=removed")
+    member.ctl("snapshot", "save", copy := sandbox.path("copy"))
+    rule(member, "remove removed")
+    rule(member, "block user:a --name=kept")
+    member.ctl("config", "set", "auto-compaction-retention=72h", "backup-keep=200")
     member.stop()
-    run(OURS.etcdutl, "restore", copy, f"--data-dir={member.data}", f"--name={member.name}")
-    assert not listed(member.start())
+    member.start("--backup-keep=300")  # this edit wins over the override, also after a restore
+    wait_for("the archive has them", lambda: any(b"edited/" in file.read_bytes() for file in backups.glob("archive/*/rules-*[!t]")))
+    member.stop()
+    shutil.copytree(backups, sandbox.path("off-host"))
+
+    restore_and_check(copy)
+    shutil.rmtree(member.data)
+    shutil.rmtree(backups)
+    restore_and_check(sandbox.path("off-host"))
 
 
 @pytest.mark.timed

@@ -54,7 +54,7 @@ server/services          base api password mvcc bolt backend node net grpc serve
 server/peer              base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
                          server/conditions rules server/rules
 server/maintenance       base api fs bolt backend cluster node member net server/options server/engine server/peer archive/format
-                         archive/ship archive/retain archive/write server/settings
+                         archive/ship archive/retain archive/write server/settings rules
 server/http              base api wal backend node net tls http grpc server/process server/options server/engine server/services
                          server/peer server/maintenance server/accounting server/conditions server/rules
 server/forwarder         base net server/log
@@ -81,9 +81,10 @@ shell/base               base api value host fs net client source shell/present
 shell/transfer           base api value fs mvcc lease member archive/ship archive/retain archive/write net http client shell/present
                          shell/base
 shell/offline            base api raft fs backend mvcc cluster net client member archive/format archive/restore archive/ship rescue shell/present
-                         password tls host source shell/base
+                         password tls host source shell/base rules
 shell/commands           base api value host accounting fs net tls http client source triage shell/present shell/base triage/judge
                          triage/collect triage/facts triage/report logs playback incident shell/transfer shell/offline rules
+                         member archive/format
 shell/script             base api mvcc shell/present shell/base shell/commands
 shell/txn                base api client value mvcc shell/present shell/base shell/transfer shell/commands shell/script
 shell/repl               base api value accounting fs mvcc net client shell/present shell/base shell/transfer shell/commands

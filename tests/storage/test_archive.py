@@ -48,9 +48,11 @@ def state_of(member):
 
 
 def restore(member, directory, *target, status=0):
+    """Keeps the revision, so that the result can be compared with the original."""
     shutil.rmtree(member.data, ignore_errors=True)
-    return run(OURS.etcdutl, "snapshot", "restore", f"--from={directory}", *target, f"--data-dir={member.data}", f"--name={member}",
-               f"--initial-cluster={member}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}", status=status)
+    return run(OURS.etcdutl, "snapshot", "restore", f"--from={directory}", *target, "--bump-revision=0", f"--data-dir={member.data}",
+               f"--name={member}", f"--initial-cluster={member}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}",
+               status=status)
 
 
 def restored_state(spare, directory, *target):
@@ -115,7 +117,7 @@ def test_at_is_taken_wherever_rev_is_also_after_a_restart(sandbox):
     watch.wait_for_log("newest")
     assert watch.log().split() == ["PUT", "/k", "new", "PUT", "/k", "newest"]
     watch.kill()
-    for at, status, text in (("1h", 1, "have kept times since"), ("2100-01-01", 128, "in the future"), ("17", 128, "--rev")):
+    for at, status, text in (("1h", 1, "have kept times since"), ("2100-01-01", 1, "in the future"), ("17", 128, "--rev")):
         assert text in member.ctl("get", "/k", "--at", at, status=status).stderr
     assert "choose one" in member.ctl("get", "/k", "--at=1s", "--rev=2", status=128).stderr
     assert "not --at" in member.ctl("txn", input="\nget /k --at 1s\n\n\n", status=128).stderr
@@ -325,7 +327,7 @@ def test_a_time_is_never_read_in_another_history(sandbox):
         assert run(OURS.etcdctl, "--from", directory, "get", "k", "--at", times[value]).stdout == f"k\n{value}\n"
     for value in "undone", "beyond":
         revert = "revert", "k", "--overwrite", "--at", times[value], "--from"
-        run(OURS.etcdctl, "--from", directory, "get", "k", "--at", times[value], status=128)
+        run(OURS.etcdctl, "--from", directory, "get", "k", "--at", times[value], status=1)
         refusal = member.ctl(*revert, directory, status=1).stderr
         member.ctl(*revert, shlex.split(refusal.partition("for that time, specify")[2])[0])
         assert member.client.get(b"k").kvs[0].value == value.encode()

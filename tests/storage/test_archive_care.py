@@ -197,7 +197,7 @@ def test_the_recipe_of_the_guide_leads_from_a_lost_host_to_a_serving_cluster(san
     if tool == "rclone":
         assert "archive" not in run("rclone", "lsf", "-R", "s3:etcd", env=env).stdout
     cluster = sandbox.cluster(3)
-    flags = ["--initial-cluster", ",".join(f"{one}={one.peer_url}" for one in cluster)]
+    flags = ["--initial-cluster", ",".join(f"{one}={one.peer_url}" for one in cluster), "--bump-revision=0"]
     for one in cluster:
         said = etcdutl("restore", "--from", env["ARCHIVE"], *flags, f"--data-dir={one.data}", f"--name={one}", f"--initial-advertise-peer-urls={one.peer_url}")
         flags[2:] = said.stdout.split()[-2:]

@@ -324,3 +324,33 @@ def test_etcds_command_does_not_repeat_revisions_in_a_second_try(sandbox):
                                  status=1).stderr
     restore_to(5, re.search(r"--bump-revision (\d+)", restore_to(5, 1000, status=1).stderr)[1])
     assert member.start().client.revision() > seen
+
+
+def test_etcds_command_raises_the_revision_of_an_archive_alike_on_all_hosts(sandbox):
+    def restore_member(member, *target, status=0):
+        shutil.rmtree(member.data, ignore_errors=True)
+        return run(OURS.etcdutl, "snapshot", "restore", *target, *place(member), f"--initial-cluster={cluster.initial_cluster()}",
+                   f"--initial-advertise-peer-urls={member.peer_url}", status=status)
+
+    (source,), backups = archiving(sandbox)
+    source.stop()
+    shutil.copytree(backups, older := sandbox.path("older"))
+    shutil.rmtree(source.data)
+    run(OURS.etcdutl, "snapshot", "restore", "--from", backups, f"--data-dir={source.data}")
+    write(source.start(), b"later", 1)
+    seen = source.client.revision()
+    source.stop()
+    assert seen > 10**9
+
+    # Only the first host's files show the revisions since that restore.
+    cluster = sandbox.cluster(2)
+    point = restore_member(cluster[0], "--from", backups, "--rev=5").stdout.split()[-1]
+    assert "leave out --bump-revision" in restore_member(cluster[1], "--from", older, "--point", point, "--bump-revision=0", status=1).stderr
+    restore_member(cluster[1], "--from", older, "--point", point)
+    first, second = (member.client.revision() for member in cluster.start())
+    assert first == second > seen
+    assert "compacted" in cluster[0].ctl("get", "app/0", f"--rev={seen}", status=1).stderr
+
+    cluster.stop()
+    repeating = f"{point.partition('.')[0]}.1000"
+    assert "would repeat" in restore_member(cluster[1], "--from", backups, "--point", repeating, status=1).stderr

@@ -17,6 +17,7 @@
  *           POSITION-STEADY-WRITER-POSITION-STEADY.changes.zst      a *finished* file, with its end; compressed
  *           after-ID-STEADY[-other]                 a *link*: how far series ID had come when this one began
  *           restored-as-CLUSTER-STEADY              that cluster has replaced this one (retain/replaced_cluster.h)
+ *           rules-MEMBER-CHECKSUM                   that member's traffic rules and overrides (rule_copies.h)
  *           NUMBER.part                             a temporary file
  *
  * A *series* is one history of one cluster, without a gap: its first base and its changes give every state since. Later

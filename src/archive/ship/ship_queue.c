@@ -1,6 +1,7 @@
 #include "archive/ship/ship_queue.h"
 
 #include "archive/format/named_point.h"
+#include "archive/format/rule_copies.h"
 #include "archive/format/series.h"
 #include "base/array.h"
 #include "base/cstring.h"
@@ -155,6 +156,8 @@ static void enqueue(struct queue *queue, const char *path)
 static void enqueue_series(struct queue *queue, const struct archive_series *series)
 {
     for (size_t i = 0; i < series->link_count; i++) enqueue(queue, series->links[i].path);
+    const struct fs_listing rules = rule_copies_list(queue->round->fs, series->path, queue->arena);
+    for (size_t i = 0; i < rules.count; i++) enqueue(queue, rules.paths[i]);
     for (size_t i = 0; i < series->base_count; i++)
         if (series->bases[i].path != NULL) enqueue(queue, series->bases[i].path);
     for (size_t i = 0; i < series->change_count; i++)
