@@ -13,7 +13,7 @@ enum { RULES_MAX = 100 };
 
 static char *register_name(const char *name, struct arena *arena)
 {
-    return arena_printf(arena, RULES_REGISTER "%s", name);
+    return arena_printf(arena, REGISTER_OF_RULE "%s", name);
 }
 
 /* ---- operators' requests; the lock is held ---- */

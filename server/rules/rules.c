@@ -56,7 +56,7 @@ static struct active_rule *activate(struct rules *rules, const struct register_v
         (void *)message_unpack(&cetcdpb__rule__descriptor, buf_bytes(&value->value), arena, NULL);
     bool is_whole = rule != NULL && cetcdpb__rule__get_packed_size(rule) == value->value.size;
     if (!is_whole || !call_succeeds(rule_check(rule)) ||
-        strcmp(rule->name, value->name + strlen(RULES_REGISTER)) != 0) {
+        strcmp(rule->name, value->name + strlen(REGISTER_OF_RULE)) != 0) {
         arena_free(arena);
         return NULL;
     }
@@ -110,7 +110,7 @@ static void rebuild_active_rules(struct rules *rules)
     rules->unknown_count = 0;
     for (size_t i = 0; i < registers->count; i++) {
         const struct register_value *value = &registers->values[i];
-        bool is_rule = bytes_starts_with(bytes_from_string(value->name), BYTES_LITERAL(RULES_REGISTER));
+        bool is_rule = bytes_starts_with(bytes_from_string(value->name), BYTES_LITERAL(REGISTER_OF_RULE));
         if (!is_rule || registers_find(registers, value->name) != value) continue;
         struct active_rule *active = rules_find_edit(rules, value->edit);
         if (active == NULL) active = activate(rules, value);

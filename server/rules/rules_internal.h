@@ -15,6 +15,7 @@
 
 #include "rules/bucket.h"
 #include "rules/footprint.h"
+#include "rules/register_names.h"
 #include "rules/rulebook.h"
 #include "server/accounting/connections.h"
 #include "server/engine/engine.h"
@@ -24,8 +25,6 @@
 #include "server/settings/overrides.h"
 
 #include <pthread.h>
-
-#define RULES_REGISTER "rule/" /* the prefix of a rule's register; the rule's name follows */
 
 /* The bytes, keys and leases that the clients under a cap hold through one member. */
 struct cap_share {
