@@ -1,7 +1,8 @@
 """Real members under real faults, judged only by what their clients saw.
 
 A seed selects the cluster and ten steps of overlapping faults: kills, pauses, hung disks, power failures, partitions, broken
-connections, membership changes, upgrades and rollbacks. Two more steps damage the files of a minority. Then this must hold:
+connections, membership changes, upgrades and rollbacks. Two more steps damage the files of a minority, and one shrinks the
+cluster to a single member and grows it again. Then this must hold:
 
 - All calls are linearizable, and each write is applied at most once, whether it was answered or not.
 - No lease expires before its confirmed TTL, and no watch loses or repeats an event.
@@ -9,10 +10,10 @@ connections, membership changes, upgrades and rollbacks. Two more steps damage t
 - No member finds damage, or heals, unless its files were damaged.
 - No member exits, the cluster recovers by itself after each step, and at the end all members have the same HashKV.
 
-`--without damage` leaves out the last two steps, and `--without node` the watchers that need npm. The modules are:
+`--without damage` leaves out the steps with damage, and `--without node` the watchers that need npm. The modules are:
 
     schedule  what a seed decides: the cluster and its faults
-    limits    what etcd cannot be held to
+    limits    what etcd and our last release cannot be held to
     faults    the faults
     world     the members, and the waits for their service
     patience  how long such a wait lasts

@@ -20,13 +20,14 @@ from harness.programs import OURS, run
 
 from .clients import Locker
 from .disk import hanging_syncs
-from .history import Calm
+from .history import Calm, Request
 from .limits import Limit, limits_of
 from .relays import MISHAPS, Mishaps, Partition, SlowAccept
 from .world import TIMEOUT, Machine
 
 FEWEST, MOST = 3, 5  # members
 SHORT_GAP = 0.3      # seconds; a proxy's restart
+REMOVAL_DELAY = 2    # seconds for which a removed member may still answer
 
 
 class Role(enum.Enum):
@@ -348,11 +349,21 @@ def promote(world, rng, member):
     member.is_voter = True
 
 
+def _read_until_it_ends(world, removed):
+    """A removed member serves for a moment longer, while the others may already have a new leader."""
+    end = world.now() + REMOVAL_DELAY
+    while removed.running and world.now() < end:
+        if world.recorder.put(world.voters()[0], "probe", timeout=0.1).revision:
+            world.recorder.call(removed, Request("probe"), timeout=0.1)
+        time.sleep(0.02)
+
+
 def _remove(world, rng, member):
     """It may end at any moment from now on, so no other fault gets it."""
     world.members = world.others(member)
     yield from _change(world, rng, f"remove {member}", lambda client: client.member_remove(ID=member.member_id),
                        lambda listed: member.relay_url not in listed)
+    _read_until_it_ends(world, member)
     member.kill()
 
 
@@ -367,6 +378,29 @@ def member_change(world, rng):
             yield from _remove(world, rng, *_pick(world, rng, candidates))
     else:
         yield from _add(world, rng)
+
+
+def _make_leader(world, member):
+    def leads():
+        _hand_over(world, member)
+        return world.leader() is member
+    world.wait(f"{member} leads", leads)
+
+
+@fault(0, Role.ALONE)  # it has a step of its own
+def shrink(world, rng):
+    """Removes all members but one of ours, each mostly while it leads, and grows the cluster again."""
+    size, last = len(world.voters()), rng.choice([voter for voter in world.voters() if voter.release is OURS])
+    for member in sorted(rng.sample(world.others(last), len(world.members) - 1), key=lambda member: member.is_voter):
+        reads_alone = len(world.members) == 2 and Limit.READS_ALONE in limits_of(member.release)
+        _make_leader(world, member if member.is_voter and not reads_alone and rng.random() < 0.8 else last)
+        list(_remove(world, rng, member))
+        world.recover()
+    yield f"to {last}"
+    while len(world.members) < size:
+        list(_add(world, rng))
+        for learner in world.others(*world.voters()):
+            list(promote(world, rng, learner))
 
 
 # ---- members that are resumed from older copies ----
@@ -509,3 +543,4 @@ def damage(world, rng):
 
 
 DAMAGE, = (one for one in FAULTS if one.run is damage)
+SHRINK, = (one for one in FAULTS if one.run is shrink)

@@ -1,7 +1,7 @@
 """What a cluster cannot be held to because one of its members is not today's server. Everything else holds for every mix."""
 import enum
 
-from harness.programs import ETCD35, ETCD36, ETCD37
+from harness.programs import ETCD35, ETCD36, ETCD37, LAST_RELEASE
 
 
 class Limit(enum.Flag):
@@ -10,6 +10,7 @@ class Limit(enum.Flag):
     NO_POWER_LOSS = enum.auto()    # such a member is killed, but its disk keeps what was not synced
     LEASES_BY_CLOCK = enum.auto()  # only renewals in a history.Calm are binding
     MAY_EXIT = enum.auto()         # it is started again, as a supervisor would do
+    READS_ALONE = enum.auto()      # such a member is not removed while it leads a cluster of two
     FULL_BATCHES_AHEAD = enum.auto()  # the header of a watch response with FULL_BATCH revisions may be ahead of events to come
 
 
@@ -22,6 +23,7 @@ KNOWN = (
     (ETCD, Limit.NO_POWER_LOSS, "it renames a received database without a sync; 3.5 then goes on with the old one, and its data differs"),
     (ETCD, Limit.MAY_EXIT, "its crashes are not our subject"),
     (ETCD, Limit.FULL_BATCHES_AHEAD, "it cuts a backlog after 1000 revisions, and puts the store's revision on each piece"),
+    ((*ETCD, LAST_RELEASE), Limit.READS_ALONE, "it then takes itself for the only voter, and answers reads with old values"),
 )
 
 

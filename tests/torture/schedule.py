@@ -7,7 +7,7 @@ from typing import NamedTuple
 from harness.programs import ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS, Release
 from tiers.environment import PROCESSOR_COUNTS
 
-from .faults import DAMAGE, FAULTS, Role
+from .faults import DAMAGE, FAULTS, SHRINK, Role
 
 STEPS = 10
 DAMAGE_STEPS = 2  # in addition
@@ -77,6 +77,7 @@ def draw(seed, without=()):
     steps = [_draw_step(rng, faults, election_timeout) for _ in range(STEPS)]
     for _ in range(0 if DAMAGE.name in without else DAMAGE_STEPS):
         steps.insert(rng.randint(1, len(steps)), _draw_step(rng, faults, election_timeout, DAMAGE))
+    steps.insert(rng.randint(1, len(steps)), _draw_step(rng, faults, election_timeout, SHRINK))
     steps = tuple(step._replace(faults=tuple(fault for fault in step.faults if fault.name not in without)) for step in steps)
     return Schedule(seed, partner, (partner,) * foreign + (OURS,) * (size - foreign), election_timeout, steps=steps,
                     without=tuple(without), processors=processors, **settings)
