@@ -53,14 +53,16 @@ static void skip_to_time_of_day(const char **at)
     if (!accept_word(at, "at ")) accept_word(at, "@ ");
 }
 
-static bool parse_number(const char **at, int least_digits, int most_digits, int most, int *number)
+/* Reads the fields of a strptime format into *parts. It must not end within a number, and its year must be plausible. */
+static bool accept_format(const char **at, const char *format, struct tm *parts)
 {
-    int digits = 0, value = 0;
-    for (; digits < most_digits && isdigit((unsigned char)(*at)[digits]); digits++)
-        value = 10 * value + (*at)[digits] - '0';
-    if (digits < least_digits || value > most) return false;
-    *at += digits;
-    *number = value;
+    struct tm read = *parts;
+    const char *end = strptime(*at, format, &read);
+    if (end == NULL || isdigit((unsigned char)*end)) return false;
+    if (strstr(format, "%Y") != NULL && (read.tm_year < 1970 - 1900 || read.tm_year > YEAR_MAX - 1900))
+        return false;
+    *parts = read;
+    *at = end;
     return true;
 }
 
@@ -85,96 +87,54 @@ struct reading {
     bool may_be_span;  /* the zone offset could also be the end of a span, as in 03:00-05:00 */
 };
 
-/* Parses the English name of a month or weekday, or at least its first three letters. Returns its index, or -1. */
-static int parse_name(const char **at, const char *const *names)
+struct form {
+    const char *format;
+    size_t digits; /* it begins with exactly this many; 0: with any number of them */
+};
+
+/* The first form that fits is taken. */
+static const struct form numeric_days[] = {{"%Y-%m-%d", 4}, {"%Y/%m/%d", 4}, {"%Y%m%d", 8}, {0}};
+static const struct form named_days[] = {
+    {"%b %d, %Y", 0}, {"%b %d %Y", 0}, {"%b %d", 0},     {"%bt %d", 0}, /* "%bt" is for "Sept" */
+    {"%d %b, %Y", 0}, {"%d %b %Y", 0}, {"%d %bt %Y", 0}, {"%d %b", 0},  {0}};
+static const struct form klog_days[] = {{"%m%d", 4}, {0}};
+static const struct form clocks[] = {{"%H:%M:%S", 0}, {"%H:%M", 0}, {"%H%M%S", 6},
+                                     {"%H%M", 4},     {"%H", 0},    {0}};
+
+/* Returns the format that fits, or NULL. */
+static const char *accept_form(const char **at, const struct form *forms, struct tm *parts)
 {
-    size_t size = 0;
-    while (isalpha((unsigned char)(*at)[size])) size++;
-    for (int i = 0; size >= 3 && names[i] != NULL; i++) {
-        if (strncasecmp(*at, names[i], size) != 0) continue;
-        *at += size;
-        accept_word(at, ",");
-        accept_word(at, " ");
-        return i;
+    for (; forms->format != NULL; forms++) {
+        bool has_digits = forms->digits == 0 || strspn(*at, DIGITS) == forms->digits;
+        if (has_digits && accept_format(at, forms->format, parts)) return forms->format;
     }
-    return -1;
+    return NULL;
 }
 
-static bool parse_year(const char **text, struct tm *parts)
-{
-    const char *at = *text;
-    int year;
-    accept_word(&at, " ");
-    if (!parse_number(&at, 4, 4, YEAR_MAX, &year) || year < 1970) return false;
-    parts->tm_year = year - 1900;
-    *text = at;
-    return true;
-}
-
-/* Parses "Jan 2" or "2 Jan". */
-static bool parse_month_and_day(const char **text, struct tm *parts)
-{
-    static const char *const months[] = {"January",  "February", "March",  "April",     "May",
-                                         "June",     "July",     "August", "September", "October",
-                                         "November", "December", NULL};
-    const char *at = *text;
-    int month = parse_name(&at, months), day;
-    if (!parse_number(&at, 1, 2, 31, &day) || isdigit((unsigned char)*at)) return false;
-    accept_word(&at, ",");
-    accept_word(&at, " ");
-    if (month < 0) month = parse_name(&at, months);
-    if (month < 0) return false;
-    *parts = (struct tm){.tm_mon = month, .tm_mday = day};
-    *text = at;
-    return true;
-}
-
-static bool parse_numeric_date(const char **text, struct tm *parts)
-{
-    const char *at = *text;
-    int month, day;
-    if (!parse_year(&at, parts)) return false;
-    const char *separator = accept_word(&at, "-") ? "-" : accept_word(&at, "/") ? "/" : "";
-    int digits = *separator == '\0' ? 2 : 1;
-    if (!parse_number(&at, digits, 2, 12, &month) || !accept_word(&at, separator) ||
-        !parse_number(&at, digits, 2, 31, &day))
-        return false;
-    /* eight digits without a "T" may be a revision */
-    if (*separator == '\0' && toupper((unsigned char)*at) != 'T') return false;
-    parts->tm_mon = month - 1;
-    parts->tm_mday = day;
-    *text = at;
-    return true;
-}
-
-/* Parses a time of day. Its colons may be left out only after a date. */
+/* Parses a time of day. Its colons may be left out only after a date, and its minutes only before AM or PM. */
 static bool parse_clock(const char **text, bool needs_colons, struct reading *reading)
 {
     const char *at = *text;
-    int hour, minute = 0, second = 0;
-    if (!parse_number(&at, 1, 2, 23, &hour)) return false;
-    bool has_colons = accept_word(&at, ":");
-    const char *next = at + (*at == ' ');
-    bool is_full_hour = !has_colons && (accept_word(&next, "AM") || accept_word(&next, "PM"));
-    if (!is_full_hour && ((needs_colons && !has_colons) || !parse_number(&at, 2, 2, 59, &minute)))
-        return false;
-    if (has_colons ? accept_word(&at, ":") : isdigit((unsigned char)*at) != 0) {
-        if (!parse_number(&at, 2, 2, 59, &second)) return false;
-        reading->fraction = parse_fraction(&at);
-        reading->is_timestamp = true;
-    }
+    struct tm parts = reading->parts;
+    const char *format = accept_form(&at, clocks, &parts);
+    if (format == NULL || parts.tm_sec > 59) return false;
+    bool has_minutes = strstr(format, "%M") != NULL, has_seconds = strstr(format, "%S") != NULL;
+    if (has_minutes && needs_colons && strchr(format, ':') == NULL) return false;
+    if (has_minutes && !isdigit((unsigned char)at[-2])) return false; /* "14:3" was cut short */
+    if (has_seconds) reading->fraction = parse_fraction(&at);
 
     accept_word(&at, " ");
     bool is_afternoon = accept_word(&at, "PM");
     if (is_afternoon || accept_word(&at, "AM")) {
-        if (hour < 1 || hour > 12) return false;
-        hour = hour % 12 + (is_afternoon ? 12 : 0);
+        if (parts.tm_hour < 1 || parts.tm_hour > 12) return false;
+        parts.tm_hour = parts.tm_hour % 12 + (is_afternoon ? 12 : 0);
+    } else if (!has_minutes) {
+        return false;
     }
 
     reading->has_clock = true;
-    reading->parts.tm_hour = hour;
-    reading->parts.tm_min = minute;
-    reading->parts.tm_sec = second;
+    reading->is_timestamp |= has_seconds;
+    reading->parts = parts;
     *text = at;
     return true;
 }
@@ -189,10 +149,12 @@ static void parse_zone(const char **text, struct reading *reading)
         reading->zone_name[i] = *(*text)++;
     if (reading->zone_name[0] != '\0') return;
     const char *at = *text;
-    int sign = accept_word(&at, "+") ? 1 : accept_word(&at, "-") ? -1 : 0, hours, minutes = 0;
-    if (sign == 0 || !parse_number(&at, 1, 2, 14, &hours)) return;
-    if ((accept_word(&at, ":") || isdigit((unsigned char)*at)) && !parse_number(&at, 2, 2, 59, &minutes))
-        return;
+    static const struct form offsets[] = {{"%H:%M", 0}, {"%H%M", 4}, {"%H", 0}, {0}};
+    struct tm offset = {0};
+    int sign = accept_word(&at, "+") ? 1 : accept_word(&at, "-") ? -1 : 0;
+    if (sign == 0 || !isdigit((unsigned char)*at) || accept_form(&at, offsets, &offset) == NULL) return;
+    int hours = offset.tm_hour, minutes = offset.tm_min;
+    if (hours > 14) return;
     int seconds = hours * 3600 + minutes * 60;
     if (sign < 0 && (seconds > 12 * 3600 || minutes % 30 != 0)) return; /* no place has that offset */
 
@@ -269,35 +231,36 @@ static int weekday_of(struct tm day)
  * missing. */
 static bool parse_date(const char *at, int64_t now, struct reading *reading, int64_t *time)
 {
-    static const char *const weekdays[] = {"Sunday",   "Monday", "Tuesday",  "Wednesday",
-                                           "Thursday", "Friday", "Saturday", NULL};
-    struct tm *parts = &reading->parts;
-    int weekday = parse_name(&at, weekdays);
-    bool is_numeric = parse_numeric_date(&at, parts);
-    if (!is_numeric && !parse_month_and_day(&at, parts)) return false;
-    bool has_year = is_numeric || parse_year(&at, parts);
+    struct tm *parts = &reading->parts, named = {.tm_wday = -1};
+    if (accept_format(&at, "%a", &named)) accept_word(&at, ",");
+    accept_word(&at, " ");
+    const char *numeric = accept_form(&at, numeric_days, parts);
+    bool is_numeric = numeric != NULL;
+    if (!is_numeric && accept_form(&at, named_days, parts) == NULL) return false;
+    /* eight digits without a "T" may be a revision */
+    if (is_numeric && strpbrk(numeric, "-/") == NULL && toupper((unsigned char)*at) != 'T') return false;
+
     /* a time must follow, so "-" begins no zone here */
     bool is_joined = is_numeric && (accept_word(&at, "-") || accept_word(&at, "_"));
     reading->is_timestamp = !is_joined && accept_word(&at, "T");
     if (!is_joined) skip_to_time_of_day(&at);
     if (!parse_clock(&at, !is_numeric, reading) && is_joined) return false;
-    has_year = has_year || parse_year(&at, parts);
+    if (parts->tm_year == 0) accept_format(&at, " %Y", parts);
     parse_zone(&at, reading);
-    if (!has_year && !parse_year(&at, parts)) parts->tm_year = last_year_with(parts, now);
+    if (parts->tm_year == 0 && !accept_format(&at, " %Y", parts)) parts->tm_year = last_year_with(parts, now);
+
     reading->is_complete = *at == '\0';
-    return reading->is_complete && (weekday < 0 || weekday == weekday_of(*parts)) && time_of(reading, time);
+    bool fits_weekday = named.tm_wday < 0 || named.tm_wday == weekday_of(*parts);
+    return reading->is_complete && fits_weekday && time_of(reading, time);
 }
 
 /* Parses the timestamp of Kubernetes' klog: "I0102 15:32:05", with a level, month and day. */
 static bool parse_klog(const char *at, int64_t now, int64_t *time)
 {
     struct reading reading = {0};
-    int month;
     at += *at != '\0' && strchr("IWEF", *at) != NULL;
-    if (!parse_number(&at, 2, 2, 12, &month) || !parse_number(&at, 2, 2, 31, &reading.parts.tm_mday) ||
-        !accept_word(&at, " ") || !parse_clock(&at, true, &reading))
-        return false;
-    reading.parts.tm_mon = month - 1;
+    if (accept_form(&at, klog_days, &reading.parts) == NULL || !accept_word(&at, " ")) return false;
+    if (!parse_clock(&at, true, &reading)) return false;
     reading.parts.tm_year = last_year_with(&reading.parts, now);
     return *at == '\0' && time_of(&reading, time);
 }
@@ -387,6 +350,7 @@ static struct error *explain(const char *text, const struct reading *date, int64
 {
     int day_first = 0;
     (void)sscanf(text, "%*2[0-9]%*1[./-]%*2[0-9]%*1[./-]%*[0-9]%n", &day_first);
+    bool has_year = date->parts.tm_year != 0 || accept_format(&(const char *){text}, "%Y", &(struct tm){0});
     const char *cause = "its form is unknown";
     if (*text == '\0')
         cause = "it is empty";
@@ -400,7 +364,7 @@ static struct error *explain(const char *text, const struct reading *date, int64
                 "-05:00";
     else if (date->is_complete)
         cause = "the calendar has no such day, or the clocks did not show that time";
-    else if (date->parts.tm_year == 0 && strchr(text, ':') == NULL && strpbrk(text, DIGITS) != NULL)
+    else if (!has_year && strchr(text, ':') == NULL && strpbrk(text, DIGITS) != NULL)
         return parse_ago(text, now, &(int64_t){0});
     return error_new(ERROR_INVALID, "%s; write 10m, 14:32, \"2026-01-02 14:32:05\" or 2026-01-02T14:32:05Z",
                      cause);

@@ -35,6 +35,7 @@ static void times_and_spans_are_read(void **unused)
         {"yesterday", AT(-24, 0), 0},
         {"3pm", AT(15, 0), 0},
         {"[Jan 2, 2026 at 3:32 pm]", AT(15, 32), 0},
+        {"2 Sept 2025, 15:32", AT(14, 32) - 122 * DAY, 0},
         {"last 2 days", NOW - 2 * DAY, 0},
         {"10M", NOW - 10 * MINUTE, 0},
         {"1H30M", NOW - 90 * MINUTE, 0},
@@ -67,6 +68,7 @@ static void a_refusal_names_its_cause(void **unused)
                                           {"now-1M", "months"},
                                           {"1h30", "unit is missing"},
                                           {"2026-02-30", "no such day"},
+                                          {"2026-01-02 14:3", "form is unknown"},
                                           {"2025-10-26 01:50..02:30", "occurs twice"},
                                           {"2026-01-01 10:00 to 2026-01-02 10:00 UTC", "only one end"}};
     struct moment moment;
