@@ -2,12 +2,15 @@
  * host's modules, locales and settings, which belong to other versions of them.
  *
  * The linker sends each call of NAME to __wrap_NAME, also within the C library (PORTABLE_WRAPS in module.am). */
+#include "base/embed.h"
 #include "base/utf8_locale.h"
 
+#include <curses.h>
 #include <locale.h>
 #include <netdb.h>
 #include <nss.h>
 #include <openssl/crypto.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #if !__GLIBC_PREREQ(2, 34)
@@ -57,6 +60,8 @@ int resolve(const char *name, const char *port, const struct addrinfo *hints, st
 
 /* ---- The locale ---- */
 
+EMBED(ctype_tables, "packaging/LC_CTYPE");
+
 /* glibc has no public way to load a locale from memory. These two functions are internal to it, but the program
  * carries the glibc that it was linked and tested with. */
 typedef void *locale_finder(const char *path, size_t path_size, int category, const char **name);
@@ -71,7 +76,29 @@ void *find_locale(const char *path, size_t path_size, int category, const char *
     if (strcmp(*name, "C") == 0) return glibc_find_locale(path, path_size, category, name);
     if (category != LC_CTYPE || strcmp(*name, UTF8_LOCALE_NAME) != 0) return NULL;
 
-    struct bytes tables = utf8_locale_tables();
+    struct bytes tables = EMBEDDED(ctype_tables);
     if (utf8 == NULL) utf8 = glibc_parse_locale(category, tables.data, tables.size);
     return utf8;
+}
+
+/* ---- Terminals ---- */
+
+static const struct {
+    const char *name;
+    const char *description; /* the compiled description in base64, which ncurses accepts as $TERMINFO */
+} terminals[] = {
+#include "packaging/terminals.inc"
+};
+
+typedef int terminal_finder(const char *name, int descriptor, int *status);
+terminal_finder find_terminal __asm__("__wrap_setupterm"), ncurses_find_terminal __asm__("__real_setupterm");
+
+/* terminfo_provide asks this. A description that the host lacks goes into $TERMINFO, where curses, readline, pagers and
+ * editors find it. */
+int find_terminal(const char *name, int descriptor, int *status)
+{
+    if (ncurses_find_terminal(name, descriptor, status) == OK) return OK;
+    for (size_t i = 0; name != NULL && i < sizeof(terminals) / sizeof(terminals[0]); i++)
+        if (strcmp(terminals[i].name, name) == 0) setenv("TERMINFO", terminals[i].description, 1);
+    return ncurses_find_terminal(name, descriptor, status);
 }

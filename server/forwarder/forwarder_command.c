@@ -2,6 +2,7 @@
  * files. */
 #include "base/arena.h"
 #include "base/duration.h"
+#include "base/url.h"
 #include "net/address.h"
 #include "net/dns.h"
 #include "net/notify.h"
@@ -83,10 +84,11 @@ static struct error *find_targets(struct command *command)
     if (*domain != '\0') return discover(command, domain);
     const struct flag_value *endpoints = flag_find(command->flags, "endpoints");
     for (size_t i = 0; i < endpoints->list_size; i++) {
-        const char *address = endpoints->list[i], *scheme = strstr(address, "://");
+        const char *address = endpoints->list[i];
         if (*address == '\0') continue;
-        if (scheme != NULL && address_unix_path(address) == NULL) /* drop the scheme and a path */
-            address = arena_string(command->memory, bytes_of(scheme + 3, strcspn(scheme + 3, "/?#")));
+        const struct url url = url_split(bytes_from_string(address));
+        if (url.scheme.size > 0 && address_unix_path(address) == NULL)
+            address = arena_string(command->memory, url.authority);
         TRY(add_target(command, address, 0, 0));
     }
     return NULL;

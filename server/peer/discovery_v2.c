@@ -14,6 +14,7 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "http/http1.h"
 #include "net/loop.h"
 #include "server/peer/proxy_environment.h"
@@ -59,27 +60,22 @@ static struct service_v2 *v2_of(struct discovery_service *service)
 /* Returns false if `url` is not an http or https URL with a host. A user and a fragment are ignored. */
 static bool place_parse(const char *url, struct arena *memory, struct place *place)
 {
-    bool is_secure = strncasecmp(url, "https://", strlen("https://")) == 0;
-    if (!is_secure && strncasecmp(url, "http://", strlen("http://")) != 0) return false;
+    const struct url parts = url_split(bytes_from_string(url));
+    if (!url_has_scheme(&parts, "http") && !url_has_scheme(&parts, "https")) return false;
     for (const char *at = url; *at != '\0'; at++)
         if (!isgraph((unsigned char)*at)) return false;
 
-    const char *start = strchr(url, '/') + 2, *target = start + strcspn(start, "/?#");
-    const char *user_end = memrchr(start, '@', (size_t)(target - start));
-    if (user_end != NULL) start = user_end + 1;
-    const char *host = arena_string(memory, bytes_of(start, (size_t)(target - start)));
-    const char *colon = strrchr(host, ':');
-    bool has_port = colon != NULL && strchr(colon, ']') == NULL;
-    uint64_t port = is_secure ? 443 : 80;
-    if (has_port && (!text_parse_uint64(colon + 1, 10, &port, NULL) || port > UINT16_MAX)) return false;
+    const char *host = arena_string(memory, parts.authority);
+    uint64_t port = parts.is_secure ? 443 : 80;
+    if (parts.has_port && !text_parse_uint64(arena_string(memory, parts.port), 10, &port, NULL)) return false;
 
     *place = (struct place){
-        .is_secure = is_secure,
+        .is_secure = parts.is_secure,
         .host = host,
-        .address = has_port ? host : arena_printf(memory, "%s:%" PRIu64, host, port),
-        .target = arena_string(memory, bytes_of(target, strcspn(target, "#"))),
+        .address = parts.has_port ? host : arena_printf(memory, "%s:%" PRIu64, host, port),
+        .target = arena_string(memory, parts.target),
     };
-    return *host != '\0' && *host != ':';
+    return parts.host.size > 0 && port <= UINT16_MAX;
 }
 
 /* Returns the URL of `key` below the service's URL, with `query` appended. An empty key gives the service's URL. */

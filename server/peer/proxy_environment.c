@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
+#include "base/url.h"
 #include "net/address.h"
 
 #include <arpa/inet.h>
@@ -137,7 +138,7 @@ static void set_login(struct tunnel_proxy *proxy, struct bytes user_info)
 }
 
 struct scheme {
-    const char *prefix;
+    const char *name;
     enum tunnel_kind kind;
     const char *port;
 };
@@ -146,14 +147,12 @@ struct scheme {
 static const struct scheme *scheme_of(const char *url)
 {
     static const struct scheme schemes[] = {
-        {"http://", TUNNEL_HTTP, "80"},
-        {"https://", TUNNEL_HTTPS, "443"},
-        {"socks5://", TUNNEL_SOCKS5, "1080"},
-        {"socks5h://", TUNNEL_SOCKS5, "1080"},
+        {"", TUNNEL_HTTP, "80"},           {"http", TUNNEL_HTTP, "80"},        {"https", TUNNEL_HTTPS, "443"},
+        {"socks5", TUNNEL_SOCKS5, "1080"}, {"socks5h", TUNNEL_SOCKS5, "1080"},
     };
-    if (strstr(url, "://") == NULL) return &schemes[0];
+    const struct url parts = url_split(bytes_from_string(url));
     for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++)
-        if (strncasecmp(url, schemes[i].prefix, strlen(schemes[i].prefix)) == 0) return &schemes[i];
+        if (url_has_scheme(&parts, schemes[i].name)) return &schemes[i];
     return NULL;
 }
 
@@ -166,24 +165,14 @@ const char *proxy_ignored_variable(void)
 struct tunnel_proxy proxy_of_url(const char *url)
 {
     const struct scheme *scheme = scheme_of(url);
-    const char *host = strstr(url, "://");
+    const struct url parts = url_split(bytes_from_string(url));
     struct tunnel_proxy proxy = {0};
     if (scheme == NULL) return proxy;
 
     proxy.kind = scheme->kind;
-    host = host == NULL ? url : host + 3;
-    size_t size = strcspn(host, "/?#");
-    const char *at = memrchr(host, '@', size);
-    if (at != NULL) {
-        set_login(&proxy, bytes_of(host, (size_t)(at - host)));
-        size -= (size_t)(at + 1 - host);
-        host = at + 1;
-    }
-
-    const char *colon = memrchr(host, ':', size), *bracket = memrchr(host, ']', size);
-    bool has_port = colon != NULL && (bracket == NULL || colon > bracket);
-    proxy.address =
-        mem_printf("%.*s%s%s", (int)size, host, has_port ? "" : ":", has_port ? "" : scheme->port);
+    if (parts.login.size > 0) set_login(&proxy, parts.login);
+    proxy.address = mem_printf("%.*s%s%s", (int)parts.authority.size, (const char *)parts.authority.data,
+                               parts.has_port ? "" : ":", parts.has_port ? "" : scheme->port);
     return proxy;
 }
 

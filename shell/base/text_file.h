@@ -1,7 +1,4 @@
-/* text_file: reads the lines of a file or pipe in the encodings that editors use.
- *
- * A byte order mark is dropped, and UTF-16, which PowerShell writes, becomes UTF-8. Other bytes stay as they
- * are. A file belongs to one thread. */
+/* text_file: reads the lines of a file or pipe in UTF-8 (base/utf8_text.h). A file belongs to one thread. */
 #ifndef SHELL_BASE_TEXT_FILE_H
 #define SHELL_BASE_TEXT_FILE_H
 
@@ -13,8 +10,6 @@ struct text_file {
     const char *name; /* for messages */
     size_t line;      /* number of the last returned line */
     int descriptor;
-    enum { TEXT_FILE_UNKNOWN, TEXT_FILE_BYTES, TEXT_FILE_UTF16_LE, TEXT_FILE_UTF16_BE } encoding;
-    struct buf raw; /* read, but not yet decoded */
     struct buf text;
     size_t used; /* bytes of `text` that were returned */
     bool ended;
@@ -26,7 +21,7 @@ struct error *text_file_open(struct text_file *file, const char *path, struct by
     __attribute__((warn_unused_result));
 void text_file_close(struct text_file *file);
 /* Reads a line including its line break. It is valid until the next call, and empty at the end. Fails on
- * malformed UTF-16, a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. */
+ * another encoding, a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. */
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     __attribute__((warn_unused_result));
 

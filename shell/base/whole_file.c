@@ -68,7 +68,7 @@ static uint64_t remaining_size_min(const struct text_file *file)
     off_t at = lseek(file->descriptor, 0, SEEK_CUR);
     if (at < 0 || fstat(file->descriptor, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size < at)
         return 0;
-    return (uint64_t)(status.st_size - at) / (file->encoding == TEXT_FILE_BYTES ? 1 : 2);
+    return (uint64_t)(status.st_size - at);
 }
 
 struct error *whole_file_refuse(const char *what, uint64_t limit)

@@ -1,5 +1,6 @@
 /* auth and member: changes to the data directory of a stopped member (rescue/edit.h). */
 #include "base/escape.h"
+#include "base/utf8_text.h"
 #include "member/repair.h"
 #include "password/password.h"
 #include "rescue/edit.h"
@@ -72,21 +73,21 @@ static struct error *set_password(struct edit *edit, void *context)
 
 static int read_password(struct shell *shell, struct buf *hash)
 {
-    static const struct bytes byte_order_mark = {(const uint8_t *)"\xef\xbb\xbf", 3};
     bool is_typed = isatty(shell->streams.in.descriptor);
     struct buf first = {0}, second = {0};
     int status = SHELL_OK;
     shell_read_secret(shell, is_typed ? "New password for root: " : "", &first);
     if (is_typed) shell_read_secret(shell, "Type it again: ", &second);
-    if (!is_typed && bytes_starts_with(buf_bytes(&first), byte_order_mark))
-        buf_consume(&first, byte_order_mark.size);
-    if (first.size == 0)
+    struct bytes password = buf_bytes(&first);
+    if (!utf8_text_begin(&password))
+        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "the password " UTF8_TEXT_REFUSAL);
+    else if (password.size == 0)
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: type one, or pipe it in");
     else if (is_typed && !bytes_equal(buf_bytes(&first), buf_bytes(&second)))
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "the passwords do not match");
-    else if (!password_hash(buf_bytes(&first), PASSWORD_COST_DEFAULT, hash))
+    else if (!password_hash(password, PASSWORD_COST_DEFAULT, hash))
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s",
-                            first.size > PASSWORD_SIZE_MAX ? PASSWORD_TOO_LONG : PASSWORD_HAS_ZERO);
+                            password.size > PASSWORD_SIZE_MAX ? PASSWORD_TOO_LONG : PASSWORD_HAS_ZERO);
     buf_deinit(&first);
     buf_deinit(&second);
     return status;

@@ -1,6 +1,6 @@
 /* record_file: reads a whole file of records (record.h), and refuses it if anything in it is ambiguous.
  *
- * It reads what `export` writes, in UTF-8 or UTF-16, and also after an editor or jq has reformatted it: any sequence
+ * It reads what `export` writes, and also after an editor or jq has reformatted it: any sequence
  * of JSON objects and arrays of them, or YAML of one or more documents. The output of `get -w json` is read too,
  * whole or key by key. Nothing in that output says whether it is in base64 or, with --readable, in text, so the caller
  * must name its encoding.

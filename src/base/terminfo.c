@@ -2,16 +2,8 @@
 
 #include <curses.h>
 #include <stdlib.h>
-#include <string.h>
 #include <term.h>
 #include <unistd.h>
-
-static const struct {
-    const char *name;
-    const char *description; /* the compiled description in base64, which ncurses accepts as $TERMINFO */
-} built_in[] = {
-#include "src/base/terminals.inc"
-};
 
 static bool has_terminfo_entry(const char *name)
 {
@@ -21,20 +13,11 @@ static bool has_terminfo_entry(const char *name)
     return true;
 }
 
-static bool provide(const char *name)
-{
-    if (has_terminfo_entry(name)) return true;
-
-    for (size_t i = 0; i < sizeof(built_in) / sizeof(built_in[0]); i++)
-        if (strcmp(built_in[i].name, name) == 0) return setenv("TERMINFO", built_in[i].description, 1) == 0;
-    return false;
-}
-
 void terminfo_provide(void)
 {
     static const char fallback[] = "screen-256color";
     const char *name = getenv("TERM");
-    if (name != NULL && name[0] != 0 && provide(name)) return;
+    if (name != NULL && name[0] != 0 && has_terminfo_entry(name)) return;
 
-    if (provide(fallback)) setenv("TERM", fallback, 1);
+    if (has_terminfo_entry(fallback)) setenv("TERM", fallback, 1);
 }

@@ -506,16 +506,14 @@ void text_humanize_bytes(struct buf *out, uint64_t size)
     buf_printf(out, "%" PRIu64 " %s", whole + up, units[exponent]);
 }
 
-/* --- hexadecimal and base64 --- */
+/* --- hexadecimal and base64 ---
+ *
+ * base64 is written here, because the browser's build has neither OpenSSL nor libsodium, and because their decoders
+ * refuse forms that Go accepts: the first the URL alphabet and missing padding, the second stray bits at the end. */
 
 void text_hex(struct buf *out, struct bytes bytes)
 {
-    uint8_t *at = buf_reserve(out, bytes.size * 2);
-    for (size_t i = 0; i < bytes.size; i++) {
-        *at++ = (uint8_t)hex_digits[bytes.data[i] >> 4];
-        *at++ = (uint8_t)hex_digits[bytes.data[i] & 15];
-    }
-    out->size += bytes.size * 2;
+    for (size_t i = 0; i < bytes.size; i++) buf_printf(out, "%02x", bytes.data[i]);
 }
 
 int text_hex_digit(uint8_t byte)

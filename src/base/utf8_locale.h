@@ -5,19 +5,17 @@
 #ifndef BASE_UTF8_LOCALE_H
 #define BASE_UTF8_LOCALE_H
 
-#include "base/bytes.h"
+#include <stdbool.h>
 
 #define UTF8_LOCALE_NAME "C.UTF-8"
 
-/* Call this at the start of main, before there are threads. It can only fail in a dynamically linked program, on a
- * host with neither a UTF-8 locale nor a folder for temporary files. LC_CTYPE then stays "C". */
+/* Call this at the start of main, before there are threads. On a host without a UTF-8 locale, LC_CTYPE stays "C".
+ * The portable programs bring their own (packaging/static_runtime.c). */
 void utf8_locale_start(void);
 /* Whether the user's locale, installed or not, says that the terminal shows UTF-8. If not, draw lines and signs in
  * ASCII. */
 bool utf8_locale_is_announced(void);
 /* Exports the locale's name to the environment, from which readline, pagers and editors set LC_CTYPE. */
 void utf8_locale_export(void);
-/* Returns the built-in copy of glibc's LC_CTYPE file for C.UTF-8. It is empty if the build machine had none. */
-struct bytes utf8_locale_tables(void);
 
 #endif

@@ -4,9 +4,9 @@
 #include "base/cstring.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "base/url_host.h"
+#include "base/url.h"
 
-#include <assert.h>
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -90,25 +90,23 @@ static bool is_letter(uint8_t c)
     return (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
 }
 
-/* Splits off the scheme before the first colon. It is empty if there is none. */
-static struct error *split_scheme(struct bytes text, struct bytes *scheme, struct bytes *rest)
+/* Finds the scheme before the first colon, which is empty if there is none. Unlike url_split, Go does not require "//"
+ * after it. */
+static struct error *check_scheme(struct bytes text, struct bytes *scheme)
 {
     *scheme = BYTES_EMPTY;
-    *rest = text;
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         if (is_letter(c)) continue;
         if (c == ':') {
             if (i == 0) return refuse_parse(text, "missing protocol scheme");
             *scheme = bytes_of(text.data, i);
-            *rest = bytes_skip(text, i + 1);
             return NULL;
         }
         bool may_follow = (c >= '0' && c <= '9') || c == '+' || c == '-' || c == '.';
         if (!may_follow || i == 0) break;
     }
-    struct bytes segment = bytes_of(text.data, bytes_before(text, '/').size);
-    if (bytes_before(segment, ':').size < segment.size)
+    if (bytes_contains_byte(bytes_before(text, '/'), ':'))
         return refuse_parse(text, "first path segment in URL cannot contain colon");
     return NULL;
 }
@@ -131,46 +129,31 @@ static struct error *check_escapes(struct bytes text, struct bytes part)
     return NULL;
 }
 
-/* Splits host:port. An IPv6 address must be in brackets. *has_port is false if there is no colon. */
-static struct error *split_port(struct bytes text, struct bytes host_port, struct cluster_url *url,
-                                bool *has_port)
+/* Whether an IPv6 address lacks its brackets, so that the port is in doubt. */
+static bool has_bare_colons(const struct url *parts)
 {
-    size_t colon;
-    if (host_port.size > 0 && host_port.data[0] == '[') {
-        size_t bracket = bytes_before(host_port, ']').size;
-        if (bracket == host_port.size) return refuse_parse(text, "missing ']' in host");
-        url->host = bytes_of(host_port.data + 1, bracket - 1);
-        colon = bracket + 1;
-        if (colon < host_port.size && host_port.data[colon] != ':')
-            return refuse_part(text, "invalid port ", bytes_skip(host_port, colon), " after host");
-    } else {
-        colon = bytes_before(host_port, ':').size;
-        url->host = bytes_of(host_port.data, colon);
-        /* For Go, the port begins after the last colon. */
-        for (size_t i = colon; i + 1 < host_port.size; i++)
-            if (host_port.data[i + 1] == ':') colon = i + 1;
-        if (colon != url->host.size) {
-            *has_port = false;
-            return NULL;
-        }
-    }
-    *has_port = colon < host_port.size;
-    if (!*has_port) return NULL;
-    url->port = bytes_skip(host_port, colon + 1);
-    for (size_t i = 0; i < url->port.size; i++)
-        if (url->port.data[i] < '0' || url->port.data[i] > '9')
-            return refuse_part(text, "invalid port ", bytes_skip(host_port, colon), " after host");
-    return NULL;
+    return !bytes_starts_with(parts->authority, BYTES_LITERAL("[")) && bytes_contains_byte(parts->host, ':');
+}
+
+static struct error *check_authority(struct bytes text, const struct url *parts)
+{
+    bool has_brackets = bytes_starts_with(parts->authority, BYTES_LITERAL("["));
+    if (has_brackets && !bytes_contains_byte(parts->authority, ']'))
+        return refuse_parse(text, "missing ']' in host");
+
+    struct bytes after_host =
+        bytes_skip(parts->authority, parts->host.size + (has_brackets ? strlen("[]") : 0));
+    bool is_port =
+        after_host.size == 0 ||
+        (after_host.data[0] == ':' && bytes_trim_start(bytes_skip(after_host, 1), "0123456789").size == 0);
+    if (!is_port && !has_bare_colons(parts))
+        return refuse_part(text, "invalid port ", after_host, " after host");
+    return check_escapes(text, parts->authority);
 }
 
 static struct bytes trim(struct bytes text)
 {
-    while (text.size > 0 && strchr(" \t\n\v\f\r", text.data[0]) != NULL && text.data[0] != 0)
-        text = bytes_skip(text, 1);
-    while (text.size > 0 && text.data[text.size - 1] != 0 &&
-           strchr(" \t\n\v\f\r", text.data[text.size - 1]) != NULL)
-        text.size--;
-    return text;
+    return bytes_trim(text, WHITE_SPACE);
 }
 
 /* Converts the scheme to lower case. Returns false if etcd does not support it. */
@@ -199,7 +182,7 @@ static struct error *refuse(struct bytes text, const char *why)
 
 struct error *cluster_url_parse(struct bytes given, struct cluster_url *url)
 {
-    struct bytes text = trim(given), rest;
+    struct bytes text = trim(given);
     *url = (struct cluster_url){.scheme = BYTES_EMPTY};
     if (text.size > CLUSTER_URL_MAX)
         return error_new(ERROR_INVALID, "URL of %zu bytes is too long (more than %d)", text.size,
@@ -207,24 +190,20 @@ struct error *cluster_url_parse(struct bytes given, struct cluster_url *url)
     for (size_t i = 0; i < text.size; i++)
         if (text.data[i] < 0x20 || text.data[i] == 0x7f)
             return refuse_parse(text, "net/url: invalid control character in URL");
-    TRY(split_scheme(text, &url->scheme, &rest));
+    TRY(check_scheme(text, &url->scheme));
 
-    bool has_port = false;
-    size_t end = bytes_before(rest, '#').size;
-    if (bytes_before(rest, '?').size < end) end = bytes_before(rest, '?').size;
-    rest.size = end;
-    url->socket = rest;
-    if (bytes_starts_with(rest, BYTES_LITERAL("//"))) {
-        rest = bytes_skip(rest, 2);
-        struct bytes authority = bytes_of(rest.data, bytes_before(rest, '/').size);
-        rest = bytes_skip(rest, authority.size);
-        size_t at = bytes_before(authority, '@').size;
-        if (at < authority.size) authority = bytes_skip(authority, at + 1);
-        url->socket = bytes_of(authority.data, authority.size + rest.size);
-        TRY(split_port(text, authority, url, &has_port));
-        TRY(check_escapes(text, authority));
+    const struct url parts = url_split(text);
+    bool has_authority = bytes_starts_with(bytes_skip(text, url->scheme.size), BYTES_LITERAL("://"));
+    url->socket = url->path = parts.socket;
+    if (has_authority) {
+        TRY(check_authority(text, &parts));
+        url->host = parts.host;
+        url->port = parts.port;
+        url->path = parts.path;
+        url->socket = bytes_of(parts.authority.data, parts.authority.size + parts.path.size);
     }
-    url->path = rest;
+
+    bool has_port = has_authority && parts.has_port && !has_bare_colons(&parts);
     if (!normalize_scheme(&url->scheme))
         return refuse(text, "URL scheme must be http, https, unix, or unixs");
     if (cluster_url_is_socket(url)) return NULL;
@@ -299,51 +278,16 @@ struct error *cluster_urls_parse(const char *list, struct cluster_urls *urls)
 
 /* ---- listening ---- */
 
-static bool is_ipv4(struct bytes host)
+/* An IPv6 address may have a zone. */
+static bool is_ip_address(struct bytes host)
 {
-    unsigned parts = 0;
-    for (size_t i = 0; i < host.size; parts++) {
-        unsigned value = 0;
-        size_t digits = 0;
-        for (; i < host.size && host.data[i] >= '0' && host.data[i] <= '9' && digits < 4; i++, digits++)
-            value = value * 10 + (unsigned)(host.data[i] - '0');
-        if (digits == 0 || digits > 3 || value > 255) return false;
-        /* Some programs would read it as octal. */
-        if (digits > 1 && host.data[i - digits] == '0') return false;
-        if (i == host.size) return parts == 3;
-        if (host.data[i++] != '.') return false;
-    }
-    return false;
-}
-
-/* Groups of hexadecimal digits, in which one run of zeros may be omitted. An IPv4 address and a
- * zone may follow. */
-static bool is_ipv6(struct bytes host)
-{
-    host.size = bytes_before(host, '%').size;
-    unsigned groups = 0;
-    bool left_out = false;
-    size_t i = 0;
-    while (i < host.size) {
-        if (host.data[i] == ':') {
-            bool twice = i + 1 < host.size && host.data[i + 1] == ':';
-            if (twice && left_out) return false;
-            if (!twice && (i == 0 || i + 1 == host.size)) return false;
-            left_out = left_out || twice;
-            i += twice ? 2 : 1;
-            if (i < host.size && host.data[i] == ':') return false;
-            continue;
-        }
-        if (is_ipv4(bytes_skip(host, i))) {
-            groups += 2;
-            break;
-        }
-        size_t digits = 0;
-        while (i < host.size && is_hex(host.data[i])) i++, digits++;
-        if (digits == 0 || digits > 4 || (i < host.size && host.data[i] != ':')) return false;
-        groups++;
-    }
-    return left_out ? groups < 8 : groups == 8;
+    struct in6_addr address;
+    char *text = mem_printf("%.*s", (int)host.size, (const char *)host.data);
+    bool is_ipv4 = inet_pton(AF_INET, text, &address) == 1;
+    text[strcspn(text, "%")] = '\0';
+    bool is_ipv6 = inet_pton(AF_INET6, text, &address) == 1;
+    free(text);
+    return is_ipv4 || is_ipv6;
 }
 
 struct error *cluster_url_check_bind(const char *text)
@@ -351,7 +295,6 @@ struct error *cluster_url_check_bind(const char *text)
     struct cluster_url url;
     TRY(cluster_url_parse(bytes_from_string(text), &url));
     if (cluster_url_is_socket(&url)) return NULL;
-    if (bytes_equal(url.host, BYTES_LITERAL("localhost")) || is_ipv4(url.host) || is_ipv6(url.host))
-        return NULL;
+    if (bytes_equal(url.host, BYTES_LITERAL("localhost")) || is_ip_address(url.host)) return NULL;
     return error_new(ERROR_INVALID, "expected IP in URL for binding (%s)", text);
 }

@@ -29,11 +29,11 @@ def test_every_failure_shows_in_the_exit_status(server, sandbox):
     server.ctl("-f", sandbox.folder, status=1)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_files_of_any_editor_are_read(start_shell, sandbox, encoding):
+@pytest.mark.parametrize(("encoding", "said"), [("utf-8-sig", ", line 2, column 1"), ("utf-16", " is not UTF-8"), ("utf-16-be", " is not UTF-8")])
+def test_a_file_may_have_a_byte_order_mark_but_no_other_encoding(start_shell, sandbox, encoding, said):
     path = sandbox.path("encoded")
     path.write_text(f"put a {'x' * 2000}\r\nnope\r\n", encoding=encoding)
-    start_shell("-f", path, prompts=False).expect(f"{path}, line 2, column 1")
+    start_shell("-f", path, prompts=False).expect(f"{path}{said}")
 
 
 def test_the_lines_of_a_transaction_stay_together(server):

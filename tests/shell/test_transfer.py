@@ -113,9 +113,9 @@ def test_a_dry_run_changes_nothing_and_a_mistake_in_the_file_neither(server, san
 
 
 @pytest.mark.parametrize("text", [
-    JSON_LINES.encode(), JSON_LINES.encode("utf-8-sig"), JSON_LINES.encode("utf-16"), "".join(YAML).encode("utf-16-be"),
+    JSON_LINES.encode(), JSON_LINES.encode("utf-8-sig"),
     "---\n".join([*YAML, ""]).encode(), "".join(["\n", *YAML]).replace("\n", "\n  ").encode(),
-], ids=["json", "json-utf-8-sig", "json-utf-16", "yaml-utf-16-be", "yaml-documents", "yaml-indented"])
+], ids=["json", "json-utf-8-sig", "yaml-documents", "yaml-indented"])
 def test_import_reads_every_record(server, text):
     server.client.fill([(b"/form/1", "é😀".encode()), (b"/form/2", b"")])
     assert server.ctl("import", "-", input=text, text=False).stdout == b"0 created, 0 changed, 2 the same\n"
@@ -123,8 +123,8 @@ def test_import_reads_every_record(server, text):
 
 @pytest.mark.parametrize("text", [
     b"- key: a\n  key: b", b"- - key: a\n- key: b", b"- key: a\n  value: null", b'{"key":""}', b'{"key":"a","key_base64":"Yg=="}',
-    JSON_LINES.encode("utf-16") + b"x",
-], ids=["key-twice", "nested", "null", "empty-key", "two-forms", "half-a-character"])
+    JSON_LINES.encode("utf-16"),
+], ids=["key-twice", "nested", "null", "empty-key", "two-forms", "utf-16"])
 def test_import_refuses_a_doubtful_file(server, text):
     server.ctl("import", "-", input=text, text=False, status=3)
 

@@ -240,7 +240,7 @@ def test_the_encryption_configuration_is_read_however_it_was_saved_or_is_refused
     key, path = "/registry/secrets/t/s", sandbox.path("encryption")
     put(server, key, STORED[key][0])
     box = {"keys": [{"name": "box", "secret": base64.b64encode(KEYS["secretbox"][1]).decode()}]}
-    for content in (ENCRYPTION.replace("\n", "\r\n").encode("utf-8-sig"), ENCRYPTION.encode("utf-16"),
+    for content in (ENCRYPTION.replace("\n", "\r\n").encode("utf-8-sig"),
                     json.dumps({"resources": [{"providers": [{"secretbox": box}]}]}, indent="\t").encode()):
         path.write_bytes(content)
         assert "kind: Secret" in decoded(server, key, f"--encryption-config={path}")

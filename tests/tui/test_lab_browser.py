@@ -276,7 +276,7 @@ def test_a_teacher_hands_out_homework_and_grades_it_alike_in_both_faces(browser,
     honest = save(browser, "ada")
     runs = tmp_path / "runs"
     runs.mkdir()
-    (runs / "ada.lab").write_text(honest, encoding="utf-16")
+    (runs / "ada.lab").write_text(honest, encoding="utf-8-sig")
     (runs / "=1+<img src=x onerror=ran=1>.lab").write_text(honest.replace("begin\n", "begin\nrule majority off\n"))
     (runs / "empty").touch()
     (runs / "renamed.lab").write_text(honest.replace(" lead\n", " lead (1)\n"))

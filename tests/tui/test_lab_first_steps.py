@@ -111,7 +111,7 @@ def test_a_film_and_a_story_are_written(tmp_path):
         assert line in story
 
 
-@pytest.mark.parametrize(("encoding", "end"), [("utf-8-sig", " \t\r"), ("utf-16", " \r\n")], ids=["utf-8-sig", "utf-16"])
+@pytest.mark.parametrize(("encoding", "end"), [("utf-8-sig", " \t\r"), ("utf-8", " \r\n")], ids=["utf-8-sig", "utf-8"])
 @pytest.mark.parametrize(("text", "options", "last"), [
     ("seed 4\n\nuntil leader\nput x=1\nuntil committed x=1\nthe-end\n", ["--export", "film"], 6),
     ("\ntitle: 选举\n\n\npage:\ndo: until leader\nthe-end\n", ["--check", "--lesson"], 7)], ids=["session", "lesson"])

@@ -36,7 +36,7 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     pupil.send("w").wait("This run no longer counts")
     pupil.send(f":save {tmp_path}/peeked", ENTER).wait("saved, but it does not count")
     good = (tmp_path / "ada").read_text()
-    (tmp_path / "played-on").write_bytes((good + "crash S1\nheal\nheal\nrun 1s\n").replace("\n", "\r\n").encode("utf-16"))
+    (tmp_path / "played-on").write_bytes((good + "crash S1\nheal\nheal\nrun 1s\n").replace("\n", "\r\n").encode("utf-8-sig"))
     (tmp_path / "busy").write_text(good.replace("begin\n", "begin\nheal S3 S4\nheal S3 S4\nheal S3 S4\n"))
     (tmp_path / "idle").write_text(good[:good.index("begin\n")].replace("predicted 1 2", "predicted 1 1") + "begin\n")
     (tmp_path / "other-start").write_text(good.replace("put x=1 S1", "put y=1 S1"))

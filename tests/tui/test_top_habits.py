@@ -82,9 +82,9 @@ def test_tables_are_sorted_and_keep_their_columns(top, etcdtop):
     again.send("r").wait("▴TERM", absent=("APPLIED", "LAG"))
 
 
-def test_settings_may_be_in_utf16(etcdtop, sandbox):
+def test_settings_may_have_a_byte_order_mark(etcdtop, sandbox):
     sandbox.path("etcdtop").mkdir()
-    sandbox.path("etcdtop/settings").write_text("members.sort = NAME \r\n", encoding="utf-16")
+    sandbox.path("etcdtop/settings").write_text("members.sort = NAME \r\n", encoding="utf-8-sig")
     top = etcdtop()
     top.wait("q quit")
     top.send("m").wait("NAME▴")

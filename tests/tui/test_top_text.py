@@ -1,6 +1,6 @@
 """Text is UTF-8 and the keys work, in etcdtop and in the shell, whatever locales and terminals the host knows."""
 import pytest
-from harness.programs import OURS, need_root
+from harness.programs import OURS, PORTABLE, need_root
 from harness.terminal import BACKSPACE, CLEAR, ENTER, F1, F10, LEFT, like, paste
 
 LOCALES = {"none": {}, "POSIX": {"LC_ALL": "POSIX"}, "missing": {"LANG": "xx_XX.UTF-8"}, "Latin-1": {"LANG": "de_DE.ISO-8859-1"}}
@@ -13,12 +13,13 @@ both_programs = pytest.mark.parametrize("program", ["etcdtop", "etcdctl"])
 
 @pytest.fixture
 def command_line(sandbox, server):
-    """Starts a program, ready for a command to be typed. bare: the host has no locale and no terminfo at all."""
+    """Starts a program, ready for a command to be typed. bare: the portable one, on a host with no locale and no terminfo at all."""
     def start(program, *arguments, bare=False, **variables):
         if bare:
             need_root("mount")
         before = ("unshare", "--mount", "sh", "-ec", HIDE_DESCRIPTIONS, "sh") if bare else ()
-        started = sandbox.terminal(*before, OURS.folder / program, f"--endpoints={server.address}", *arguments, width=120,
+        folder = (PORTABLE if bare else OURS).folder
+        started = sandbox.terminal(*before, folder / program, f"--endpoints={server.address}", *arguments, width=120,
                                    **{"LC_ALL": None, "LC_CTYPE": None, "LANG": None, "INPUTRC": "/dev/null", **variables})
         started.wait("leader" if program == "etcdtop" else ">")
         return started.send(":") if program == "etcdtop" else started

@@ -65,11 +65,13 @@ static void a_folder_is_read_in_order_and_each_file_once(void **state)
     (void)state;
     scratch_run(MAKE_LOG
                 "mkdir -p d/m; cp log d/10.gz; gzip <log >d/2.log; ln d/2.log d/m/again; ln -s .. d/m/loop;"
-                "ln -s ../.. d/m/out; mkfifo d/pipe; head -c 999999 /bin/sh >d/program");
+                "ln -s ../.. d/m/out; mkfifo d/pipe; head -c 999999 /bin/sh >d/program;"
+                "iconv -t UTF-16 log >d/wide");
     assert_string_equal(read_path("d"),
                         "d/2.log 9000\nd/10.gz 9000\n"
                         "d/m/out 0 it is a link to a folder: name it directly to have it read\n"
-                        "d/pipe 0 it is a device, pipe or socket\nd/program 0 it is not text\n");
+                        "d/pipe 0 it is a device, pipe or socket\nd/program 0 it is not text\n"
+                        "d/wide 0 it is not UTF-8: save it as UTF-8, or convert it with iconv\n");
     assert_int_equal(last_done, last_total);
 
     stop_at = 1;

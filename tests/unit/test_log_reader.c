@@ -177,28 +177,11 @@ static bool has_zone(const char *pattern)
     return strstr(pattern, "%z") != NULL || strstr(pattern, "%s") != NULL;
 }
 
-static void add_unit(struct buf *out, uint32_t unit, bool is_big)
-{
-    buf_append(out, (uint8_t[]){(uint8_t)(unit >> 8 * is_big), (uint8_t)(unit >> 8 * !is_big)}, 2);
-}
-
 static void encode(struct buf *out, const char *text)
 {
     static const char *const endings[] = {"\n", "\r\n", "\r"}, *const marks[] = {"", "\xef\xbb\xbf"};
-    const char *mark = *DRAW(marks);
-    text = arena_printf(arena, "%s%s", mark, replace(text, "\n", *DRAW(endings)));
-    if (rng_chance(&rng, 2, 3)) {
-        buf_append_string(out, text);
-        return;
-    }
-
-    bool is_big = rng_chance(&rng, 1, 2);
-    for (const char *end = strchr(text, 0); text < end;) {
-        uint32_t code;
-        text += text_utf8_decode(bytes_of(text, (size_t)(end - text)), &code);
-        if (code > 0xffff) add_unit(out, 0xd800 + ((code - 0x10000) >> 10), is_big);
-        add_unit(out, code > 0xffff ? 0xdc00 + (code & 0x3ff) : code, is_big);
-    }
+    buf_append_string(out, *DRAW(marks));
+    buf_append_string(out, replace(text, "\n", *DRAW(endings)));
 }
 
 /* The frame's clock passes New Year within the log. */
@@ -253,7 +236,7 @@ static void check_draw(uint64_t seed, size_t lines)
     arena_reset(arena);
 }
 
-static void formats_frames_and_encodings_make_no_difference(void **state)
+static void formats_frames_and_line_endings_make_no_difference(void **state)
 {
     (void)state;
     const char *only = getenv("SEED");
@@ -289,7 +272,6 @@ static void what_people_paste_is_understood(void **state)
         {"We see `" RECORD "` and " RECORD RECORD " a lot", WHOLE WHOLE WHOLE, 0},
         {&RECORD[2], WHOLE, 0},
         {START ",\"request\":\"key:\"/a\" \",\"took\":\"104ms\"}", WHOLE, 0},
-        {"{“level”:“warn”,“ts”:“2026-01-02T03:04:05Z”,“msg”:“too\xc2\xa0slow”}", CUT, 0},
         {"[\n {\n  \"level\": \"warn\",\n  \"a\": [\n   1\n  ],\n  \"ts\": 1.767323045e+09,\n  \"msg\": "
          "\"too slow\"\n }\n]",
          CUT, 0},
@@ -357,7 +339,7 @@ static void a_long_record_is_cut_and_a_long_array_is_not(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(formats_frames_and_encodings_make_no_difference),
+        cmocka_unit_test(formats_frames_and_line_endings_make_no_difference),
         cmocka_unit_test(what_people_paste_is_understood),
         cmocka_unit_test(json_may_be_wrapped_at_any_width),
         cmocka_unit_test(a_long_record_is_cut_and_a_long_array_is_not),

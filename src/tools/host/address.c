@@ -1,5 +1,6 @@
 /* Parses URLs, and decides which addresses belong to this host. */
 #include "base/cstring.h"
+#include "base/url.h"
 #include "tools/host/host_internal.h"
 #include "tools/logs/scan.h"
 
@@ -13,20 +14,12 @@
 
 struct host_url host_url_parse(struct arena *arena, const char *text)
 {
-    const char *rest = url_without_scheme(text), *scheme_end = rest == text ? text : rest - strlen("://");
-    struct host_url url = {arena_string(arena, bytes_between(text, scheme_end)), .name = rest, .port = ""};
-    url.is_secure = strcasecmp(url.scheme, "https") == 0 || strcasecmp(url.scheme, "unixs") == 0;
-    url.is_socket = strncasecmp(url.scheme, "unix", 4) == 0;
-    if (url.is_socket) return url;
-
-    char *name = arena_string(arena, bytes_of(rest, strcspn(rest, "/"))), *colon = strrchr(name, ':');
-    if (colon != NULL && strchr(colon, ']') == NULL) {
-        *colon = 0;
-        url.port = colon + 1;
-    }
-    name[strcspn(name, "]")] = 0;
-    url.name = name + (name[0] == '[');
-    return url;
+    const struct url url = url_split(bytes_from_string(text));
+    return (struct host_url){.scheme = arena_string(arena, url.scheme),
+                             .name = arena_string(arena, url.is_socket ? url.socket : url.host),
+                             .port = url.is_socket ? "" : arena_string(arena, url.port),
+                             .is_secure = url.is_secure,
+                             .is_socket = url.is_socket};
 }
 
 const char *host_url_text(struct arena *arena, const struct host_url *url)

@@ -4,6 +4,7 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/utf8_text.h"
 #include "net/loop.h"
 
 #include <errno.h>
@@ -102,9 +103,9 @@ struct bytes host_read_opened(struct arena *arena, int file)
     if (file < 0) return BYTES_EMPTY;
     struct buf text = {0};
     int failure = host_read_rest(file, FILE_MAX, &text);
-    if (bytes_starts_with(buf_bytes(&text), BYTES_LITERAL("\xef\xbb\xbf"))) buf_consume(&text, 3);
-    struct bytes content =
-        failure != 0 ? BYTES_EMPTY : bytes_of(arena_string(arena, buf_bytes(&text)), text.size);
+    struct bytes content = buf_bytes(&text);
+    (void)utf8_text_begin(&content); /* files of /proc have zero bytes, too */
+    content = failure != 0 ? BYTES_EMPTY : bytes_of(arena_string(arena, content), content.size);
     buf_deinit(&text);
     errno = failure;
     return content;

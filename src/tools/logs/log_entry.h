@@ -74,7 +74,7 @@ bool log_read_lettered(struct log_parser *parser, const char *text);
 
 /* Fills in the entry for a text that is no record, guessing its author and level. */
 void log_read_bare(struct log_entry *entry, const char *program, const char *text);
-/* Removes colours, and undoes what syslog, browsers and word processors do to tabs, spaces and quotes. */
+/* Removes colour codes, and restores the tabs that rsyslog has escaped. */
 void log_clean(struct buf *text);
 
 #endif

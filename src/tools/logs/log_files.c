@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/memory.h"
+#include "base/utf8_text.h"
 #include "tools/logs/log_reader.h"
 #include "tools/logs/unpack.h"
 
@@ -62,7 +63,8 @@ const char *log_files_why_no_log(struct bytes head)
     };
     for (size_t i = 0; i < ARRAY_COUNT(kinds); i++)
         if (has_magic_at(head, kinds[i].offset, kinds[i].magic)) return kinds[i].problem;
-    return log_reader_accepts(head) ? NULL : "it is not text";
+    if (log_reader_accepts(head)) return NULL;
+    return utf8_text_begin(&head) ? "it is not text" : "it " UTF8_TEXT_REFUSAL;
 }
 
 /* Passes a whole file to the sink's on_file. Returns what went wrong, or NULL. */

@@ -145,24 +145,26 @@ static struct log_input *open_archive(struct log_input *outer, struct archive *a
     return input;
 }
 
-/* Whether the stream begins with a tar header. A valid header checksum suffices, because a v7 archive and a
- * volume label lack the magic "ustar". */
-static bool is_tar(struct log_input *input)
+static struct archive *new_archive_reader(void)
 {
-    enum { HEADER_SIZE = 512, SUM_AT = 148, SUM_SIZE = 8, MAGIC_AT = 257 };
-    struct bytes head = log_input_peek(input, HEADER_SIZE);
-    if (head.size < HEADER_SIZE || memchr(head.data, 0, HEADER_SIZE) == NULL) return false;
-
-    char stated[SUM_SIZE + 1] = "";
-    unsigned long sum = 0;
-    memcpy(stated, head.data + SUM_AT, SUM_SIZE);
-    for (size_t i = 0; i < HEADER_SIZE; i++) sum += i >= SUM_AT && i < SUM_AT + SUM_SIZE ? ' ' : head.data[i];
-    return strtoul(stated, NULL, 8) == sum || memcmp(head.data + MAGIC_AT, "ustar", 5) == 0;
+    struct archive *archive = archive_read_new();
+    archive_read_support_format_tar(archive);
+    archive_read_support_format_zip_streamable(archive);
+    archive_read_set_format_option(archive, "tar", "read_concatenated_archives", "1");
+    return archive;
 }
 
+/* libarchive takes zeros for an empty tar archive, but a log that was truncated while it was open begins like that. */
 static bool is_archive(struct log_input *input)
 {
-    return is_tar(input) || bytes_starts_with(log_input_peek(input, 4), BYTES_LITERAL("PK\3\4"));
+    enum { TAR_HEADER_SIZE = 512 };
+    struct bytes head = log_input_peek(input, TAR_HEADER_SIZE);
+    if (head.size == 0 || head.data[0] == 0) return false;
+
+    struct archive *archive = new_archive_reader();
+    bool is_known = archive_read_open_memory(archive, head.data, head.size) == ARCHIVE_OK;
+    archive_read_free(archive);
+    return is_known;
 }
 
 bool log_input_is_packed(struct log_input *input)
@@ -172,12 +174,7 @@ bool log_input_is_packed(struct log_input *input)
 
 struct log_input *log_input_of_archive(struct log_input *outer)
 {
-    if (!is_archive(outer)) return NULL;
-    struct archive *archive = archive_read_new();
-    archive_read_support_format_tar(archive);
-    archive_read_support_format_zip_streamable(archive);
-    archive_read_set_format_option(archive, "tar", "read_concatenated_archives", "1");
-    return open_archive(outer, archive);
+    return is_archive(outer) ? open_archive(outer, new_archive_reader()) : NULL;
 }
 
 struct archive_entry *log_input_next_entry(struct log_input *input)

@@ -1,5 +1,5 @@
-/* The reader decodes bytes to UTF-8, splits that into rows (the lines of the file), and parses rows into entries. An
- * entry may span rows: pieces from a container runtime, wrapped or pretty-printed JSON, or the journal's fields. */
+/* The reader splits the text into rows (the lines of the file), and parses rows into entries. An entry
+ * may span rows: pieces from a container runtime, wrapped or pretty-printed JSON, or the journal's fields. */
 #include "tools/logs/log_reader.h"
 
 #include "base/array.h"
@@ -7,6 +7,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/utf8_text.h"
 #include "tools/logs/log_entry.h"
 #include "tools/logs/scan.h"
 
@@ -22,8 +23,6 @@ enum {
     LOOKAHEAD_LINES = 200, /* the lookahead stops after this many lines with a time zone */
 };
 
-enum encoding { ENCODING_BYTES, ENCODING_UTF16_LE, ENCODING_UTF16_BE };
-
 struct log_reader {
     char *file;
     struct log_sink sink;
@@ -33,8 +32,7 @@ struct log_reader {
 
     struct buf head; /* the first HEAD_SIZE bytes, held back until the lookahead has read them */
     bool has_begun;
-    enum encoding encoding;
-    struct buf undecoded, slice;
+    struct buf slice;
 
     struct buf row;
     uint64_t number;
@@ -347,28 +345,11 @@ static void end_row(struct log_reader *reader, char ending)
     reader->number += ending != 0;
 }
 
-/* ---- Detecting and decoding the text encoding ---- */
-
-static enum encoding encoding_of(struct bytes head)
-{
-    if (bytes_starts_with(head, BYTES_LITERAL("\xff\xfe"))) return ENCODING_UTF16_LE;
-    if (bytes_starts_with(head, BYTES_LITERAL("\xfe\xff"))) return ENCODING_UTF16_BE;
-
-    size_t units = (head.size < SAMPLE_SIZE ? head.size : SAMPLE_SIZE) / 2, little = 0, big = 0;
-    for (size_t i = 0; i < units; i++) {
-        little += head.data[2 * i] >= '\t' && head.data[2 * i + 1] == 0;
-        big += head.data[2 * i] == 0 && head.data[2 * i + 1] >= '\t';
-    }
-    return little > units * 3 / 4 + 1 ? ENCODING_UTF16_LE
-           : big > units * 3 / 4 + 1  ? ENCODING_UTF16_BE
-                                      : ENCODING_BYTES;
-}
+/* ---- Splitting the text ---- */
 
 bool log_reader_accepts(struct bytes head)
 {
     enum { BYTES_PER_CONTROL = 25 }; /* in random data, one byte in 10 is a control byte */
-    if (encoding_of(head) != ENCODING_BYTES) return true;
-
     size_t controls = 0, seen = 0;
     for (size_t i = 0; i < head.size && seen < SAMPLE_SIZE; i++) {
         uint8_t byte = head.data[i];
@@ -379,43 +360,12 @@ bool log_reader_accepts(struct bytes head)
     return controls <= 1 + seen / BYTES_PER_CONTROL;
 }
 
-static uint32_t utf16_unit_at(const struct log_reader *reader, size_t at)
-{
-    const uint8_t *unit = reader->undecoded.data + at;
-    return (uint32_t)(reader->encoding == ENCODING_UTF16_LE ? unit[1] << 8 | unit[0]
-                                                            : unit[0] << 8 | unit[1]);
-}
-
-/* UTF-16 is decoded by hand, because iconv needs modules that a static program cannot load. */
-static void decode_utf16(struct log_reader *reader, struct bytes bytes)
-{
-    size_t at = 0;
-    buf_append_bytes(&reader->undecoded, bytes);
-    for (; at + 2 <= reader->undecoded.size; at += 2) {
-        uint32_t code = utf16_unit_at(reader, at);
-        bool is_high = (code & 0xfc00) == 0xd800;
-        if (is_high && at + 4 > reader->undecoded.size) break;
-
-        if (is_high && (utf16_unit_at(reader, at + 2) & 0xfc00) == 0xdc00) {
-            at += 2;
-            code = 0x10000 + ((code & 0x3ff) << 10) + (utf16_unit_at(reader, at) & 0x3ff);
-        } else if ((code & 0xf800) == 0xd800) {
-            code = 0xfffd;
-        }
-        text_utf8_encode(&reader->slice, code);
-    }
-    buf_consume(&reader->undecoded, at);
-}
-
 /* Processes up to SLICE_SIZE bytes of the text, and returns the rest. */
 static struct bytes process_slice(struct log_reader *reader, struct bytes text)
 {
     size_t size = text.size < SLICE_SIZE ? text.size : SLICE_SIZE;
     buf_clear(&reader->slice);
-    if (reader->encoding == ENCODING_BYTES)
-        buf_append(&reader->slice, text.data, size);
-    else
-        decode_utf16(reader, bytes_of(text.data, size));
+    buf_append(&reader->slice, text.data, size);
 
     for (const char *at = buf_string(&reader->slice), *end = at + reader->slice.size; at < end;) {
         size_t length = strcspn(at, "\r\n");
@@ -451,8 +401,8 @@ static void flush(struct log_reader *reader)
 
 static void reader_free(struct log_reader *reader)
 {
-    struct buf *buffers[] = {&reader->undecoded, &reader->slice,   &reader->row,    &reader->held,
-                             &reader->joined,    &reader->journal, &reader->message};
+    struct buf *buffers[] = {&reader->slice,  &reader->row,     &reader->held,
+                             &reader->joined, &reader->journal, &reader->message};
     for (size_t i = 0; i < ARRAY_COUNT(buffers); i++) buf_deinit(buffers[i]);
     log_parser_deinit(&reader->parser);
     free(reader->file);
@@ -478,10 +428,11 @@ static void on_lookahead_line(void *context, const struct log_line *line)
 static void process_head(struct log_reader *reader)
 {
     struct lookahead lookahead = {.clock = &reader->clock};
-    struct bytes text = buf_bytes(&reader->head);
+    struct bytes head = buf_bytes(&reader->head);
+    (void)utf8_text_begin(&head); /* a log may begin with zeros */
+    struct bytes text = head;
     lookahead.reader = log_reader_new("", reader->clock.modified,
                                       &(struct log_sink){&lookahead, .on_line = on_lookahead_line});
-    lookahead.reader->encoding = reader->encoding = encoding_of(text);
     while (text.size > 0 && lookahead.lines_with_zone < LOOKAHEAD_LINES)
         text = process_slice(lookahead.reader, text);
     flush(lookahead.reader);
@@ -493,7 +444,7 @@ static void process_head(struct log_reader *reader)
     reader_free(lookahead.reader);
 
     reader->has_begun = true;
-    for (text = buf_bytes(&reader->head); text.size > 0;) text = process_slice(reader, text);
+    for (text = head; text.size > 0;) text = process_slice(reader, text);
     buf_deinit(&reader->head);
 }
 

@@ -1,4 +1,4 @@
-/* log_reader: turns the text of one log into lines, whatever its format, frames and encoding. No I/O.
+/* log_reader: turns the text of one log into lines, whatever its format and frames. No I/O.
  *
  * doc/incidents.md lists what it reads. The result does not depend on how the text is divided among calls, and memory
  * stays below a few megabytes. The first megabyte is held back and read twice, so that lines without a year or zone get
@@ -23,7 +23,7 @@ void log_reader_finish(struct log_reader *reader, const char *problem);
 /* Reads a whole text that is in memory. `modified` is as for log_reader_new. */
 void log_read_text(struct bytes text, int64_t modified, log_line_fn *on_line, void *context);
 
-/* Whether a file with these first bytes is text, in UTF-16 or in an encoding that includes ASCII. */
+/* Whether a file with these first bytes is text, in an encoding that includes ASCII. */
 bool log_reader_accepts(struct bytes head);
 
 #endif

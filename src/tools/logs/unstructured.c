@@ -83,49 +83,23 @@ void log_read_bare(struct log_entry *entry, const char *program, const char *tex
     }
 }
 
-/* Recognizes a colour code or a mangled character at `at`, and returns its length, or 0 if there is none. *plain
- * becomes the original character, or 0 if the sequence is to be dropped. */
-static size_t find_mangled(const char *at, bool has_curly_json, char *plain)
-{
-    static const struct {
-        const char *text;
-        char plain;
-    } mangled[] = {
-        {"#011", '\t'}, {"\xc2\xa0", ' '}, {"\xef\xbb\xbf", 0}, {"\xe2\x80\x8b", 0}, {"&quot;", '"'}};
-
-    *plain = 0;
-    if (scan_over(at, "\033[") != NULL) {
-        size_t size = 2 + strspn(at + 2, "0123456789;:?");
-        return size + scan_is_letter(at[size]);
-    }
-    for (size_t i = 0; i < ARRAY_COUNT(mangled); i++) {
-        *plain = mangled[i].plain;
-        if (*at == mangled[i].text[0] && strncmp(at, mangled[i].text, strlen(mangled[i].text)) == 0)
-            return strlen(mangled[i].text);
-    }
-    *plain = '"';
-    return has_curly_json && SCAN_OVER_ANY(at, "“", "”") != NULL ? strlen("“") : 0;
-}
-
 void log_clean(struct buf *text)
 {
-    static const char first_bytes[] = "\033#&\xc2\xe2\xef";
+    static const char escaped_tab[] = "#011";
     const char *at = buf_string(text);
-    size_t kept = strcspn(at, first_bytes);
+    size_t kept = strcspn(at, "\033#");
     if (at[kept] == 0) return;
 
-    bool has_curly_json = strstr(at + kept, "”:") != NULL;
     for (at += kept; *at != 0;) {
-        char plain;
-        size_t size = find_mangled(at, has_curly_json, &plain);
-        if (size == 0) {
-            size = 1 + strcspn(at + 1, first_bytes);
-            memmove(text->data + kept, at, size);
-            kept += size;
-        } else if (plain != 0) {
-            text->data[kept++] = (uint8_t)plain;
+        if (scan_over(at, "\033[") != NULL) {
+            at += 2 + strspn(at + 2, "0123456789;:?");
+            at += scan_is_letter(*at);
+        } else if (strncmp(at, escaped_tab, strlen(escaped_tab)) == 0) {
+            text->data[kept++] = '\t';
+            at += strlen(escaped_tab);
+        } else {
+            text->data[kept++] = (uint8_t)*at++;
         }
-        at += size;
     }
     text->size = kept;
 }

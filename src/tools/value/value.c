@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "base/utf8_text.h"
 #include "tools/value/keyring.h"
 #include "tools/value/kubernetes.h"
 
@@ -117,12 +118,6 @@ static void decompress(struct value *value)
 
 /* ---- text ---- */
 
-static struct bytes without_byte_order_mark(struct bytes text)
-{
-    const struct bytes mark = BYTES_LITERAL("\xef\xbb\xbf");
-    return bytes_starts_with(text, mark) ? bytes_skip(text, mark.size) : text;
-}
-
 static bool is_json(struct bytes text)
 {
     struct json_scanner scanner = {0};
@@ -147,7 +142,8 @@ static json_t *yaml_of(struct bytes text, bool *is_whole)
  * text is shown as it was written. */
 static void read_text(struct value *value, struct tree_budget *budget)
 {
-    struct bytes text = without_byte_order_mark(value->content);
+    struct bytes text = value->content;
+    (void)utf8_text_begin(&text);
     bool json = is_json(text), is_whole = json;
     json_t *tree = !json                                   ? yaml_of(value->content, &is_whole)
                    : kubernetes_mentions_api_version(text) ? tree_from_json(text, budget)
