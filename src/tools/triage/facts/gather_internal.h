@@ -73,7 +73,7 @@ const char *gather_join(const struct gathering *on, const char *list, const char
                         const char *part);
 /* A flag's value in the member's report; NULL: unknown. */
 const char *gather_setting(const struct gathering *on, const char *name);
-/* Classifies a member's warning by its kind or, for earlier releases that send no kind, by its message. */
+/* Classifies a member's warning by its kind or, if it has none, as in etcd's log, by its message. */
 enum sign gather_sign(const Cetcdpb__Condition *condition);
 /* Returns the newest warning with this sign that the member logged within `seconds`, or NULL. */
 const Cetcdpb__Condition *gather_logged(const struct gathering *on, enum sign sign, double seconds);
