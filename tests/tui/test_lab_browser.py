@@ -280,7 +280,7 @@ def test_a_teacher_hands_out_homework_and_grades_it_alike_in_both_faces(browser,
     (runs / "=1+<img src=x onerror=ran=1>.lab").write_text(honest.replace("begin\n", "begin\nrule majority off\n"))
     (runs / "empty").touch()
     (runs / "renamed.lab").write_text(honest.replace(" lead\n", " lead (1)\n"))
-    (runs / "other.lab").write_text((SOURCE / "tests/tui/lab/format-2/stale-read.lab").read_text())
+    (runs / "other.lab").write_text((SOURCE / "tests/tui/samples/0.3.0/stale-read.lab").read_text())
     (runs / "lead.lesson").write_text(HOMEWORK)
     click_through(browser, "class grade a folder")
     browser.give_files(runs)

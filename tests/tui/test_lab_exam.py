@@ -43,7 +43,7 @@ def test_a_refused_vote_is_listed_with_its_reason(events):
     assert "it is in a later term" in events(["logs - term 0 / - term 5", "timeout S1", "run 1s"])
 
 
-def test_refused_votes_do_not_move_the_scripts_of_earlier_releases(events):
+def test_refused_votes_are_no_change_that_a_script_stops_at(events):
     assert "S1 is a follower again" in events(["logs - term 0 / - term 5", "timeout S1", "change 2"])
     events([*ETCD, "put x=1", "until told x=1", "cut S1 S3", "run 60s", "until answered OK"])
 
@@ -54,15 +54,14 @@ def test_a_late_append_loses_a_committed_entry_only_with_the_bug(events):
     events([line for line in question(14) if not line.startswith("rule")] + ["until leader S2 and logged S2 x=2 and not broken"])
 
 
-@pytest.mark.parametrize(("behaviour", "older"), [("paper", 6), ("etcd", 5)])
-def test_keys_cut_one_way_and_only_such_a_run_needs_the_new_format(lab, tmp_path, behaviour, older):
+@pytest.mark.parametrize("behaviour", ["paper", "etcd"])
+def test_keys_cut_one_way_and_the_saved_run_keeps_it(lab, tmp_path, behaviour):
     session = lab()
-    session.send(f":behaviour {behaviour}", ENTER, f":save {tmp_path}/before", ENTER).wait("saved")
+    session.send(f":behaviour {behaviour}", ENTER)
     session.send("1O").wait("S1>S2 S1>S3")
     session.send("O").wait("already cut")
     session.send("I").wait("S1 | S2 S3")
     session.send(":heal S1 > S2", ENTER).wait("without spaces")
     session.send(":heal S1>S2", ENTER, f":save {tmp_path}/after", ENTER).wait("saved")
-    assert f"format {older}\n" in (tmp_path / "before").read_text()
-    assert f"format 7\nbehaviour {behaviour}\n" in (tmp_path / "after").read_text()
+    assert f"behaviour {behaviour}\n" in (tmp_path / "after").read_text()
     lab(tmp_path / "after").wait("S2>S1 S1-S3")

@@ -124,7 +124,6 @@ def test_an_export_overwrites_no_session(tmp_path):
     session = tmp_path / "demo.txt"
     session.write_text("seed 4\n")
     run_lab("--export", "demo", cwd=tmp_path, status=2)
-    (tmp_path / "demo.cast").touch()  # now the pair looks like an earlier export
     run_lab(session, "--export", "demo", cwd=tmp_path, status=2)
     assert session.read_text() == "seed 4\n"
 

@@ -1,5 +1,4 @@
 """Plays the lessons of `etcdtop lab`. Their key frames are in lab/; --write-frames writes them anew."""
-import json
 import re
 
 import pytest
@@ -53,23 +52,6 @@ def test_the_simulated_cluster_allocates_nothing_that_a_checkpoint_would_miss():
     called = run("nm", "--undefined-only", *(BUILD / f"lib{name}.a" for name in libraries)).stdout
     assert "U malloc" in called
     assert not re.findall(r"U _*(v?asprintf|strn?dup|\w*memalign|aligned_alloc|reallocarray)", called)
-
-
-def test_saved_runs_of_earlier_releases_keep_their_course():
-    """The first line of each has the digest of all its events. A change of the node must not alter them."""
-    runs = sorted((SOURCE / "tests/tui/lab/courses").glob("*.lab"))
-    answers = run(built("lab-as-browser"), input="language en\n" + "".join(f"resume {path}\n" for path in runs)).stdout
-    assert re.findall(r'"trace":"(\w+)"', answers) == [path.read_text().split()[2] for path in runs]
-    assert runs
-
-
-@pytest.mark.parametrize("saved", sorted((SOURCE / "tests/tui/lab/format-5/lectures").glob("*.lab")), ids=lambda path: path.stem)
-def test_a_lesson_that_an_earlier_release_saved_goes_on_in_etcds_edition(saved):
-    """Its last line has the page, and a checksum of the lesson's commands and conditions."""
-    answers = run(built("lab-as-browser"), input=f"language en\nresume {saved}\ntext\n").stdout
-    _, opened, again = map(json.loads, answers.splitlines())
-    assert f"# trace {opened['trace']}\n{again['text']}" == saved.read_text()
-    assert opened["buttons"][0][0] != "reset page"
 
 
 @pytest.mark.parametrize(("part", "reason"), [("timer", "which is not in the picture now"), ("tiger", "is no part of the picture")])

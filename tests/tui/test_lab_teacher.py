@@ -1,4 +1,4 @@
-"""What a teacher does besides the screen: pages for a browser, homework, lessons of their own, and runs of earlier releases."""
+"""What a teacher does besides the screen: pages for a browser, homework, and lessons of their own."""
 import json
 import re
 import textwrap
@@ -80,12 +80,6 @@ def test_a_run_saved_in_a_lesson_opens_at_its_page(lab, terminal, tmp_path):
     lab("--lesson", "3").send(f":page 5{ENTER}:crash S2{ENTER}:save {saved}{ENTER}").wait("saved")
     lab(saved).wait("One put 5/5", "Select a follower")
     terminal(OURS.etcdtop, "lab", "--lesson", "4", saved).wait("was not saved in this lesson")
-
-
-def test_a_run_saved_in_a_lesson_of_an_earlier_release_opens_at_its_page(lab, tmp_path):
-    (tmp_path / "lecture").write_text("members 3\nseed 2\nformat 4\ntimers off\nlog plain\npre-vote off\ncheck-quorum off\n"
-                                      "timeout S1\nto 56\ncut S2\nput x=1 S1\nto 57\n# saved at page 2.1 of bf197821 commit\n")
-    lab(tmp_path / "lecture").wait("A majority is enough 2/")
 
 
 def test_a_changed_copy_of_installed_homework_is_not_graded_by_the_original(lab, tmp_path):
@@ -260,26 +254,11 @@ def test_the_end_of_a_lesson_promises_a_next_one_only_if_there_is_one(lab, tmp_p
     lab("--lesson", "2").send(":speed 10", ENTER, "3", ENTER, ENTER, "ww", ENTER * 3, "ww", ENTER).wait("Enter opens the next one")
 
 
-def test_homework_saved_by_an_earlier_release_still_passes():
-    assert run_lab("--grade", SOURCE / "tests/tui/lab/format-2").stdout.endswith("8 of 8 passed\n")
-
-
-def test_runs_from_before_the_papers_behaviour_keep_their_grade():
-    table = run_lab("--grade", SOURCE / "tests/tui/lab/format-5/homework").stdout
-    assert table == (SOURCE / "tests/tui/lab/format-5/grades.txt").read_text()
-
-
-def test_a_script_that_names_no_behaviour_keeps_its_course(tmp_path):
-    run_lab(SOURCE / "tests/tui/lab/format-5/script.lab", "--export", tmp_path / "story.txt")
-    story = re.sub(".* not vote for .*\n", "", (tmp_path / "story.txt").read_text(encoding="utf-8"))  # that release did not list these
-    assert re.sub(r"S\d learns that (?=entr)", "", story).startswith((SOURCE / "tests/tui/lab/format-5/story.txt").read_text())
-
-
 def test_a_new_run_follows_the_paper_and_carries_a_typed_state(lab, tmp_path):
     session = lab()
     session.send(":until leader", ENTER).wait("leads term 1")
     session.send(":S2: 1, 4, 4", ENTER, f":save {tmp_path}/exam", ENTER).wait("saved")
-    assert "format 6\nbehaviour paper\n" in (tmp_path / "exam").read_text()
+    assert "format 10\nbehaviour paper\n" in (tmp_path / "exam").read_text()
     lab(tmp_path / "exam").wait("term 4")
 
 
@@ -331,10 +310,6 @@ def test_an_export_says_that_it_ends_at_a_task_without_a_solution(tmp_path):
     for export in (["--export", "film"], ["--recording", "--export", "page.html"]):
         assert "ends at page 1" in run_lab("--lesson", "longer.lesson", *export, cwd=tmp_path).stderr
         assert run_lab("--lesson", "exam.lesson", *export, cwd=tmp_path).stderr == ""
-
-
-def test_a_run_of_an_earlier_release_opens_where_it_was_saved(lab):
-    lab(SOURCE / "tests/tui/lab/format-1/partition.lab").wait("event 400", "x=7", "sys", "match")
 
 
 def test_a_rule_is_switched_off_and_its_violation_found(lab):
@@ -398,7 +373,7 @@ def test_a_run_counts_although_the_pupils_copy_of_the_homework_had_another_name(
 
 
 def test_each_piece_of_homework_in_a_file_gets_a_row(tmp_path):
-    first, second = ((SOURCE / f"tests/tui/lab/format-2/{name}.lab").read_text() for name in ("stale-read", "silent-commit"))
+    first, second = ((SOURCE / f"tests/tui/samples/0.3.0/{name}.lab").read_text() for name in ("stale-read", "silent-commit"))
     given_up = second[:second.index("\nto ")] + "\n"
     (tmp_path / "ada").write_text(given_up + textwrap.indent(first, "    ") + second)
     (tmp_path / "bo").write_text(first + given_up + "crash nobody\n")

@@ -205,7 +205,8 @@ static void nonsense_is_refused_with_a_reason(void **state)
         {"put =1", "at least one character"},
         {"rule nice off", "no rule"},
         {"log short", "not one of"},
-        {"format 10", "newer release"},
+        {"format 11", "newer release"},
+        {"quirks fast", "soft-timeouts"},
         {"until count same > 1", "cannot be counted"},
         {"until actions", "needs a comparison"},
         {"until broken heart", "no property"},
@@ -418,7 +419,6 @@ static void every_lesson_runs_to_its_end(void **state)
     struct session *session = BEGIN("seed 1");
     glob_t lessons;
     assert_int_equal(glob(SOURCE_FOLDER "/tui/lab/lessons/*.lesson", 0, NULL, &lessons), 0);
-    assert_int_equal(glob(SOURCE_FOLDER "/tests/tui/lab/format-1/*.lesson", GLOB_APPEND, NULL, &lessons), 0);
     assert_true(lessons.gl_pathc >= 21);
     for (size_t number = 0; number < lessons.gl_pathc; number++)
         must(lesson_check(session, lessons.gl_pathv[number], NULL));

@@ -52,7 +52,6 @@ static void a_delay_is_exact_also_in_the_saved_run(void **state)
     (void)state;
     for (size_t i = 0; i < ARRAY_COUNT(runs); i++) {
         struct session *session = play(runs[i]), *again = play(saved(session).text);
-        assert_non_null(strstr(saved(session).text, "format 9\n"));
         assert_int_equal(measure_delay(session), 15 * MILLISECOND);
         assert_int_equal(measure_delay(again), 15 * MILLISECOND);
         session_free(session);
@@ -85,6 +84,7 @@ static void an_old_run_keeps_its_loose_delays(void **state)
         const char *text;
         int64_t delay;
     } runs[] = {{OLD_RUN "slow 15ms S1 S2", 20256592},
+                {"behaviour paper\ntimers off\nslow ~15ms S1 S2", 20256592},
                 {OLD_RUN "latency 400\nfast-backtracking on", 585256592}};
     (void)state;
     for (size_t i = 0; i < ARRAY_COUNT(runs); i++) {

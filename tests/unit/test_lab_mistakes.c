@@ -10,6 +10,7 @@
 #include "tui/lab/lesson_check.h"
 #include "tui/lab/program/options.h"
 #include "tui/lab/session/command.h"
+#include "tui/lab/session/run_format.h"
 
 #include <locale.h>
 #include <stdio.h>
@@ -772,7 +773,7 @@ static void a_run_of_an_earlier_format_keeps_its_grade(void **state)
         buf_clear(&text);
         buf_printf(&text, "title: T\nhomework: yes\npage:\ntask: x\ncheck: %s\n", goals[i]);
         write_file(exam, buf_string(&text));
-        for (int format = 2; format <= JOURNAL_FORMAT; format++) {
+        for (int format = 2; format <= RUN_FORMAT; format++) {
             struct session *session = BEGIN("reset");
             buf_clear(&text);
             buf_printf(&text,
@@ -789,6 +790,23 @@ static void a_run_of_an_earlier_format_keeps_its_grade(void **state)
         unlink(exam);
     }
     buf_deinit(&text);
+}
+
+static void a_run_counts_whether_or_not_its_homework_has_exact_delays(void **state)
+{
+    (void)state;
+    for (int format = 5; format <= 6; format++) {
+        char exam[] = "/tmp/test-lab-XXXXXX";
+        write_file(
+            exam,
+            lab_printf("format: %d\ntitle: T\nhomework: yes\ndo: slow 15ms S1\npage:\ntask: x\ncheck: down\n",
+                       format)
+                .text);
+        assert_graded("format 8\ntask exam\nslow 15ms S1\nbegin\ncrash S1\n", exam, "1 of 1 passed");
+        assert_graded("format 9\ntask exam\nslow 15ms S1\nbegin\ncrash S1\n", exam, "1 of 1 passed");
+        assert_graded("format 9\ntask exam\nslow 16ms S1\nbegin\ncrash S1\n", exam, "0 of 1 passed");
+        unlink(exam);
+    }
 }
 
 static void grading_agrees_with_the_screen(void **state)
@@ -1039,6 +1057,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_run_that_is_saved_in_its_past_is_not_saved_whole),
         cmocka_unit_test(a_lecture_goes_on_wherever_it_was_saved),
         cmocka_unit_test(a_run_of_an_earlier_format_keeps_its_grade),
+        cmocka_unit_test(a_run_counts_whether_or_not_its_homework_has_exact_delays),
         cmocka_unit_test(grading_agrees_with_the_screen),
         cmocka_unit_test(whatever_a_pupil_does_is_graded_as_the_screen_says),
         cmocka_unit_test(homework_is_solved_again_although_an_action_follows_at_the_same_event),

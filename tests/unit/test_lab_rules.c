@@ -71,7 +71,6 @@ static void each_mistake_of_students_is_found_and_its_run_is_saved(void **state)
         print_message("%s: %u moves, after %u runs\n", lab_rule_name(rule), history->search.moves,
                       history->search.runs);
         history_write(history, session_frame(session)->event, &saved);
-        assert_non_null(strstr(buf_string(&saved), "format 9\n"));
 
         must(session_do(session, "branch"));
         assert_true(holds(session, "not off and not broken"));

@@ -530,8 +530,6 @@ static struct error *run_on_cluster(struct controller *controller, const char *l
 
 struct error *controller_run(struct controller *controller, const char *line)
 {
-    const struct lesson *lesson = controller->lesson;
-    session_want_loose_delays(controller->session, lesson != NULL && lesson->format <= LESSON_LOOSE_DELAYS);
     return run_on_cluster(controller, line, session_do);
 }
 
@@ -605,7 +603,7 @@ static struct error *check_line(struct controller *controller, const struct lab_
                                 const char *line)
 {
     const struct lab_frame *frame = session_frame(controller->session);
-    if (lab_command_is(command, "format,task,predicted,mistake"))
+    if (lab_command_is(command, "format,quirks,task,predicted,mistake"))
         return lab_error(ERROR_INVALID, SAY_FOR_FILES, command->name);
     if (frame->is_live &&
         lab_command_is(command, "lesson,go,onward,rules,save,variables,properties,summary,questions"))
@@ -664,7 +662,6 @@ static struct error *do_line(struct controller *controller, char *line)
     uint32_t deviation_checksum = controller_deviation_checksum(controller);
     enum controller_lesson state = controller_lesson(controller);
     uint64_t before = session_frame(controller->session)->event;
-    session_want_loose_delays(controller->session, false);
     struct error *error = run_on_cluster(controller, line, session_do_keeping_rules);
     if (error == NULL && lab_command_is(command, "behaviour") && controller_has_editions(controller))
         return controller_change_edition(controller);

@@ -663,10 +663,10 @@ static void take_lesson(struct controller *controller, struct lesson *lesson)
     set_picture_before(controller, 0);
 }
 
-/* Whether the cluster must switch to etcd's behaviour. Lessons in old formats rely on etcd's terms and entries. */
+/* Whether the cluster must switch to etcd's behaviour for this lesson. */
 static bool needs_etcd(const struct controller *controller, const struct lesson *lesson)
 {
-    return lesson->format <= LESSON_ETCD_FORMAT && session_frame(controller->session)->behaviour != LAB_ETCD;
+    return lesson->needs_etcd && session_frame(controller->session)->behaviour != LAB_ETCD;
 }
 
 /* Starts the lesson at its first page, and takes ownership of it. */
@@ -829,11 +829,7 @@ static struct error *resume_lecture(struct controller *controller, struct lesson
  * name. */
 static bool is_of_installed(const struct lesson *lesson, const struct bookmark *bookmark)
 {
-    /* Checksums of lessons in earlier releases that had the same pages, with other preconditions. */
-    static const uint32_t earlier[] = {0xd5c23821, 0xbf197821, 0xbf76d718, 0x13597b3f, 0xbb36971d};
-    for (size_t i = 0; i < ARRAY_COUNT(earlier); i++)
-        if (bookmark->checksum == earlier[i]) return true;
-    return bookmark->checksum == lesson->checksum;
+    return bookmark->fits_installed || bookmark->checksum == lesson->checksum;
 }
 
 static struct error *resume_installed(struct controller *controller, const struct bookmark *bookmark)

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define FRAME_TIME      (100 * MILLISECOND)
 #define TRANSCRIPT_HEAD "# etcdtop lab\n"
@@ -239,12 +238,8 @@ static bool may_replace(const char *path, const char *mark)
 
 struct error *export_check_files(const struct export_files *files)
 {
-    /* Transcripts of earlier releases have no mark; they are recognised by the screencast beside them. */
-    bool has_screencast =
-        files->paths[EXPORT_SCREENCAST] != NULL && access(files->paths[EXPORT_SCREENCAST], F_OK) == 0;
     for (size_t i = 0; i < EXPORT_FORMATS; i++)
-        if (files->paths[i] != NULL &&
-            !may_replace(files->paths[i], i == EXPORT_TRANSCRIPT && has_screencast ? "" : formats[i].mark))
+        if (files->paths[i] != NULL && !may_replace(files->paths[i], formats[i].mark))
             return lab_error(ERROR_EXISTS, SAY_WOULD_OVERWRITE, files->paths[i]);
     return NULL;
 }

@@ -18,7 +18,7 @@ struct run {
     uint8_t predictions[JOURNAL_PAGES_MAX];
     uint64_t end; /* the run's last event */
     struct bookmark bookmark;
-    const char *forbidden; /* a forbidden rule that was off, which old formats tolerate; NULL: none */
+    const char *forbidden; /* a forbidden rule that was off, which the homework tolerates; NULL: none */
 };
 
 /* ---- one run ---- */

@@ -22,6 +22,14 @@
 #include <stdlib.h>
 #include <strings.h>
 
+enum {
+    LESSON_FORMAT = 6, /* a lesson that names none has format 1 */
+    LAST_WITH_JITTER = 5,
+    LAST_WITH_ONLY_ETCD = 3,
+    LAST_WITHOUT_ALLOW = 2,
+    LAST_WITHOUT_WORDINGS = 2, /* {a|b} is plain text */
+};
+
 enum { FIRST_CHINESE = 0x2E80 /* the first code point of the scripts that need no spaces */ };
 
 /* ---- parsing ---- */
@@ -335,7 +343,7 @@ static struct error *apply_line(struct lesson *lesson, unsigned line, char *name
     if (!is_phrase(key)) {
         grammar_full_width_to_ascii(value);
         grammar_strip_comment(value);
-    } else if (lesson->format > LESSON_OLD_FORMAT) {
+    } else if (lesson->format > LAST_WITHOUT_WORDINGS) {
         lab_choose_wording(value);
     }
     if (strcasecmp(name, "page") == 0) return begin_page(lesson, line, value);
@@ -615,18 +623,44 @@ static bool any_line_contains(const struct lesson_lines *lines, const char *word
     return false;
 }
 
+static void add_jitter(struct lesson *lesson, struct lesson_lines *commands)
+{
+    for (size_t i = 0; i < commands->count; i++) {
+        struct lesson_source source = {.line = line_of(lesson, commands->lines[i])};
+        source.value = arena_strdup(lesson->arena, journal_set_jitter(commands->lines[i], true).text);
+        ARRAY_ADD_IN(lesson->arena, lesson->sources, lesson->source_count, source);
+        commands->lines[i] = source.value;
+    }
+}
+
+/* Spells out what a lesson of an older format leaves unsaid. The checksum stays that of the file. */
+static void upgrade(struct lesson *lesson)
+{
+    if (lesson->format > LAST_WITH_JITTER) return;
+    add_jitter(lesson, &lesson->start);
+    for (size_t i = 0; i < lesson->page_count; i++) {
+        add_jitter(lesson, &lesson->pages[i].start);
+        add_jitter(lesson, &lesson->pages[i].show);
+    }
+
+    lesson->needs_etcd = lesson->format <= LAST_WITH_ONLY_ETCD;
+    lesson->tolerates_rules_off = lesson->is_homework && lesson->format <= LAST_WITHOUT_ALLOW;
+
+    /* If the solution switches a rule, allow all of them, so that the handout does not reveal which. */
+    struct lesson_page *task = &lesson->pages[lesson->page_count - 1];
+    if (lesson->tolerates_rules_off && any_line_contains(&task->show, "rule ", "")) {
+        task->allowed = SIZE_MAX;
+        buf_append_string(&lesson->handout, "allow: all\n");
+    }
+}
+
 /* Adds limits that forbid switching Raft's rules off in homework. A rule is exempt if `allow`, the setup or the
- * goal names it. All rules are exempt if a limit already counts `rule` actions. They are also exempt in old-format
- * homework whose solution switches a rule, so that the handout does not reveal which rule. */
+ * goal names it. All rules are exempt if a limit already counts `rule` actions. */
 static void limit_rules(struct lesson *homework)
 {
     const struct lesson_page *page = &homework->pages[homework->page_count - 1];
     const struct lesson_lines goal = {.lines = {page->check}, .count = 1};
     if (any_line_contains(&page->limits, "actions", "rule")) return;
-    if (homework->format <= LESSON_OLD_FORMAT && any_line_contains(&page->show, "rule ", "")) {
-        buf_append_string(&homework->handout, "allow: all\n");
-        return;
-    }
     for (enum lab_rule i = 0; i < LAB_RULES; i++) {
         const char *name = lab_rule_name(i);
         if ((page->allowed >> i & 1) == 0 && !any_line_contains(&homework->start, "rule", name) &&
@@ -678,6 +712,7 @@ static struct error *parse(const char *text, const char *path, enum lab_behaviou
     }
 
     if (error == NULL) error = check_whole(lesson);
+    if (error == NULL) upgrade(lesson);
     if (error == NULL && lesson->is_homework) limit_rules(lesson);
     if (error == NULL && lesson->is_homework) limit_commands(lesson);
     if (error == NULL)
@@ -751,8 +786,7 @@ const char *lesson_broken_limit(const struct lesson *homework, const struct lab_
 {
     const char *limit = lesson_unmet(&homework->pages[homework->page_count - 1].limits, frame);
     enum lab_rule rule = lesson_forbidden_rule(homework, frame);
-    /* Tolerate a rule that is off if both homework and run have an old format, so that old grades stay valid. */
-    bool is_lenient = homework->format <= LESSON_OLD_FORMAT && frame->has_old_grading;
+    bool is_lenient = homework->tolerates_rules_off && lab_has(frame->quirks, LAB_QUIRK_LENIENT_RULES);
     if (limit == NULL && rule < LAB_RULES && !is_lenient) limit = homework->rule_limits[rule];
     if (limit == NULL) limit = lesson_forbidden_command(homework, frame);
     return limit != NULL ? limit : lesson_unmet(&homework->must, frame);
@@ -763,6 +797,16 @@ const char *lesson_lost(const struct lesson_page *page, const struct lab_frame *
     return page->lost != NULL && condition_holds(frame, page->lost) ? page->lost : NULL;
 }
 
+/* Returns a command of the homework's setup as the run has it, if that differs only in the jitter of a delay. So a
+ * run still counts after its teacher has changed the lesson's format. */
+static const char *as_in_run(const char *line, const struct journal *run, size_t action)
+{
+    if (action >= run->count) return line;
+    const char *own = run->actions[action].line;
+    return strcmp(journal_set_jitter(own, false).text, journal_set_jitter(line, false).text) == 0 ? own
+                                                                                                  : line;
+}
+
 struct error *lesson_begin_run(const struct lesson *homework, struct session *session, const char *task,
                                const struct journal *journal, uint64_t end)
 {
@@ -770,10 +814,11 @@ struct error *lesson_begin_run(const struct lesson *homework, struct session *se
     if (!homework->is_homework || *task == 0 || (homework->is_installed && !has_name))
         return lab_error(ERROR_INVALID, SAY_GRADE_OTHER_TASK);
 
-    int format = journal_format(&journal->options);
-    TRY(session_read(session, lab_printf("members 3\nseed 1\nreset\nformat %d\n", format).text));
-    session_want_loose_delays(session, journal->has_loose_delays);
-    for (size_t i = 0; i < homework->start.count; i++) TRY(session_do(session, homework->start.lines[i]));
+    TRY(session_read(session, "members 3\nseed 1\nreset\n"));
+    TRY(session_do(session, journal_quirks_line(journal->options.quirks).text));
+    for (size_t i = 0; i < homework->start.count; i++)
+        TRY(session_do(session,
+                       as_in_run(homework->start.lines[i], journal, session_journal(session)->count)));
     TRY(session_do(session, "begin"));
     if (journal_begins_with(journal, session_journal(session)) && end >= session_frame(session)->event)
         return NULL;

@@ -5,7 +5,7 @@
  * browser. The file begins with the lesson's title, and each
  * `page:` begins a page:
  *
- *     format: 4
+ *     format: 6
  *     title: Leader election
  *     do: seed 4                        commands (command.h) before the first page, any number of them
  *
@@ -27,15 +27,7 @@
 #include "tui/lab/frame/frame.h"
 #include "tui/lab/words/words.h"
 
-enum {
-    LESSON_FORMAT = 6,
-    LESSON_LOOSE_DELAYS = 5, /* the last format in which `slow` and `latency` are not exact */
-    LESSON_ETCD_FORMAT = 3,  /* the last format that knew only etcd's behaviour */
-    LESSON_OLD_FORMAT = 2,   /* the last format without `allow`, and with `{a|b}` as plain text */
-    LESSON_PAGES_MAX = 64,
-    LESSON_LINES_MAX = 32,
-    LESSON_PHRASES_MAX = 4
-};
+enum { LESSON_PAGES_MAX = 64, LESSON_LINES_MAX = 32, LESSON_PHRASES_MAX = 4 };
 
 /* One text in all languages. */
 struct lab_phrase {
@@ -97,7 +89,10 @@ struct lesson {
     size_t source_count;
     struct buf handout; /* the text for students, without solutions and comments */
     struct lab_phrase title;
-    size_t format, picture, is_homework;
+    size_t format; /* only for the parser, which turns each format into today's */
+    size_t picture, is_homework;
+    bool needs_etcd;          /* the texts rely on etcd's terms and entries, although no `do` selects them */
+    bool tolerates_rules_off; /* in homework, for runs with LAB_QUIRK_LENIENT_RULES */
     struct lesson_lines start, must;
     const char
         *rule_limits[LAB_RULES]; /* homework's condition that keeps each rule on; NULL: it may be off */

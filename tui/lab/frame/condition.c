@@ -65,7 +65,7 @@ static int first_member(const struct lab_frame *frame, enum lab_life life)
     int leader = condition_newest_leader(frame), outsider = LAB_NOBODY;
     for (int i = 0; i < (int)frame->members; i++) {
         if (frame->member[i].life != life || i == leader) continue;
-        if (!frame->member[i].is_outside || frame->has_old_commands) return i;
+        if (!frame->member[i].is_outside || lab_has(frame->quirks, LAB_QUIRK_OUTSIDERS_FIRST)) return i;
         if (outsider == LAB_NOBODY) outsider = i;
     }
     return outsider;
@@ -117,7 +117,7 @@ static bool matches_text_argument(const struct query *query, const char *text, s
     const char *wanted = query->text;
     size_t size = strlen(wanted);
     if (lab_is_shortened(text, wanted))
-        return query->frame->has_old_conditions || has_checksums(wanted, checksums);
+        return lab_has(query->frame->quirks, LAB_QUIRK_SHORT_SIGHT) || has_checksums(wanted, checksums);
     return size > 0 && wanted[size - 1] == '=' ? strncmp(text, wanted, size) == 0 : strcmp(text, wanted) == 0;
 }
 
@@ -236,9 +236,10 @@ static bool is_frozen(const struct query *query)
 static bool is_cut(const struct query *query)
 {
     const struct lab_frame *frame = query->frame;
+    bool means_first = lab_has(frame->quirks, LAB_QUIRK_FIRST_FOLLOWER);
     const struct query other = {.frame = frame,
                                 .member = query->other,
-                                .any_follower = query->any_other_follower && !frame->has_old_conditions};
+                                .any_follower = query->any_other_follower && !means_first};
     for (size_t i = 0; i < frame->members; i++)
         for (size_t k = 0; k < frame->members; k++) {
             if (!concerns(query, i)) continue;
@@ -255,8 +256,9 @@ static bool reaches(const struct query *query)
 
 static bool is_alone(const struct query *query)
 {
+    bool means_first = query->any_follower && lab_has(query->frame->quirks, LAB_QUIRK_FIRST_FOLLOWER);
     for (size_t i = 0; i < query->frame->members; i++) {
-        if (query->any_follower && query->frame->has_old_conditions && (int)i != query->member) continue;
+        if (means_first && (int)i != query->member) continue;
         if (lab_is_alone(query->frame, i) && concerns(query, i)) return true;
     }
     return false;

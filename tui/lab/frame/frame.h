@@ -64,6 +64,16 @@ enum lab_log {
     LAB_LOG_PAPER, /* as in the paper's figures: the initial configuration is entry 1, of term 1 */
 };
 
+/* Departures from the usual meaning of commands and conditions, which a saved run may rely on. */
+enum lab_quirk {
+    LAB_QUIRK_SOFT_TIMEOUTS,   /* a heartbeat can undo the command `timeout` */
+    LAB_QUIRK_OUTSIDERS_FIRST, /* `follower` and `down` do not pass over members that are outside the cluster */
+    LAB_QUIRK_SHORT_SIGHT, /* conditions see only the last three requests, and the beginning of a long entry */
+    LAB_QUIRK_FIRST_FOLLOWER, /* `follower` is the first one, not any, in `alone` and as the second member of `cut` */
+    LAB_QUIRK_LENIENT_RULES, /* homework that tolerates it passes with a rule off */
+    LAB_QUIRKS,
+};
+
 /* The safety properties of figure 3 in the Raft paper, and linearizability. */
 enum lab_property {
     LAB_ELECTION_SAFETY,
@@ -232,9 +242,8 @@ struct lab_frame {
     bool cut[LAB_MEMBERS_MAX][LAB_MEMBERS_MAX]; /* cut[from][to]: the link loses all messages */
     bool has_slow_link, has_fast_link;          /* `slow` has set a delay above or below the default */
     bool pre_vote, check_quorum;
-    bool holds_timers; /* elections begin only on command */
-    /* keep the behaviour of old saved runs; see stage_options */
-    bool has_old_commands, has_old_conditions, has_old_grading;
+    bool holds_timers;       /* elections begin only on command */
+    unsigned quirks;         /* a bit for each enum lab_quirk */
     bool one_by_one;         /* each message carries only one entry */
     uint64_t snapshot_count; /* entries between snapshots; 0: etcd's default */
     bool is_joint;

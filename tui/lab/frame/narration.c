@@ -39,7 +39,7 @@ static const struct {
     /* text: what a member does if the rule is off, and what a correct member would do */
     enum lab_text mistake;
 } rules[LAB_RULES] = {
-#define RULE(id, name, format) {name, SAY_RULE_##id, SAY_WITHOUT_##id, SAY_MISTAKE_##id},
+#define RULE(id, name) {name, SAY_RULE_##id, SAY_WITHOUT_##id, SAY_MISTAKE_##id},
 #include "tui/lab/frame/rules.def"
 #undef RULE
 };

@@ -9,7 +9,7 @@
 
 /* The rules of Raft that the user can switch off. */
 enum lab_rule {
-#define RULE(id, name, format) LAB_RULE_##id,
+#define RULE(id, name) LAB_RULE_##id,
 #include "tui/lab/frame/rules.def"
 #undef RULE
     LAB_RULES,

@@ -10,6 +10,7 @@
 #include "tui/lab/session/mistake.h"
 #include "tui/lab/session/paper_commands.h"
 #include "tui/lab/session/player.h"
+#include "tui/lab/session/run_format.h"
 #include "tui/lab/session/search.h"
 #include "tui/lab/words/words.h"
 #include "tui/screen/candidates.h"
@@ -129,23 +130,16 @@ static struct error *run_reset(struct player *player, struct lab_words *words)
 
 /* ---- commands that appear in saved runs and lessons ---- */
 
-static struct error *run_format(struct player *player, struct lab_words *words)
+static struct error *run_quirks(struct player *player, struct lab_words *words)
 {
-    const struct journal *journal = &player_history(player)->journal;
-    struct stage_options options = journal->options;
-    uint64_t format;
-    TRY(lab_parse_number(lab_word(words, 0), 1, &format));
-    if (format > JOURNAL_FORMAT) return lab_error(ERROR_INVALID, SAY_NEWER_FORMAT, LAB_NUMBER(format));
-    player_history(player)->wants_loose_delays = format <= JOURNAL_LOOSE_DELAYS;
-    if (format <= JOURNAL_ONLY_ETCD && is_paper(player)) {
-        journal_set_behaviour(&options, LAB_ETCD);
-        options.log = journal_defaults().log;
+    struct stage_options options = player_history(player)->journal.options;
+    TRY(require_etcd_behaviour(player, "quirks"));
+    options.quirks = 0;
+    for (size_t i = 0; i < words->count; i++) {
+        size_t quirk;
+        TRY(lab_parse_choice(words->items[i], journal_quirks, &quirk));
+        options.quirks |= 1U << quirk;
     }
-    options.has_old_commands = format <= JOURNAL_OLD_COMMANDS;
-    options.has_old_conditions = format <= JOURNAL_OLD_CONDITIONS;
-    options.has_old_grading = format <= JOURNAL_OLD_GRADING;
-    bool has_begun = journal->count > 0 || journal->end > 0;
-    if (has_begun || journal_format(&options) == journal_format(&journal->options)) return NULL;
     return player_begin(player, &options);
 }
 
@@ -376,9 +370,10 @@ static struct error *run_slow(struct player *player, struct lab_words *words)
 {
     struct lab_groups groups;
     int64_t delay;
-    TRY(lab_parse_time(lab_word(words, 0), 0, &delay));
+    bool has_jitter = words->rest[0] == '~';
+    TRY(lab_parse_time(lab_word(words, 0) + has_jitter, 0, &delay));
     TRY(lab_parse_groups(player_frame(player), words, 1, &groups));
-    stage_slow(player_stage(player), groups, delay, !player_history(player)->journal.has_loose_delays);
+    stage_slow(player_stage(player), groups, delay, !has_jitter);
     return NULL;
 }
 
@@ -549,7 +544,8 @@ static const struct lab_command commands[] = {
     LINE("extensions", "[on|off]", LAB_SETUP, run_extensions, SAY_HELP_EXTENSIONS),
     LINE("reset", "", LAB_SETUP, run_reset, SAY_HELP_RESET),
     LINE("begin", "", LAB_CHANGE, run_begin, SAY_HELP_BEGIN),
-    LINE("format", "N", LAB_OTHER, run_format, SAY_HELP_FORMAT),
+    LINE("format", "N", LAB_OTHER, run_format_apply, SAY_HELP_FORMAT),
+    LINE("quirks", "[QUIRK...]", LAB_SETUP, run_quirks, SAY_HELP_QUIRKS),
     LINE("mistake", "MEMBER RULE...", LAB_CHANGE, mistake_run, SAY_HELP_MISTAKE),
     LINE("task", "NAME", LAB_OTHER, run_task, SAY_HELP_TASK),
     LINE("predicted", "PAGE CHOICE", LAB_OTHER, run_predicted, SAY_HELP_PREDICTED),

@@ -1,13 +1,13 @@
 #include "tui/lab/session/journal.h"
 
 #include "base/cstring.h"
-#include "tui/lab/words/words.h"
+#include "tui/lab/session/run_format.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #define BOOKMARK_START "# saved at page "
 
@@ -15,6 +15,29 @@ const char *const journal_logs[] = {
     [LAB_LOG_FULL] = "full", [LAB_LOG_PLAIN] = "plain", [LAB_LOG_PAPER] = "paper", NULL};
 
 const char *const journal_behaviours[] = {[LAB_ETCD] = "etcd", [LAB_PAPER] = "paper", NULL};
+
+const char *const journal_quirks[] = {
+    [LAB_QUIRK_SOFT_TIMEOUTS] = "soft-timeouts", [LAB_QUIRK_OUTSIDERS_FIRST] = "outsiders-first",
+    [LAB_QUIRK_SHORT_SIGHT] = "short-sight",     [LAB_QUIRK_FIRST_FOLLOWER] = "first-follower",
+    [LAB_QUIRK_LENIENT_RULES] = "lenient-rules", NULL};
+
+struct lab_string journal_quirks_line(unsigned quirks)
+{
+    struct buf line = {0};
+    buf_append_string(&line, "quirks");
+    for (enum lab_quirk i = 0; i < LAB_QUIRKS; i++)
+        if (lab_has(quirks, i)) buf_printf(&line, " %s", journal_quirks[i]);
+    return lab_string_take(&line);
+}
+
+struct lab_string journal_set_jitter(const char *line, bool has_jitter)
+{
+    const char *time = line + strcspn(line, " ");
+    time += strspn(time, " ");
+    bool sets_delay = lab_begins_with_name(line, "slow") || lab_begins_with_name(line, "latency");
+    if (!sets_delay || *time == 0 || isalpha((unsigned char)*time)) return lab_printf("%s", line);
+    return lab_printf("%.*s%s%s", (int)(time - line), line, has_jitter ? "~" : "", time + (*time == '~'));
+}
 
 void journal_set_behaviour(struct stage_options *options, enum lab_behaviour behaviour)
 {
@@ -24,21 +47,12 @@ void journal_set_behaviour(struct stage_options *options, enum lab_behaviour beh
 
     options->log = LAB_LOG_PLAIN;
     options->snapshot_count = 0;
-    options->has_old_commands = options->has_old_conditions = options->has_old_grading = false;
+    options->quirks = 0;
 }
 
 struct stage_options journal_defaults(void)
 {
     return (struct stage_options){.seed = 1, .members = 3, .pre_vote = true, .check_quorum = true};
-}
-
-int journal_format(const struct stage_options *options)
-{
-    if (options->behaviour == LAB_PAPER)
-        return options->snapshot_count != 0 ? JOURNAL_LOOSE_DELAYS : JOURNAL_TWO_WAY;
-    if (options->has_old_commands) return JOURNAL_OLD_COMMANDS;
-    if (options->has_old_conditions) return JOURNAL_OLD_CONDITIONS;
-    return options->has_old_grading ? JOURNAL_OLD_GRADING : JOURNAL_ONLY_ETCD;
 }
 
 static void copy(struct journal *to, const struct journal *from)
@@ -100,20 +114,6 @@ void history_begin(struct history *history, const struct stage_options *options)
     history->outcomes.timeline++;
 }
 
-static bool sets_delay(const char *line)
-{
-    return lab_begins_with_name(line, "slow") || lab_begins_with_name(line, "latency");
-}
-
-void history_choose_delays(struct history *history)
-{
-    struct journal *journal = &history->journal;
-    for (size_t i = 0; i < journal->count; i++)
-        if (sets_delay(journal->actions[i].line)) return;
-    journal->has_loose_delays =
-        history->wants_loose_delays || journal_format(&journal->options) < JOURNAL_ONLY_ETCD;
-}
-
 void history_branch(struct history *history)
 {
     copy(&history->branches[history->branch], &history->journal);
@@ -133,57 +133,21 @@ void history_switch(struct history *history, size_t branch)
     history->outcomes.timeline++;
 }
 
-/* Returns the oldest file format that supports this action. The result may be 0 for an action that needs no
- * recent format. */
-static int format_of_action(const char *line)
-{
-    static const int of_rules[LAB_RULES + 1] = {
-#define RULE(id, name, format) format,
-#include "tui/lab/frame/rules.def"
-#undef RULE
-    };
-    struct lab_words words;
-    lab_words_split(line, &words);
-    if (comma_list_has("snapshot,progress,empty-heartbeats", words.command)) return JOURNAL_LOOSE_DELAYS;
-    if (comma_list_has("fast-backtracking,mistake", words.command)) return JOURNAL_FORMAT;
-    if (comma_list_has("cut,heal,slow", words.command) && strchr(words.rest, '>') != NULL)
-        return JOURNAL_ONE_WAY;
-    return of_rules[lab_rule_of_action(line)];
-}
-
-/* Returns the oldest format that can hold the run up to `event`, so that as many earlier releases as possible
- * can open the file. A run with the semantics of an old format keeps that format's number, because the number
- * selects the semantics. */
-static int format_up_to(const struct journal *journal, uint64_t event)
-{
-    int format = journal_format(&journal->options);
-    bool has_delay = false;
-    if (format < JOURNAL_ONLY_ETCD) return format;
-
-    for (size_t i = 0; i < journal->count && journal->actions[i].event <= event; i++) {
-        format = MAX(format, format_of_action(journal->actions[i].line));
-        has_delay |= sets_delay(journal->actions[i].line);
-    }
-    if (!has_delay) return format;
-    return journal->has_loose_delays ? MIN(format, JOURNAL_LOOSE_DELAYS) : JOURNAL_FORMAT;
-}
-
 void history_write(const struct history *history, uint64_t event, struct buf *out)
 {
     const struct journal *journal = &history->journal;
     const struct stage_options *options = &journal->options;
     uint64_t at = 0;
-    int format = format_up_to(journal, event);
-    buf_printf(out, "members %zu\nseed %" PRIu64 "\nformat %d\n", options->members, options->seed, format);
     bool is_etcd = options->behaviour == LAB_ETCD;
-    bool names_behaviour = format > JOURNAL_ONLY_ETCD;
-    if (names_behaviour) buf_printf(out, "behaviour %s\n", journal_behaviours[options->behaviour]);
+    buf_printf(out, "members %zu\nseed %" PRIu64 "\nformat %d\n", options->members, options->seed,
+               RUN_FORMAT);
+    buf_printf(out, "behaviour %s\n", journal_behaviours[options->behaviour]);
+    if (options->quirks != 0) buf_printf(out, "%s\n", journal_quirks_line(options->quirks).text);
     if (options->snapshot_count != 0) buf_printf(out, "snapshots %" PRIu64 "\n", options->snapshot_count);
     if (options->one_by_one) buf_append_string(out, "one-by-one on\n");
     if (is_etcd && !options->pre_vote) buf_append_string(out, "extensions off\n");
     if (options->holds_timers) buf_append_string(out, "timers off\n");
-    if (is_etcd && (names_behaviour || options->log != LAB_LOG_FULL))
-        buf_printf(out, "log %s\n", journal_logs[options->log]);
+    if (is_etcd) buf_printf(out, "log %s\n", journal_logs[options->log]);
 
     if (history->task[0] != 0) buf_printf(out, "task %s\n", history->task);
     for (size_t page = 0; page < JOURNAL_PAGES_MAX; page++)
@@ -229,13 +193,6 @@ static const char *find_first_run(const char *text)
     return NULL;
 }
 
-bool history_has_first_format(const char *text)
-{
-    int size = 0;
-    sscanf(text, "members %*[0-9] seed %*[0-9]%n", &size);
-    return size > 0 && strstr(text, "\nto ") != NULL && find_first_run(text) == NULL;
-}
-
 const char *history_find_second_run(const char *text)
 {
     const char *first = find_first_run(text);
@@ -263,6 +220,7 @@ const char *bookmark_read(const char *text, struct bookmark *bookmark)
                                &bookmark->checksum, &size) == 3) {
         snprintf(bookmark->lesson, sizeof(bookmark->lesson), "%.*s", (int)strcspn(line + size, "\n"),
                  line + size);
+        bookmark->fits_installed = run_format_is_former_lesson(bookmark->checksum);
         return line;
     }
     *bookmark = (struct bookmark){.page = 0};

@@ -4,7 +4,8 @@
  *
  *     members 3
  *     seed 42
- *     format 5
+ *     format 10
+ *     behaviour paper
  *     to 118
  *     crash S1
  *     to 240
@@ -14,16 +15,9 @@
 
 #include "base/buf.h"
 #include "tui/lab/stage/stage.h"
+#include "tui/lab/words/words.h"
 
 enum {
-    JOURNAL_FORMAT = 9,         /* the newest file format; a file that names none has format 1 */
-    JOURNAL_LOOSE_DELAYS = 8,   /* the last format with journal.has_loose_delays */
-    JOURNAL_ONE_WAY = 7,        /* the last format without snapshots and `progress` in the paper's model */
-    JOURNAL_TWO_WAY = 6,        /* the last format without one-way links and the rule keep-entries */
-    JOURNAL_ONLY_ETCD = 5,      /* the last format without the paper's model; etcd's runs still use it */
-    JOURNAL_OLD_COMMANDS = 2,   /* the last format with stage_options.has_old_commands */
-    JOURNAL_OLD_CONDITIONS = 3, /* the last format with has_old_conditions */
-    JOURNAL_OLD_GRADING = 4,    /* the last format with has_old_grading */
     JOURNAL_ACTIONS_MAX = 2000,
     JOURNAL_LINE_MAX = 160,
     JOURNAL_BRANCHES_MAX = 9,
@@ -34,8 +28,6 @@ enum {
 struct journal {
     struct stage_options options; /* the options' callback and `outcomes` are not set in this copy */
     uint64_t end;                 /* the furthest event that this timeline has reached */
-    /* `slow` and `latency` add a random time to their delay, as old runs and lessons expect */
-    bool has_loose_delays;
     size_t count;
     struct journal_action {
         uint64_t event;
@@ -71,19 +63,23 @@ struct history {
     bool wants_process; /* an external run must be rewound to `reached`, which takes a new process */
     struct search_progress search; /* the most recent search for a violation */
     bool is_replay;                /* the run is never rewound, so it needs no checkpoints */
-    bool wants_loose_delays; /* the current command is from an old run or lesson; see history_choose_delays */
     bool has_outcomes;
     struct stage_outcomes outcomes; /* what became of the messages in the current timeline */
 };
 
 /* Returns the options that apply if a session file sets none. */
 struct stage_options journal_defaults(void);
-/* The format in which a run with these options is saved, unless one of its actions needs a newer one. */
-int journal_format(const struct stage_options *options);
 /* The values of the command `log`, in the order of enum lab_log, and NULL. */
 extern const char *const journal_logs[];
 /* The values of the command `behaviour`, in the order of enum lab_behaviour, and NULL. */
 extern const char *const journal_behaviours[];
+/* The values of the command `quirks`, in the order of enum lab_quirk, and NULL. */
+extern const char *const journal_quirks[];
+/* Returns the command that sets exactly these quirks. */
+struct lab_string journal_quirks_line(unsigned quirks);
+/* Returns the command line with or without the ~ in "slow ~15ms" and "latency ~15", which adds a random time to the
+ * delay. Other commands are returned unchanged. */
+struct lab_string journal_set_jitter(const char *line, bool has_jitter);
 /* Selects etcd's code or the paper's model, and adjusts the options that depend on that choice. */
 void journal_set_behaviour(struct stage_options *options, enum lab_behaviour behaviour);
 /* Returns the event after which two timelines differ. */
@@ -97,10 +93,6 @@ void history_init(struct history *history);
 void history_deinit(struct history *history);
 /* Begins a timeline without actions, and forgets all others. */
 void history_begin(struct history *history, const struct stage_options *options);
-/* Sets journal.has_loose_delays; call this before recording an action. The first `slow` or `latency` of a
- * timeline decides whether all its delays get a random addition or are exact, because a saved run has only
- * one format. */
-void history_choose_delays(struct history *history);
 /* Forks the current timeline. At JOURNAL_BRANCHES_MAX, drops the oldest branch other than the original. */
 void history_branch(struct history *history);
 void history_switch(struct history *history, size_t branch);
@@ -111,16 +103,15 @@ bool history_continues(const struct history *history, uint64_t event, const char
 /* Returns the line at which the last saved run (see history_write) begins in `text`, or NULL for a
  * hand-written script. */
 const char *history_find_last_run(const char *text);
-/* Whether `text` is a saved run in format 1, which has no `format` line. */
-bool history_has_first_format(const char *text);
 /* Returns the line at which a second saved run begins in the text, or NULL. */
 const char *history_find_second_run(const char *text);
 
-/* Where in a lesson a run was saved. It is a comment at the end of the file, so earlier releases skip it. */
+/* Where in a lesson a run was saved. It is a comment at the end of the file. */
 struct bookmark {
-    unsigned page;     /* counted from 1; 0: there is no bookmark */
-    unsigned part;     /* how far the student has got within the page */
-    unsigned checksum; /* the lesson's checksum, to detect that it was edited */
+    unsigned page;       /* counted from 1; 0: there is no bookmark */
+    unsigned part;       /* how far the student has got within the page */
+    unsigned checksum;   /* the lesson's checksum, to detect that it was edited */
+    bool fits_installed; /* the installed lesson has the same pages, whatever its checksum */
     char lesson[JOURNAL_LINE_MAX];
 };
 void bookmark_write(const struct bookmark *bookmark, struct buf *out);

@@ -181,7 +181,6 @@ struct error *mistake_mark(struct history *history, unsigned rules_off)
     struct moments faulty = {.count = 0};
     history_init(replay.history);
     replay.history->is_replay = true;
-    replay.history->wants_loose_delays = history->journal.has_loose_delays;
 
     struct error *error = player_new(replay.history, &replay.player);
     if (error == NULL) {

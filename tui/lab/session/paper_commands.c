@@ -250,8 +250,9 @@ struct error *paper_run_latency(struct player *player, struct lab_words *words)
         settings.latency = lab_default_settings.latency;
         settings.jitter = lab_default_settings.jitter;
     } else {
-        TRY(parse_time(lab_word(words, 0), MILLISECOND, &settings.latency));
-        settings.jitter = player_history(player)->journal.has_loose_delays ? settings.latency / 2 : 0;
+        bool has_jitter = words->rest[0] == '~';
+        TRY(parse_time(lab_word(words, 0) + has_jitter, MILLISECOND, &settings.latency));
+        settings.jitter = has_jitter ? settings.latency / 2 : 0;
     }
     return stage_set_settings(player_stage(player), &settings);
 }

@@ -92,7 +92,7 @@ static struct error *act(struct player *player, const char *line)
 {
     char obeyed[JOURNAL_LINE_MAX], text[LAB_ANSWER];
     uint64_t notes_before = stage_note_count(player_stage(player));
-    snprintf(obeyed, sizeof(obeyed), "%s", line);
+    snprintf(obeyed, sizeof(obeyed), "%.*s", (int)sizeof(obeyed) - 1, journal_set_jitter(line, false).text);
     grammar_strip_ignored(obeyed);
     snprintf(text, sizeof(text), "%.*s", (int)sizeof(text) - 1, obeyed);
     if (lab_action_needs_frame(obeyed)) lab_action_text(player_frame(player), obeyed, text);
@@ -222,7 +222,6 @@ static struct error *run_and_record_action(struct player *player, const char *ty
     TRY(check_room(player, line));
 
     player->history->outcomes.timeline++;
-    history_choose_delays(player->history);
     TRY(act(player, line));
     add_action(player, line);
     return NULL;

@@ -393,7 +393,6 @@ struct error *search_violation(struct player *player, unsigned rules_off)
     search->has_found = search->was_stopped = false;
 
     history_init(scratch);
-    scratch->wants_loose_delays = history->wants_loose_delays;
     struct error *error = player_new(scratch, &job.player);
     if (error == NULL) error = guard_run(run_search, &job, SEARCH_TIMEOUT);
     player_free(job.player);

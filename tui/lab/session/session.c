@@ -8,6 +8,7 @@
 #include "tui/lab/session/grammar.h"
 #include "tui/lab/session/guard.h"
 #include "tui/lab/session/player.h"
+#include "tui/lab/session/run_format.h"
 #include "tui/lab/session/subprocess.h"
 #include "tui/lab/words/words.h"
 
@@ -231,11 +232,6 @@ struct error *session_do(struct session *session, const char *line)
     return request_with_recovery(session, REQUEST_DO, line);
 }
 
-void session_want_loose_delays(struct session *session, bool wants)
-{
-    session->shared->history.wants_loose_delays = wants;
-}
-
 struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
 {
     session->shared->target = event;
@@ -301,6 +297,7 @@ struct error *session_do_keeping_rules(struct session *session, const char *line
 
 /* What the earlier lines of a file have done. */
 struct reading {
+    uint64_t format;
     bool has_rules;
     unsigned first_action; /* the first line that restarting the cluster would undo; 0: none */
 };
@@ -376,9 +373,8 @@ struct error *session_read_with_warning(struct session *session, const char *tex
     struct bookmark bookmark;
     const char *first = history_find_last_run(text), *last = bookmark_read(text, &bookmark);
     bool has_several = history_find_second_run(text) != NULL;
-    struct reading reading = {.has_rules = false};
-    session_want_loose_delays(session, false); /* delays are exact unless the text names an old format */
-    struct error *error = history_has_first_format(text) ? session_do(session, "format 1") : NULL;
+    struct reading reading = {.format = run_format_at_start(text)};
+    struct error *error = reading.format == 1 ? session_do(session, "format 1") : NULL;
     *first_warning = NULL;
     guard_set_budget(session->reading_limit);
 
@@ -396,7 +392,8 @@ struct error *session_read_with_warning(struct session *session, const char *tex
                  is_surrounding_prose(line, place, session_frame(session)->behaviour == LAB_PAPER))
             warning = lab_error(ERROR_INVALID, SAY_OUTSIDE_RUN);
         else if (*line != 0)
-            error = read_line(session, &reading, line, number, &warning);
+            error = read_line(session, &reading, run_format_upgrade_line(&reading.format, line).text, number,
+                              &warning);
         if (guard_is_over_budget()) {
             error_free(error);
             error = lab_error(ERROR_LIMIT, SAY_RUN_TOO_LONG, LAB_NUMBER(session->reading_limit));

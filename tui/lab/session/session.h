@@ -35,9 +35,6 @@ struct error *session_do(struct session *session, const char *line) __attribute_
 /* Like session_do, but Raft's rules that are off stay off when a command other than `reset` restarts the cluster. */
 struct error *session_do_keeping_rules(struct session *session, const char *line)
     __attribute__((warn_unused_result));
-/* Sets whether `slow` and `latency` in the next commands add a random time, as old runs and lessons expect
- * (has_loose_delays in journal.h). */
-void session_want_loose_delays(struct session *session, bool wants);
 /* Goes forward to that event, but stops where the condition holds. */
 struct error *session_go_until(struct session *session, uint64_t event, const char *condition)
     __attribute__((warn_unused_result));

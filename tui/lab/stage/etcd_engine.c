@@ -94,13 +94,13 @@ void stage_on_event(void *context, const struct sim_event *event)
 static struct error *bootstrap(struct stage *stage)
 {
     const struct stage_options *options = &stage->options;
-    stage->hooks =
-        (struct hooks){.insists_on_timeouts = options->external == NULL && !options->has_old_commands,
-                       .holds_timers = options->holds_timers,
-                       .is_without_bookkeeping = options->log != LAB_LOG_FULL,
-                       .joints = &stage->joints,
-                       .on_outcome = on_outcome,
-                       .context = stage};
+    bool has_soft_timeouts = lab_has(options->quirks, LAB_QUIRK_SOFT_TIMEOUTS);
+    stage->hooks = (struct hooks){.insists_on_timeouts = options->external == NULL && !has_soft_timeouts,
+                                  .holds_timers = options->holds_timers,
+                                  .is_without_bookkeeping = options->log != LAB_LOG_FULL,
+                                  .joints = &stage->joints,
+                                  .on_outcome = on_outcome,
+                                  .context = stage};
     if (options->external != NULL) {
         stage->options.seed = options->external->seed;
         stage->cluster = options->external->begin(options->external->context, stage);

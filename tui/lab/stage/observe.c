@@ -176,7 +176,7 @@ struct lab_note stage_note_at(const struct stage *stage, uint64_t number)
 
 void stage_observe(const struct stage *stage, struct lab_frame *frame)
 {
-    size_t calls = stage->options.has_old_conditions ? 3 : LAB_CALLS_MAX;
+    size_t calls = lab_has(stage->options.quirks, LAB_QUIRK_SHORT_SIGHT) ? 3 : LAB_CALLS_MAX;
     *frame = (struct lab_frame){
         .now = stage->engine->now(stage),
         .event = stage->engine->event(stage),
@@ -187,9 +187,7 @@ void stage_observe(const struct stage *stage, struct lab_frame *frame)
         .holds_timers = stage->options.holds_timers,
         .one_by_one = stage->options.one_by_one,
         .snapshot_count = stage->options.snapshot_count,
-        .has_old_commands = stage->options.has_old_commands,
-        .has_old_conditions = stage->options.has_old_conditions,
-        .has_old_grading = stage->options.has_old_grading,
+        .quirks = stage->options.quirks,
         .log = stage->options.log,
         .rules_off = stage->hooks.rules_off,
         .was_corrupted = stage->may_commit_twice,

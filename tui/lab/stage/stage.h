@@ -48,15 +48,7 @@ struct stage_options {
     uint64_t snapshot_count;     /* entries between snapshots; 0: etcd's default */
     bool one_by_one;             /* each message contains only one entry */
     bool holds_timers;           /* elections begin only by stage_time_out */
-    /* Set for saved runs of formats 1 and 2: a heartbeat can undo stage_time_out, and `follower` and `down` do not pass
-     * over members that are outside the cluster. */
-    bool has_old_commands;
-    /* Set for saved runs of formats 1 to 3, so that their grades do not change. Conditions then see only the last
-     * three client requests, and only the beginning of a long entry. `follower` means the first follower in `alone`
-     * and as the second member of `cut`. */
-    bool has_old_conditions;
-    /* set for saved runs of formats 1 to 4, whose homework passes even with a rule off */
-    bool has_old_grading;
+    unsigned quirks;             /* a bit for each enum lab_quirk */
     enum lab_behaviour behaviour;
     enum lab_log log;
     const struct stage_external_run *external; /* if not NULL, the options above are ignored */
