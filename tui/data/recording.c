@@ -2,16 +2,18 @@
 
 #include "api/message.h"
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "base/wire.h"
+#include "base/wrap.h"
 #include "fs/output_file.h"
-#include "tools/triage/collect/failure.h"
 #include "tools/triage/judge/refresh.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 enum record_field {
@@ -203,6 +205,7 @@ struct step {
     bool is_refresh;
     struct answer answer;         /* a refresh uses only its `now` and `wall` */
     const struct scrape *metrics; /* stored parsed, because each rewind applies the step again */
+    const char *event;            /* if not NULL, the step only adds this to the model's events */
 };
 
 struct recording {
@@ -217,6 +220,108 @@ struct recording {
     struct model *model;
     size_t at; /* index of the next step to apply */
 };
+
+/* ---- Converting what earlier releases recorded ---- */
+
+enum {
+    EVENT_COLUMNS = 64,   /* so that the overview shows a whole event in a terminal of 80 columns */
+    FIELDS_UP_TO_AGE = 4, /* after a fact's value: its sign, others, degree and age (facts_write) */
+};
+
+/* What the conversion remembers of the steps so far. */
+struct upgrade {
+    bool has_reports;     /* members have sent reports of their own */
+    struct pages stories; /* each member's last postmortem in sentences */
+};
+
+/* Classifies a failure that was recorded without FIELD_TROUBLE. */
+static enum model_trouble trouble_of_words(const char *text)
+{
+    static const struct {
+        const char *part;
+        enum model_trouble trouble;
+    } signs[] = {
+        {"connection refused", MODEL_REFUSED},
+        {"user name is empty", MODEL_LOGIN},
+        {"authentication failed", MODEL_LOGIN_REFUSED},
+        {"invalid auth token", MODEL_LOGIN_REFUSED},
+        {"permission denied", MODEL_FORBIDDEN},
+        {"expired", MODEL_EXPIRED},
+        {"tls: ", MODEL_TLS},
+        {"x509: ", MODEL_TLS},
+        {"dial tcp", MODEL_UNREACHABLE}, /* a timeout, or no route to the host */
+        {"deadline exceeded", MODEL_HANGS},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(signs); i++)
+        if (strstr(text, signs[i].part) != NULL) return signs[i].trouble;
+    return MODEL_OTHER_TROUBLE;
+}
+
+/* Release 0.3 recorded a postmortem as finished sentences, such as "cause: its disk is full". They cannot be judged
+ * again, so they become events whenever they change. */
+static void add_story_as_events(struct recording *recording, struct upgrade *upgrade,
+                                const struct answer *answer)
+{
+    struct buf story = {0}, *before = page_of(&upgrade->stories, answer->serial);
+    for (struct bytes rest = bytes_from_string(answer->failure.why); rest.size > 0;) {
+        struct bytes line = next_line(&rest);
+        if (bytes_starts_with(line, BYTES_LITERAL("text: ")))
+            buf_append_bytes(&story, bytes_skip(line, strlen("text: ")));
+        if (bytes_starts_with(line, BYTES_LITERAL("cause: ")) ||
+            bytes_starts_with(line, BYTES_LITERAL("advice: ")))
+            buf_append_bytes(&story, line);
+    }
+
+    const char *rest = bytes_equal(buf_bytes(&story), buf_bytes(before)) ? "" : buf_string(&story);
+    const char **lines = NULL;
+    size_t count = 0;
+    while (*rest != 0) {
+        struct bytes line =
+            wrap_next(&rest, (struct wrap){.columns = EVENT_COLUMNS, .breaks_at_newline = true});
+        ARRAY_ADD(lines, count, arena_string(recording->arena, line));
+    }
+    /* Events are listed newest first. */
+    while (count > 0) ARRAY_ADD(recording->steps, recording->count, (struct step){.event = lines[--count]});
+
+    free(lines);
+    buf_deinit(before);
+    *before = story;
+}
+
+/* Releases 0.5 to 0.7 recorded the fact HOST_LACKS, with a count, for errors in a local member's log. It becomes
+ * LOGS_DAMAGE, with their age. It was ignored for members that send reports, because those say more. */
+static const char *upgrade_facts(struct arena *arena, const char *facts)
+{
+    struct buf out = {0};
+    for (struct bytes rest = bytes_from_string(facts); rest.size > 0;) {
+        struct bytes line = next_line(&rest), fields = line, subject = bytes_split(&fields, '\t');
+        if (!bytes_equal(bytes_split(&fields, '\t'), BYTES_LITERAL("HOST_LACKS"))) {
+            buf_append_bytes(&out, line);
+            continue;
+        }
+
+        bytes_split(&fields, '\t'); /* the count */
+        struct bytes later = fields, age = BYTES_EMPTY;
+        for (int i = 0; i < FIELDS_UP_TO_AGE; i++) age = bytes_split(&later, '\t');
+        buf_printf(&out, "%.*s\tLOGS_DAMAGE\t%.*s\t", (int)subject.size, subject.data, (int)age.size,
+                   age.data);
+        buf_append_bytes(&out, fields);
+    }
+    return arena_take_text(arena, &out);
+}
+
+static void upgrade_answer(struct recording *recording, struct upgrade *upgrade, struct answer *answer)
+{
+    upgrade->has_reports |= answer->kind == ANSWER_CONDITIONS && answer->message != NULL;
+    if (answer->kind != ANSWER_LOCAL || answer->failure.why == NULL) return;
+
+    if (string_starts_with(answer->failure.why, "text: "))
+        add_story_as_events(recording, upgrade, answer);
+    else if (!upgrade->has_reports && strstr(answer->failure.why, "\tHOST_LACKS\t") != NULL)
+        answer->failure.why = upgrade_facts(recording->arena, answer->failure.why);
+}
+
+/* ---- Parsing the file ---- */
 
 static void read_begin(struct recording *recording, struct bytes record)
 {
@@ -279,7 +384,7 @@ static bool read_step(struct recording *recording, struct pages *pages, struct b
         if (field.number == FIELD_ROUND_TRIP) answer->round_trip = (int64_t)field.value;
         if (field.number == FIELD_FAILURE) {
             const char *why = arena_string(recording->arena, field.bytes);
-            answer->failure = (struct model_failure){failure_of_words(why), why};
+            answer->failure = (struct model_failure){trouble_of_words(why), why};
         }
         if (field.number == FIELD_TROUBLE && field.value < MODEL_TROUBLES)
             answer->failure.trouble = (enum model_trouble)field.value;
@@ -318,6 +423,7 @@ static bool read_file(struct recording *recording, struct bytes text)
     struct wire_reader reader = wire_reader_of(text);
     struct wire_field field, version;
     struct pages pages = {.count = 0};
+    struct upgrade upgrade = {.has_reports = false};
     if (!wire_next(&reader, &field) || field.number != FIELD_RECORD || field.type != WIRE_LENGTH)
         return false;
     struct wire_reader begin = wire_reader_of(field.bytes);
@@ -327,10 +433,12 @@ static bool read_file(struct recording *recording, struct bytes text)
     while (wire_next(&reader, &field) && field.type == WIRE_LENGTH) {
         struct step step = {.is_refresh = false};
         if (!read_step(recording, &pages, field.bytes, &step)) break;
+        upgrade_answer(recording, &upgrade, &step.answer);
         if (step.is_refresh) ARRAY_ADD(recording->refreshes, recording->refresh_count, recording->count);
         ARRAY_ADD(recording->steps, recording->count, step);
     }
     pages_deinit(&pages);
+    pages_deinit(&upgrade.stories);
     return recording->refresh_count > 0;
 }
 
@@ -400,6 +508,8 @@ static void apply(struct recording *recording, const struct step *step)
 {
     if (step->is_refresh)
         model_refresh(recording->model, step->answer.now, step->answer.wall);
+    else if (step->event != NULL)
+        model_add_event(recording->model, MODEL_NOTE, "%s", step->event);
     else if (step->metrics != NULL)
         model_apply_metrics(recording->model, step->answer.serial, step->metrics);
     else

@@ -1,9 +1,5 @@
 #include "tools/triage/collect/failure.h"
 
-#include "base/array.h"
-
-#include <string.h>
-
 enum model_trouble failure_of_kind(enum error_kind kind)
 {
     switch (kind) {
@@ -36,28 +32,6 @@ enum model_trouble failure_of_call(const struct client_error *error)
     default:
         return error->code == GRPC_DEADLINE_EXCEEDED ? MODEL_HANGS : MODEL_OTHER_TROUBLE;
     }
-}
-
-enum model_trouble failure_of_words(const char *text)
-{
-    static const struct {
-        const char *part;
-        enum model_trouble trouble;
-    } signs[] = {
-        {"connection refused", MODEL_REFUSED},
-        {"user name is empty", MODEL_LOGIN},
-        {"authentication failed", MODEL_LOGIN_REFUSED},
-        {"invalid auth token", MODEL_LOGIN_REFUSED},
-        {"permission denied", MODEL_FORBIDDEN},
-        {"expired", MODEL_EXPIRED},
-        {"tls: ", MODEL_TLS},
-        {"x509: ", MODEL_TLS},
-        {"dial tcp", MODEL_UNREACHABLE}, /* a timeout, or no route to the host */
-        {"deadline exceeded", MODEL_HANGS},
-    };
-    for (size_t i = 0; i < ARRAY_COUNT(signs); i++)
-        if (strstr(text, signs[i].part) != NULL) return signs[i].trouble;
-    return MODEL_OTHER_TROUBLE;
 }
 
 bool failure_is_of_connection(enum model_trouble trouble)

@@ -9,8 +9,6 @@
 enum model_trouble failure_of_call(const struct client_error *error);
 /* Classifies the error of a connection, or of a request to the member's HTTP server. */
 enum model_trouble failure_of_kind(enum error_kind kind);
-/* Classifies an error by its text, which is all that recordings of the first releases contain. */
-enum model_trouble failure_of_words(const char *text);
 /* Whether there was no connection, so that every other request to that address fails as well. */
 bool failure_is_of_connection(enum model_trouble trouble);
 /* Whether the member answered, but refused this user. */

@@ -468,6 +468,9 @@ bool model_member_may_have_moved(const struct model_member *member);
 /* Whether an endpoint from the command line has neither answered nor failed yet. Until all have, the member
  * list cannot be matched with them. */
 bool model_waits_for_endpoints(const struct model *model);
+/* Adds an event at the model's present time. */
+struct model_event *model_add_event(struct model *model, enum model_severity severity, const char *format,
+                                    ...) __attribute__((format(printf, 3, 4)));
 /* The event `age` events ago, 0 being the newest. */
 const struct model_event *model_event_at(const struct model *model, size_t age);
 

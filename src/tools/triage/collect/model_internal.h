@@ -4,9 +4,6 @@
 
 #include "tools/triage/collect/model.h"
 
-struct model_event *model_add_event(struct model *model, enum model_severity severity, const char *format,
-                                    ...) __attribute__((format(printf, 3, 4)));
-
 /* Resets the model to the user's endpoints, if these now lead to another cluster. */
 void model_follow_endpoints(struct model *model);
 void model_drop_report(struct model_member *member);

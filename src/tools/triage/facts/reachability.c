@@ -264,22 +264,9 @@ static void gather_silence(const struct gathering *on)
     if (member->listed && member->client_url[0] == 0 && member->name[0] != 0) ADD_FACT(on, FOUNDER);
 }
 
-/* Adds the facts of a postmortem. Recordings of earlier releases have lines such as "text: m1 is down" instead. */
 static void add_postmortem_facts(const struct gathering *on, const char *local)
 {
-    static const struct {
-        const char *label;
-        enum fact_kind kind;
-    } sentences[] = {{"text: ", F_RECORDED_TEXT},
-                     {"cause: ", F_RECORDED_CAUSE},
-                     {"advice: ", F_RECORDED_ADVICE}};
     facts_read(on->facts, bytes_from_string(local), on->subject);
-    for (char *rest = TEXT("%s", local); rest != NULL;) {
-        const char *line = strsep(&rest, "\n");
-        for (size_t i = 0; i < ARRAY_COUNT(sentences); i++)
-            if (string_starts_with(line, sentences[i].label))
-                ADD_FACT_OF_KIND(on, sentences[i].kind, .text = line + strlen(sentences[i].label));
-    }
 }
 
 void gather_reachability(const struct gathering *on)
