@@ -22,7 +22,6 @@
 #include "tui/data/recording.h"
 #include "tui/data/stream_file.h"
 #include "tui/frontend.h"
-#include "tui/once.h"
 #include "tui/rewind.h"
 
 #include <stdio.h>
@@ -38,8 +37,6 @@
 
 /* A timer that is later shows that this process was stopped. */
 #define TIMER_LATE (1500 * MILLISECOND)
-
-enum { ONCE_WIDTH = 80, ONCE_WIDTH_MAX = 500 };
 
 /* What belongs to one cluster and user, besides the loop and the interval. */
 struct core {
@@ -666,13 +663,6 @@ struct error *dashboard_run(struct options *options, int *status)
 
 /* ---- Once ---- */
 
-static int print_width(void)
-{
-    const char *text = getenv("COLUMNS");
-    long width = text == NULL ? 0 : strtol(text, NULL, 10);
-    return width >= 20 && width <= ONCE_WIDTH_MAX ? (int)width : ONCE_WIDTH;
-}
-
 static void tell_awaited(void *context, const char *awaited)
 {
     (void)context;
@@ -701,9 +691,9 @@ struct error *dashboard_once(const struct options *options, int *status)
     if (options->json)
         report_json(model, &out);
     else
-        once_text(model, print_width(), options->glyphs, &out);
+        report_text(model, model->program, &out);
     struct buf shown = {0};
-    escape_json(&shown, buf_bytes(&out)); /* the canvas has done so for the text */
+    escape_json(&shown, buf_bytes(&out)); /* changes nothing in the text, which is escaped already */
     bool written = fwrite(shown.data, 1, shown.size, stdout) == shown.size && fflush(stdout) == 0;
     buf_deinit(&shown);
     buf_deinit(&out);

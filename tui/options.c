@@ -20,7 +20,7 @@ extern char **environ;
 
 static const struct flag own_flags[] = {
     {"interval", 'd', FLAG_DURATION, "1s", "time between refreshes (100ms to 1h)", NULL},
-    {"once", 0, FLAG_BOOL, "false", "print the overview once; exit status 0 if healthy, 1 if not", NULL},
+    {"once", 0, FLAG_BOOL, "false", "print the diagnosis once; exit status 0 if healthy, 1 if not", NULL},
     {"output", 'o', FLAG_STRING, "text", "format of --once (text, json)", "text json"},
     {"read-only", 0, FLAG_BOOL, "false", "refuse everything that would change the cluster", NULL},
     {"theme", 0, FLAG_STRING, "auto", "colour theme (auto, dark, light, mono, colour-blind)",

@@ -59,7 +59,7 @@ def test_kubeadms_manifest_changes_only_in_its_image_line_and_etcd_takes_the_dat
     objects = read_objects(node, names)
 
     # A slow guest is rightly a finding, so the exit status does not count.
-    node.until("(etcdtop --once || true) | grep 'leader guest'")
+    node.until("(etcdtop --once || true) | grep 'guest .* leader '")
     assert "kind: Namespace" in node.until(commands_of(GUIDE, "Look at the etcd that you have")[0])
     assert "hello ours-9" in node.until("etcdctl --local get --decode /registry/configmaps/default/ours-9")
 

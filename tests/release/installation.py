@@ -64,7 +64,7 @@ def take_first_steps(sandbox, folder):
     member.ctl("snapshot", "save", "backup.db", release=release, cwd=sandbox.folder)
     run(release.etcdutl, "snapshot", "restore", "backup.db", "--data-dir=restored", cwd=sandbox.folder)
     report = run(release.etcdtop, f"--endpoints={member.endpoint}", "--once", cwd=sandbox.folder, status=None)
-    assert report.returncode in (0, 1) and f"leader {member}" in report.stdout  # a busy disk is rightly a finding
+    assert report.returncode in (0, 1) and re.search(f"{member} .* leader ", report.stdout)  # a busy disk is rightly a finding
     run(release.etcdtop, "lab", "--lesson=1", "--check", cwd=sandbox.folder)
     with Sandbox() as apart:
         take_the_tutorial(apart, folder)

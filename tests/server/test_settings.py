@@ -217,7 +217,7 @@ def test_etcd_shows_its_quota_and_takes_no_change(sandbox, release):
 def test_etcdtop_shows_and_changes_a_setting(sandbox, member):
     top = sandbox.terminal(OURS.etcdtop, "--endpoints", member.address, XDG_CONFIG_HOME=sandbox.folder)
     top.wait(member.name)
-    top.send(":settings\r")
+    top.send(":config\r")
     top.wait("2147483648 (default)")
     top.send("e", "512MiB\r").wait(f"set {QUOTA}=512MiB at all members?", "Now it is 2147483648")
     top.send("\r").wait("not done")

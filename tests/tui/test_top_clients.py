@@ -127,7 +127,7 @@ def test_a_rule_is_made_for_a_client_or_a_prefix_and_removed(etcdtop, member):
     top.send("y")
     wait_for("it is set", lambda: "127.0.0.77" in member.ctl("rule", "list").stdout)
     top.wait("in force")
-    top.send(":limits\r").wait("throttle address:127.0.0.77", "0 refused")
+    top.send(":rules\r").wait("throttle address:127.0.0.77", "0 refused")
     top.send("x").wait("rule remove throttle-")
     top.send("\r").wait("no rules")
     top.send("\t").wait("Put /reports/")

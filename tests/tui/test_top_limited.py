@@ -112,7 +112,7 @@ def test_the_views_show_what_the_user_may_see_and_follow_grants(etcdtop, guarded
     top.send("a").wait("add needs a user with the root role")
     top.send(":get /\t").wait(":get /app/")
     top.send(ESCAPE).wait(absent=[":get"])
-    top.send(":sizes\r").wait("alice may read /app/", "without history", absent=["secret"])
+    top.send(":du\r").wait("alice may read /app/", "without history", absent=["secret"])
 
     guarded.root.must("Auth/RoleGrantPermission", {1: "app", 2: {1: users.READ, 2: b"/secret/plan"}})
     top.wait("alice may read /app/ and /secret/plan")

@@ -3,7 +3,6 @@ import json
 import re
 
 import pytest
-from harness.load import Writer
 from harness.programs import OURS, run
 from harness.waiting import wait_for
 
@@ -21,33 +20,12 @@ def once(*arguments, status=0, **variables):
     return done.stdout
 
 
-def test_the_report_is_plain_text_as_wide_as_the_terminal(server):
+def test_the_text_is_the_report_of_diagnose(server):
     text = once("--endpoints", server.address)
-    assert "● HEALTHY" in text
-    assert f"{server.id():x}" in text
-    assert f"{server.status().header.cluster_id:016x}" in text
+    assert text.startswith("HEALTHY  can write: yes  can read: yes")
+    assert f"cluster {server.status().header.cluster_id:016x}" in text
+    assert re.search(r"^members\n *m1 +\S+ +leader ", text, re.MULTILINE)
     assert "\x1b" not in text
-    assert max(map(len, text.split("\n"))) <= 80
-    assert "APPLIED" in once("--endpoints", server.address, COLUMNS="160")
-
-
-@pytest.mark.parametrize(("width", "count"), [(80, 9), (100, 10), (120, 11), (250, 26)])
-def test_the_report_keeps_the_columns_and_lines_of_earlier_releases(server, width, count):
-    titles = ("MEMBER ENDPOINT ROLE VER LAG RTT FSYNC DB USE ID PEER APPLIED INDEX IN-USE FILES SLOW TERM PUT/s RANGE/s COMMIT WATCH RSS CPU "
-              "READ WRITE ERR")
-    text = once("--endpoints", server.address, COLUMNS=str(width))
-    assert text.split("\n")[3].split() == titles.split()[:count]
-    assert re.search(r"^ proposals/s +[▁-█]+ +\S+  fsync (m1|p99) .*\n commit p99 .* range/s +[▁-█]+ .*\n put/s .* quota used +0% of 2\.0G\n range p99",
-                     text, re.MULTILINE)
-    assert ("each member\n  m1       round trip" in text) == (width >= 100)
-    assert "·" not in text
-    assert re.search(r"^ events", text, re.MULTILINE)
-
-
-def test_the_report_names_the_member_with_the_slowest_disk(sandbox):
-    cluster = sandbox.cluster(1).start()
-    Writer(cluster, pause=0.01)
-    wait_for("both labels", lambda: re.search(r"fsync m1 +[▁-█].*fsync p99 ", once("--endpoints", cluster[0].address, status=None), re.DOTALL))
 
 
 def test_an_option_overrides_its_variable(server, dead):
@@ -62,7 +40,7 @@ def test_the_report_comes_as_json(server):
 
 
 def test_a_dead_endpoint_is_reported_with_status_1(server, dead):
-    assert "UNKNOWN  nothing answers" in once("--endpoints", dead, status=1)
+    assert "UNKNOWN: nothing answers" in once("--endpoints", dead, status=1)
     report = json.loads(once("-o", "json", "--endpoints", f"{dead},{server.address}", status=1))
     [down] = [member for member in report["members"] if not member["up"]]
     assert "refused" in down["error"]

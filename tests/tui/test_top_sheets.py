@@ -27,9 +27,9 @@ def test_every_view_leads_to_every_other_and_back(top):
         top.send("q").wait("findings")
 
 
-def test_a_digit_goes_through_the_views_of_its_tab_and_old_names_work(top):
+def test_a_digit_goes_through_the_views_of_its_tab_and_a_name_opens_one(top):
     for keys, title in (("5", "clients"), ("5", "requests"), ("5", "slow"), ("5", "rules"), ("6", "members"),
-                        (":sizes\r", "du"), (":limits\r", "rules"), (":settings\r", "config")):
+                        (":du\r", "du"), (":rules\r", "rules"), (":config\r", "config")):
         top.send(keys).wait(like(rf"\A {title} "))
     top.mouse(0, 66, 1)
     top.wait(TITLES["u"])
@@ -50,7 +50,7 @@ def test_the_members_urls_are_never_cut(etcdtop, sandbox):
 def test_a_setting_that_all_members_share_is_written_once(etcdtop, sandbox):
     top = etcdtop(on=sandbox.cluster().start()[0].address)
     top.wait("m3")
-    top.send(":settings", ENTER).wait(like(r"quota-backend-bytes +2147483648 \(default\) +│"))
+    top.send(":config", ENTER).wait(like(r"quota-backend-bytes +2147483648 \(default\) +│"))
     top.send("/", "^name$", ENTER).wait(like(r"name +differs +m1 \(flag\) +m2 \(flag\) +m3 \(flag\)"))
 
 

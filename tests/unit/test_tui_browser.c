@@ -18,10 +18,8 @@ enum { KEY, NUMBER, TEXT, GAUGE, EMPTY };
 extern const struct view_type view_releases;
 
 static const struct column columns[] = {
-    [KEY] = {"KEY", COLUMN_KEY, .help = ""},
-    [NUMBER] = {"NUMBER", COLUMN_NUMBER, .help = "", .former_title = "COUNT"},
-    [TEXT] = {"TEXT", COLUMN_TEXT, 2, .help = ""},
-    [GAUGE] = {"GAUGE", COLUMN_GAUGE, 1, .help = ""},
+    [KEY] = {"KEY", COLUMN_KEY, .help = ""},       [NUMBER] = {"NUMBER", COLUMN_NUMBER, .help = ""},
+    [TEXT] = {"TEXT", COLUMN_TEXT, 2, .help = ""}, [GAUGE] = {"GAUGE", COLUMN_GAUGE, 1, .help = ""},
     [EMPTY] = {"EMPTY", COLUMN_TEXT, .help = ""},
 };
 
@@ -242,7 +240,7 @@ static void the_verdict_covers_the_end_of_a_long_title(void **state)
     (void)state;
     canvas_resize(&world.canvas, 80, 1, glyphs_get(false));
     canvas_fill(&world.canvas, 0, 0, 80, STYLE_NORMAL, "#");
-    view_draw_verdict(&world.canvas, world.model, false);
+    view_draw_verdict(&world.canvas, world.model);
     assert_null(strchr(strstr(line_at(0), "…"), '#'));
 }
 
@@ -265,12 +263,12 @@ static void charts_take_only_the_rows_that_they_can_use(void **state)
     assert_int_equal(panel_charts_height(WIDTH, world.model, charts, 0), BAND);
 }
 
-static void settings_may_have_a_columns_former_title(void **state)
+static void settings_name_columns_in_any_case(void **state)
 {
     const struct list *list = new_list(&view_things);
     (void)state;
-    settings_set(&world.settings, "things.sort", "count down");
-    settings_set(&world.settings, "things.columns", "KEY, Count");
+    settings_set(&world.settings, "things.sort", "number down");
+    settings_set(&world.settings, "things.columns", "KEY, Number");
     list_recall(world.view, &world.settings);
     assert_null(world.settings.problem);
     assert_true(list->sort == NUMBER + 1 && list->descends);
@@ -302,7 +300,7 @@ int main(void)
                                         end),
         cmocka_unit_test_setup_teardown(the_verdict_covers_the_end_of_a_long_title, begin, end),
         cmocka_unit_test_setup_teardown(charts_take_only_the_rows_that_they_can_use, begin, end),
-        cmocka_unit_test_setup_teardown(settings_may_have_a_columns_former_title, begin, end),
+        cmocka_unit_test_setup_teardown(settings_name_columns_in_any_case, begin, end),
         cmocka_unit_test_setup_teardown(the_example_of_the_manual_works, begin, end),
     };
     const char *seed = getenv("TEST_SEED");

@@ -3,7 +3,6 @@
 #include "tools/triage/collect/model.h"
 #include "tools/triage/judge/refresh.h"
 #include "tools/triage/report/report.h"
-#include "tui/once.h"
 
 #include <math.h>
 #include <setjmp.h>
@@ -351,26 +350,16 @@ static void removed_members_disappear(void **state)
     model_free(model);
 }
 
-static void the_overview_prints_at_any_width(void **state)
+static void the_report_has_the_verdict_and_the_members(void **state)
 {
     (void)state;
     struct model *model = healthy_cluster();
-    static const int widths[] = {1, 20, 60, 80, 120, 300};
-    for (size_t i = 0; i < sizeof(widths) / sizeof(widths[0]); i++) {
-        struct buf out = {0};
-        once_text(model, widths[i], glyphs_get(true), &out);
-        size_t line = 0;
-        for (size_t k = 0; k < out.size; k++) {
-            line = out.data[k] == '\n' ? 0 : line + 1;
-            assert_true(line <= (size_t)widths[i]);
-            assert_true(out.data[k] < 0x80);
-        }
-        if (widths[i] >= 60) {
-            assert_non_null(strstr(buf_string(&out), "HEALTHY"));
-            assert_non_null(strstr(buf_string(&out), "m2"));
-        }
-        buf_deinit(&out);
-    }
+    struct buf text = {0};
+    report_text(model, NULL, &text);
+    assert_non_null(strstr(buf_string(&text), "HEALTHY"));
+    assert_non_null(strstr(buf_string(&text), "m2"));
+    buf_deinit(&text);
+
     struct buf json = {0};
     report_json(model, &json);
     assert_non_null(strstr(buf_string(&json), "\"health\": \"HEALTHY\""));
@@ -394,7 +383,7 @@ int main(void)
         cmocka_unit_test(findings_keep_the_time_they_began),
         cmocka_unit_test(rates_and_percentiles_come_from_two_scrapes),
         cmocka_unit_test(removed_members_disappear),
-        cmocka_unit_test(the_overview_prints_at_any_width),
+        cmocka_unit_test(the_report_has_the_verdict_and_the_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -516,6 +516,74 @@ static void recordings_of_the_first_releases_tell_why_a_member_was_silent(void *
     }
 }
 
+/* Records a silent member and, twice, some evidence from its host. */
+static struct recording *record_local_evidence(uint64_t serial, const char *evidence)
+{
+    char path[] = "/tmp/recording-XXXXXX";
+    close(mkstemp(path));
+    struct model *model = model_new(1000000000);
+    struct recorder *recorder;
+    struct recording *recording;
+    model_add_endpoint(model, "127.0.0.1:1");
+
+    assert_null(recorder_open(path, model, &recorder));
+    recorder_answer(recorder,
+                    &(struct answer){.kind = ANSWER_STATUS, .serial = 1, .failure = {MODEL_HANGS, "late"}});
+    for (int i = 0; i < 2; i++)
+        recorder_answer(recorder, &(struct answer){.kind = ANSWER_LOCAL,
+                                                   .serial = serial,
+                                                   .failure = {.why = evidence}});
+    recorder_refresh(recorder, 1, 1);
+    assert_null(recorder_close(recorder));
+
+    assert_null(recording_open(path, &recording));
+    model_free(model);
+    remove(path);
+    return recording;
+}
+
+static void a_recorded_count_of_logged_errors_is_still_a_finding(void **state)
+{
+    (void)state;
+    struct recording *recording =
+        record_local_evidence(0,
+                              "member\t1\n0\tHOST_LACKS\t12\tNO_SPACE\t0\t0\t3\tno space left on device\n");
+    const struct model_finding *finding = &recording_model(recording)->findings[0];
+    assert_string_equal(finding->code, "errors-reported.storage");
+    assert_non_null(strstr(finding->evidence[0], "logged 3s ago: no space left on device"));
+    recording_free(recording);
+}
+
+static void a_postmortem_that_was_recorded_in_sentences_is_told_once(void **state)
+{
+    (void)state;
+    struct recording *recording =
+        record_local_evidence(1, "text: m1 is down\ncause: a full disk\nadvice: make room\nstate: down\n");
+    const struct model *model = recording_model(recording);
+    struct buf events = {0};
+    for (size_t age = 0; age < model->event_count; age++)
+        if (model_event_at(model, age)->severity == MODEL_NOTE)
+            buf_printf(&events, "%s|", model_event_at(model, age)->text);
+    assert_string_equal(buf_string(&events), "m1 is down|cause: a full disk|advice: make room|");
+    buf_deinit(&events);
+    recording_free(recording);
+}
+
+static void settings_of_earlier_releases_get_todays_names(void **state)
+{
+    (void)state;
+    struct settings settings = {.count = 0};
+    settings_read(
+        &settings,
+        BYTES_LITERAL(
+            "Sizes.sort = KEYS up\nleases.columns = LEASE, granted, KEYS\ndatabase.sort = % down\n"));
+    assert_null(settings_get(&settings, "sizes.sort"));
+    assert_string_equal(settings_get(&settings, "du.sort"), "KEYS up");
+    assert_string_equal(settings_get(&settings, "leases.columns"), "LEASE, TTL, KEYS");
+    assert_string_equal(settings_get(&settings, "database.sort"), "USED down");
+    settings_deinit(&settings);
+}
+
 static void a_recording_keeps_why_a_member_was_silent(void **state)
 {
     (void)state;
@@ -842,6 +910,9 @@ int main(void)
         cmocka_unit_test(every_theme_distinguishes_good_from_bad),
         cmocka_unit_test(a_recording_makes_the_same_model),
         cmocka_unit_test(recordings_of_the_first_releases_tell_why_a_member_was_silent),
+        cmocka_unit_test(a_recorded_count_of_logged_errors_is_still_a_finding),
+        cmocka_unit_test(a_postmortem_that_was_recorded_in_sentences_is_told_once),
+        cmocka_unit_test(settings_of_earlier_releases_get_todays_names),
         cmocka_unit_test(a_recording_keeps_why_a_member_was_silent),
         cmocka_unit_test(every_view_draws_at_any_size_and_changes_nothing),
         cmocka_unit_test(the_key_of_a_view_leads_to_it),

@@ -144,8 +144,8 @@ static void check_view_names(struct settings *settings)
         struct bytes view = bytes_of(name, strcspn(name, "."));
         bool is_known = name[view.size] == 0;
         for (size_t k = 0; k < VIEW_COUNT; k++)
-            is_known |= view_types[k]->recall != NULL &&
-                        bytes_equal(view, bytes_from_string(view_saved_name(view_types[k])));
+            is_known |=
+                view_types[k]->recall != NULL && bytes_equal(view, bytes_from_string(view_types[k]->name));
         if (!is_known) settings_note_problem(settings, "there is no setting %s", name);
     }
 }

@@ -196,7 +196,7 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     else if (app->edges.has_no_present && app->model == app->present)
         view_draw_stored(canvas, "logs, without a flight recorder");
     else
-        view_draw_verdict(canvas, app->model, false);
+        view_draw_verdict(canvas, app->model);
 
     app_draw_tabs(app, canvas);
     /* A tall prompt covers the run panel, but the status line is drawn above the panel. */

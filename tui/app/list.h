@@ -27,9 +27,8 @@ enum column_kind {
 struct column {
     const char *title;
     enum column_kind kind;
-    int rank;                 /* on a narrow screen, the highest ranks are left out first; 0: never */
-    const char *help;         /* for the help page */
-    const char *former_title; /* an earlier title, which saved settings may still use; or NULL */
+    int rank;         /* on a narrow screen, the highest ranks are left out first; 0: never */
+    const char *help; /* for the help page */
 };
 
 enum cell_state { CELL_VALUE, CELL_UNKNOWN, CELL_REFUSED };

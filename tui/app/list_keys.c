@@ -108,7 +108,7 @@ void list_command(struct view *view, const char *command)
 static void remember(const struct list *list, const char *what, const char *value)
 {
     struct app *app = list->view.app;
-    app_save_setting(app, app_format(app, "%s.%s", view_saved_name(list->view.type), what), value);
+    app_save_setting(app, app_format(app, "%s.%s", list->view.type->name, what), value);
 }
 
 static void remember_sort(struct list *list, struct app *app)
@@ -150,17 +150,14 @@ static void run_reverse(struct view *view, struct app *app)
 
 static bool is_named(const char *title, struct bytes name)
 {
-    return title != NULL && strlen(title) == name.size &&
-           strncasecmp(title, (const char *)name.data, name.size) == 0;
+    return strlen(title) == name.size && strncasecmp(title, (const char *)name.data, name.size) == 0;
 }
 
 /* Returns the index of the column with this title, or column_count if there is none. */
 static size_t find_column(const struct list *list, struct bytes name)
 {
     size_t at = 0;
-    while (at < list->column_count && !is_named(list->columns[at].title, name) &&
-           !is_named(list->columns[at].former_title, name))
-        at++;
+    while (at < list->column_count && !is_named(list->columns[at].title, name)) at++;
     return at;
 }
 
@@ -215,7 +212,7 @@ static void run_columns(struct view *view, struct app *app)
 static const char *setting(const struct list *list, struct settings *settings, const char *what)
 {
     char name[64];
-    snprintf(name, sizeof(name), "%s.%s", view_saved_name(list->view.type), what);
+    snprintf(name, sizeof(name), "%s.%s", list->view.type->name, what);
     return settings_get(settings, name);
 }
 
@@ -241,7 +238,7 @@ void list_recall(struct view *view, struct settings *settings)
     list->column_count = view->type->list->column_count;
     if (sort != NULL && !read_sort(list, sort))
         settings_note_problem(settings, "%s.sort = %s is not a column name followed by up or down",
-                              view_saved_name(view->type), sort);
+                              view->type->name, sort);
 
     struct bytes unknown = columns != NULL ? show_columns(list, columns) : BYTES_EMPTY;
     if (unknown.size > 0)

@@ -1,6 +1,8 @@
 #include "tui/app/settings.h"
 
+#include "base/array.h"
 #include "base/buf.h"
+#include "base/cstring.h"
 #include "base/memory.h"
 #include "fs/output_file.h"
 #include "tui/app/plain_text.h"
@@ -73,6 +75,38 @@ static struct bytes bare_value(struct bytes value)
     return end == NULL ? value : trim(bytes_of(value.data, (size_t)(end - value.data)));
 }
 
+static void replace_part(struct buf *text, size_t at, const char *old, const char *new)
+{
+    char *rest = mem_strdup(buf_string(text) + at + strlen(old));
+    text->size = at;
+    buf_printf(text, "%s%s", new, rest);
+    free(rest);
+}
+
+/* Earlier releases wrote other names for four views and two columns. */
+static void upgrade_setting(struct buf *name, struct buf *value)
+{
+    static const struct {
+        const char *old, *new;
+    } views[] = {{"settings.", "config."},
+                 {"limits.", "rules."},
+                 {"sizes.", "du."},
+                 {"watches.", "watchers."}};
+    static const struct {
+        const char *view, *old, *new;
+    } columns[] = {{"leases.", "GRANTED", "TTL"}, {"database.", "%", "USED"}};
+
+    for (size_t i = 0; i < ARRAY_COUNT(views); i++)
+        if (string_starts_with(buf_string(name), views[i].old))
+            replace_part(name, 0, views[i].old, views[i].new);
+
+    for (size_t i = 0; i < ARRAY_COUNT(columns); i++) {
+        const char *text = buf_string(value), *found = strcasestr(text, columns[i].old);
+        if (found != NULL && string_starts_with(buf_string(name), columns[i].view))
+            replace_part(value, (size_t)(found - text), columns[i].old, columns[i].new);
+    }
+}
+
 static void read_line(struct settings *settings, struct bytes line)
 {
     line = trim(line);
@@ -87,6 +121,7 @@ static void read_line(struct settings *settings, struct bytes line)
     buf_append_bytes(&name, trim(bytes_of(line.data, size)));
     for (size_t i = 0; i < name.size; i++) name.data[i] = (uint8_t)tolower(name.data[i]);
     buf_append_bytes(&value, bare_value(trim(bytes_of(line.data + size + 1, line.size - size - 1))));
+    upgrade_setting(&name, &value);
     settings_set(settings, buf_string(&name), buf_string(&value));
     buf_deinit(&name);
     buf_deinit(&value);

@@ -240,14 +240,14 @@ static const char *answer_name(enum model_answer answer)
 
 /* Whether both reads and writes work, outside a report. The verdict then stresses the failure tolerance, and
  * is shortened rather than cut into the view's title. */
-static bool reads_and_writes_work(const struct model_verdict *verdict, bool is_report)
+static bool reads_and_writes_work(const struct model_verdict *verdict)
 {
-    return !is_report && verdict->writes == MODEL_YES && verdict->reads == MODEL_YES;
+    return verdict->writes == MODEL_YES && verdict->reads == MODEL_YES;
 }
 
 /* Writes the verdict. `words` is the level of detail, from 0 (health only) to 2 (everything). */
 static void say_verdict(const struct model_verdict *verdict, const struct glyphs *glyphs, int words,
-                        bool is_report, struct buf *out)
+                        struct buf *out)
 {
     const char *const signs[] = {glyphs->unknown, glyphs->good, glyphs->warning, glyphs->bad};
     buf_printf(out, "%s %s", signs[verdict->health], model_health_name(verdict->health));
@@ -255,13 +255,11 @@ static void say_verdict(const struct model_verdict *verdict, const struct glyphs
         if (words > 0) buf_printf(out, "  %s", verdict->why);
         return;
     }
-    bool works = reads_and_writes_work(verdict, is_report);
+    bool works = reads_and_writes_work(verdict);
     if (works ? words == 2 && verdict->health != MODEL_HEALTHY : words > 0)
         buf_printf(out, "  write %s  read %s", answer_name(verdict->writes), answer_name(verdict->reads));
     if (words < (works ? 1 : 2) || verdict->spare < 0) return;
-    if (is_report)
-        buf_printf(out, "  %d may fail", verdict->spare);
-    else if (verdict->spare == 0)
+    if (verdict->spare == 0)
         buf_append_string(out, "  tolerates no failure");
     else
         buf_printf(out, "  tolerates %d failure%s", verdict->spare, verdict->spare == 1 ? "" : "s");
@@ -281,7 +279,7 @@ static int title_end(const struct canvas *canvas)
     return x;
 }
 
-void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is_report)
+void view_draw_verdict(struct canvas *canvas, const struct model *model)
 {
     static const enum style styles[] = {STYLE_DIM, STYLE_GOOD, STYLE_WARNING, STYLE_BAD};
     int title = title_end(canvas), width = 0;
@@ -289,9 +287,9 @@ void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is
     struct buf text = {0};
     for (int words = 2; words >= 0; words--) {
         buf_clear(&text);
-        say_verdict(&model->verdict, canvas->glyphs, words, is_report, &text);
+        say_verdict(&model->verdict, canvas->glyphs, words, &text);
         width = canvas_text_width(canvas, buf_bytes(&text)) + 1;
-        if ((words == 2 && reads_and_writes_work(&model->verdict, is_report) ? title : least) + GAP + width <=
+        if ((words == 2 && reads_and_writes_work(&model->verdict) ? title : least) + GAP + width <=
             canvas->width)
             break;
     }

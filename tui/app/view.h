@@ -95,7 +95,6 @@ struct binding {
 struct view_type {
     const char *name;       /* for the title, the bottom line, the settings and the command line (:name) */
     const char *aliases[2]; /* other names on the command line, which completion does not offer; or NULL */
-    const char *saved_name; /* in the settings, if not `name` */
     bool is_unlisted;       /* the view is not offered on the command line: only other views open it */
     /* The keys that lead here from other views, as in a binding; or none. */
     uint32_t keys[BINDING_KEYS_MAX];
@@ -202,11 +201,6 @@ struct completeness view_members_completeness(const struct view *view, const str
 bool view_lacks_our_server(const struct model *model);
 #define VIEW_NEEDS_OURS "this view needs cetcd's server; these members run the original etcd"
 
-static inline const char *view_saved_name(const struct view_type *type)
-{
-    return type->saved_name != NULL ? type->saved_name : type->name;
-}
-
 /* Moves in the pane if that has the focus, and otherwise calls the view's `move`. */
 void view_move(struct view *view, long rows);
 /* Functions for bindings that call view_move. */
@@ -261,17 +255,9 @@ uint64_t view_pager_run(const struct view *view);
 void view_pager_set_asking(struct view *view, bool is_asking);
 void view_pager_append(struct view *view, struct bytes text);
 
-/* Draws all findings completely, on as many rows as needed. */
-void view_triage_print(const struct model *model, struct canvas *canvas, int width,
-                       const struct glyphs *glyphs);
-/* Draws the complete overview for use without a terminal, on as many rows as needed. */
-void view_overview_print(const struct model *model, struct canvas *canvas, int width,
-                         const struct glyphs *glyphs);
-
 /* Draws the cluster's health at the end of the top line: how many failures it tolerates and, if something is
- * wrong, whether it can be written and read. The app calls this. With `is_report`, it uses the wording that
- * scripts expect. */
-void view_draw_verdict(struct canvas *canvas, const struct model *model, bool is_report);
+ * wrong, whether it can be written and read. The app calls this. */
+void view_draw_verdict(struct canvas *canvas, const struct model *model);
 enum { VIEW_VERDICT_WIDTH = 33 }; /* the verdict's width for a healthy cluster, with the blanks before it */
 /* Draws the title of stored data in place of the verdict. */
 void view_draw_stored(struct canvas *canvas, const char *title);

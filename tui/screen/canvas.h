@@ -1,6 +1,6 @@
 /* canvas: a rectangle of character cells with styles, on which views draw.
  *
- * The canvas does not depend on curses: screen.h shows it, --once prints it, and tests read it. Drawing
+ * The canvas does not depend on curses: screen.h shows it, and tests read it. Drawing
  * outside the canvas is clipped. Text is UTF-8, but any bytes are accepted. Wide characters take two cells,
  * and combining characters join the cell before them. Control characters and invalid UTF-8 are each shown as
  * one replacement sign. On an ASCII canvas, so is every non-ASCII character that is not one of the canvas's

@@ -234,8 +234,6 @@ static const struct binding bindings[] = {
 
 const struct view_type view_config = {
     .name = "config",
-    .aliases = {"settings"},
-    .saved_name = "settings",
     .help = "the members' settings, and where they come from",
     .size = sizeof(struct config),
     .legend = "colour\tthe members have different values; a dim setting has its default everywhere\n",

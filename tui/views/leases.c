@@ -87,8 +87,7 @@ static const struct column columns[] = {
     [LEASE] = {"LEASE", COLUMN_NAME, .help = "its id"},
     [LEFT] = {"LEFT", COLUMN_GAUGE,
               .help = "the time until it ends unless it is renewed; the bar is that share of its TTL"},
-    [TTL] = {"TTL", COLUMN_NUMBER, .help = "the time that it was granted, and gets again with each renewal",
-             .former_title = "GRANTED"},
+    [TTL] = {"TTL", COLUMN_NUMBER, .help = "the time that it was granted, and gets again with each renewal"},
     [KEYS] = {"KEYS", COLUMN_NUMBER, .help = "the keys that are deleted when it ends"},
     [FIRST_KEY] = {"FIRST KEY", COLUMN_KEY, .help = "the first of these keys in sorted order"},
 };

@@ -19,7 +19,7 @@ static const struct column columns[] = {
     [IN_USE] = {"IN-USE", COLUMN_NUMBER, 2, "the part of the file that holds data; compaction lowers it"},
     [FREE] = {"FREE", COLUMN_NUMBER, 3, "the share of the file that defragmentation would give back"},
     [QUOTA] = {"QUOTA", COLUMN_NUMBER, 5, "the size at which the cluster refuses writes"},
-    [USED] = {"USED", COLUMN_GAUGE, 4, "the file as a share of the quota; yellow from 80%", "%"},
+    [USED] = {"USED", COLUMN_GAUGE, 4, "the file as a share of the quota; yellow from 80%"},
     [FULL_IN] = {"FULL IN", COLUMN_NUMBER, 6,
                  "when the quota is reached, if the file goes on growing as it does"},
 };

@@ -16,20 +16,19 @@ struct source {
     const struct model *model;
     const struct model_member *member;
     const struct glyphs *glyphs;
-    bool is_report; /* the output is for --once, which scripts parse by field position */
 };
 
 /* Writes the member's role or, if it is down, its state and the age of its last answer. */
 static void cell_role(const struct source *from, struct cell *cell)
 {
-    if (!from->is_report && member_was_removed(from->member)) {
+    if (member_was_removed(from->member)) {
         cell_text(cell, STYLE_DIM, "  removed");
         return;
     }
     if (!from->member->is_up) {
         bool is_asked =
             !from->member->is_unseen && (from->member->status.asked || from->member->endpoint[0] == 0);
-        int64_t age = from->is_report ? -1 : model_age(from->model, &from->member->status);
+        int64_t age = model_age(from->model, &from->member->status);
         buf_printf(&cell->text, "%s %s%s%s", is_asked ? from->glyphs->bad : from->glyphs->unknown,
                    model_member_state(from->model, from->member), age < 0 ? "" : " ",
                    age < 0 ? "" : units_age(age).text);
@@ -208,9 +207,7 @@ static struct unit_text number_text(const struct source *from, size_t column)
     if (column == COLUMN_APPLIED) return units_grouped((int64_t)from->member->applied);
     if (column == COLUMN_INDEX) return units_grouped((int64_t)from->member->index);
 
-    double number = number_in(from->member, column);
-    bool is_rate = column == COLUMN_PUTS || column == COLUMN_RANGES;
-    return is_rate && from->is_report ? units_count(number) : number_formats[column].format(number);
+    return number_formats[column].format(number_in(from->member, column));
 }
 
 /* Writes a number, a dash if there is nothing to measure, or "?" if the member has not answered. */
@@ -298,14 +295,14 @@ static void write_cell(const struct source *from, size_t column, struct cell *ce
 
 void member_table_cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
-    write_cell(&(struct source){list->model, item, app_glyphs(list->view.app), false}, column, cell);
+    write_cell(&(struct source){list->model, item, app_glyphs(list->view.app)}, column, cell);
 }
 
 static int widest(const struct model *model, const struct canvas *canvas, size_t column, int least)
 {
     for (size_t i = 0; i < model->member_count; i++) {
         struct cell cell = {.style = STYLE_NORMAL};
-        write_cell(&(struct source){model, model->members[i], canvas->glyphs, false}, column, &cell);
+        write_cell(&(struct source){model, model->members[i], canvas->glyphs}, column, &cell);
         int own = canvas_text_width(canvas, buf_bytes(&cell.text));
         if (own > least) least = own;
         buf_deinit(&cell.text);
@@ -342,32 +339,10 @@ void member_table_layout(struct table_layout *layout, const struct model *model,
     for (int i = 1; i <= gaps && spare > 0; i++) layout->shown[i].x += spare * i / gaps;
 }
 
-void member_table_layout_report(struct table_layout *layout, int x, int width)
-{
-    /* the first RANKED columns of `order` keep their ranks; later ones are ranked by position */
-    enum { RANKED = 9 };
-    static const size_t order[MEMBER_TABLE_COLUMNS] = {
-        COLUMN_MEMBER, COLUMN_ENDPOINT, COLUMN_ROLE,  COLUMN_VERSION, COLUMN_LAG,  COLUMN_RTT,
-        COLUMN_FSYNC,  COLUMN_DB,       COLUMN_USE,   COLUMN_ID,      COLUMN_PEER, COLUMN_APPLIED,
-        COLUMN_INDEX,  COLUMN_IN_USE,   COLUMN_FILES, COLUMN_SLOW,    COLUMN_TERM, COLUMN_PUTS,
-        COLUMN_RANGES, COLUMN_COMMIT,   COLUMN_WATCH, COLUMN_RSS,     COLUMN_CPU,  COLUMN_READ,
-        COLUMN_WRITE,  COLUMN_ERRORS};
-    struct table_column columns[MEMBER_TABLE_COLUMNS];
-    for (int i = 0; i < MEMBER_TABLE_COLUMNS; i++) {
-        columns[i] = table_column_of(order[i]);
-        if (order[i] == COLUMN_RTT) columns[i].rank = member_table_columns[COLUMN_READ].rank;
-        if (columns[i].rank > member_table_columns[COLUMN_TERM].rank)
-            columns[i].rank -= 2; /* close the gap of the ranks of TERM and INDEX */
-        if (i >= RANKED) columns[i].rank = i;
-    }
-    table_layout(layout, columns, MEMBER_TABLE_COLUMNS, x, width);
-    for (size_t i = 0; i < layout->count; i++) layout->shown[i].column = order[layout->shown[i].column];
-}
-
 void member_table_draw(const struct model *model, const struct model_member *member,
-                       const struct table_layout *layout, struct canvas *canvas, int y, bool is_report)
+                       const struct table_layout *layout, struct canvas *canvas, int y)
 {
-    const struct source source = {model, member, canvas->glyphs, is_report};
+    const struct source source = {model, member, canvas->glyphs};
     for (size_t place = 0; place < layout->count; place++) {
         size_t column = layout->shown[place].column;
         struct cell cell = {.style = STYLE_NORMAL};
@@ -378,11 +353,9 @@ void member_table_draw(const struct model *model, const struct model_member *mem
         else
             table_put(&(struct table_row){canvas, layout, y, is_number(column)}, column, cell.style,
                       buf_string(&cell.text));
-        /* A report omits the empty part of the gauge, which scripts would count as another field. */
         if (column == COLUMN_USE && member->is_fresh)
-            (is_report ? bar_draw : bar_draw_gauge)(canvas, x, y, BAR_WIDTH,
-                                                    cell.style == STYLE_NORMAL ? STYLE_GRAPH : cell.style,
-                                                    member->quota_used);
+            bar_draw_gauge(canvas, x, y, BAR_WIDTH, cell.style == STYLE_NORMAL ? STYLE_GRAPH : cell.style,
+                           member->quota_used);
         buf_deinit(&cell.text);
     }
 }

@@ -10,10 +10,8 @@ extern const struct column member_table_columns[MEMBER_TABLE_COLUMNS];
 /* Chooses and sizes the columns that fit into `width`. `hidden` has a bit for each column to leave out. */
 void member_table_layout(struct table_layout *layout, const struct model *model, const struct canvas *canvas,
                          uint32_t hidden, int x, int width);
-/* Lays out the table for --once. Scripts select its columns by position, so new columns must come last. */
-void member_table_layout_report(struct table_layout *layout, int x, int width);
 void member_table_draw(const struct model *model, const struct model_member *member,
-                       const struct table_layout *layout, struct canvas *canvas, int y, bool is_report);
+                       const struct table_layout *layout, struct canvas *canvas, int y);
 /* The table's list_type.cell callback. The list uses these cells to filter and sort the members. */
 void member_table_cell(const struct list *list, const void *item, size_t column, struct cell *cell);
 

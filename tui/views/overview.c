@@ -1,9 +1,7 @@
 /* The cluster at a glance: its members and leader, load, space, findings, changes of keys and recent events. */
 #include "base/wrap.h"
 #include "tools/triage/units.h"
-#include "tui/screen/bar.h"
 #include "tui/screen/chart.h"
-#include "tui/screen/sparkline.h"
 #include "tui/views/member_rows.h"
 #include "tui/views/member_table.h"
 #include "tui/views/panels.h"
@@ -14,12 +12,8 @@
 
 enum {
     HEADER_ROWS = 3,
-    REPORT_HEADER_ROWS = 2, /* it has no bar */
-    REPORT_VERDICT_WIDTH = 45,
+    TROUBLE_VERDICT_WIDTH = 45, /* the verdict of a cluster that is not healthy */
     TABLE_X = 2,
-    EVENTS_PRINTED = 20,
-    GRAPH_LABEL = 14,
-    GRAPH_VALUE = 7,
     LIST_LEAST = 1 + PANEL_FRAME,
     LIST_MOST = 6 + PANEL_FRAME,
     CHANGES_HEIGHT = 4 + PANEL_FRAME,
@@ -52,11 +46,10 @@ static int draw_value(struct canvas *canvas, int x, int y, const char *label, co
 }
 
 /* The verdict takes the end of the line. */
-static void draw_title(const struct model *model, struct canvas *canvas, bool is_report)
+static void draw_title(const struct model *model, struct canvas *canvas)
 {
-    int right = canvas->width - (is_report || model->verdict.health != MODEL_HEALTHY ? REPORT_VERDICT_WIDTH
-                                                                                     : VIEW_VERDICT_WIDTH),
-        x = 10;
+    bool is_healthy = model->verdict.health == MODEL_HEALTHY;
+    int right = canvas->width - (is_healthy ? VIEW_VERDICT_WIDTH : TROUBLE_VERDICT_WIDTH), x = 10;
     if (x <= right) canvas_text(canvas, 1, 0, STYLE_TITLE, "etcdtop");
     const int64_t numbers[] = {model->revision, (int64_t)model->term};
     for (size_t i = 0; i < 2 && numbers[i] > 0; i++) {
@@ -71,29 +64,26 @@ static void draw_title(const struct model *model, struct canvas *canvas, bool is
         canvas_printf(canvas, x, 0, STYLE_DIM, "cluster %016" PRIx64, model->cluster_id);
 }
 
-/* A leader's age is only known if its election was seen. A report has the time watched instead, for scripts. */
-static void say_leader(const struct model *model, const struct glyphs *glyphs, bool is_report,
-                       struct buf *out)
+/* A leader's age is only known if its election was seen. */
+static void say_leader(const struct model *model, const struct glyphs *glyphs, struct buf *out)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
     struct model_label name = leader != NULL ? model_member_label(leader) : (struct model_label){"?"};
-    if (model->leader != 0 && !model->leader_since_is_known && !is_report)
+    if (model->leader != 0 && !model->leader_since_is_known)
         buf_append_string(out, name.text);
     else if (model->leader != 0)
-        buf_printf(out, "%s (%s%s)", name.text, model->leader_since_is_known ? "" : ">",
-                   units_age(model->wall - model->leader_since).text);
+        buf_printf(out, "%s (%s)", name.text, units_age(model->wall - model->leader_since).text);
     else if (model->leaderless_since != 0)
         buf_printf(out, "%s NONE (%s)", glyphs->bad, units_age(model->wall - model->leaderless_since).text);
     else
         buf_append_string(out, "?");
 }
 
-static void draw_activity(const struct model *model, double own_watchers, struct canvas *canvas,
-                          bool is_report)
+static void draw_activity(const struct model *model, double own_watchers, struct canvas *canvas)
 {
-    int y = (is_report ? REPORT_HEADER_ROWS : HEADER_ROWS) - 1;
+    int y = HEADER_ROWS - 1;
     struct buf leader = {0};
-    say_leader(model, canvas->glyphs, is_report, &leader);
+    say_leader(model, canvas->glyphs, &leader);
     int x = 1 + canvas_text(canvas, 1, y, STYLE_DIM, "leader ");
     bool is_lost = model->leader == 0 && model->leaderless_since != 0;
     int right = canvas->width - 9;
@@ -113,8 +103,7 @@ static void draw_activity(const struct model *model, double own_watchers, struct
         int field = 5 + (int)strlen(values[i].unit);
         if (x + (int)strlen(values[i].label) + 1 + field >= right) continue;
         char text[48];
-        snprintf(text, sizeof(text), "%s%s", (is_report ? units_count : units_whole)(values[i].value).text,
-                 values[i].unit);
+        snprintf(text, sizeof(text), "%s%s", units_whole(values[i].value).text, values[i].unit);
         x = draw_value(canvas, x, y, values[i].label, text, field);
     }
     if (right > 0) canvas_text(canvas, right, y, STYLE_NORMAL, units_clock(model->wall).text);
@@ -139,7 +128,7 @@ static void draw_table(const struct list *list, struct canvas *canvas, int y, in
     if (list->sort > 0) draw_sort_sign(list, &layout, canvas, y);
     for (size_t nth = 0; list_visible(&list->view, nth) != NULL; nth++) {
         const struct row *row = list_visible(&list->view, nth);
-        member_table_draw(list->model, row->item, &layout, canvas, ++y, false);
+        member_table_draw(list->model, row->item, &layout, canvas, ++y);
         if (row == list_selected(&list->view)) view_draw_cursor(canvas, 0, y, end);
     }
 }
@@ -178,8 +167,8 @@ static void draw_members(const struct overview *overview, const struct model *mo
 static void overview_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     const struct overview *overview = (const struct overview *)view;
-    draw_title(model, canvas, false);
-    draw_activity(model, (double)overview->latest.feed_count, canvas, false);
+    draw_title(model, canvas);
+    draw_activity(model, (double)overview->latest.feed_count, canvas);
     if (overview->table.height > 0) draw_members(overview, model, canvas);
     if (overview->findings.height > 0) panel_draw_findings(canvas, overview->findings, model);
     if (overview->changes.height > 0) panel_draw_changes(canvas, overview->changes, model, &overview->latest);
@@ -310,134 +299,6 @@ static void overview_deinit(struct view *view)
 void view_overview_set_origin(struct view *view, const char *origin)
 {
     overview_of(view)->origin = origin;
-}
-
-/* ---- As a report ---- */
-
-static void print_table(const struct model *model, struct canvas *canvas, int y, int width)
-{
-    struct table_layout layout;
-    member_table_layout_report(&layout, TABLE_X, width - TABLE_X);
-    table_draw_header(canvas, &layout, y);
-    for (size_t i = 0; i < model->member_count; i++)
-        member_table_draw(model, model->members[i], &layout, canvas, ++y, true);
-}
-
-/* Returns the next row. */
-static int print_ids(const struct model *model, struct canvas *canvas, int y)
-{
-    if (!model->has_cluster_id) return y;
-    canvas_printf(canvas, 1, ++y, STYLE_NORMAL, "cluster  %016" PRIx64, model->cluster_id);
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->has_id)
-            canvas_printf(canvas, 1, ++y, STYLE_NORMAL, "member   %-16" PRIx64 "  %s", model->members[i]->id,
-                          model->members[i]->name);
-    return y + 1;
-}
-
-struct graph {
-    const char *label;
-    const struct ring *ring;
-    double floor, value;
-    struct unit_text (*format)(double);
-};
-
-static void print_graph(struct canvas *canvas, int x, int y, int width, const struct graph *graph)
-{
-    canvas_left(canvas, x, y, GRAPH_LABEL - 1, STYLE_DIM, graph->label);
-    sparkline_draw(canvas, x + GRAPH_LABEL, y, width - GRAPH_LABEL - GRAPH_VALUE - 1, 1, graph->ring,
-                   graph->floor);
-    canvas_right(canvas, x + width - GRAPH_VALUE, y, GRAPH_VALUE, STYLE_NORMAL,
-                 isnan(graph->value) ? canvas->glyphs->none : graph->format(graph->value).text);
-}
-
-/* Of the fullest member. */
-static void print_quota(const struct model *model, struct canvas *canvas, int x, int y, int width)
-{
-    const struct model_member *fullest = NULL;
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i]->quota_used > (fullest == NULL ? -1 : fullest->quota_used))
-            fullest = model->members[i];
-    double used = fullest == NULL ? NAN : fullest->quota_used;
-    int64_t left = fullest == NULL ? 0 : model_quota_full_in(fullest);
-    char text[120];
-    int size = snprintf(text, sizeof(text), "%4s of %s%s%s", units_percent(used).text,
-                        units_bytes(fullest == NULL ? NAN : (double)fullest->db_size / used).text,
-                        left > 0 ? ", full in " : "", left > 0 ? units_age(left).text : "");
-    canvas_text(canvas, x, y, STYLE_DIM, "quota used");
-    bar_draw(canvas, x + GRAPH_LABEL, y, width - GRAPH_LABEL - size - 1, STYLE_GRAPH, used);
-    canvas_text(canvas, x + most(width - size, (int)strlen("quota used ")), y, STYLE_NORMAL, text);
-}
-
-/* Scripts look for these labels, among them both forms of the one for fsync. */
-static int print_load(const struct model *model, struct canvas *canvas, int y)
-{
-    int columns = canvas->width >= 60 ? 2 : 1, width = (canvas->width - 2 * columns) / columns, count = 0;
-    char worst[48] = "";
-    if (model->fsync_worst_member != NULL)
-        snprintf(worst, sizeof(worst), "fsync %.7s", model_member_label(model->fsync_worst_member).text);
-    const struct graph graphs[] = {
-        {"proposals/s", &model->proposal_history, 1, model->proposal_rate, units_count},
-        {worst[0] != 0 ? worst : "fsync p99", &model->fsync_history, 0.001, model->fsync_worst,
-         units_seconds},
-        {"commit p99", &model->commit_history, 0.001, model->commit, units_seconds},
-        {"range/s", &model->range_rate_history, 1, model->range_rate, units_count},
-        {"put/s", &model->put_history, 1, model->put_rate, units_count},
-        {.label = NULL}, /* the quota */
-        {"range p99", &model->range_history, 0.001, model->range, units_seconds},
-        {"fsync p99", &model->fsync_history, 0.001, model->fsync_worst, units_seconds},
-    };
-    for (; count < (int)(sizeof(graphs) / sizeof(graphs[0])) - (worst[0] == 0); count++) {
-        int x = 1 + count % columns * (width + 2), row = y + 1 + count / columns;
-        if (graphs[count].label == NULL)
-            print_quota(model, canvas, x, row, width);
-        else
-            print_graph(canvas, x, row, width, &graphs[count]);
-    }
-    return y + 1 + (count + columns - 1) / columns;
-}
-
-static int print_each_member(const struct model *model, struct canvas *canvas, int y)
-{
-    enum { NAME = 10, LEAST = 100 };
-    if (canvas->width < LEAST) return y;
-    int width = (canvas->width - 2 - NAME) / 3;
-    canvas_text(canvas, 1, ++y, STYLE_HEADING, "each member");
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        double round_trip = member->is_fresh ? (double)member->round_trip / 1e9 : NAN;
-        const struct graph graphs[] = {
-            {"round trip", &member->round_trip_history, 0.001, round_trip, units_seconds},
-            {"fsync p99", &member->fsync_history, 0.001, member->fsync, units_seconds},
-            {"commit p99", &member->commit_history, 0.001, member->commit, units_seconds}};
-        canvas_left(canvas, 2, ++y, NAME - 2, STYLE_ACCENT, model_member_label(member).text);
-        for (int k = 0; k < 3; k++) print_graph(canvas, 1 + NAME + k * width, y, width - 2, &graphs[k]);
-    }
-    return y + 1;
-}
-
-void view_overview_print(const struct model *model, struct canvas *canvas, int width,
-                         const struct glyphs *glyphs)
-{
-    enum { OTHER_ROWS = 24 };
-    int members = (int)model->member_count, events = least((int)model->event_count, EVENTS_PRINTED);
-    canvas_resize(canvas, width, 3 * members + (int)model->finding_count + events + OTHER_ROWS, glyphs);
-    draw_title(model, canvas, true);
-    draw_activity(model, 0, canvas, true);
-    view_draw_verdict(canvas, model, true);
-    view_draw_rule(canvas, REPORT_HEADER_ROWS);
-    print_table(model, canvas, REPORT_HEADER_ROWS + 1, width);
-    int y = print_load(model, canvas, print_ids(model, canvas, REPORT_HEADER_ROWS + 2 + members));
-    y = print_each_member(model, canvas, y) + 1;
-    bool is_well = model->finding_count == 0 && model->verdict.health == MODEL_HEALTHY;
-    canvas_printf(canvas, 1, y++, STYLE_HEADING, "findings (%zu)%s", model->finding_count,
-                  is_well ? " all is well" : "");
-    for (size_t i = 0; i < model->finding_count; i++)
-        panel_draw_finding(canvas, (struct panel){2, y++, width - 3, 1}, model, &model->findings[i]);
-    canvas_text(canvas, 1, ++y, STYLE_HEADING, events > 0 ? "events" : "events none since the start");
-    for (int i = 0; i < events; i++)
-        panel_draw_event(canvas, (struct panel){2, ++y, width - 3, 1}, model_event_at(model, (size_t)i));
-    canvas->height = y + 1;
 }
 
 /* ---- Keys ---- */

@@ -87,12 +87,6 @@ static void draw_finding(struct canvas *canvas, struct panel row, const struct m
                      view_since(model, finding->since).text);
 }
 
-void panel_draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
-                        const struct model_finding *finding)
-{
-    draw_finding(canvas, row, model, finding, strlen(finding->text));
-}
-
 __attribute__((format(printf, 4, 5))) static void write_fact(struct canvas *canvas, struct panel *area,
                                                              const char *label, const char *format, ...)
 {

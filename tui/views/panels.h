@@ -79,9 +79,6 @@ void panel_draw_space(struct canvas *canvas, struct panel panel, const struct mo
 /* Draws lines of text, each ending in a newline. `more` is the number of lines that the caller has left out. */
 void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *title, struct bytes text,
                       size_t more);
-/* Draws one finding on a single row, without a frame. */
-void panel_draw_finding(struct canvas *canvas, struct panel row, const struct model *model,
-                        const struct model_finding *finding);
 /* Draws one event on a single row, without a frame. */
 void panel_draw_event(struct canvas *canvas, struct panel row, const struct model_event *event);
 

@@ -23,8 +23,7 @@ static struct completeness fill(struct list *list, const struct model *model)
     }
     if (view_lacks_our_server(model)) return completeness_stopped(NULL, VIEW_NEEDS_OURS);
     if (model->members_up > 0 && !model->clients.supports_rules)
-        return completeness_stopped(
-            NULL, "no member has listed its rules; that needs this release and the root role");
+        return completeness_stopped(NULL, "no member has listed its rules; that needs the root role");
     return view_members_completeness(&list->view, model);
 }
 
@@ -104,8 +103,6 @@ static const struct binding bindings[] = {
 
 const struct view_type view_rules = {
     .name = "rules",
-    .aliases = {"limits"},
-    .saved_name = "limits",
     .help = "the rules that block, throttle or cap clients",
     .legend = "yellow name\ta member does not enforce the rule; the details name it\n",
     .size = sizeof(struct list),

@@ -372,8 +372,6 @@ static const struct list_type list_type = {
 
 const struct view_type view_sizes = {
     .name = "du",
-    .aliases = {"sizes"},
-    .saved_name = "sizes",
     .help = "what takes up space in the database",
     .size = sizeof(struct sizes_view),
     LIST(list_type),

@@ -140,7 +140,6 @@ static const struct binding bindings[] = {
 
 const struct view_type view_streams = {
     .name = "streams",
-    .aliases = {"watches"},
     .keys = {'w'},
     .shown = "w",
     .help = "the watches that you have opened here",

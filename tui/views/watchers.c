@@ -123,7 +123,6 @@ static const struct binding bindings[] = {
 
 const struct view_type view_watchers = {
     .name = "watchers",
-    .saved_name = "watches",
     .help = "how many watchers each member serves, and whether they are behind",
     .size = sizeof(struct list),
     VIEW_BINDINGS(bindings),

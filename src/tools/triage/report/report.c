@@ -245,17 +245,15 @@ static void say_member(const struct model *model, const struct model_member *mem
     buf_deinit(&line);
 }
 
-size_t report_certificate(const struct model_certificate *certificate, struct buf *out)
+void report_certificate(const struct model_certificate *certificate, struct buf *out)
 {
     const struct iso_time end = iso_time_of_seconds(certificate->ends, 0, ISO_UTC);
     /* Print only the date, which is the first ten characters of the ISO time. */
     buf_printf(out, "%-10.10s %-13s %-10s ", certificate->ends == 0 ? "?" : end.text,
                certificate_state_name(certificate->state), certificate_role_name(certificate->role));
-    size_t path = out->size;
     say_text(out, certificate->path);
     if (certificate->position > 1) buf_printf(out, " #%u", certificate->position);
     if (!certificate->is_needed) buf_append_string(out, " (unused here)");
-    return path;
 }
 
 static void say_certificates(const struct model *model, struct buf *out)

@@ -24,8 +24,8 @@ const char *report_withheld(const struct model *model);
 /* The heading of the table of certificates. */
 #define REPORT_CERTIFICATES "certificates on this host, and when they end"
 struct model_certificate;
-/* Appends one line of that table, without a newline. Returns the offset in `out` at which the path begins. */
-size_t report_certificate(const struct model_certificate *certificate, struct buf *out);
+/* Appends one line of that table, without a newline. */
+void report_certificate(const struct model_certificate *certificate, struct buf *out);
 /* Appends a sentence if this program itself was stalled or starved of CPU. */
 void report_own_delay(const struct model *model, struct buf *out);
 /* Appends a short report: the verdict, and the first finding with two facts and its next step. */
