@@ -258,10 +258,9 @@ static void a_local_member_that_was_removed_is_not_to_be_started(void **state)
     told[2].failure = MODEL_REFUSED;
     told[0].active[2] = told[1].active[2] = 0;
     refresh(model);
-    /* Earlier releases have recorded the account of a host as sentences. */
-    model_apply_local(model, 3, "text: m3 is down on this host\nadvice: start it again\n");
+    model_apply_local(model, 3, "0\tHOST_GONE\n");
     refresh(model);
-    assert_string_equal(model->findings[0].advice, "start it again");
+    assert_first(model, "local-member");
     model_member_by_serial(model, 3)->listed = false;
     model_refresh(model, now, WALL + now);
     assert_first(model, "member-removed.ended");
