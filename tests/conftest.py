@@ -8,7 +8,7 @@ import pytest
 from harness import options, ports
 from harness.certificates import Certificates
 from harness.dns import Dns
-from harness.programs import Release, need_root, run
+from harness.programs import BUILD, OURS, SANITIZED, Release, need_root, run
 from harness.sandbox import Sandbox
 from tiers import capacity, environment
 
@@ -100,6 +100,7 @@ def pytest_xdist_setupnodes():
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
+    OURS.folder = SANITIZED if item.get_closest_marker("hostile") else BUILD
     os.environ["GOMAXPROCS"] = str(item.config.getoption("processors") or environment.processors_for(item.path))
 
 

@@ -6,6 +6,8 @@ import pytest
 from harness.waiting import LIMIT, wait_for
 from harness.wire import message
 
+pytestmark = pytest.mark.hostile
+
 SENDER = 0x1234
 LONG_POST = "POST /raft/snapshot HTTP/1.1\r\nHost: x\r\nContent-Length: 100000000\r\n"
 NOT_DECODED, NOT_SAVED = "failed to decode raft message (", "failed to save KV snapshot ("

@@ -6,6 +6,8 @@ from harness.client import grpc, put_op, range_op, rpc
 from harness.programs import ETCD35, OURS, built, run
 from harness.waiting import wait_for
 
+pytestmark = pytest.mark.hostile
+
 INITIAL_CHECK = "--feature-gates=InitialCorruptCheck=true"
 REFUSAL = "DATA_LOSS: etcdserver: corrupt cluster"
 LEASE = 7

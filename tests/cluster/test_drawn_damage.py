@@ -14,6 +14,7 @@ import statistics
 import time
 import types
 
+import pytest
 from harness import damage
 from harness.client import put_op, range_op, rpc
 from harness.damage import Plan
@@ -21,6 +22,8 @@ from harness.load import Worker, Writer
 from harness.options import first_seed, scale
 from harness.programs import OURS, run
 from harness.waiting import LIMIT, wait_for
+
+pytestmark = pytest.mark.hostile
 
 MEGABYTES = int(os.environ.get("DAMAGE_MB", scale(3, in_soak=100)))
 DRAWN = int(os.environ.get("DAMAGE_COUNT", scale(0, in_soak=100)))

@@ -4,6 +4,8 @@ import shutil
 import pytest
 from harness.programs import ETCD35, OURS, run
 
+pytestmark = pytest.mark.hostile
+
 STARTS_OVER, HEALED = "starting over with a copy", "votes again"
 VALUE = b"a value that is easy to find"
 SNAPSHOTS = ["--snapshot-count=5"]

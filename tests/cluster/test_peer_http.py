@@ -9,6 +9,8 @@ from harness.programs import ETCD35, OURS
 from harness.waiting import wait_for
 from harness.wire import message
 
+pytestmark = pytest.mark.hostile
+
 STRANGER = "abcdef0123456789"
 STREAM = f"/raft/stream/message/{STRANGER}"
 HEARTBEAT = object()  # stands for one from the stranger to the member that is asked

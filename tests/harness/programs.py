@@ -2,6 +2,8 @@
 
     BUILD_DIR    our build; by default the current folder if it is one, else build-check/ or build/ in the source tree
     RELEASE_DIR  a build without sanitizers, for tests of memory and system calls; by default build/
+    SANITIZED_DIR
+                 a build with sanitizers, whose programs the tests marked `hostile` start; by default BUILD_DIR
     ETCD34_BIN, ETCD35_BIN, ETCD36_BIN, ETCD37_BIN
                  folders with the programs of etcd; by default, build-etcd-VERSION/, where quickstart unpacks 3.4 and 3.5
     LAST_RELEASE_BIN
@@ -16,6 +18,8 @@ from pathlib import Path
 import pytest
 from tiers.environment import USER_VARIABLES
 
+from . import options
+
 SOURCE = Path(__file__).resolve().parents[2]
 UNPACKED = SOURCE / "build-tools/debian"  # the packages that quickstart does not install
 os.environ["PATH"] = f"{SOURCE}/build-tools/bin:{os.environ['PATH']}:/usr/sbin"
@@ -28,16 +32,17 @@ def _build(variable, *usual):
 
 
 BUILD = _build("BUILD_DIR", Path.cwd(), SOURCE / "build-check", SOURCE / "build")
+SANITIZED = _build("SANITIZED_DIR", BUILD)
 
 
-def run(*words, status=0, env=None, timeout=120, text=True, **options):
+def run(*words, status=0, env=None, timeout=120, text=True, **settings):
     """Runs a command to its end and returns subprocess's result. status: the exit status that it must have; None: any.
     env adds to the environment. Without `input` or `stdin` the command reads nothing."""
-    if "input" not in options:
-        options.setdefault("stdin", subprocess.DEVNULL)
+    if "input" not in settings:
+        settings.setdefault("stdin", subprocess.DEVNULL)
     words = [word if isinstance(word, bytes) else str(word) for word in words]
     done = subprocess.run(words, env={**os.environ, **(env or {})}, capture_output=True, timeout=timeout, text=text,
-                          errors="replace" if text else None, check=False, **options)
+                          errors="replace" if text else None, check=False, **settings)
     check_output(done.stderr if text else done.stderr.decode(errors="replace"))
     if status is not None and done.returncode != status:
         pytest.fail(f"{words} ended with {done.returncode}, not {status}:\n{done.stdout[-3000:]}\n{done.stderr[-3000:]}")
@@ -122,6 +127,14 @@ def _real(version, in_check=True):
             pytest.skip(f"{variable} names no folder with etcd {version}")
         return folder
     return Release(f"etcd{version}", find, in_check=in_check)
+
+
+def skip_unless_changed(*paths):
+    """For a long search that has passed for the last release, and depends on nothing but these paths. The soak skips nothing."""
+    if options.soak or not shutil.which("git"):
+        return
+    if run("git", "diff", "--quiet", LAST_RELEASE.name, "--", *paths, cwd=SOURCE, status=None).returncode == 0:
+        pytest.skip("its inputs have not changed since the last release")
 
 
 def _last_release(commit):

@@ -29,6 +29,8 @@ from harness.sandbox import Sandbox
 from harness.waiting import LIMIT, wait_for
 from option_forms import Invocation, draw, read_rows, variable_of
 
+pytestmark = pytest.mark.hostile
+
 REFERENCES = {ETCD35: "etcd 3.5", ETCD36: "etcd 3.6", LAST_RELEASE: "the last release"}
 USUAL_SEEDS = range(250, 282)  # they have every option, unix://localhost, and members with only the cipher suites of TLS 1.3
 AT_ONCE = 4  # seeds; most of a start is waiting

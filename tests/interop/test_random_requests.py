@@ -17,6 +17,8 @@ from harness.waiting import LIMIT, wait_for
 from request_encodings import Encoder, decode
 from request_generator import LEARNER, LONG_TTL, NEW_URL, PEER_URL, ROOT_PASSWORD, SELF, Generator, Request
 
+pytestmark = pytest.mark.hostile
+
 STEPS = scale(500, in_soak=1000)
 STEPS_PER_LOOK = 50  # at the whole state; 1 finds the request that has changed it
 REFERENCES = {ETCD35: "3.5", ETCD36: "3.6", LAST_RELEASE: "last"}  # as request_differences.py calls them

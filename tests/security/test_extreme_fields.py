@@ -2,7 +2,10 @@
 import contextlib
 
 import grpc
+import pytest
 from harness.client import rpc
+
+pytestmark = pytest.mark.hostile
 
 # These would wait, end the authority of the caller, or take the member out of its cluster.
 LEFT_OUT = {"Watch", "LeaseKeepAlive", "Snapshot", "MemberRemove", "MemberAdd", "AuthEnable"}

@@ -8,6 +8,8 @@ import pytest
 from harness.programs import ETCD36, OURS, run
 from harness.users import BAD_TOKEN, OK, User, enable
 
+pytestmark = pytest.mark.hostile
+
 ALGORITHMS = {"RS256": ["RSA"], "ES256": ["EC", "-pkeyopt", "ec_paramgen_curve:P-256"], "EdDSA": ["ED25519"]}
 PKCS8, PKIX, CERTIFICATE = "pkey -in", "pkey -pubout -in", "req -x509 -subj /CN=jwt -key"
 

@@ -12,6 +12,8 @@ from harness.programs import ETCD35, OURS
 from harness.users import BAD_TOKEN, DENIED, OK, READ, READWRITE, USER_EMPTY, WRITE, User, as_user, everything
 from permission_table import CALLS, DIFFERENT_IN_35, OBSERVE, SECRET, SECRET_LEASE, populate, put_op
 
+pytestmark = pytest.mark.hostile
+
 quick = pytest.mark.quick
 BAD_TOKENS = {"wrong": ("token", "nonsense"), "unknown": ("token", "abcdefghijklmnop.3"), "empty": ("token", ""),
               "basic": ("authorization", "Basic cm9vdDpyb290cHc=")}

@@ -10,6 +10,8 @@ from harness.programs import OURS
 from harness.waiting import LIMIT
 from tls_clients import HEALTHY, WRONG_ADDRESS, assert_no_answer, curl, logged, rejection, s_client
 
+pytestmark = pytest.mark.hostile
+
 NOT_VERIFIED = "tls: failed to verify certificate: x509: "
 NO_SUITE = "tls: no cipher suite supported by both client and server"
 OLD_VERSIONS = "tls: client offered only unsupported versions: "

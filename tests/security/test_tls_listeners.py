@@ -4,6 +4,8 @@ from harness.programs import OURS
 from harness.waiting import wait_for
 from tls_clients import curl
 
+pytestmark = pytest.mark.hostile
+
 # The version in which we answer a client that offers both.
 LISTENERS = {"client": "2", "client-http": "1.1", "peer": "1.1", "metrics": "1.1", "proxy": "2", "proxy-metrics": "1.1"}
 FAILURES_OF_ETCD = {"peer": "000 0", "proxy": "415 2"}

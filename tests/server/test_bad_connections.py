@@ -20,6 +20,8 @@ from harness.wire import varint
 from http2_calls import NO_WINDOW, begin, call, cancel, window
 from tiers.environment import DESCRIPTOR_LIMIT
 
+pytestmark = pytest.mark.hostile
+
 MIB = 1 << 20
 ROUNDS = scale(1, in_soak=20)
 STALL = 8  # seconds; a member that waits for a bad client does so for ten, the limit of a handshake, or longer

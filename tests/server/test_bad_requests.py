@@ -8,6 +8,8 @@ from harness.programs import ETCD35, OURS, installed, run
 from harness.waiting import LIMIT
 from harness.wire import message
 
+pytestmark = pytest.mark.hostile
+
 INVALID, INTERNAL, UNIMPLEMENTED = "INVALID_ARGUMENT", "INTERNAL", "UNIMPLEMENTED"
 OUT_OF_RANGE, EXHAUSTED, NOT_FOUND = "OUT_OF_RANGE", "RESOURCE_EXHAUSTED", "NOT_FOUND"
 UNMARSHAL = "grpc: error unmarshalling request: "

@@ -7,6 +7,8 @@ from harness.ports import listening
 from harness.programs import OURS, run
 from harness.waiting import LIMIT, wait_for
 
+pytestmark = pytest.mark.hostile
+
 ALL_CLOSED = "<&- >&- 2>&-"
 
 

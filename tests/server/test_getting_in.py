@@ -11,6 +11,8 @@ from harness.outsider import Outsider
 from harness.raw_http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, Raw, frame, grpc_message, request_headers
 from harness.waiting import LIMIT, wait_for
 
+pytestmark = pytest.mark.hostile
+
 OWN, OTHER = "127.0.0.1", "127.0.0.77"
 FEW_DESCRIPTORS, SLOTS = ["prlimit", "--nofile=250"], 100
 ONE_PROCESSOR = {"GOMAXPROCS": "1"}  # so one loop, and one helper thread

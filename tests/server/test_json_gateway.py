@@ -15,6 +15,8 @@ from harness.waiting import LIMIT, holds_for, wait_for
 from harness.wire import message
 from json_calls import Post, WebSocket, ask, b64, count, enable_auth, first_lines, login, normal, observed
 
+pytestmark = pytest.mark.hostile
+
 NORMAL_END, PROTOCOL_ERROR, TOO_LARGE = ((WebSocket.CLOSE, code.to_bytes(2, "big")) for code in (1000, 1002, 1009))
 
 

@@ -8,6 +8,8 @@ from harness.programs import ETCD35, OURS
 from harness.waiting import wait_for
 from json_calls import Post, WebSocket, ask, b64, count, enable_auth, first_lines, login, normal, observed
 
+pytestmark = pytest.mark.hostile
+
 HEADERS = ["Content-Type", "Grpc-Metadata-Content-Type", "Transfer-Encoding", "WWW-Authenticate", "Access-Control-Allow-Origin",
            "Access-Control-Allow-Methods", "Access-Control-Allow-Headers", "X-Content-Type-Options", "Connection"]
 # Every path, called correctly and incorrectly. Later calls build on earlier ones.

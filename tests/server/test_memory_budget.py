@@ -18,6 +18,8 @@ from harness.programs import installed, run
 from harness.waiting import LIMIT, wait_for
 from http2_calls import NO_WINDOW, begin, call, window
 
+pytestmark = pytest.mark.hostile
+
 BUDGET, VALUE, KEYS = 4 << 20, 50000, 10
 LIST = {"key": b"data/", "range_end": b"data0"}
 CLOSED = "closing a stalled connection"

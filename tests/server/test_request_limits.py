@@ -14,6 +14,8 @@ from harness.wire import message
 from http2_calls import NO_WINDOW, call, cancel
 from json_calls import ask, b64, login
 
+pytestmark = pytest.mark.hostile
+
 KEYS = [b"many/%03d" % number for number in range(150)]
 VALUE = b"x" * 1000
 ALL = {"key": b"many/", "range_end": b"many0"}

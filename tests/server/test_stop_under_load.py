@@ -6,12 +6,15 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from harness.client import Client, grpc, is_retried, put_op, range_op, rpc
 from harness.options import scale
 from harness.programs import installed
 from harness.raw_http2 import grpc_message
 from harness.waiting import holds_for, wait_for
 from harness.wire import message
+
+pytestmark = pytest.mark.hostile
 
 
 def put_and_read(member, client, generator):

@@ -4,6 +4,8 @@ from harness.raw_http2 import DATA, Raw, frame, grpc_message
 from harness.wire import message
 from http2_calls import begin
 
+pytestmark = pytest.mark.hostile
+
 STREAMS, WATCHERS = 250, 64
 WATCH_ID, CREATED = 2, 3
 

@@ -7,6 +7,8 @@ from harness.client import rpc
 from harness.programs import ETCD35, OURS
 from harness.waiting import LIMIT, wait_for
 
+pytestmark = pytest.mark.hostile
+
 COMPACTED = rpc.WatchCreateRequest(key=b"k", start_revision=1)
 REFUSED = rpc.WatchCreateRequest(key=b"z", range_end=b"a")
 

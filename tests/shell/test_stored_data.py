@@ -13,6 +13,8 @@ from harness.programs import ETCD34, ETCD35, OURS, run
 from harness.users import enable
 from harness.waiting import wait_for
 
+pytestmark = pytest.mark.hostile
+
 
 def stored(path, *words, **options):
     return run(OURS.etcdctl, "--from", path, *words, **options)

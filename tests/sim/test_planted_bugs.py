@@ -2,7 +2,7 @@
 import re
 
 import pytest
-from harness.programs import SOURCE, built, run
+from harness.programs import SOURCE, built, run, skip_unless_changed
 
 pytestmark = pytest.mark.analysis
 
@@ -12,11 +12,27 @@ BUGS = [pytest.param(simulator, patch, id=patch.stem)
         for patch in sorted((SOURCE / "tests/sim" / folder).glob("*.patch"))]
 
 
-@pytest.mark.timeout(1000)  # a change of the simulator can outdate the hint, and then the search takes minutes
+@pytest.fixture(scope="module", autouse=True)
+def inputs():
+    skip_unless_changed("proto", "src", ":!src/tools", "tests/sim")
+
+
 @pytest.mark.parametrize("simulator, patch", BUGS)
 def test_the_simulator_finds_a_known_bug(simulator, patch):
     run(SOURCE / "tests/sim/planted/run", built(f"tests/sim/{simulator}"), patch.parent, 1000, 1, 1, patch.stem,
-        env={"HINTS": "1"}, timeout=None)
+        env={"KNOWN_SEEDS": "only"}, timeout=None)
+
+
+def test_a_stale_seed_fails_at_once_and_is_renewed_on_request(tmp_path):
+    simulator = tmp_path / "simulator"
+    simulator.write_text('#!/bin/sh\n[ "$2" = 1 ] || { echo "seed 7 fails"; exit 1; }\n')  # only a search finds the bug
+    simulator.chmod(0o755)
+    (tmp_path / "bug.patch").touch()
+    (tmp_path / "seeds").write_text("bug 3\nother 4\n")
+    command = SOURCE / "tests/sim/planted/run", simulator, tmp_path, 1000, 1, 1, "bug"
+    assert "make planted-seeds" in run(*command, env={"KNOWN_SEEDS": "only"}, status=123).stdout
+    run(*command, env={"KNOWN_SEEDS": "renew"})
+    assert (tmp_path / "seeds").read_text() == "bug 7\nother 4\n"
 
 
 def test_a_search_that_is_ended_has_found_nothing(tmp_path):

@@ -14,6 +14,8 @@ from harness.programs import ETCD34, OURS, SOURCE, installed, run
 from harness.waiting import wait_for
 from test_archive import ALONE, compact, restore, restored_state, state_of, verify, wait_until_archived
 
+pytestmark = pytest.mark.hostile
+
 GUIDE = (SOURCE / "doc/backup.md").read_text()
 
 

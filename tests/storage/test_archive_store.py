@@ -12,6 +12,8 @@ from harness.waiting import wait_for
 from test_archive import ALONE, FAST, now, restore, verify, wait_until_archived, wait_until_followed
 from test_archive_care import archiving, etcdutl, keys_in
 
+pytestmark = pytest.mark.hostile
+
 BRISK = "--archive-retention=2s", "--backup-interval=1s", "--backup-keep=1"
 
 

@@ -14,6 +14,8 @@ from harness.options import first_seed, scale
 from harness.waiting import LIMIT, wait_for
 from history import DELETE, PUT, History
 
+pytestmark = pytest.mark.hostile
+
 CONNECTIONS = 6
 KEYS = [b"key/%02d" % number for number in range(40)]
 SHORT_TTL, LONG_TTL = 1, 100000

@@ -11,6 +11,8 @@ from harness.programs import OURS, run
 from harness.waiting import wait_for
 from stored_state import segments, snap_files
 
+pytestmark = pytest.mark.hostile
+
 KEYS = 150
 PAGE = 4096
 LEFTOVERS = "wal/0.tmp", "snap/tmp123", "snap/db.tmp.4", "snap/0000000000000001.snap.db"

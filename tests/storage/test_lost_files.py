@@ -8,6 +8,8 @@ from harness.client import Client
 from harness.programs import OURS, run
 from harness.waiting import wait_for
 
+pytestmark = pytest.mark.hostile
+
 GONE = "cannot find the member's files"
 
 

@@ -14,6 +14,8 @@ from harness.programs import ETCD35, OURS, need_root, run
 from harness.waiting import wait_for
 from stored_state import bolt_tool, contents, restore, snap_files
 
+pytestmark = pytest.mark.hostile
+
 FAST = "--election-timeout=200", "--heartbeat-interval=20"
 
 

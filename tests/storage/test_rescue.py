@@ -12,6 +12,8 @@ from harness.programs import ETCD34, ETCD35, ETCD36, ETCD37, OURS, need_root, ru
 from harness.waiting import wait_for
 from stored_state import LONG_TTL, contents, restore, segments, write_some
 
+pytestmark = pytest.mark.hostile
+
 PAGE = 4096
 AT_ONCE = "--strict-reconfig-check=false"  # or a change of members waits until the connections are five seconds old
 

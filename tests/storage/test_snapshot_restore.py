@@ -9,6 +9,8 @@ from harness.client import refusal
 from harness.programs import ETCD34, ETCD35, OURS, SOURCE, run
 from stored_state import contents, restore, snapshot_status, wait_for_storage_version, write_some
 
+pytestmark = pytest.mark.hostile
+
 
 @pytest.fixture(scope="module")
 def saved(module_sandbox):

@@ -4,6 +4,8 @@ from harness.programs import ETCD35, OURS, run
 from harness.waiting import wait_for
 from stored_state import bolt_tool, endpoint_status, state, wait_for_storage_version, write_some
 
+pytestmark = pytest.mark.hostile
+
 VERSION = b"storageVersion".hex()
 
 

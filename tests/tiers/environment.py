@@ -23,7 +23,7 @@ PROCESSOR_COUNTS = (8, 2, 8, 4, 32)
 _INHERITED = (
     # where programs, libraries and test data are
     "PATH", "LD_LIBRARY_PATH", "PKG_CONFIG_PATH", "PYTHON", "PYTHONPATH", "srcdir", "BUILD_DIR", "RELEASE_DIR", "ETCD3?_BIN",
-    "LAST_RELEASE_BIN", "KUBERNETES_BIN", "KUBEADM", "RAFT_TESTDATA", "BENCH_PEER", "TRIAGE_TOOLS",
+    "LAST_RELEASE_BIN", "SANITIZED_DIR", "KUBERNETES_BIN", "KUBEADM", "RAFT_TESTDATA", "BENCH_PEER", "TRIAGE_TOOLS",
     # for benchmarks; the runners of tests replace them
     "TMPDIR", "GOMAXPROCS",
     # options of single tests
