@@ -1,6 +1,6 @@
 AC_PREREQ([2.69])
 dnl Programs, manual pages and packages take name and version from here. A test compares README and NEWS with them.
-AC_INIT([cetcd], [0.8.0], [], [cetcd])
+AC_INIT([cetcd], [0.9.0], [], [cetcd])
 AC_CONFIG_SRCDIR([src/base/bytes.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIR([m4])

@@ -39,7 +39,7 @@ x-options: &options
   TMPDIR: /var/tmp
 
 x-member: &member
-  image: ${CETCD_IMAGE:-cetcd:0.8.0}
+  image: ${CETCD_IMAGE:-cetcd:0.9.0}
   command: [etcd]
   restart: unless-stopped
   stop_grace_period: 30s

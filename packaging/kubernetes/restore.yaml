@@ -18,7 +18,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: restore
-      image: cetcd:0.8.0
+      image: cetcd:0.9.0
       command: [etcdutl, restore, /var/backups/etcd, --name=MEMBER, --data-dir=/var/lib/etcd/data, OPTIONS]
       env:
         - {name: TMPDIR, value: /var/tmp}

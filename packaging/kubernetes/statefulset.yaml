@@ -75,7 +75,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: etcd}
       containers:
         - name: etcd
-          image: cetcd:0.8.0
+          image: cetcd:0.9.0
           command:
             - etcd
             - --name=$(POD)
