@@ -135,10 +135,9 @@ static bool may_go_on(struct guard *guard)
     return is_open && clock_read(CLOCK_MONOTONIC) < guard->deadline;
 }
 
-static void cut_short(struct guard *guard)
+static void end_job(struct guard *guard)
 {
     int64_t grace_end = clock_read(CLOCK_MONOTONIC) + guard->grace;
-    guard->report.was_cut_short = true;
     signal_job(guard, SIGTERM);
     while (reap(guard) && clock_read(CLOCK_MONOTONIC) < grace_end) sleep_until(grace_end, -1);
 
@@ -169,6 +168,13 @@ static void on_child_end(int number)
     (void)number;
 }
 
+/* Whether the program died of a signal that may have killed etcdctl as well, although its socket has not closed yet.
+ * etcdctl survives SIGINT and SIGTERM, after which the program's children may still be cleaning up. */
+static bool was_killed(int status)
+{
+    return WIFSIGNALED(status) && WTERMSIG(status) != SIGINT && WTERMSIG(status) != SIGTERM;
+}
+
 /* Runs with all signals blocked. */
 static _Noreturn void become_guard(struct guard *guard, const struct program_call *call)
 {
@@ -181,11 +187,13 @@ static _Noreturn void become_guard(struct guard *guard, const struct program_cal
     setpgid(0, 0); /* to outlive a SIGKILL or SIGSTOP for etcdctl's whole group */
 
     while (reap(guard) && guard->program != 0) {
-        if (may_go_on(guard))
-            sleep_until(guard->deadline, guard->socket);
+        guard->report.was_cut_short = !may_go_on(guard);
+        if (guard->report.was_cut_short)
+            end_job(guard);
         else
-            cut_short(guard);
+            sleep_until(guard->deadline, guard->socket);
     }
+    if (was_killed(guard->report.status)) end_job(guard);
     report_and_exit(guard->socket, guard->report);
 }
 

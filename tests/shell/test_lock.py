@@ -1,4 +1,5 @@
 """The job of `etcdctl lock` never outlives its lock, and is not ended while it still has it."""
+import os
 import signal
 import time
 from pathlib import Path
@@ -20,10 +21,10 @@ def is_running(pid):
 
 
 class Job:
-    def __init__(self, sandbox, endpoints, ttl, script=STUBBORN):
+    def __init__(self, sandbox, endpoints, ttl, script=STUBBORN, **popen):
         self.folder = sandbox.folder
         self.holder = sandbox.spawn(OURS.etcdctl, f"--endpoints={endpoints}", "lock", f"--ttl={ttl}", "name", "--", "sh", "-c", script,
-                                    cwd=self.folder)
+                                    cwd=self.folder, **popen)
         self.holder.wait_for_log("begun")
 
     def processes(self):
@@ -66,9 +67,10 @@ def test_a_job_that_succeeds_without_its_lock_is_no_success(server):
     server.ctl("lock", "name", "--", "sh", "-c", f"exec {deletion} $ETCD_LOCK_KEY", status=LOST)
 
 
-def test_the_job_ends_when_etcdctl_is_killed(sandbox, server):
-    job = Job(sandbox, server.address, ttl=6000)
-    job.holder.process.kill()
+@pytest.mark.parametrize("kill", [os.kill, os.killpg])
+def test_the_job_ends_when_etcdctl_is_killed(sandbox, server, kill):
+    job = Job(sandbox, server.address, ttl=6000, start_new_session=True)
+    kill(job.holder.process.pid, signal.SIGKILL)
     wait_for("the job has ended", lambda: job.processes() == [])
     job.holder.ended()
 
