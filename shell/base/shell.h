@@ -301,8 +301,7 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
 int shell_show_help(struct shell *shell, const struct command_path *path);
 void shell_print(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void shell_print_bytes(struct shell *shell, struct bytes bytes);
-/* Prints output, and returns an error if writing fails. Commands that the original etcdctl also has do not
- * use this: as there, a failed write does not make them fail. */
+/* Prints output, and returns an error if writing fails, so that the command can stop at once. */
 struct error *shell_print_checked(struct shell *shell, struct bytes bytes)
     __attribute__((warn_unused_result));
 void shell_print_error(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));

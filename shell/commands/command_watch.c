@@ -118,6 +118,7 @@ static int show_response(struct shell *shell, const struct watch_request *reques
                     response->compact_revision == 0 && revision != 0;
     if (progress) shell_print(shell, "progress notify: %lld\n", (long long)revision);
     int status = shell_show(shell, &present_watch, response, NULL);
+    if (shell->has_lost_output) return SHELL_FAILED;
     for (size_t i = 0; i < response->n_events && status == SHELL_OK && request->command.count > 0; i++)
         status = run_for_event(shell, request, revision, response->events[i]);
     return status;

@@ -211,8 +211,9 @@ def test_a_program_that_reads_only_the_start_is_a_failure_of_export_alone(shell,
     assert shell.run("export long | head -c1 && del long") == "{"
 
 
-@pytest.mark.parametrize(("words", "status"), [("export", 1), ("diff l x", 2), ("", 1), ("get long", 1), ("put a b", 0)],
-                         ids=["export", "diff", "script", "get", "put-is-done"])
+@pytest.mark.parametrize(("words", "status"), [("export", 1), ("diff l x", 2), ("", 1), ("get long", 1), ("put a b", 0),
+                                               ("watch long --rev=1", 1)],
+                         ids=["export", "diff", "script", "get", "put-is-done", "watch"])
 def test_lost_output_is_told(server, sandbox, words, status):
     server.client.put(b"long", b"line\n" * 50000)
     with open("/dev/full", "wb") as full:
