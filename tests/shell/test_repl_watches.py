@@ -31,7 +31,7 @@ def test_a_background_watch_prints_above_the_prompt(shell, server):
 
 
 def test_a_background_watch_runs_its_command(shell, server):
-    shell.run('watch --prefix /run -- sh -c "echo event $ETCD_WATCH_KEY; exit 3" &')
+    shell.run("watch --prefix /run -- sh -c 'echo event $ETCD_WATCH_KEY; exit 3' &")
     wait_for_watcher(server)
     shell.enter("put /run/a x; put /run/b x")
     for key in "ab":

@@ -191,7 +191,7 @@ def run_in_bash(line, **options):
 
 
 @pytest.mark.parametrize("typed, key, value", [
-    ("""put -- "-a b" "it's \\"$HOME\\"\\n`id`\\x1b" """, b"-a b", b'it\'s "$HOME"\n`id`\x1b'),
+    ("""put -- "-a b" "it's \\"\\x24HOME\\"\\n\\x60id\\x60\\x1b" """, b"-a b", b'it\'s "$HOME"\n`id`\x1b'),
     ("name=there; put $name 1 && put $name 2", b"there", b"2"),
     ("""get k; txn if version("a b") = 0 then put "a b" "it's new" end""", b"a b", b"it's new"),
 ], ids=["quotes", "variables", "txn"])
