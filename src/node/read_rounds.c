@@ -124,22 +124,38 @@ static bool is_overdue(const struct node *node, const struct node_request *reque
     return request != NULL && node->now >= request->node.asked_at + node->request_timeout;
 }
 
+/* Whether the round is only for the member's own periodic check that it is up to date. No client suffers if that is
+ * slow or fails, so it is neither logged nor counted. */
+static bool is_only_own_check(const struct node *node)
+{
+    const struct node_request *first = TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED]);
+    bool is_alone = first != NULL && TAILQ_NEXT(first, node.link) == NULL &&
+                    TAILQ_EMPTY(&node->queues[QUEUE_READS_WAITING]);
+    return is_alone && first->internal && first->operation == NODE_MEMBER_LIST;
+}
+
 static void fail_overdue(struct node *node)
 {
-    log_warn(node->logger, "timed out waiting for read index response (local node might have slow network)",
-             LOG_DURATION("timeout", node->request_timeout), LOG_CODE(FAILED_CALL));
-    metric_add(&node->metrics.read_indexes_failed, 1);
+    if (!is_only_own_check(node)) {
+        log_warn(node->logger,
+                 "timed out waiting for read index response (local node might have slow network)",
+                 LOG_DURATION("timeout", node->request_timeout), LOG_CODE(FAILED_CALL));
+        metric_add(&node->metrics.read_indexes_failed, 1);
+    }
     while (is_overdue(node, TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED])))
         fail(node, TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED]), API_ERROR_TIMEOUT);
 }
 
 static void ask_again(struct node *node)
 {
-    log_warn(node->logger, "waiting for ReadIndex response took too long, retrying",
-             LOG_UINT("sent-request-id",
-                      node->rounds->ask_count == 0 ? 0 : node->rounds->asks[node->rounds->ask_count - 1].id),
-             LOG_DURATION("retry-timeout", READ_RETRY), LOG_CODE(SLOW_CALL));
-    metric_add(&node->metrics.slow_read_indexes, 1);
+    if (!is_only_own_check(node)) {
+        log_warn(node->logger, "waiting for ReadIndex response took too long, retrying",
+                 LOG_UINT("sent-request-id", node->rounds->ask_count == 0
+                                                 ? 0
+                                                 : node->rounds->asks[node->rounds->ask_count - 1].id),
+                 LOG_DURATION("retry-timeout", READ_RETRY), LOG_CODE(SLOW_CALL));
+        metric_add(&node->metrics.slow_read_indexes, 1);
+    }
     ask(node);
 }
 
@@ -226,7 +242,7 @@ static void requeue_confirmed(struct node *node)
 /* Fails the waiting reads after a change of leader. With config.shortcuts, only membership changes are affected. */
 static void fail_for_new_leader(struct node *node)
 {
-    bool has_failed = false;
+    bool has_failed = false, is_counted = !is_only_own_check(node);
     for (struct node_request *request = TAILQ_FIRST(&node->queues[QUEUE_READS_ASKED]), *next; request != NULL;
          request = next) {
         next = TAILQ_NEXT(request, node.link);
@@ -234,7 +250,7 @@ static void fail_for_new_leader(struct node *node)
         fail(node, request, API_ERROR_LEADER_CHANGED);
         has_failed = true;
     }
-    if (has_failed) metric_add(&node->metrics.read_indexes_failed, 1);
+    if (has_failed && is_counted) metric_add(&node->metrics.read_indexes_failed, 1);
 }
 
 /* Submits the lease calls in `queue` again after a change of leader. Their round must prove that this member
