@@ -17,6 +17,7 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/remote_copy.h"
+#include "shell/offline/restore_rules.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -103,7 +104,8 @@ struct restoring {
     /* `input` and `options` are set only for `snapshot restore`. */
     struct stored_input *input;
     struct restore_options *options;
-    int64_t continues_at; /* the revision at which the restored cluster starts */
+    int64_t continues_at;         /* the revision at which the restored cluster starts */
+    struct stored_members former; /* the members in the backup, unless that is a snapshot file */
 };
 
 /* Initializes `restoring`, and turns the progress line on unless --progress was given. That is safe because
@@ -396,16 +398,36 @@ static struct error *make_members_database(void *context, const char *path)
         TRY(make_database(restoring, path));
     } else {
         TRY(stored_input_to_database(input, path, options->skip_hash_check));
-        /* etcd's form of the command raises the revision only on request. */
-        if (!flag_changed(&line->flags, "from")) return NULL;
-        TRY(read_own_revision(path, &restoring->restored));
     }
+    if (input->opened.kind != OPENED_SNAPSHOT)
+        TRY(restore_members_read(path, input->shell->arena, &restoring->former));
 
+    /* etcd's form of the command raises the revision only on request. */
+    if (input->opened.kind != OPENED_BACKUPS && !flag_changed(&line->flags, "from")) return NULL;
+    if (input->opened.kind != OPENED_BACKUPS) TRY(read_own_revision(path, &restoring->restored));
     TRY(choose_revision(restoring));
     options->bump_revision = 0;
     if (restoring->continues_at > restoring->restored.revision)
         options->first_revision = restoring->continues_at;
     return NULL;
+}
+
+/* Gives the new member the rules and overrides that the source has, and lists them. A snapshot file has none. */
+static struct error *carry_rules_over(const struct restoring *restoring)
+{
+    struct shell *shell = restoring->steps.shell;
+    const struct restore_options *options = restoring->options;
+    const struct restored_member member = {options->data_directory, options->initial_cluster,
+                                           options->initial_cluster_token, .in_backup = restoring->former};
+    struct restore_rules rules = {0};
+    struct buf lines = {0};
+    restore_rules_find(&rules, "", &restoring->input->opened, restoring->restored.series, shell->arena);
+    restore_rules_describe(&rules, shell->arena, &lines);
+    shell_print(shell, "%s", arena_take_text(shell->arena, &lines));
+
+    struct error *error = restore_rules_save(&rules, &member, shell->arena);
+    restore_rules_deinit(&rules);
+    return error;
 }
 
 /* Whether the command uses only what etcd's `snapshot restore` has: one file or pipe, and no flag that
@@ -450,6 +472,8 @@ int etcdutl_restore_input(struct stored_input *input, const struct invocation *l
     if (error != NULL) return stored_input_fail(input, error);
     if (input->opened.kind == OPENED_BACKUPS) print_restored(shell, "Restored", &restoring.restored);
     print_raise(&restoring);
+    error = is_plain ? NULL : carry_rules_over(&restoring);
+    if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
     if (input->opened.kind != OPENED_BACKUPS) return SHELL_OK;
 
     /* Print the exact point, because "10m" or "the last state" would select another state a moment later. */

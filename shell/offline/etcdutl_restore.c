@@ -363,7 +363,8 @@ static struct error *restore_database_and_plan(struct job *job, const char *fold
     TRY(choose_members(job));
     TRY(find_own_member(job));
     TRY(job->is_first_host ? make_plan(job) : check_plan(job));
-    restore_rules_find(&job->rules, &job->site, &job->input.opened, job->state.series);
+    restore_rules_find(&job->rules, restore_site_last_files(&job->site), &job->input.opened,
+                       job->state.series, job->shell->arena);
     show_plan(job);
     return check_is_newest(job);
 }
@@ -433,9 +434,9 @@ static struct error *restore(struct job *job)
     if (!shell_confirm(job->shell, "Restore this?")) return error_new(ERROR_CANCELED, "nothing was changed");
 
     TRY(make_member(job));
-    TRY(restore_rules_save(&job->rules, site,
-                           &(const struct restored_cluster){&job->members, cluster_token(job),
-                                                            &job->backup}));
+    const struct restored_member member = {site->new_data, job->list, cluster_token(job), job->backup,
+                                           site->members};
+    TRY(restore_rules_save(&job->rules, &member, job->shell->arena));
     TRY(restore_site_install(site, job->plan.revision, &job->backup));
     show_next_steps(job);
     return NULL;

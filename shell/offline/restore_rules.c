@@ -81,13 +81,11 @@ static void merge_archived(struct restore_rules *rules, const struct archive_pla
     }
 }
 
-void restore_rules_find(struct restore_rules *rules, const struct restore_site *site,
-                        const struct opened *source, const char *series)
+void restore_rules_find(struct restore_rules *rules, const char *own_data, const struct opened *source,
+                        const char *series, struct arena *arena)
 {
-    struct arena *arena = site->arena;
-    if (site->data[0] != '\0')
-        merge_file(rules, fs_real(), arena_printf(arena, "%s" RULES_FILE, restore_site_last_files(site)),
-                   OWN_FILE, arena);
+    if (own_data[0] != '\0')
+        merge_file(rules, fs_real(), arena_printf(arena, "%s" RULES_FILE, own_data), OWN_FILE, arena);
     if (rules->origin == NULL && source->member != NULL)
         merge_file(rules, source->fs, arena_printf(arena, "%s" RULES_FILE, source->member), SOURCES_FILE,
                    arena);
@@ -140,43 +138,46 @@ void restore_rules_describe(const struct restore_rules *rules, struct arena *are
 
 /* ---- saving them for the new cluster ---- */
 
-/* If the register marks a member's own edit of a setting, returns its name with that member's new id. */
-static const char *renamed_mark(const char *name, const struct stored_members *former,
-                                const struct restored_cluster *restored, struct arena *arena)
+/* If the register marks a member's own edit of a setting, puts that member's new id into its name. */
+static void rename_mark(Cetcdpb__Register *mark, const struct stored_members *former,
+                        const struct cluster_initial *members, const char *token, struct arena *arena)
 {
-    if (!string_starts_with(name, REGISTER_OF_EDIT)) return name;
-    const char *id = strrchr(name, '/') + 1;
+    if (!string_starts_with(mark->name, REGISTER_OF_EDIT)) return;
+    const char *id = strrchr(mark->name, '/') + 1;
     for (size_t i = 0; i < former->count; i++) {
-        const struct cluster_initial_member *member =
-            cluster_initial_find(restored->members, former->names[i]);
+        const struct cluster_initial_member *member = cluster_initial_find(members, former->names[i]);
         if (member == NULL || strcmp(id, arena_printf(arena, "%" PRIx64, former->ids[i])) != 0) continue;
-        return arena_printf(arena, "%.*s%" PRIx64, (int)(id - name), name,
-                            cluster_member_id(etcdutl_sha1, &member->peer_urls, restored->token));
+        mark->name = arena_printf(arena, "%.*s%" PRIx64, (int)(id - mark->name), mark->name,
+                                  cluster_member_id(etcdutl_sha1, &member->peer_urls, token));
+        return;
     }
-    return name;
 }
 
-static struct error *find_cluster_id(const struct restored_cluster *restored, uint64_t *id)
+/* Replaces the ids of the former cluster and its members. */
+static struct error *give_new_ids(Cetcdpb__Registers *carried, const struct restored_member *restored,
+                                  struct arena *arena)
 {
+    struct cluster_initial members = {0};
     struct cluster *cluster = cluster_new(&(const struct cluster_options){.logger = NULL});
-    struct error *error = cluster_bootstrap(cluster, restored->members, restored->token, etcdutl_sha1, id);
+    struct error *error = cluster_initial_parse(restored->initial_cluster, &members);
+    if (error == NULL)
+        error = cluster_bootstrap(cluster, &members, restored->token, etcdutl_sha1, &carried->cluster_id);
+    for (size_t i = 0; error == NULL && i < carried->n_registers; i++) {
+        rename_mark(carried->registers[i], &restored->on_host, &members, restored->token, arena);
+        rename_mark(carried->registers[i], &restored->in_backup, &members, restored->token, arena);
+    }
     cluster_free(cluster);
+    cluster_initial_deinit(&members);
     return error;
 }
 
-struct error *restore_rules_save(const struct restore_rules *rules, const struct restore_site *site,
-                                 const struct restored_cluster *restored)
+struct error *restore_rules_save(const struct restore_rules *rules, const struct restored_member *restored,
+                                 struct arena *arena)
 {
     if (rules->origin == NULL) return NULL;
-    struct arena *arena = site->arena;
     int64_t now = clock_monotonic();
     Cetcdpb__Registers *carried = registers_to_message(&rules->registers, now, arena);
-    TRY(find_cluster_id(restored, &carried->cluster_id));
-    for (size_t i = 0; i < carried->n_registers; i++) {
-        const char *name = renamed_mark(carried->registers[i]->name, &site->members, restored, arena);
-        carried->registers[i]->name =
-            arena_strdup(arena, renamed_mark(name, restored->backup, restored, arena));
-    }
+    TRY(give_new_ids(carried, restored, arena));
 
     struct rulebook book;
     struct buf file = {0};
@@ -186,10 +187,10 @@ struct error *restore_rules_save(const struct restore_rules *rules, const struct
     rulebook_encode_file(&book, now, clock_wall(), &file);
     rulebook_deinit(&book);
 
+    const char *data = restored->data_directory;
     if (error == NULL)
-        error = fs_write_file(fs_real(), arena_printf(arena, "%s" RULES_FILE, site->new_data), FS_CREATE,
-                              buf_bytes(&file));
+        error =
+            fs_write_file(fs_real(), arena_printf(arena, "%s" RULES_FILE, data), FS_CREATE, buf_bytes(&file));
     buf_deinit(&file);
-    return error != NULL ? error
-                         : fs_sync_directory(fs_real(), arena_printf(arena, "%s/member", site->new_data));
+    return error != NULL ? error : fs_sync_directory(fs_real(), arena_printf(arena, "%s/member", data));
 }

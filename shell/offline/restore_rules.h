@@ -7,7 +7,7 @@
 #define SHELL_OFFLINE_RESTORE_RULES_H
 
 #include "rules/registers.h"
-#include "shell/offline/restore_site.h"
+#include "shell/offline/restore_members.h"
 #include "tools/source/opener.h"
 
 /* Zero it to initialize it. */
@@ -19,22 +19,23 @@ struct restore_rules {
 
 void restore_rules_deinit(struct restore_rules *rules);
 
-/* Takes the rules of this host's member. If it never had any, takes those of `source`: a data directory, or backups.
- * `series` is the folder of the series that is restored, or NULL. Texts are allocated in the site's arena. */
-void restore_rules_find(struct restore_rules *rules, const struct restore_site *site,
-                        const struct opened *source, const char *series);
+/* Takes the rules in `own_data`, the data directory that is being replaced, which may be "". If it never had any, takes
+ * those of `source`: a data directory, or backups. `series` is the folder of the series that is restored, or NULL. */
+void restore_rules_find(struct restore_rules *rules, const char *own_data, const struct opened *source,
+                        const char *series, struct arena *arena);
 /* Appends the lines for the plan. */
 void restore_rules_describe(const struct restore_rules *rules, struct arena *arena, struct buf *out);
 
-/* The cluster that a restore creates. */
-struct restored_cluster {
-    const struct cluster_initial *members;
-    const char *token;
-    const struct stored_members *backup; /* the members in the backup */
+/* The member that a restore has created. */
+struct restored_member {
+    const char *data_directory;
+    const char *initial_cluster, *token;
+    /* The former members, as the backup and the replaced data directory list them. Either may be zeroed. */
+    struct stored_members in_backup, on_host;
 };
 
-/* Writes the rules into site->new_data, durably. */
-struct error *restore_rules_save(const struct restore_rules *rules, const struct restore_site *site,
-                                 const struct restored_cluster *restored) __attribute__((warn_unused_result));
+/* Writes the rules into the new data directory, durably. */
+struct error *restore_rules_save(const struct restore_rules *rules, const struct restored_member *restored,
+                                 struct arena *arena) __attribute__((warn_unused_result));
 
 #endif

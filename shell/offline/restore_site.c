@@ -278,7 +278,8 @@ bool restore_site_is_foreign(const struct restore_site *site, const struct store
 const char *restore_site_last_files(const struct restore_site *site)
 {
     const char *last = site->data;
-    if (exists(TEXT("%s/member", site->data)) || !exists(TEXT("%s/" DATADIR_UNFINISHED, site->data)))
+    if (last[0] == '\0' || exists(TEXT("%s/member", site->data)) ||
+        !exists(TEXT("%s/" DATADIR_UNFINISHED, site->data)))
         return last;
 
     struct fs_listing files;

@@ -312,8 +312,8 @@ def test_a_rule_acts_under_nospace_and_is_saved_when_the_disk_allows(member):
 
 
 def test_a_restore_keeps_the_last_rules_and_settings(sandbox):
-    def restore_and_check(source):
-        plan = run(OURS.etcdutl, "restore", source, f"--data-dir={member.data}", f"--name={member.name}").stdout
+    def restore_and_check(*command):
+        plan = run(OURS.etcdutl, *command, f"--data-dir={member.data}", f"--name={member.name}").stdout
         assert "Rule      kept: block user:a\n" in plan and "Setting   auto-compaction-retention=periodic:72h" in plan
         assert list(listed(member.start("--backup-keep=300"))) == ["kept"]
         shown = member.ctl("config", "show").stdout
@@ -333,10 +333,12 @@ def test_a_restore_keeps_the_last_rules_and_settings(sandbox):
     member.stop()
     shutil.copytree(backups, sandbox.path("off-host"))
 
-    restore_and_check(copy)
-    shutil.rmtree(member.data)
-    shutil.rmtree(backups)
-    restore_and_check(sandbox.path("off-host"))
+    restore_and_check("restore", copy)
+    for command in ["restore"], ["snapshot", "restore", f"--initial-cluster={member}={member.peer_url}",
+                                 f"--initial-advertise-peer-urls={member.peer_url}", "--from"]:
+        shutil.rmtree(member.data)
+        shutil.rmtree(backups, ignore_errors=True)
+        restore_and_check(*command, sandbox.path("off-host"))
 
 
 @pytest.mark.timed
