@@ -88,7 +88,8 @@ def test_an_empty_start_serves_nobody_until_it_is_accepted(sandbox):
 
     for _ in "first", "second":
         assert_held(member)
-        assert findings(member)[0] == "started-empty"
+        found = findings(member)
+        assert found[0] == "started-empty" and "member-hangs" not in found
         member.stop()
     assert {*directory.glob("*.db"), *directory.glob("archive/*/*")} == former
     assert '"fatal"' not in member.log()

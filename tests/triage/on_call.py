@@ -116,7 +116,8 @@ class OnCall:
     def edit(self, member, found):
         self.done.append(found[0])
         if found["state"]:
-            members = re.search(r"--initial-cluster (\S+)", self.printed)[1].strip("'") if found["members"] == "LIST" else found["members"]
+            printed = re.search(r"(?:--initial-cluster |ETCD_INITIAL_CLUSTER=)(\S+)", self.printed)
+            members = printed[1].strip("'\"") if found["members"] == "LIST" else found["members"]
             member.flags += found["state"], f"--initial-cluster={members}"
         elif found["unwanted"]:
             member.flags.remove(found["unwanted"])

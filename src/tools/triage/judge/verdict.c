@@ -56,7 +56,7 @@ static void judge_service(const struct facts *facts, int quorum, struct model_ve
                     mask_count(alive & ~(HAVING(DISK_HANGS) | HAVING(WRITES_STUCK))) < quorum;
     bool can_store = mask_count(alive & ~HAVING(FILES_GONE)) >= quorum;
     verdict->reads = has_quorum && !are_all_unread ? MODEL_YES : MODEL_NO;
-    bool commits = can_store && (!is_stuck || HAVING(WRITES_COMMIT) != 0);
+    bool commits = (can_store && !is_stuck) || HAVING(WRITES_COMMIT) != 0;
     verdict->writes = has_quorum && !HOLDS(ALARMED) && commits ? MODEL_YES : MODEL_NO;
     verdict->health = verdict->writes == MODEL_NO ? MODEL_CRITICAL : MODEL_HEALTHY;
     /* Besides the quorum, clients need one member that they can reach. */
