@@ -5,7 +5,7 @@ set -eu
 source=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
 cd "$1"
-[ -f Makefile ] || "$source/configure" --quiet CC="$(command -v ccache || true) gcc" CFLAGS="-O1 -g" --enable-sanitizers=thread --without-wasm
+[ -f Makefile ] || "$source/configure" --quiet CC="$(command -v ccache || true) gcc" CFLAGS="-Og -g1" --enable-sanitizers=thread --without-wasm
 build() { MAKEFLAGS='' make -s -j"$(nproc)" LIBS=tsan_close.o "$@"; }
 run_tests() { (cd "$source/tests" && BUILD_DIR=$OLDPWD ./pytest -q "$@"); }
 cc -D_GNU_SOURCE -O1 -c "$source/tests/tiers/tsan_close.c"
