@@ -184,7 +184,11 @@ static void have_wrong_clock(struct run *run)
     run->unread = skew > 0 ? (struct time_period){last, last + TIME_TOLERANCE}
                            : (struct time_period){last - TIME_TOLERANCE, last};
     /* An outage would hide a small correction, as it would one that followed at once. */
-    move_clocks(run, first, 0, !is_small && rng_chance(&run->rng, 1, 2));
+    bool ends_in_outage = !is_small && rng_chance(&run->rng, 1, 2);
+    /* The step back may then as well have corrected a clock that was ahead from the start. */
+    for (size_t i = 0; ends_in_outage && !is_boot && skew < 0 && i < run->phase_count; i++)
+        run->phases[i].must_be_exact = false;
+    move_clocks(run, first, 0, ends_in_outage);
     run->set_at[1] = run->world->now;
     if (is_small) pass(run, (uint64_t)(error / MEMBER_ARCHIVE_INTERVAL), false);
 }

@@ -23,6 +23,8 @@ struct writer_config {
     uint64_t id; /* unique among the writers that run at once */
     bool is_from_api;
     bool has_other_history; /* the cluster is known not to continue the previous series */
+    bool
+        may_follow_restore; /* the writer has recently lost sight of the cluster, and could have missed a restore */
     int64_t file_age;       /* finish a file this long after its first change; 0: after ten minutes */
     /* The member ids of the cluster that this one replaced in a restore (replaced_cluster.h); borrowed. */
     const uint64_t *replaced;

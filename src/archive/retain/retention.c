@@ -112,20 +112,22 @@ static bool has_own_series_as_successor(const struct survey *survey, const struc
 }
 
 /* Whether another series must stay because a restore may need it (retention.h). A series that has grown alongside the
- * writer's may lead to any later position. A client begins a series only if it cannot prove that the last one
- * continues, so a restore may always lie between them. */
+ * writer's may lead to any later position. A client does not know the raft index at which its series ended, but the
+ * cluster's present index still reveals a bumped revision. */
 static bool is_spared(const struct survey *survey, const struct archive_series *series,
                       const struct changes_mark *end)
 {
     const struct archive_series *own = &survey->own;
     int64_t grace = survey->policy != NULL ? retention_grace(survey->policy) : RETENTION_GRACE_PERIOD;
     bool is_young = own->id == 0 || survey->tail.steady - own->created < grace;
-    bool is_before = own->change_count > 0 && has_own_series_as_successor(survey, series, end->steady);
+    bool is_before = !series->is_from_api && own->change_count > 0 &&
+                     has_own_series_as_successor(survey, series, end->steady);
+    const struct changes_position last = {end->position.revision,
+                                          series->is_from_api ? 0 : end->position.index};
     const struct series_link *link = series_link_to(own, series);
-    bool leads_here =
-        !series->is_from_api && series->cluster == survey->place->cluster &&
-        !(link != NULL && link->is_other_history) &&
-        changes_may_precede(end->position, is_before ? own->changes[0].position : survey->position);
+    bool leads_here = series->cluster == survey->place->cluster && !survey->place->may_follow_restore &&
+                      !(link != NULL ? link->is_other_history : survey->place->has_other_history) &&
+                      changes_may_precede(last, is_before ? own->changes[0].position : survey->position);
     /* A series with only changes counts as data too, because a full backup may stand in for its missing
      * base. */
     bool has_data =

@@ -85,6 +85,7 @@ struct client_archive {
     int64_t checksum_at, retry_at, pause;
     int64_t returned_at;    /* when the last call from the owner returned */
     int64_t restored_until; /* until this monotonic time, the cluster counts as newly restored */
+    int64_t gap_at;         /* the monotonic time of the last gap, or of the start */
     bool has_new_users, has_begun, has_failed, has_reported_base_failure;
     struct error *failure; /* why following could not begin; client_archive_step returns it */
     struct session session;
@@ -125,6 +126,10 @@ static void report_event(void *archive, enum archive_event event, const char *te
 static void read_clocks(struct client_archive *archive)
 {
     archive->cluster.read_clocks(archive->cluster.context, &archive->view.clock, &archive->view.time);
+    if (archive->gap_at == 0) archive->gap_at = archive->view.clock;
+    /* A restore may hide in any gap. The doubt ends with time, so that a full disk cannot stop the archive for good. */
+    archive->config.writer.may_follow_restore =
+        archive->view.clock - archive->gap_at < retention_grace(&archive->config.retention);
 }
 
 static struct error *poll_at(struct client_archive *archive, int64_t revision, struct poll *poll)
@@ -156,6 +161,7 @@ static void note_restore(struct client_archive *archive)
 
 static void report_gap(struct client_archive *archive, int64_t revision, const char *why)
 {
+    archive->gap_at = archive->view.clock;
     metric_add(&archive->config.health->gaps, 1);
     tell(archive, "GAP: the archive ends at revision %" PRId64 " and starts again, because %s", revision,
          why);
