@@ -202,10 +202,18 @@ class World:
         self.write(b"after-wrong-restore", 20)
 
     def volumes_emptied(self):
-        """The supervisors start a new cluster, and clients go on writing."""
+        """The supervisors start a new cluster, somebody lets it serve, and clients go on writing."""
+        def confirm(member):
+            (member.data / "member/former").unlink(missing_ok=True)
+            return member.listens() and member.serves()
+
         for host in self.hosts:
             host.empty_volume()
-        self.cluster.start()
+        for member in self.cluster:
+            member.spawn()
+        for member in self.cluster:
+            wait_for(f"{member} serves", lambda member=member: confirm(member))
+        self.cluster.leader()
         self.write(b"heartbeat", self.random.choice([3, 90]))
 
     def hosts_lost(self):
