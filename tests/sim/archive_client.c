@@ -53,18 +53,11 @@ static struct error *hash_kv(void *context, int64_t revision, struct changes_che
     return NULL;
 }
 
-/* Refuses the history by which the client would recognize a restore. */
-static struct error *refuse_compacted(struct archive_writer *writer)
-{
-    if (archive_model_last(model_of(writer))->index >= writer->polled_index) writer->has_blind_gap = true;
-    return error_new(ERROR_NOT_FOUND, "compacted");
-}
-
 static struct error *hash_keys(void *context, int64_t revision, uint32_t *hash)
 {
     struct archive_model *model = model_of(context);
     struct backend_reader reader;
-    if (revision < model->content.compacted) return refuse_compacted(context);
+    if (revision < model->content.compacted) return error_new(ERROR_NOT_FOUND, "compacted");
 
     archive_model_commit(model);
     archive_must(backend_read_begin(model->backend, &reader));
@@ -75,9 +68,8 @@ static struct error *hash_keys(void *context, int64_t revision, uint32_t *hash)
 
 static struct error *list_leases(void *context, struct arena *arena, int64_t **ids, size_t *count)
 {
-    struct archive_writer *writer = context;
+    (void)context;
     (void)arena;
-    writer->polled_index = archive_model_last(model_of(writer))->index;
     *ids = NULL;
     *count = 0;
     return NULL;
@@ -132,7 +124,6 @@ struct client_archive *archive_client_new(struct archive_writer *writer)
 {
     struct archive_world *world = writer->world;
     writer->snapshot_failed_at = 0;
-    writer->polled_index = 0;
     return client_archive_new(&(const struct client_archive_config){
         .writer = {world->fs, writer->directory,
                    .file_age = world->setup.policy.awaits_shipping ? SECOND : 0},
@@ -200,7 +191,7 @@ static void send_events(struct archive_writer *writer, bool keeps_up)
     while (writer->watched != 0 && writer->watched <= model->content.revision) {
         const struct model_state *state = maker_of(model, writer->watched);
         if (state == NULL || (!keeps_up && writer->watched < model->content.compacted))
-            client_archive_end_watch(writer->follow, refuse_compacted(writer));
+            client_archive_end_watch(writer->follow, error_new(ERROR_NOT_FOUND, "compacted"));
         else
             send_revision(writer, state);
     }

@@ -39,8 +39,6 @@ struct archive_writer {
     unsigned history; /* of the watch's connection */
     bool wants_snapshot;
     int64_t stepped_at, snapshot_failed_at;
-    uint64_t polled_index; /* the raft index at its last slow poll */
-    bool has_blind_gap;    /* it could not compare histories, and the raft index had not fallen */
 };
 
 struct archive_setup {

@@ -82,7 +82,6 @@ struct run {
     int64_t stalls_until[WORLD_WRITERS_MAX];
     struct archive_point source; /* of the last restore; its revision is 0 if it need not stay */
     int64_t restored_at;
-    bool was_bumped;
     struct changes_position
         backed_up; /* by the last full backup; 0: a compaction has left no key to prove it */
     /* For each directory, the lowest revision at which its volume has ended when it was changed. */
@@ -379,8 +378,6 @@ static void check_source(struct run *run)
     if (run->source.position.revision == 0 ||
         run->world->now > run->restored_at + run->world->setup.policy.age - SECOND)
         return;
-    /* The limit that doc/archive.md states for a client: the restore looks like an ordinary gap. */
-    if (run->world->writers[0].has_blind_gap && !run->was_bumped) return;
     if (!restore(run, "/dir0", (struct archive_target){.point = run->source}, &result, NULL))
         archive_fail("the source of the restore has gone before a second try");
 }
@@ -414,8 +411,6 @@ static void replace_cluster(struct run *run, bool is_restore)
         archive_model_restore(&world->model, buf_bytes(&database), bumps, world->now);
         world->cluster += rng_chance(&run->rng, 1, 3);
         run->restored_at = world->now;
-        run->was_bumped = bumps;
-        world->writers[0].has_blind_gap = false;
     }
     buf_deinit(&database);
     bool has_new_members = !world->setup.follows && archive_model_last(&world->model)->time == world->now;
