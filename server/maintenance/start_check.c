@@ -56,6 +56,7 @@ struct start_check {
     int64_t hold_search_until;
     bool holds; /* no client has been served since the empty start */
     bool has_note, was_current, has_logged_loss;
+    bool was_note_deleted; /* at the previous step */
 };
 
 /* ---- detecting a restored cluster that lacks members of --initial-cluster ---- */
@@ -269,8 +270,14 @@ static void write_note(struct start_check *check)
                             check->former.digest, check->former.last_backup, check->state == FORMER_LOST,
                             check->holds);
     check->has_note =
+        member_is_in_place(check->config.member) &&
         call_succeeds(output_file_write(check->note_path, OUTPUT_FILE_PRIVATE, bytes_from_string(text)));
     free(text);
+}
+
+static void remove_note(const struct start_check *check)
+{
+    if (member_is_in_place(check->config.member)) error_free(fs_remove(fs_real(), check->note_path));
 }
 
 static void read_note(struct start_check *check)
@@ -310,7 +317,7 @@ static struct error *compare_with_cluster(struct start_check *check, const struc
         write_note(check);
     } else if (stored.position.revision >= revision) {
         check->state = FORMER_NONE;
-        error_free(fs_remove(fs_real(), check->note_path));
+        remove_note(check);
     }
     return NULL;
 }
@@ -321,8 +328,7 @@ static void follow_search(struct start_check *check)
         check->former = check->search->found;
         check->state = check->former.revision > 1 ? FORMER_FOUND : FORMER_NONE;
         if (check->state == FORMER_FOUND) write_note(check);
-        if (check->state == FORMER_NONE && check->has_note)
-            error_free(fs_remove(fs_real(), check->note_path));
+        if (check->state == FORMER_NONE && check->has_note) remove_note(check);
     } else if (check->holds && clock_monotonic() >= check->hold_search_until) {
         log_warn(check->config.logger,
                  "--backup-dir does not respond; serving without knowing whether it has earlier data",
@@ -332,10 +338,21 @@ static void follow_search(struct start_check *check)
     }
 }
 
-/* Ends the check once the operator has deleted the note. */
+/* Whether only the note is gone. It also vanishes if the data directory is removed for a restore, or hidden by a mount. */
+static bool is_note_deleted(const struct start_check *check)
+{
+    bool is_missing = check->has_note && access(check->note_path, F_OK) != 0 && errno == ENOENT;
+    return is_missing && member_is_in_place(check->config.member);
+}
+
+/* Ends the check once the operator has deleted the note. That takes two steps in a row, because `rm -r` may remove
+ * the note before the rest. */
 static void look_for_decision(struct start_check *check)
 {
-    if (!check->has_note || access(check->note_path, F_OK) == 0 || errno != ENOENT) return;
+    bool was_deleted = check->was_note_deleted;
+    check->was_note_deleted = is_note_deleted(check);
+    if (!was_deleted || !check->was_note_deleted) return;
+
     log_info(check->config.logger, "the empty start was accepted, so the earlier backups can expire");
     check->state = FORMER_NONE;
 }

@@ -101,6 +101,23 @@ def test_an_empty_start_serves_nobody_until_it_is_accepted(sandbox):
     wait_for("the former series has expired", lambda: len(list(directory.glob("archive/*Z-*"))) == 1, pause=0.2)
 
 
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_taking_an_empty_directory_away_does_not_accept_it(sandbox, is_replaced):
+    member, _ = archiving(sandbox, *BRISK)
+    member.client.put(b"precious")
+    wait_until_archived(member)
+    member.stop()
+    volume = member.data.rename(sandbox.path("volume"))
+    assert_held(member)
+
+    member.data.rename(sandbox.path("empty"))
+    if is_replaced:
+        volume.rename(member.data)
+    member.wait_for_log("cannot find the member's files")
+    assert member.ctl("get", "precious", "--consistency=s", "--command-timeout=1500ms", status=None).returncode != 0
+    assert "was accepted" not in member.log()
+
+
 def test_a_late_founder_is_no_alarm_but_a_cluster_that_lost_all_its_volumes_is(sandbox):
     cluster = sandbox.cluster(3, *FAST, f"--backup-dir={sandbox.path('backups')}")
     first, second, late = cluster
