@@ -106,8 +106,9 @@ static bool is_from_foreign_page(const struct web_pages *pages, const struct htt
     if (origin.size > 0 && !is_same_name(authority_of(origin), http_request(exchange)->host)) return true;
     if (!may_be_rebound(pages, exchange)) return false;
 
-    /* A page's GET to its own host has no Origin. Remote monitors often call themselves browsers, and must pass. */
-    if (origin.size == 0) return has_agent_of_browser(exchange) && is_from_loopback(exchange);
+    /* Browsers leave out the Origin only in a GET or HEAD. Remote monitors often call themselves browsers, and must pass. */
+    bool only_reads = http_method_is(exchange, "GET") || http_method_is(exchange, "HEAD");
+    if (origin.size == 0) return only_reads && has_agent_of_browser(exchange) && is_from_loopback(exchange);
     bool is_websocket =
         http_method_is(exchange, "GET") && http_request_header(exchange, "upgrade", &protocol);
     return !is_websocket || has_agent_of_browser(exchange) || is_from_loopback(exchange);

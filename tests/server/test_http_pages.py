@@ -106,7 +106,6 @@ REQUESTS = {
     "other-port": ({"Host": "localhost:2379", "Origin": "http://localhost:3000"}, False),
     "sandboxed-page": ({"Origin": "null"}, False),
     "rebound": ({"Host": "page.example:2379", "Origin": "http://page.example:2379"}, False),
-    "rebound-without-origin": ({"Host": "page.example:2379", **BROWSER}, False),
     "program": ({"Host": "etcd.example:2379"}, True),
     "browser-at-the-address": (BROWSER, True),
     "target-as-origin": ({"Host": "localhost:2379", "Origin": "http://localhost:2379"}, True),
@@ -122,6 +121,14 @@ def test_by_default_programs_are_served_and_web_pages_are_not(plain, kind):
     assert "Access-Control-Allow-Origin" not in answer.headers
     for port, path in zip(ports, ["/health", "/members", "/health"], strict=True):
         assert member.http(path, headers=headers, port=port).status == (200 if is_served else 403)
+
+
+def test_only_a_get_can_come_from_a_page_without_an_origin(plain):
+    """PowerShell, for one, has a browser's user agent, and may come through a proxy on the member's host."""
+    (member, ports), headers = plain, {"Host": "page.example:2379", **BROWSER}
+    assert member.http("/v3/kv/put?readable", {"key": "script"}, headers).status == 200
+    for port, path in zip([member.port, *ports], ["/metrics", "/health", "/members", "/health"], strict=True):
+        assert member.http(path, headers=headers, port=port).status == 403
 
 
 def test_debug_vars_show_the_state_of_raft(server):
