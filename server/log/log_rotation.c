@@ -10,6 +10,7 @@
 #include "base/permission.h"
 #include "base/private_mode.h"
 #include "base/thread.h"
+#include "fs/output_file.h"
 #include "net/loop.h"
 
 #include <dirent.h>
@@ -290,7 +291,7 @@ static void make_directories(const char *path)
 static int open_file(const struct log_rotation *rotation, mode_t mode)
 {
     int file = path_open(rotation->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, mode);
-    if (file >= 0) private_mode_restrict(file);
+    if (file >= 0) output_file_restrict(rotation->path, file);
     return file;
 }
 

@@ -10,8 +10,8 @@
 #include "base/optional_call.h"
 #include "base/path_call.h"
 #include "base/permission.h"
-#include "base/private_mode.h"
 #include "base/text.h"
+#include "fs/output_file.h"
 #include "net/loop.h"
 #include "server/log/log_rotation.h"
 
@@ -402,7 +402,7 @@ static struct error *open_output(const char *name, const struct logging_options 
         if (output < 0)
             return permission_explain(error_system(errno, "open sink \"%s\": open %s", name, name), name,
                                       PERMISSION_WRITE);
-        private_mode_restrict(output);
+        output_file_restrict(name, output);
     }
     add_output(outputs, output);
     return NULL;

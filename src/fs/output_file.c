@@ -188,6 +188,14 @@ struct error *output_file_open(struct output_file *file, const char *path, unsig
     return error;
 }
 
+void output_file_restrict(const char *path, int descriptor)
+{
+    struct destination place;
+    bool is_found = call_succeeds(destination_find(&place, path, true));
+    if (!is_found || !place.is_descriptor) private_mode_restrict(descriptor);
+    if (is_found) destination_deinit(&place);
+}
+
 struct error *output_file_open_growing(const char *path, bool appends, FILE **stream)
 {
     struct destination place;

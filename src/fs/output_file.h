@@ -54,6 +54,10 @@ struct error *output_file_write(const char *path, unsigned flags, struct bytes c
  * will fail instead. */
 void output_file_make_folders(const char *path);
 
+/* Makes a file private that the caller has opened at `path`. If the path stands for a file that was already open, like
+ * /dev/stderr, the mode is left to whoever opened it. */
+void output_file_restrict(const char *path, int descriptor);
+
 /* Opens a file that grows under its final name, such as a recording. The file is private. */
 struct error *output_file_open_growing(const char *path, bool appends, FILE **stream)
     __attribute__((warn_unused_result));

@@ -146,6 +146,17 @@ def test_a_member_makes_its_files_private_but_leaves_a_group_its_access(sandbox)
     assert for_group.stat().st_mode & 0o777 == 0o750
 
 
+@pytest.mark.quick
+@pytest.mark.parametrize("flags", [["--log-outputs=/dev/stderr"], ["--log-outputs=/proc/self/fd/2", "--enable-log-rotation"]])
+def test_a_member_leaves_the_mode_of_the_file_that_its_supervisor_has_opened(sandbox, flags):
+    member, log = sandbox.member(*flags), sandbox.path("supervisor.log")
+    log.touch()
+    log.chmod(0o644)
+    member.wrapper = ["sh", "-c", f'exec "$@" 2>>{log}', "sh"]
+    member.start().stop()
+    assert log.stat().st_size > 0 and log.stat().st_mode & 0o777 == 0o644
+
+
 def test_pages_without_a_login_name_no_keys_or_clients(sandbox):
     member = sandbox.member("--enable-pprof", f"--audit-log-path={sandbox.path('audit')}", "--audit-log-prefixes=/hidden/")
     member.start("--audit-log-exclude-prefixes", "/hidden/too/")
