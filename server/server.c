@@ -624,8 +624,7 @@ static struct error *make_clock(struct server *server)
         .loop = server->control,
         .engine = server->engine,
         .backend = server->member.backend,
-        .directory = server->member.directory.member,
-        .cluster_id = server->member.cluster_id,
+        .member = &server->member,
         .log = server->former_log,
         .logger = server->logger,
     };
@@ -659,7 +658,7 @@ static struct error *start_archiver(struct server *server)
         .clock = server->clock,
         .member_id = server->member.id,
         .cluster_id = server->member.cluster_id,
-        .member_directory = server->member.directory.member,
+        .member = &server->member,
         .restore = marker_read_restore(&server->member),
         .options = server->options,
         .logger = server->logger,
@@ -685,8 +684,7 @@ static struct error *start_engine(struct server *server)
     TRY(start_archiver(server));
     parallel_leave_half(); /* only the start may take all processors */
     self_monitor_start(server);
-    rules_start(server->metrics.rules, server->engine, server->member.directory.member,
-                server->member.cluster_id, server->member.id);
+    rules_start(server->metrics.rules, server->engine, &server->member);
     loop_join_pool(server->peer.loop, server->pool, true); /* before the node posts to it */
     engine_start(server->engine);
     server->sampler = sampler_start(server);

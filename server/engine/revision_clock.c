@@ -7,7 +7,7 @@
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "member/datadir.h"
+#include "member/member.h"
 #include "mvcc/revision.h"
 #include "server/engine/rpc.h"
 
@@ -125,7 +125,7 @@ static bool prepare_saving(struct revision_clock *clock, bool is_last)
     if (is_due) {
         buf_clear(&saving->header);
         buf_clear(&saving->periods);
-        revision_times_write_header(&clock->dater.times, clock->config.cluster_id, &saving->header);
+        revision_times_write_header(&clock->dater.times, clock->config.member->cluster_id, &saving->header);
         revision_times_write(&clock->dater.times, saving->offset == 0 ? 0 : saving->revision,
                              &saving->periods);
         saving->revision = revision_times_newest(&clock->dater.times);
@@ -155,6 +155,9 @@ static void save(uv_work_t *work)
 {
     struct revision_clock *clock = work->data;
     struct saving *saving = &clock->saving;
+    saving->error = member_require_in_place(clock->config.member);
+    if (saving->error != NULL) return;
+
     char *temporary = saving->offset == 0 ? mem_printf("%s.tmp", clock->path) : NULL;
     saving->error = write_file(saving, temporary != NULL ? temporary : clock->path);
     if (temporary != NULL && saving->error == NULL)
@@ -262,7 +265,7 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
 {
     struct revision_clock *clock = mem_zalloc(1, sizeof(*clock));
     clock->config = *config;
-    clock->path = mem_printf("%s/" REVISION_TIMES_FILE, config->directory);
+    clock->path = mem_printf("%s/" REVISION_TIMES_FILE, config->member->directory.member);
     clock->node = engine_node_metrics(config->engine);
     clock->timer.run = on_clock_tick;
     clock->saving.work.data = clock;
@@ -271,7 +274,7 @@ struct error *revision_clock_new(const struct revision_clock_config *config, str
     pthread_mutex_init(&clock->mutex, NULL);
     *out = clock;
 
-    revision_times_load(&clock->dater.times, config->cluster_id, fs_real(), clock->path);
+    revision_times_load(&clock->dater.times, config->member->cluster_id, fs_real(), clock->path);
     revision_dater_start(&clock->dater, config->log, read_boot());
     /* for a damaged database, this happens once it is replaced */
     if (backend_damage(config->backend) == NULL) TRY(restart_from_database(clock));

@@ -7,6 +7,7 @@
 #include "archive/format/revision_dater.h"
 #include "server/engine/engine.h"
 
+struct member;
 struct revision_clock;
 
 /* Returns when the database or the WAL was last written, for dater_log.date, or 0 if there is no WAL. Call it
@@ -17,8 +18,7 @@ struct revision_clock_config {
     struct loop *loop;
     struct engine *engine;
     struct backend *backend;
-    const char *directory; /* DATA-DIR/member */
-    uint64_t cluster_id;
+    const struct member *member;
     struct dater_log log;
     const struct logger *logger;
 };

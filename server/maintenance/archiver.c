@@ -239,7 +239,8 @@ static void save_series_memory(void *context, const struct archive_series *serie
     archiver->copied_rules = (struct timespec){0};
     if (!enter(archiver)) return;
     /* If this file cannot be written, a restart merely needs a new base snapshot. */
-    error_free(series_memory_write(&archiver->memory_file, memory));
+    if (member_is_in_place(archiver->config.member))
+        error_free(series_memory_write(&archiver->memory_file, memory));
     detached_leave(&archiver->detached);
 }
 
@@ -307,12 +308,21 @@ bool archiver_is_same_disk(const char *one, const char *other)
     return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev;
 }
 
+static bool are_files_in_place(struct archiver *archiver)
+{
+    if (!enter(archiver)) return false;
+    bool are_in_place = member_is_in_place(archiver->config.member);
+    detached_leave(&archiver->detached);
+    return are_in_place;
+}
+
 /* Copies the member's file of rules and overrides into its series, if it has changed and ever had any. */
 static struct error *copy_rules(struct archiver *archiver)
 {
     struct stat status;
     if (archiver->series_path == NULL || stat(archiver->rules_path, &status) != 0) return NULL;
     if (memcmp(&status.st_mtim, &archiver->copied_rules, sizeof(status.st_mtim)) == 0) return NULL;
+    if (!are_files_in_place(archiver)) return NULL;
 
     struct arena *arena = arena_new();
     struct buf content = {0};
@@ -443,9 +453,9 @@ struct error *archiver_new(const struct archiver_config *config, struct archiver
     archiver->wal_directory = arena_strdup(archiver->arena, options->wal_dir);
     archiver->memory_file =
         (struct series_memory_file){arena_printf(archiver->arena, "%s/" MEMBER_ARCHIVE_SERIES_FILE,
-                                                 config->member_directory),
+                                                 config->member->directory.member),
                                     config->member_id, archiver->directory};
-    archiver->rules_path = arena_printf(archiver->arena, "%s/rules", config->member_directory);
+    archiver->rules_path = arena_printf(archiver->arena, "%s/rules", config->member->directory.member);
     archiver->note_path = arena_printf(archiver->arena, "%s/" SERIES_LOST_NOTE, archiver->directory);
     metric_set(&archiver->health.fresh_at, read_clock(archiver));
     archiver->seen_at = clock_monotonic();

@@ -22,7 +22,7 @@ struct archiver_config {
     struct backend *backend;
     struct revision_clock *clock;
     uint64_t member_id, cluster_id;
-    const char *member_directory;
+    const struct member *member;
     struct restore_marker restore;
     const struct options *options;
     const struct logger *logger;

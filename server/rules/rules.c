@@ -295,19 +295,18 @@ const struct node_guard *rules_guard(struct rules *rules)
     return &rules->guard;
 }
 
-void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id,
-                 uint64_t member_id)
+void rules_start(struct rules *rules, struct engine *engine, const struct member *member)
 {
     /* a unique id for this run's edits; the clock is a fallback if getrandom fails */
     uint64_t writer = (uint64_t)clock_wall();
     (void)!getrandom(&writer, sizeof(writer), GRND_NONBLOCK);
-    rulebook_init(&rules->book, cluster_id, writer);
+    rulebook_init(&rules->book, member->cluster_id, writer);
     rules->engine = engine;
-    rules_file_load(rules, folder);
+    rules_file_load(rules, member);
 
     /* Record which settings were edited in the member's own configuration. These marks need no permission
      * check, so they are final at once. */
-    overrides_mark_edits(rules->overrides, &rules->book.shared, member_id);
+    overrides_mark_edits(rules->overrides, &rules->book.shared, member->id);
 
     /* Do not let a mere start overwrite a rules file that could not be read. */
     if (rules->file.problem != NULL) rules->file.saved_version = rulebook_version(&rules->book);

@@ -16,6 +16,7 @@
 
 struct accounting;
 struct engine;
+struct member;
 struct loop;
 struct options;
 struct overrides;
@@ -38,9 +39,8 @@ struct rules *rules_new(const struct rules_config *config)
     __attribute__((returns_nonnull, warn_unused_result));
 /* Returns the callbacks to put in node_config.guard. */
 const struct node_guard *rules_guard(struct rules *rules) __attribute__((returns_nonnull));
-/* Reads FOLDER/rules, or warns that it cannot. Call it before the engine and the peers start. */
-void rules_start(struct rules *rules, struct engine *engine, const char *folder, uint64_t cluster_id,
-                 uint64_t member_id);
+/* Reads member/rules, or warns that it cannot. Call it before the engine and the peers start. `member` is borrowed. */
+void rules_start(struct rules *rules, struct engine *engine, const struct member *member);
 /* Saves the last change. Call it after clients and peers are closed, and before the engine stops. */
 void rules_stop(struct rules *rules);
 /* Frees the rules. The engine must have stopped, and the loops must have run their last tasks. */

@@ -9,10 +9,11 @@
 #include <assert.h>
 #include <stdlib.h>
 
-void rules_file_load(struct rules *rules, const char *folder)
+void rules_file_load(struct rules *rules, const struct member *member)
 {
     struct rules_file *file = &rules->file;
-    file->path = mem_printf("%s/rules", folder);
+    file->member = member;
+    file->path = mem_printf("%s/rules", member->directory.member);
     struct error *error = fs_read_file(fs_real(), file->path, REGISTERS_BYTES_MAX, &file->content);
     if (error == NULL)
         error = rulebook_read_file(&rules->book, buf_bytes(&file->content), clock_monotonic(), clock_wall());
@@ -33,7 +34,9 @@ void rules_file_load(struct rules *rules, const char *folder)
 static void write_file(uv_work_t *work)
 {
     struct rules_file *file = CONTAINER(work, struct rules_file, work);
-    file->error = output_file_write(file->path, OUTPUT_FILE_OF_NAME, buf_bytes(&file->content));
+    file->error = member_require_in_place(file->member);
+    if (file->error == NULL)
+        file->error = output_file_write(file->path, OUTPUT_FILE_OF_NAME, buf_bytes(&file->content));
 }
 
 static void on_written(uv_work_t *work, int status)

@@ -13,6 +13,7 @@
 #ifndef SERVER_RULES_RULES_INTERNAL_H
 #define SERVER_RULES_RULES_INTERNAL_H
 
+#include "member/member.h"
 #include "rules/bucket.h"
 #include "rules/footprint.h"
 #include "rules/register_names.h"
@@ -69,6 +70,7 @@ struct active_rule {
 };
 
 struct rules_file {
+    const struct member *member;
     char *path;
     uv_work_t work;
     bool is_writing;
@@ -144,7 +146,7 @@ struct active_rule *rules_find_edit(const struct rules *rules, struct register_e
 
 /* ---- rules_file.c: main thread ---- */
 
-void rules_file_load(struct rules *rules, const char *folder);
+void rules_file_load(struct rules *rules, const struct member *member);
 /* Begins to write the file if that is due. Returns whether it is up to date. */
 bool rules_file_save(struct rules *rules);
 void rules_file_close(struct rules *rules);

@@ -769,6 +769,12 @@ bool member_is_in_place(const struct member *member)
     return wal_is_in_place(&member->wal_options);
 }
 
+struct error *member_require_in_place(const struct member *member)
+{
+    if (member_is_in_place(member)) return NULL;
+    return error_new(ERROR_NOT_FOUND, "%s was removed, moved or replaced", member->directory.member);
+}
+
 struct error *member_purge(const struct member *member, uint64_t max_wals, uint64_t max_snapshots,
                            uint64_t saved_snapshot, uint64_t applied)
 {

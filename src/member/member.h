@@ -144,6 +144,8 @@ struct error *member_purge(const struct member *member, uint64_t max_wals, uint6
 /* Whether the member's folders are still at their paths (wal_options.is_in_place). Otherwise nothing may be
  * created or removed there, because other files may have taken their place. Any thread. */
 bool member_is_in_place(const struct member *member);
+/* The same as an error. */
+struct error *member_require_in_place(const struct member *member) __attribute__((warn_unused_result));
 /* Returns the last index that an earlier process has certainly committed: a sole voter commits all that it logs. Call it
  * before another owner takes the log. */
 uint64_t member_known_committed(const struct member *member);

@@ -64,6 +64,28 @@ def test_the_only_member_refuses_writes_and_gives_a_snapshot_after_a_login(sandb
     assert '"fatal"' not in member.log()
 
 
+def test_a_directory_that_takes_the_place_of_a_members_own_keeps_its_content(sandbox):
+    def content():
+        files = (path for path in member.data.rglob("*") if path.is_file())
+        return {path: path.read_bytes() for path in files if not {"flight", "runs"} & {*path.parts}}  # only for diagnoses
+
+    other = sandbox.member().start()
+    other.ctl("config", "set", "log-level=error")
+    other.stop()
+    member = sandbox.member("--confine=false", f"--backup-dir={sandbox.path('backups')}").start()
+    member.client.put(b"old")
+    member.freeze()
+    member.data.rename(sandbox.path("old"))
+    other.data.rename(member.data)
+    before = content()
+    member.thaw()
+
+    member.wait_for_log(GONE)
+    assert "has not saved the change" in member.ctl("config", "set", "log-level=warn", status=None).stderr
+    member.stop()
+    assert content() == before
+
+
 def test_the_scrub_renews_a_deleted_log(sandbox):
     member = sandbox.member("--scrub-rate=40000000").start()
     member.client.put(b"precious")
