@@ -39,7 +39,7 @@ src/grpc                 base net tls http
 src/client               base api net tls grpc
 src/flight               base api fs
 server/process           base fs
-server/log               base net
+server/log               base fs net
 server/conditions        base api net
 server/recorder          base api net flight
 server/options           base api cluster tls
@@ -48,7 +48,7 @@ server/engine            base fs wal backend watch node member net mvcc archive/
 server/login             base auth node tls grpc
 server/tracing           base net tls grpc
 server/accounting        base api mvcc lease accounting rules cluster node net tls grpc server/log server/engine server/conditions
-server/rules             base api fs mvcc watch accounting rules node grpc server/engine server/accounting server/settings
+server/rules             base api fs mvcc watch accounting rules node member grpc server/engine server/accounting server/settings
 server/services          base api password mvcc bolt backend node net grpc server/engine server/login server/tracing server/accounting
                          server/conditions server/recorder server/rules
 server/peer              base api raft fs wal bolt mvcc cluster member net tls http client server/options server/engine server/login
