@@ -384,8 +384,11 @@ struct error *log_rotation_open(const char *path, const struct log_rotation_opti
         log_rotation_close(rotation);
         return error;
     }
-    if (fstat(rotation->file, &status) == 0) rotation->size = (uint64_t)status.st_size;
-    restrict_old_files(rotation);
+    /* A pipe or a device has no size and no old files. A dry run, which must change nothing, opens /dev/null. */
+    if (fstat(rotation->file, &status) == 0 && S_ISREG(status.st_mode)) {
+        rotation->size = (uint64_t)status.st_size;
+        restrict_old_files(rotation);
+    }
     *out = rotation;
     return NULL;
 }

@@ -141,6 +141,8 @@ def test_a_member_makes_its_files_private_but_leaves_a_group_its_access(sandbox)
     for path in wide:
         path.chmod(0o755)
     (for_group := member.data / "member/snap").chmod(0o750)
+    run(*member.command("--check-config"))
+    assert {path.stat().st_mode & 0o777 for path in wide} == {0o755}
     member.start()
     wait_for("they are private", lambda: not any(path.stat().st_mode & 0o077 for path in wide))
     assert for_group.stat().st_mode & 0o777 == 0o750
