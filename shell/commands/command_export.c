@@ -8,6 +8,7 @@
 #include "shell/transfer/key_reader.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <unistd.h>
 
 static const struct flag export_flags[] = {
@@ -38,29 +39,47 @@ struct target {
  * at all if the cluster fails. That protects `import --prune` even behind a filter that drops the field `more`. */
 enum { FLUSH_THRESHOLD = 256 * 1024, PIPE_FLUSH_THRESHOLD = 32 * 1024 * 1024 };
 
-static struct error *flush(struct target *target)
-{
-    struct bytes left = buf_bytes(&target->text);
-    if (target->descriptor < 0) {
-        TRY(shell_print_checked(target->shell, left));
-        left.size = 0;
-    }
-    while (left.size > 0) {
-        ssize_t size = write(target->descriptor, left.data, left.size);
-        if (size < 0 && errno == EINTR && !target->shell->interrupted) continue;
-        if (size < 0) return error_system(errno, "write");
-        left = bytes_of(left.data + size, left.size - (size_t)size);
-    }
-    buf_clear(&target->text);
-    return NULL;
-}
-
 /* Whether the exported keys go to the terminal, where a progress line would garble them. */
 static bool is_on_terminal(const struct target *target)
 {
     const struct shell *shell = target->shell;
     if (target->descriptor >= 0) return false;
     return shell->streams.manner == SHELL_INTERACTIVE ? shell->style.on_terminal : isatty(STDOUT_FILENO) == 1;
+}
+
+/* Returns as much of the text as a pipe takes whole or not at all. Unless that is all of it, it ends within a line. So
+ * an export that is killed leaves a truncated record, which no reader takes for a shorter export. */
+static struct bytes next_piece(struct bytes text)
+{
+    if (text.size <= PIPE_BUF) return text;
+    size_t size = PIPE_BUF;
+    if (text.data[size - 1] == '\n') size--;
+    if (text.data[size] == '\n') size--;
+    return bytes_of(text.data, size);
+}
+
+static struct error *write_piece(const struct target *target, struct bytes left)
+{
+    if (target->descriptor < 0) return shell_print_checked(target->shell, left);
+    while (left.size > 0) {
+        ssize_t size = write(target->descriptor, left.data, left.size);
+        if (size < 0 && errno == EINTR && !target->shell->interrupted) continue;
+        if (size < 0) return error_system(errno, "write");
+        left = bytes_skip(left, (size_t)size);
+    }
+    return NULL;
+}
+
+static struct error *flush(struct target *target)
+{
+    bool is_for_screen = is_on_terminal(target); /* where a piece must not end within a character */
+    for (struct bytes left = buf_bytes(&target->text); left.size > 0;) {
+        struct bytes piece = is_for_screen ? left : next_piece(left);
+        TRY(write_piece(target, piece));
+        left = bytes_skip(left, piece.size);
+    }
+    buf_clear(&target->text);
+    return NULL;
 }
 
 /* Appends one record to the output. On the interactive shell's terminal, Kubernetes Secrets are masked even

@@ -200,6 +200,19 @@ def test_an_incomplete_export_neither_prunes_nor_is_compared(server):
     assert "2 deleted" in server.ctl(*prune, "--force", input=start).stdout
 
 
+@pytest.mark.parametrize("shift", [0, 1])
+def test_a_killed_export_ends_within_a_record(member, shift):
+    """The lines end at multiples of 64 bytes, or one byte later, and so where a full pipe does."""
+    member.client.fill((b"/p/%05d" % i, b"v" * (22 if i else 9 + shift)) for i in range(3000))
+    with subprocess.Popen(member.ctl_command("export"), stdout=subprocess.PIPE) as export:
+        wait_for("the export waits for its reader", lambda: "pipe_w" in Path(f"/proc/{export.pid}/wchan").read_text())
+        export.kill()
+        export.wait()
+        cut = export.stdout.read().decode()
+    assert cut.index("\n") == 63 + shift
+    assert "truncated" in member.ctl("import", "-", input=cut, status=3).stderr
+
+
 def test_a_small_export_is_read_whole_before_a_pipe_gets_any_of_it(member):
     member.client.fill((b"/p/%03d" % i, b"v" * 2000) for i in range(300))
     with subprocess.Popen(member.ctl_command("export"), stdout=subprocess.PIPE) as export:
