@@ -260,7 +260,7 @@ static void show_hazard(struct kube_revert *kube, enum hazard hazard)
             shell_print_error(shell, "        see %s\n",
                               value_line_text(item->rival->record.key, shell->arena));
         kube->is_unsafe = true;
-        if (kube->space.size > 0 || hazard == TAKEN) kube->must_stop = true;
+        if (kube->space.size > 0 || hazard == DAMAGED || hazard == TAKEN) kube->must_stop = true;
     }
     if (count > PLAN_SHOWN_TO_ASK)
         shell_print_error(shell, "    ... and %zu more\n", count - PLAN_SHOWN_TO_ASK);

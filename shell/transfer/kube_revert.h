@@ -49,7 +49,7 @@ struct kube_revert {
     struct kube_revert_items past, present;
     size_t kept;    /* how many objects of the namespace have changed since, and are left as they are */
     bool is_unsafe; /* kube_revert_plan has found hazards, and printed warnings */
-    /* Some hazard must stop the command: with --namespace any, and otherwise a taken address or volume. */
+    /* Some hazard must stop the command: with --namespace any, and otherwise one that is certain to do harm. */
     bool must_stop;
 };
 

@@ -16,7 +16,7 @@ def contents(server):
 @pytest.fixture
 def damaged(server):
     """The keys before the damage, and their revision."""
-    server.client.fill([(b"/r/lost", b"k8s\0\xff\n"), (b"/r/changed", b"old"), (b"/r/same", b"1"), (b"/s", b"1")])
+    server.client.fill([(b"/r/lost", b"bin\0\xff\n"), (b"/r/changed", b"old"), (b"/r/same", b"1"), (b"/s", b"1")])
     then = contents(server), server.client.revision()
     server.client.delete(b"/r/lost")
     server.client.fill([(b"/r/changed", b"new"), (b"/r/added", b"1")])

@@ -196,6 +196,17 @@ def test_compressed_objects_return_and_unreadable_ones_are_named(member, registr
         assert registry.contents() == before
 
 
+def test_a_damaged_object_returns_by_its_key_or_prefix_only_with_force(member, registry):
+    key, cut = registry.key("Pod/shop/web"), wrapped("v1", "Pod", {1: {1: "web", 3: "shop", 5: "uid"}})[:-5]
+    revision = member.client.put(key, cut).header.revision
+    for words in PREFIX, ("revert", key.decode(), "--settle=0s"):
+        member.client.delete(key)
+        assert "are damaged" in member.ctl(*words, f"--rev={revision}", status=1).stderr
+        assert not member.client.get(key).kvs
+        member.ctl(*words, f"--rev={revision}", "--force")
+        assert member.client.get(key).kvs[0].value == cut
+
+
 def test_a_prefix_stops_for_a_taken_address(member, registry):
     revision = registry.put("Service/shop/web", spec=SERVICE)
     registry.delete("Service/shop/web")
