@@ -140,6 +140,15 @@ static bool is_customary_upper_bound(struct bytes word)
     return first.code_point == 0 || (first.code_point > 'z' && first.size == 1 && word.size <= 3);
 }
 
+/* Whether the word leaves the key's first directory only by its last character, or not at all, as apq and app0 do for
+ * app/mode. */
+static bool stays_near_directory(struct bytes key, struct bytes word)
+{
+    struct bytes stem = bytes_of(word.data, word.size - 1), directory = bytes_before(key, '/');
+    if (directory.size == 0 || stem.size == 0) return false;
+    return bytes_starts_with(key, stem) || bytes_starts_with(word, directory);
+}
+
 /* Returns why the word is unlikely to end a deletion that begins at `key`, or NULL. */
 static const char *doubt_deletion_end(struct bytes key, struct bytes word, const struct flag_set *flags,
                                       struct arena *arena)
@@ -158,8 +167,8 @@ static const char *doubt_deletion_end(struct bytes key, struct bytes word, const
      * is more likely a value typed by mistake. */
     bool is_path = bytes_contains_byte(key, '/');
     bool is_bound = word.size == 1 && (!is_path || key.data[key.size - 1] == '/');
-    if (start == end || is_bound) return NULL;
-    bool leaves_paths = is_path && !bytes_contains_byte(word, '/');
+    bool leaves_paths = is_path && !bytes_contains_byte(word, '/') && !stays_near_directory(key, word);
+    if (is_bound || (start == end && !leaves_paths)) return NULL;
     bool leaves_ascii = start < 0x80 && first.size > 1 && word.size > first.size;
     if (!leaves_paths && !leaves_ascii && (start >= 0x80 || !ispunct(start))) return NULL;
     return "it sorts far after the key. del takes no value, and a key with a space needs quotes.";

@@ -73,6 +73,17 @@ static bool has_substitution(const char *word)
     return word[0] == '`' && islower((uint8_t)word[1]);
 }
 
+/* Whether the word has a ${ that does not begin ${NAME}. */
+static bool has_other_braces(const char *word)
+{
+    for (const char *at = word; (at = strstr(at, "${")) != NULL;) {
+        at += strlen("${");
+        size_t size = line_name_size(bytes_from_string(at));
+        if (size == 0 || at[size] != '}') return true;
+    }
+    return false;
+}
+
 /* Finds an expansion that sh would make, but that would stay literal text here. Returns NULL if there is none. */
 static const char *find_unexpanded(const struct check *check, size_t index, struct expansion expansion)
 {
@@ -82,10 +93,7 @@ static const char *find_unexpanded(const struct check *check, size_t index, stru
     if (expansion.count > 0 && check->statement->marks[index].quote == 0 && word[0] != '{' &&
         word[0] != '[' && strstr(word, "\"$") != NULL)
         return "quotes inside a word are literal: remove them, or quote the whole word";
-    const char *brace = strstr(word, "${");
-    size_t size = brace != NULL ? line_name_size(bytes_from_string(brace + 2)) : 0;
-    if (size > 0 && brace[2 + size] != '}')
-        return "only $NAME and ${NAME} are expanded; use '...' for literal text";
+    if (has_other_braces(word)) return "only $NAME and ${NAME} are expanded; use '...' for literal text";
     if (expansion.unknown.size == 0 || check->parser->includes) return NULL;
     return script_explain_unknown(expansion.unknown, check->parser->scratch);
 }

@@ -156,6 +156,7 @@ def test_a_script_is_refused_whole_with_advice(shared_member, line, advice):
 def test_what_sh_would_replace_is_not_stored_as_text(server, tmp_path):
     (tmp_path / "empty").touch()
     for line in ("put /app/$ENV 1", 'put a "at $(date)"', 'v=1; put a {"n": "$v"}', "put a ${a:-b}", "put b pa$word",
+                 "put a ${1}", "put a ${#a}", "v=1; put a ${v}/${w:-b}",
                  f"\\i {tmp_path}/empty\nput a $unset"):
         assert "'...'" in server.ctl(input=line, status=1).stderr
     assert server.client.everything().count == 0

@@ -135,7 +135,8 @@ static void a_deletion_does_not_reach_far_beyond_its_key(void **state)
     static const char *const typos[] = {"del /a 1",           "del /a y",
                                         "del app/mode blue",  "del /a \"old value\"",
                                         "del /a {\"n\": 1}",  "del /a 'old'",
-                                        "d=/a\ndel $d/b old", "d=$(get d)\ndel /a/$d old"};
+                                        "d=/a\ndel $d/b old", "d=$(get d)\ndel /a/$d old",
+                                        "del app/mode auto",  "del db/host dev"};
     for (size_t i = 0; i < sizeof(typos) / sizeof(typos[0]); i++) REFUSED(typos[i], "far after the key");
     REFUSED("del /b /a", "two del commands");
     REFUSED("del $(cat key)", "only by NAME=$(COMMAND)");
@@ -149,11 +150,11 @@ static void a_deletion_does_not_reach_far_beyond_its_key(void **state)
 static void deliberate_ranges_run(void **state)
 {
     (void)state;
-    static const char *const ranges[] = {"del a z",           "del /a/ /b/",     "del /a/ /a0",
-                                         "del /a/ 0",         "del /a/ m",       "del _a b",
-                                         "del k5 k5",         "del key1 key3",   "del apple cherry",
-                                         "del a/1 b/1",       "del a \"\\x00\"", "del m b --range",
-                                         "del a true --range"};
+    static const char *const ranges[] = {
+        "del a z",         "del /a/ /b/",     "del /a/ /a0",        "del /a/ 0",        "del /a/ m",
+        "del _a b",        "del k5 k5",       "del key1 key3",      "del apple cherry", "del a/1 b/1",
+        "del a \"\\x00\"", "del m b --range", "del a true --range", "del app/ app0",    "del app/a apq",
+        "del app/a appzz"};
     for (size_t i = 0; i < sizeof(ranges) / sizeof(ranges[0]); i++) check(ranges[i], "<del><", false);
     MEANS("txn\n\ndel \"/a/\" \"m\"\n\n", "<txn>\n\"del\" \"/a/\" \"m\"\n\n\n");
 }
