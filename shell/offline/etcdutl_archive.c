@@ -171,8 +171,22 @@ static void offer_point(void *context, struct archive_point point, struct buf *t
                               text);
 }
 
+/* Waits briefly for a running writer to reach `time`, if that is about now. Returns whether it has seen that happen. */
+static bool wait_for_writer(struct shell *shell, const struct archive_place *place, int64_t time)
+{
+    int64_t start = clock_wall(), until = clock_monotonic() + CATCH_UP_MAX;
+    if (time <= start - CATCH_UP_MAX || time > start + TIME_TOLERANCE) return false;
+    for (;;) {
+        int64_t newest = archive_measure(place).time;
+        if (newest >= time) return true;
+        bool seems_running = newest > start - CATCH_UP_MAX && clock_monotonic() < until;
+        if (!seems_running || !shell_sleep(shell, SECOND / 5)) return false;
+    }
+}
+
 static struct error *make_database(struct restoring *restoring, const char *path)
 {
+    wait_for_writer(restoring->steps.shell, &restoring->restore.place, restoring->restore.target.time);
     const struct flag_value *skip = flag_find(&restoring->steps.line->flags, "skip-hash-check");
     if (skip != NULL && skip->boolean) restoring->accepted |= ARCHIVE_DOUBT_HASH;
     restoring->restore.target.accepts_unhashed = skip != NULL && skip->boolean;
@@ -306,6 +320,24 @@ static struct error *check_raise_is_enough(const struct restoring *restoring)
                      seen, remedy);
 }
 
+/* Refuses a raise of our own choice if the other members may have been restored already, and write to the archive.
+ * This member would then go above their revisions, and so differ from them. */
+static struct error *check_is_not_late(const struct restoring *restoring)
+{
+    const struct archive_restored *restored = &restoring->restored;
+    int64_t origin = restored->extent.origin;
+    bool has_later_restore = origin > restored->revision && origin % ETCDUTL_REVISION_STEP == 0;
+    if (!restores_several_members(restoring) || !has_later_restore) return NULL;
+    if (!wait_for_writer(restoring->steps.shell, &restoring->restore.place, clock_wall())) return NULL;
+
+    const struct point_text point = point_text(restored->point);
+    return error_new(
+        ERROR_INVALID,
+        "a restored cluster is writing to this archive. If it was restored to this state, join it "
+        "with --point %s.%" PRId64 " instead. To replace it, restore all members with --point %s.%" PRId64,
+        point.text, origin, point.text, restoring->continues_at);
+}
+
 /* Sets restoring->continues_at: as --bump-revision or --point says, or else above all revisions in the files. */
 static struct error *choose_revision(struct restoring *restoring)
 {
@@ -314,8 +346,10 @@ static struct error *choose_revision(struct restoring *restoring)
     int64_t agreed;
     parse_point(flag_string(flags, "point"), restoring->steps.shell->arena, &(struct archive_point){0},
                 &agreed);
-    if (agreed == 0 && !flag_changed(flags, "bump-revision"))
-        return etcdutl_revision_above(restored->extent.revision, &restoring->continues_at);
+    if (agreed == 0 && !flag_changed(flags, "bump-revision")) {
+        TRY(etcdutl_revision_above(restored->extent.revision, &restoring->continues_at));
+        return check_is_not_late(restoring);
+    }
 
     uint64_t bump = flag_uint(flags, "bump-revision");
     if (bump > (uint64_t)(INT64_MAX - restored->revision))
@@ -487,17 +521,6 @@ int etcdutl_restore_input(struct stored_input *input, const struct invocation *l
 
 /* ---- named points ---- */
 
-/* Waits briefly for a running writer, so that the point includes what was written just before the command. */
-static void wait_for_writer(struct shell *shell, const struct archive_place *place)
-{
-    int64_t start = clock_wall(), until = clock_monotonic() + CATCH_UP_MAX;
-    for (bool waits = true; waits;) {
-        int64_t newest = archive_measure(place).time;
-        waits = newest < start && newest > start - CATCH_UP_MAX && clock_monotonic() < until &&
-                shell_sleep(shell, SECOND / 5);
-    }
-}
-
 static int run_keep(struct shell *shell, const struct invocation *line)
 {
     struct restoring restoring;
@@ -515,7 +538,8 @@ static int run_keep(struct shell *shell, const struct invocation *line)
     const char *directory = restoring.restore.place.directories[0];
     struct named_point point = {.name = word_string(&line->words, 0)};
     struct error *error = named_point_check_name(fs_real(), directory, point.name);
-    if (error == NULL) wait_for_writer(shell, &restoring.restore.place);
+    /* The point is to include what was written just before the command. */
+    if (error == NULL) wait_for_writer(shell, &restoring.restore.place, clock_wall());
     if (error == NULL) error = restore_into_scratch(&restoring, ARCHIVE_FOR_MEMBER);
     point.revision = restoring.restored.revision;
     point.time = restoring.restored.time;

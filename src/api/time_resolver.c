@@ -407,7 +407,7 @@ struct time_answer time_resolve(const struct time_resolver *resolver, int64_t ti
 
     const struct time_bound lower = bound_of(resolver, next - 1, time);
     if (next == range.end && time > lower.time)
-        return (struct time_answer){time, TIME_AFTER_END, lower, .is_single = next < resolver->count};
+        return (struct time_answer){time, TIME_AFTER_END, .lower = lower};
 
     struct time_answer answer = {time, TIME_EXACT, lower, lower,
                                  .soon = revision_after_tolerance(resolver, next, time)};
@@ -422,14 +422,13 @@ struct time_answer time_resolve(const struct time_resolver *resolver, int64_t ti
 
 bool time_answer_is_exact(const struct time_answer *answer)
 {
-    return answer->doubt == TIME_EXACT || (answer->doubt == TIME_AFTER_END && !answer->is_single &&
-                                           answer->time - answer->lower.time <= TIME_TOLERANCE);
+    return answer->doubt == TIME_EXACT;
 }
 
 struct time_answer time_answer_from_bound(struct time_bound state, int64_t time)
 {
     if (state.time > time) return (struct time_answer){time, TIME_BEFORE_START, .upper = state};
-    return (struct time_answer){time, TIME_AFTER_END, state, .is_single = true};
+    return (struct time_answer){time, TIME_AFTER_END, .lower = state};
 }
 
 /* Joins two exact answers. A recorder never sees a change before it is made, so the higher revision is right.
@@ -454,10 +453,7 @@ static struct time_answer join_exact(struct time_answer a, struct time_answer b)
 static struct time_answer join_bounds(struct time_answer a, struct time_answer b)
 {
     struct time_answer both = a;
-    if (b.lower.revision != 0 && (a.lower.revision == 0 || b.lower.time > a.lower.time)) {
-        both.lower = b.lower;
-        both.is_single = b.is_single;
-    }
+    if (b.lower.revision != 0 && (a.lower.revision == 0 || b.lower.time > a.lower.time)) both.lower = b.lower;
     if (b.upper.revision != 0 && (a.upper.revision == 0 || b.upper.time < a.upper.time)) both.upper = b.upper;
     if (both.lower.revision == 0 || both.upper.revision == 0) return both;
 

@@ -16,7 +16,7 @@
  *   are widened by the error.
  * - If a clock showed a time twice, the bounds cover both occurrences. A clock may have run on for TIME_TOLERANCE after
  *   its last reading.
- * - A time that is no more than TIME_TOLERANCE after the end of all records gets their last revision.
+ * - A time after the end of all records has no upper bound, because the cluster may have gone on without the recorders.
  */
 #ifndef API_TIME_RESOLVER_H
 #define API_TIME_RESOLVER_H
@@ -55,7 +55,6 @@ struct time_answer {
     /* These are private. */
     int64_t soon;     /* the revision at time + TIME_TOLERANCE, to detect clocks that disagree; 0: unknown */
     bool is_disputed; /* the bounds are the exact answers of clocks that disagree */
-    bool is_single;   /* the lower bound is a lone state such as a backup, not a record's last reading */
 };
 
 struct time_resolver;

@@ -8,12 +8,15 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "rpc.pb-c.h"
 
 /* The timeouts for asking further members, which may be down. They are shorter once there is an answer to confirm. */
 #define OTHER_MEMBER_TIMEOUT (2 * SECOND)
 #define CONFIRM_TIMEOUT      SECOND
+/* The pause before a recorder that has not yet reached a time is asked again. */
+#define CATCH_UP_PAUSE (250 * MILLISECOND)
 
 /* ---- asking the members of one cluster ---- */
 
@@ -158,13 +161,34 @@ static void inquire(struct blocking_client *client, struct times_inquiry *inquir
     arena_free(arena);
 }
 
+/* Whether the time is about now, and a recorder that seems to be running has not reached it yet. */
+static bool may_catch_up(const struct times_inquiry *inquiry)
+{
+    const struct time_answer *answer = &inquiry->answer;
+    bool seems_running = inquiry->now - answer->lower.time <= TIME_READING_GAP_MAX;
+    return answer->doubt == TIME_AFTER_END && seems_running && answer->time <= inquiry->now + TIME_TOLERANCE;
+}
+
+static struct times_inquiry inquire_until_reached(const struct times_source *source, struct moment moment,
+                                                  int64_t now)
+{
+    int64_t deadline = client_deadline_after(TIME_READING_GAP_MAX);
+    for (;;) {
+        struct times_inquiry inquiry = times_inquiry_start(moment, now, source->timeout);
+        inquire(source->client, &inquiry);
+        if (!may_catch_up(&inquiry) || client_now() >= deadline) return inquiry;
+
+        moment = (struct moment){.time = inquiry.answer.time};
+        times_inquiry_deinit(&inquiry);
+        usleep(CATCH_UP_PAUSE / MICROSECOND);
+    }
+}
+
 /* Joins the answer of one source to *found, or says why it has none. */
 static struct error *ask_source(const struct times_source *source, struct moment moment, int64_t now,
                                 struct times_found *found)
 {
-    struct times_inquiry inquiry = times_inquiry_start(moment, now, source->timeout);
-    inquire(source->client, &inquiry);
-
+    struct times_inquiry inquiry = inquire_until_reached(source, moment, now);
     struct error *error = NULL;
     if (inquiry.now == 0 && inquiry.failure != NULL)
         error = explain_failure(inquiry.failure);

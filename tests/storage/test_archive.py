@@ -476,6 +476,21 @@ def test_a_directory_with_only_full_backups_is_restored_from_the_newest(sandbox)
     assert "The last full backup before that time is" in restore(member, directory, "--at=now", status=1).stderr
 
 
+def test_a_time_after_the_end_of_an_archive_is_awaited_or_refused(sandbox):
+    directory = sandbox.path("backups")
+    member = sandbox.member(*ALONE, f"--backup-dir={directory}").start()
+    member.client.put(b"k", b"v")
+    read = OURS.etcdctl, "--from", directory, "get", "k"
+    wait_for("the put is archived", lambda: run(*read, status=None).stdout == "k\nv\n")
+    assert run(*read, "--at", now()).stdout == "k\nv\n"
+    run(OURS.etcdutl, "snapshot", "restore", "--from", directory, "--at", now(), "--dry-run")
+
+    member.stop()  # its cluster may go on without it
+    after = now()
+    for command in read, (OURS.etcdutl, "snapshot", "restore", "--from", directory, "--dry-run"):
+        assert "the files end at" in run(*command, "--at", after, status=1).stderr
+
+
 # ---- backup follow ----
 
 def wait_until_followed(directory, revision):

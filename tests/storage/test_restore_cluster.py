@@ -354,3 +354,23 @@ def test_etcds_command_raises_the_revision_of_an_archive_alike_on_all_hosts(sand
     cluster.stop()
     repeating = f"{point.partition('.')[0]}.1000"
     assert "would repeat" in restore_member(cluster[1], "--from", backups, "--point", repeating, status=1).stderr
+
+
+def test_etcds_command_gives_a_late_member_no_revision_of_its_own(sandbox):
+    def restore_member(member, point, status=0):
+        return run(OURS.etcdutl, "snapshot", "restore", "--from", backups, "--point", point, *place(member),
+                   f"--initial-cluster={cluster.initial_cluster()}", f"--initial-advertise-peer-urls={member.peer_url}", status=status)
+
+    (source,), backups = archiving(sandbox)
+    source.stop()
+    point = run(OURS.etcdutl, "snapshot", "restore", "--from", backups, "--dry-run").stdout.split()[-1]
+    *early, late = cluster = sandbox.cluster(3, f"--backup-dir={backups}")
+    for member in early:
+        restore_member(member, point)
+        member.spawn()
+    early[0].wait_until_ready()
+    write(early[0], b"later", 1)
+
+    joining, _ = re.findall(r"--point (\S+)", restore_member(late, point, status=1).stderr)
+    restore_member(late, joining)
+    assert late.start().client.revision() == early[0].client.revision()

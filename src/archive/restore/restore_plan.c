@@ -211,9 +211,6 @@ static void add_time_notes(const struct inventory *inventory, const struct archi
         NOTE(inventory, plan, MOMENT,
              "the archive has nothing between %s and %s: its writer was stopped, or its clock jumped",
              moment_text(answer->pause.earliest).text, moment_text(answer->pause.latest).text);
-    if (answer->doubt == TIME_AFTER_END)
-        NOTE(inventory, plan, MOMENT, "the archive ends just before that time, at %s",
-             moment_text(answer->lower.time).text);
 }
 
 /* Resolves `time` in the series into plan->answer, and plans a replay if the answer is exact. Returns an
@@ -235,7 +232,7 @@ static struct error *try_time(const struct inventory *inventory, const struct ar
     const struct archive_target target = {.time = time,
                                           .point.position = {answer.lower.revision, answer.lower.index}};
     TRY(try_position(inventory, series, target, plan));
-    plan->at.time = answer.doubt == TIME_AFTER_END ? answer.lower.time : time;
+    plan->at.time = time;
     return NULL;
 }
 

@@ -147,9 +147,11 @@ static struct error *check_history(struct state_cache *cache, const struct archi
     TRY(is_readable(cache, moment, &is_right));
     if (is_right) return NULL;
 
+    bool may_be_new = moment->revision > cache->states[0].newest;
     return error_new(ERROR_INVALID,
-                     "%s is not in the history that was opened: for that time, specify %s instead",
-                     moment_text(moment->time).text, arena_shell_word(arena, moment->series));
+                     "%s is not in the history that was opened: for that time, specify %s instead%s",
+                     moment_text(moment->time).text, arena_shell_word(arena, moment->series),
+                     may_be_new ? ". If it has only just been archived, try again with that exact time" : "");
 }
 
 /* Finds the times of the requested revisions in the archive. After a restore, several histories may share a
