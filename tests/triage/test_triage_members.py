@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from diagnosis import MIB, comes, faults, first_is, goes, run_next
 from harness.client import rpc
-from harness.programs import ETCD35, OURS, built, installed, run
+from harness.programs import ETCD35, LAST_RELEASE, LAST_VERSION, OURS, built, installed, run
 from harness.waiting import wait_for
 
 
@@ -145,6 +145,13 @@ def test_even_voters(sandbox, release):
 @pytest.mark.soak
 def test_mixed_versions(sandbox):
     first_is("versions-mixed", sandbox.cluster([OURS, OURS, ETCD35]).start(), says="2 of 3 done")
+
+
+@pytest.mark.soak
+def test_a_half_done_upgrade_from_our_last_release(sandbox):
+    if LAST_VERSION in run(OURS.etcd, "--version").stdout:
+        pytest.skip("the next release has no number yet")
+    first_is("versions-mixed", sandbox.cluster([OURS, LAST_RELEASE, LAST_RELEASE]).start(), says="1 of 3 done")
 
 
 @pytest.mark.soak
