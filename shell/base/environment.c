@@ -30,6 +30,7 @@ static bool names(const char *item, const char *name)
 static bool is_used(const struct flag_set *flags, char **environment, const char *item,
                     const char *const *known)
 {
+    if (names(item, ALLOW_STALE_VARIABLE)) return true;
     for (size_t i = 0; known != NULL && known[i] != NULL; i++)
         if (names(item, known[i])) return true;
     for (size_t i = 0; i < flags->count; i++) {

@@ -6,6 +6,9 @@
 
 enum { ENVIRONMENT_VARIABLES_MAX = 4096 };
 
+/* Only `snapshot save` reads it. It is set for whole playbooks, so no other command warns of it. */
+#define ALLOW_STALE_VARIABLE "ETCDCTL_ALLOW_STALE"
+
 struct environment_report {
     /* a variable whose flag was given as well, which is an error; NULL: there is none */
     const char *conflict;

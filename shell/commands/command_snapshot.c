@@ -33,8 +33,6 @@ enum {
 #define SILENCE_FIRST (3 * SECOND)
 #define SILENCE_AGAIN (30 * SECOND)
 
-#define ALLOW_STALE_VARIABLE "ETCDCTL_ALLOW_STALE"
-
 struct download {
     bool allows_stale;
     int64_t acknowledged; /* the revision that the snapshot must have reached; 0: unknown */
@@ -288,8 +286,6 @@ static const char *pick_endpoint(struct shell *shell, const struct flag_value *e
     return best;
 }
 
-static const char *const save_variables[] = {ALLOW_STALE_VARIABLE, NULL};
-
 /* The option also has a variable, for tools whose command line cannot be changed. */
 static bool allows_stale(struct shell *shell, const struct invocation *line)
 {
@@ -358,7 +354,6 @@ static const struct command snapshot_save = {
                    "checks the file, and `etcdutl restore` restores it.",
     .flags = save_flags,
     .run = run_save,
-    .variables = save_variables,
     .takes = {WORD_FILE},
     .properties = COMMAND_ONLY_READS | COMMAND_TAKES_LONG};
 

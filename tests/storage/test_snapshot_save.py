@@ -26,7 +26,8 @@ def test_a_member_or_learner_without_a_quorum_saves_only_on_request(sandbox, rel
         assert "--allow-stale" in refusal or "does not answer" in refusal
         assert not list(sandbox.folder.glob("saved.db*"))
     cluster[1].ctl("snapshot", "save", path, "--allow-stale")
-    assert "unrecognized" not in learner.ctl("snapshot", "save", path, env={"ETCDCTL_ALLOW_STALE": "true"}).stderr
+    for command in ("endpoint", "status"), ("snapshot", "save", path):
+        assert "unrecognized" not in learner.ctl(*command, env={"ETCDCTL_ALLOW_STALE": "true"}).stderr
     assert value_in(path) == learner.name
 
 
