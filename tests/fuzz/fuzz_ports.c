@@ -91,7 +91,7 @@ static void *run_member(void *unused)
         "--audit-log-path=/dev/null --audit-log-events=changes,reads,refusals --io-threads=1",
         folder, folder, folder);
     struct options_parsed parsed;
-    const char *failure;
+    struct server_failure failure = {0};
     int signal_number;
     fuzz_must(options_parse(words_of(line, words), words, environment, &parsed));
     fuzz_must(options_complete(&parsed));

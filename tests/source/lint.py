@@ -54,8 +54,9 @@ def is_shell(name):
 
 
 def build_flags():
-    """Returns the preprocessor flags from the Makefile in the current folder."""
-    shown = output("make", "--silent", "--no-print-directory", "--eval", "flags: ; @echo 'flags: $(DEFS) $(AM_CPPFLAGS)'", "flags")
+    """Returns the preprocessor flags from the Makefile in the current folder, and makes what the portable programs include."""
+    rule = "flags: packaging/terminals.inc ; @echo 'flags: $(DEFS) $(AM_CPPFLAGS)'"
+    shown = output("make", "--silent", "--no-print-directory", "--eval", rule, "flags")
     flags = re.search(r"^flags: (-D.*)", shown.stdout, re.MULTILINE)
     if not flags:
         sys.exit(f"lint: there is no configured Makefile in {os.getcwd()}: run this in a build folder\n{shown.stdout}")
