@@ -107,7 +107,7 @@ def test_the_last_copy_is_damaged(member, follow):
 
 def test_keys_were_deleted(member, follow):
     secret = b"/registry/secrets/shop/db"
-    member.client.put(secret, b"k8s\0\xff\n")
+    member.client.put(secret, b"raw\0\xff\n")
     backup = backup_of(member)
     member.client.delete(secret)
     fill(member, b"/app")
@@ -115,7 +115,7 @@ def test_keys_were_deleted(member, follow):
     member.client.compact(revision)
     member.client.delete(b"/app/", range_end=b"/app0")
     follow(member, REVISION=revision, BACKUP=backup)
-    assert (count(member), member.client.get(secret).kvs[0].value) == (KEYS + 1, b"k8s\0\xff\n")
+    assert (count(member), member.client.get(secret).kvs[0].value) == (KEYS + 1, b"raw\0\xff\n")
 
 
 def delete_by_mistake(member):
