@@ -195,6 +195,7 @@ def test_harm_is_refused_and_secrets_stay_hidden(sandbox):
     for writer, name in enumerate((QUOTA, "backup-dir"), 1):
         edit = {1: writer, 2: 1}
         registers = {1: member.status().header.cluster_id, 2: {1: f"setting/{name}", 2: "8192", 3: edit}, 3: {1: edit, 2: 1}}
+        registers[5] = "checked"  # members accept no changes without this note
         member.client.raw("/cetcdpb.Rules/RuleMerge", message({1: registers}))
     done = config(member, "show --all")
     assert "override" not in done.stdout and "does not follow" in done.stderr
