@@ -148,7 +148,8 @@ enum hazard {
     VOLUME_DELETED,
     VOLUME_DOOMED,
     TAKEN,
-    UNRESERVED
+    UNRESERVED,
+    UNRESERVABLE
 };
 
 #define STOP_CONTROLLERS_ADVICE "stop kube-controller-manager and your operators"
@@ -184,6 +185,10 @@ static const char *const hazard_texts[] = {
     [UNRESERVED] = "Only --namespace checks and reserves the addresses and node ports of these Services. "
                    "They may be given "
                    "out twice until the API server repairs its records",
+    [UNRESERVABLE] =
+        "The record of the addresses or node ports in use is encrypted or unreadable, so those of these "
+        "Services cannot be reserved. Let nobody create a Service until they are back and you have "
+        "restarted an API server, which repairs the record",
 };
 
 static void note_hazard(struct kube_revert_item *item, enum hazard hazard, bool applies)
@@ -279,6 +284,31 @@ static bool is_left_out(const struct kube_revert *kube, const struct kube_revert
     return (item->hazards & (1U << TAKEN | 1U << VOLUME_DELETED)) != 0;
 }
 
+/* Whether the object is a bitmap of addresses or node ports. Only its key tells that of an unreadable one. */
+static bool is_bitmap(const struct kube_revert *kube, const struct kube_revert_item *item)
+{
+    if (!item->object.is_unreadable) return item->object.kind == OBJECT_RANGE_ALLOCATION;
+    return bytes_starts_with(bytes_skip(item->record.key, kube->prefix.size), BYTES_LITERAL("ranges/"));
+}
+
+/* Plans to reserve the addresses and node ports in the current bitmaps. The old bitmaps cannot be restored, because all
+ * namespaces share them. Returns false if one of them may still lack an address. */
+static bool reserve(struct kube_revert *kube, const struct words *addresses)
+{
+    const struct shell *shell = kube->plan->shell;
+    bool has_all = true;
+    EACH_ITEM (item, kube->present) {
+        if (!is_bitmap(kube, item)) continue;
+        struct record *amended = record_copy(&item->record, shell->arena);
+        amended->value = object_reserve(amended->value, addresses, shell->arena);
+        if (!plan_is_same(amended, &item->record)) plan_add(kube->plan, amended->key, &item->record, amended);
+        if (!object_has_reserved(amended->key, amended->value, shell->style.values.keyring, addresses,
+                                 shell->arena))
+            has_all = false;
+    }
+    return has_all;
+}
+
 static void plan_namespace(struct kube_revert *kube)
 {
     struct arena *arena = kube->plan->shell->arena;
@@ -290,18 +320,13 @@ static void plan_namespace(struct kube_revert *kube)
             words_add(&addresses, arena, result->object.addresses.items[i]);
     }
 
-    /* Reserve the restored addresses and node ports in the current allocation bitmaps. The old bitmaps cannot
-     * be restored, because all namespaces share them. */
-    EACH_ITEM (item, kube->present) {
-        if (item->object.kind != OBJECT_RANGE_ALLOCATION) continue;
-        struct record *amended = record_copy(&item->record, arena);
-        amended->value = object_reserve(amended->value, &addresses, arena);
-        if (!plan_is_same(amended, &item->record)) plan_add(kube->plan, amended->key, &item->record, amended);
+    bool is_reserved = reserve(kube, &addresses);
+    EACH_ITEM (item, kube->past) {
+        if (!item->is_written) continue;
+        note_hazard(item, UNRESERVABLE, !is_reserved && item->returns && item->object.addresses.count > 0);
+        plan_add(kube->plan, item->record.key, item->present != NULL ? &item->present->record : NULL,
+                 &item->record);
     }
-    EACH_ITEM (item, kube->past)
-        if (item->is_written)
-            plan_add(kube->plan, item->record.key, item->present != NULL ? &item->present->record : NULL,
-                     &item->record);
 }
 
 void kube_revert_plan(struct kube_revert *kube, const struct records *now)

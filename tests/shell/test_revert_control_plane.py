@@ -160,7 +160,9 @@ def test_by_prefix_and_with_everything_encrypted(sandbox, member, certificates):
     shop = Shop(sandbox, member, certificates, f"--encryption-provider-config={keys}")
     shop.delete()
     assert "hides when its deletion began" in member.ctl("revert", "-n", "shop", status=1).stderr
-    member.ctl("revert", "-n", "shop", f"--encryption-config={keys}")
+    words = "revert", "-n", "shop", f"--encryption-config={keys}"
+    assert "cannot be reserved" in member.ctl(*words, status=1).stderr
+    member.ctl(*words, "--force")
     shop.check(10)
 
     revision = member.client.revision()

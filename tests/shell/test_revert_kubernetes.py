@@ -2,11 +2,12 @@
 import json
 import random
 import re
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.kubernetes import ENCRYPTION, STORED, framed, wrapped
+from harness.kubernetes import ENCRYPTION, KEYS, STORED, framed, wrapped
 from harness.options import each_seed
 from harness.waiting import wait_for
 
@@ -124,10 +125,30 @@ def test_only_the_namespace_returns_as_it_was_before_its_last_deletion(server):
     server.ctl("revert", "--namespace=", status=128)
 
 
-def test_addresses_are_reserved_beside_those_of_others(member, deleted):
-    def bitmap(addresses, *bits):
-        return wrapped("v1", "RangeAllocation", {1: {1: "x"}, 2: addresses, 3: sum(1 << bit for bit in bits).to_bytes(max(bits) // 8 + 1, "big")})
+def bitmap(addresses, *bits):
+    return wrapped("v1", "RangeAllocation", {1: {1: "x"}, 2: addresses, 3: sum(1 << bit for bit in bits).to_bytes(max(bits) // 8 + 1, "big")})
 
+
+def encrypted(plain):
+    (name, secret), vector = KEYS["aescbc"], bytes(16)
+    command = "openssl", "enc", "-aes-192-cbc", "-K", secret.hex(), "-iv", vector.hex()
+    return f"k8s:enc:aescbc:v1:{name}:".encode() + vector + subprocess.check_output(command, input=plain)
+
+
+@pytest.mark.parametrize(("bits", "has_key", "stops"), [((9,), True, True), ((1, 80), False, True), ((1, 80), True, False)])
+def test_an_encrypted_bitmap_that_may_lack_an_address_stops_it(member, deleted, sandbox, bits, has_key, stops):
+    member.client.put(deleted.key("ranges/servicenodeports"), encrypted(bitmap("30000-32767", *bits)))
+    sandbox.path("keys").write_text(ENCRYPTION)
+    words, before = [*NAMESPACE, *[f"--encryption-config={sandbox.path('keys')}"] * has_key], deleted.contents()
+    if stops:
+        assert re.search("cannot be reserved.*\n */registry/Service/shop/web", member.ctl(*words, status=1).stderr)
+        assert deleted.contents() == before
+    member.ctl(*words, *["--force"] * stops)
+    assert deleted.get("Service/shop/web")
+    assert before.items() < deleted.contents().items()
+
+
+def test_addresses_are_reserved_beside_those_of_others(member, deleted):
     ranges = {"30000-32767": (1, 80), "10.96.0.0/12": (262,), "fd00::/112": (257,), "10.96.0.0/24": (), "": ()}
     member.client.fill((deleted.key(f"ranges/{name}"), bitmap(name, 9)) for name in ranges)
     member.client.put(deleted.key("ranges/30000-32767"), framed(bitmap("30000-32767", 9)))

@@ -210,3 +210,14 @@ struct bytes object_reserve(struct bytes stored, const struct words *addresses, 
     wire_message_end(&out, mark);
     return arena_take_bytes(arena, &out);
 }
+
+bool object_has_reserved(struct bytes key, struct bytes stored, const struct keyring *keyring,
+                         const struct words *addresses, struct arena *arena)
+{
+    struct value *value = value_decode(key, stored, 0, &(struct value_options){.keyring = keyring});
+    bool is_readable = !value->is_damaged && bytes_starts_with(value->content, KUBERNETES_MAGIC);
+    bool has_all =
+        is_readable && bytes_equal(object_reserve(value->content, addresses, arena), value->content);
+    value_free(value);
+    return has_all;
+}

@@ -52,5 +52,9 @@ struct object object_from_key(struct bytes key);
 /* Returns a copy of the RangeAllocation `stored` in which those `addresses` that lie in its range are marked
  * as used. Returns `stored` itself if all are marked already, or if `stored` is encrypted or not protobuf. */
 struct bytes object_reserve(struct bytes stored, const struct words *addresses, struct arena *arena);
+/* Whether the RangeAllocation `stored` is known to mark those `addresses` that lie in its range as used. False if it
+ * cannot be decrypted, or is not protobuf. `keyring` may be NULL. */
+bool object_has_reserved(struct bytes key, struct bytes stored, const struct keyring *keyring,
+                         const struct words *addresses, struct arena *arena);
 
 #endif
