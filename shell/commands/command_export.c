@@ -17,6 +17,7 @@ static const struct flag export_flags[] = {
      "treat the arguments as exact keys, which must exist, instead of a prefix", NULL},
     {"format", 0, FLAG_STRING, "json", "json (one object per line) or yaml", "json yaml"},
     {"output", 'o', FLAG_STRING, "", "write to this file instead of standard output", NULL},
+    {"force", 0, FLAG_BOOL, "false", "replace the file of --output even if there are no keys", NULL},
     {"rev", 0, FLAG_INT, "0", "the keys as they were at this revision (0: now)", NULL},
     CLUSTER_AT_FLAG("at", "the keys as they were at this time"),
     {"revisions", 0, FLAG_BOOL, "false", "also write each key's version and revisions", NULL},
@@ -135,6 +136,13 @@ static struct error *export_all(struct target *target, const struct invocation *
     return flush(target);
 }
 
+/* Whether closing the file would replace an earlier one that is not empty. */
+static bool replaces_content(const struct output_file *file)
+{
+    const struct destination *place = &file->destination;
+    return file->part != NULL && place->occupant == OCCUPANT_TRUSTED && place->status.st_size > 0;
+}
+
 static struct error *export_to_output(struct target *target, const struct invocation *line)
 {
     const char *path = flag_string(&line->flags, "output");
@@ -145,7 +153,15 @@ static struct error *export_to_output(struct target *target, const struct invoca
     struct output_file file;
     TRY(output_file_open(&file, path, OUTPUT_FILE_PRIVATE));
     target->descriptor = fileno(file.stream);
-    return output_file_close(&file, export_all(target, line));
+    struct error *error = export_all(target, line);
+
+    bool would_erase = target->writer.count == 0 && replaces_content(&file);
+    if (error == NULL && would_erase && !flag_bool(&line->flags, "force"))
+        error = error_new(ERROR_EXISTS,
+                          "there are no keys to export, so %s was left unchanged. Check the prefix and the "
+                          "endpoints; to empty the file, add --force",
+                          path);
+    return output_file_close(&file, error);
 }
 
 static const char *check_export(const struct invocation *line)
@@ -210,7 +226,8 @@ const struct command command_export = {
         "Text is written as text, anything else in base64 (key_base64, value_base64). Keys that have a lease "
         "come with its id and how long it was granted for. In JSON, the fields count and more show whether "
         "the export is complete. --output replaces an "
-        "earlier file only when the export is complete. With --decode, encoded values get the fields form "
+        "earlier file only when the export is complete and has keys. With --decode, encoded values get the "
+        "fields form "
         "and decoded. These are for reading only: import rejects them.",
     .flags = export_flags,
     .check = check_export,

@@ -16,7 +16,7 @@
 
 #include <unistd.h>
 
-/* How long `del A B` waits before it deletes the range. */
+/* How long `del` waits before it deletes a range that may not be meant. */
 #define RANGE_DELETE_DELAY (2 * SECOND)
 
 static int refuse(struct shell *shell, int status, struct buf *reason)
@@ -355,6 +355,22 @@ static void note_nothing_deleted(struct shell *shell, const Etcdserverpb__Delete
                    shown_key(shell, request->key));
 }
 
+/* Returns the keys that del is about to delete, if they may be more than was meant; otherwise NULL. An empty prefix
+ * may be an unset variable of bash. But it is also the usual way to wipe a cluster, so it is doubted only where
+ * somebody can see the warning. A question would block programs that run etcdctl on a pseudo-terminal, as etcd's
+ * tests do. */
+static const char *doubtful_keys(struct shell *shell, const struct invocation *line,
+                                 const Etcdserverpb__DeleteRangeRequest *request, bool is_unmarked_range)
+{
+    if (is_unmarked_range)
+        return arena_printf(shell->arena, "Keys between %s and %s", shown_key(shell, request->key),
+                            shown_key(shell, request->range_end));
+    bool is_everything = line->words.items[0].size == 0 && request->range_end.len > 0;
+    bool is_watched = shell->streams.manner == SHELL_ONE_SHOT && isatty(STDERR_FILENO);
+    if (!is_everything || !is_watched || flag_bool(&line->flags, "range")) return NULL;
+    return "The argument is empty, so ALL keys";
+}
+
 static int run_del(struct shell *shell, const struct invocation *line)
 {
     if (check_words(shell, line) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
@@ -369,12 +385,12 @@ static int run_del(struct shell *shell, const struct invocation *line)
     if (warns && asks)
         shell_note(shell, "two arguments mean a range, not two keys; it ends just before the second");
     if (!command_confirm_deletion(shell, &request, "")) return SHELL_FAILED;
-    if (warns && !asks && shell->dry_run == NULL) {
-        shell_print_error(
-            shell,
-            "Warning: Keys between %s and %s will be deleted. Interrupt the command within 2 seconds to "
-            "keep them; --range skips this pause.\n",
-            shown_key(shell, request.key), shown_key(shell, request.range_end));
+    const char *doubtful = doubtful_keys(shell, line, &request, warns);
+    if (doubtful != NULL && !asks && shell->dry_run == NULL) {
+        shell_print_error(shell,
+                          "Warning: %s will be deleted. Interrupt the command within 2 seconds to keep them; "
+                          "--range skips this pause.\n",
+                          doubtful);
         if (!shell_sleep(shell, RANGE_DELETE_DELAY))
             return shell_fail(shell, SHELL_FAILED, "context canceled");
     }

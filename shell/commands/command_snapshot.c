@@ -165,6 +165,23 @@ static struct error *wait_until_current(struct shell *shell, struct download *do
     return error_is(error, ERROR_UNAVAILABLE) ? refuse_stale(error) : error;
 }
 
+/* A cluster that has lost its data and started anew would otherwise have the next scheduled backup destroy the last
+ * good one. */
+static struct error *check_replacement(const struct destination *place, int64_t revision)
+{
+    enum { UNWRITTEN_REVISION = 1 }; /* of a store to which no key was ever written */
+    struct changes_mark earlier;
+    bool is_file = place->occupant == OCCUPANT_TRUSTED && S_ISREG(place->status.st_mode);
+    if (revision > UNWRITTEN_REVISION || !is_file) return NULL;
+    if (!call_succeeds(rows_read_file_mark(fs_real(), place->path, &earlier))) return NULL;
+    if (earlier.position.revision <= UNWRITTEN_REVISION) return NULL;
+    return error_new(ERROR_EXISTS,
+                     "this cluster has never held a key, so %s, a snapshot of revision %" PRId64
+                     ", was left unchanged. Check the endpoint; if the cluster is meant to be new, move that "
+                     "file away",
+                     place->path, earlier.position.revision);
+}
+
 /* Checks the revision of a complete temporary file, because a proxy may have passed the two calls to different members.
  * Then removes the deleted values from it. The file is named by its descriptor, which nobody else can redirect. */
 static struct error *finish_file(struct shell *shell, const struct download *download)
@@ -180,6 +197,7 @@ static struct error *finish_file(struct shell *shell, const struct download *dow
         return refuse_stale(error_new(ERROR_UNAVAILABLE,
                                       "its snapshot has revision %" PRId64 ", not %" PRId64,
                                       mark.position.revision, download->acknowledged));
+    TRY(check_replacement(&download->file.destination, mark.position.revision));
     return snapshot_file_clear_free_pages(fs_real(), path);
 }
 

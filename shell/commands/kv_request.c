@@ -55,7 +55,7 @@ const struct flag kv_del_flags[] = {
     {"prev-kv", 0, FLAG_BOOL, "false", "show what was deleted", NULL},
     {"from-key", 0, FLAG_BOOL, "false", "all keys from the given key onward, in byte order", NULL},
     {"range", 0, FLAG_BOOL, "false",
-     "the two keys are a range: do not pause, and accept an end that looks like a mistake", NULL},
+     "the range is meant: do not pause, and accept an end that looks like a mistake", NULL},
     DRY_RUN_FLAG,
     {0},
 };

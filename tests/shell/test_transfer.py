@@ -305,6 +305,28 @@ def test_a_failed_export_keeps_the_earlier_file(server, sandbox):
     assert backup.stat().st_mode & 0o777 == 0o640
 
 
+def test_an_export_without_keys_keeps_the_earlier_file(server, sandbox):
+    backup = sandbox.path("backup")
+    for _ in "new file", "empty file":
+        server.ctl("export", "/typo/", "-o", backup)
+    backup.write_text("earlier")
+    assert "--force" in server.ctl("export", "/typo/", "-o", backup, status=1).stderr
+    assert backup.read_text() == "earlier"
+    server.ctl("export", "/typo/", "-o", backup, "--force")
+    assert backup.read_text() == ""
+
+
+def test_a_cluster_that_never_held_a_key_does_not_replace_a_snapshot(member, server, sandbox):
+    backup = sandbox.path("backup")
+    for _ in "new file", "snapshot without keys":
+        member.ctl("snapshot", "save", backup)
+    server.client.put(b"/saved", b"1")
+    server.ctl("snapshot", "save", backup)
+    earlier = backup.read_bytes()
+    assert "move that file away" in member.ctl("snapshot", "save", backup, status=5).stderr
+    assert backup.read_bytes() == earlier
+
+
 @pytest.mark.parametrize("command", ["get", "export"])
 def test_even_short_output_that_is_lost_is_told(server, sandbox, command):
     server.client.put(b"/lost", b"1")

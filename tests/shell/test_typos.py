@@ -2,6 +2,7 @@
 import json
 import random
 import re
+import time
 
 import pytest
 from harness.options import each_seed, scale
@@ -143,3 +144,17 @@ def test_a_typo_in_a_file_to_import_puts_no_value_that_is_not_in_it(server, seed
             is_named = key.decode() in text and all(json.dumps(line, ensure_ascii=False)[1:-1] in folded for line in value.decode().splitlines())
             assert is_named or (value == b"" and "kvs" in text), f"{key} became {value} by:\n{text}"
     assert refused > 20
+
+
+def test_an_empty_prefix_on_a_terminal_leaves_time_to_interrupt(server, terminal):
+    server.client.put(b"/key", b"1")
+    command = server.ctl_command("del", "--prefix", "")
+    began, doubted = time.monotonic(), terminal(*command)
+    doubted.wait("ALL keys")
+    assert doubted.ended() == 0
+    assert time.monotonic() - began >= 2
+    assert server.client.everything().count == 0
+    meant = terminal(*command, "--range")
+    assert meant.ended() == 0
+    assert "Warning" not in meant.text()
+    assert server.ctl("del", "--prefix", "").stderr == ""
