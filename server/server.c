@@ -626,6 +626,7 @@ static struct error *make_clock(struct server *server)
         .backend = server->member.backend,
         .member = &server->member,
         .log = server->former_log,
+        .heartbeat_interval = (int64_t)server->options->heartbeat_interval * MILLISECOND,
         .logger = server->logger,
     };
     return revision_clock_new(&config, &server->clock);

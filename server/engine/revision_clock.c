@@ -23,6 +23,8 @@
 /* How long to wait after a save has failed. */
 #define RETRY_INTERVAL (10 * SECOND)
 #define BOOT_ID        "/proc/sys/kernel/random/boot_id"
+/* The clock may rest after this long without a revision or a question. */
+#define REST_AFTER MINUTE
 
 /* The state of a write to member/times, which runs on libuv's thread pool. */
 struct saving {
@@ -47,11 +49,13 @@ struct revision_clock {
     struct rpc read;
     Etcdserverpb__MemberListRequest read_request;
     bool is_reading;
-    int64_t read_at; /* when the last linearizable read began, by the dater's steady clock */
+    int64_t read_at;        /* when the last linearizable read began, by the dater's steady clock */
+    int64_t may_rest_until; /* TIME_REST_MAX after the member was last current, by the same clock */
     struct saving saving;
 
-    pthread_mutex_t mutex; /* guards the dater */
+    pthread_mutex_t mutex; /* guards what follows */
     struct revision_dater dater;
+    int64_t awake_until; /* by the dater's steady clock */
 };
 
 /* Returns the current time and raft role, as input for the dater. The caller holds the mutex, so that the
@@ -64,6 +68,19 @@ static struct dater_view view_of(struct revision_clock *clock)
         .is_published = metric_gauge_read(&clock->node->published) != 0,
         .has_leader = metric_gauge_read(&clock->node->has_leader) != 0,
     };
+}
+
+/* Puts off the next rest. The caller holds the mutex. */
+static void stay_awake(struct revision_clock *clock, struct dater_view view)
+{
+    clock->awake_until = view.steady + REST_AFTER;
+}
+
+/* Whether the next read can wait. The caller holds the mutex. */
+static bool is_resting(const struct revision_clock *clock, struct dater_view view)
+{
+    bool has_rare_heartbeats = clock->config.heartbeat_interval >= TIME_PRECISION;
+    return has_rare_heartbeats && view.steady >= clock->awake_until && view.steady < clock->may_rest_until;
 }
 
 /* ---- observing the backend ---- */
@@ -83,8 +100,9 @@ static void entry_applied(void *context, uint64_t index)
 {
     struct revision_clock *clock = context;
     pthread_mutex_lock(&clock->mutex);
-    struct revision_period period =
-        revision_dater_stamp(&clock->dater, view_of(clock), clock->revision, index);
+    const struct dater_view view = view_of(clock);
+    if (clock->revision > revision_times_newest(&clock->dater.times)) stay_awake(clock, view);
+    struct revision_period period = revision_dater_stamp(&clock->dater, view, clock->revision, index);
     pthread_mutex_unlock(&clock->mutex);
     const struct changes_entry entry = {{clock->revision, index}, period.earliest, .time = period.latest};
     if (clock->listener.entry_applied != NULL) clock->listener.entry_applied(clock->listener.context, &entry);
@@ -209,11 +227,13 @@ static void on_clock_tick(struct loop *loop, struct loop_timer *timer)
     struct revision_clock *clock = CONTAINER(timer, struct revision_clock, timer);
     pthread_mutex_lock(&clock->mutex);
     const struct dater_view view = view_of(clock);
-    bool is_behind = !revision_dater_tick(&clock->dater, view) && view.is_published;
+    bool is_current = revision_dater_tick(&clock->dater, view);
+    if (is_current) clock->may_rest_until = view.steady + TIME_REST_MAX;
+    bool needs_reads = view.is_published && !is_resting(clock, view);
     pthread_mutex_unlock(&clock->mutex);
 
-    bool is_read_due =
-        is_behind || (view.is_published && view.steady - clock->read_at >= DATER_READ_INTERVAL);
+    bool is_behind = needs_reads && !is_current;
+    bool is_read_due = is_behind || (needs_reads && view.steady - clock->read_at >= DATER_READ_INTERVAL);
     if (is_read_due && !clock->is_reading && view.has_leader) begin_read(clock, view.steady);
     if (!clock->saving.is_under_way && prepare_saving(clock, false))
         clock->saving.is_under_way = uv_queue_work(loop_uv(loop), &clock->saving.work, save, on_saved) == 0;
@@ -313,7 +333,9 @@ void revision_clock_free(struct revision_clock *clock)
 bool revision_clock_is_current(struct revision_clock *clock)
 {
     pthread_mutex_lock(&clock->mutex);
-    bool is_current = revision_dater_tick(&clock->dater, view_of(clock));
+    const struct dater_view view = view_of(clock);
+    stay_awake(clock, view);
+    bool is_current = revision_dater_tick(&clock->dater, view);
     pthread_mutex_unlock(&clock->mutex);
     return is_current;
 }
@@ -332,6 +354,7 @@ Cetcdpb__RevisionTimesResponse *revision_clock_answer(struct revision_clock *clo
 {
     pthread_mutex_lock(&clock->mutex);
     const struct dater_view view = view_of(clock);
+    stay_awake(clock, view);
     revision_dater_tick(&clock->dater, view);
     /* Answer from a copy: this reads all periods, and the node's thread must not wait that long for the
      * mutex. */

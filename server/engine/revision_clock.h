@@ -1,5 +1,10 @@
 /* revision_clock: records when each revision was written, so that tools can ask for the data at a given time. It
- * observes the node's backend, tells revision_dater.h what happens, and saves the times in member/times. */
+ * observes the node's backend, tells revision_dater.h what happens, and saves the times in member/times.
+ *
+ * The dater needs frequent linearizable reads: a follower has no other way to tell a quiet cluster from a stalled link.
+ * Where heartbeats are rare, these reads would be most of an idle member's traffic. There the clock *rests* while no
+ * revision is made and nobody asks for times: it reads only after TIME_REST_MAX, and the first write after that gets a
+ * period that begins with the last read. */
 #ifndef SERVER_ENGINE_REVISION_CLOCK_H
 #define SERVER_ENGINE_REVISION_CLOCK_H
 
@@ -20,6 +25,7 @@ struct revision_clock_config {
     struct backend *backend;
     const struct member *member;
     struct dater_log log;
+    int64_t heartbeat_interval;
     const struct logger *logger;
 };
 
@@ -47,8 +53,10 @@ void revision_clock_free(struct revision_clock *clock);
 
 /* ---- any thread ---- */
 
+/* Ends a rest, so a caller that gets false should ask again. */
 bool revision_clock_is_current(struct revision_clock *clock);
 struct revision_period revision_clock_find(struct revision_clock *clock, int64_t revision);
+/* Ends a rest, so that the next answer reaches the present. */
 Cetcdpb__RevisionTimesResponse *revision_clock_answer(struct revision_clock *clock,
                                                       const Cetcdpb__RevisionTimesRequest *request,
                                                       struct arena *arena);

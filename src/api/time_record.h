@@ -24,6 +24,8 @@
 #define TIME_TOLERANCE (2 * SECOND)
 /* The longest gap between two readings of a recorder that is running. A longer gap counts as a break. */
 #define TIME_READING_GAP_MAX (5 * SECOND)
+/* An idle member may go this long without confirming that nothing has changed. A question makes it catch up. */
+#define TIME_REST_MAX (10 * SECOND)
 
 /* The earliest and the latest time at which a change can have been made. */
 struct time_period {

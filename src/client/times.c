@@ -165,7 +165,8 @@ static void inquire(struct blocking_client *client, struct times_inquiry *inquir
 static bool may_catch_up(const struct times_inquiry *inquiry)
 {
     const struct time_answer *answer = &inquiry->answer;
-    bool seems_running = inquiry->now - answer->lower.time <= TIME_READING_GAP_MAX;
+    int64_t lag_max = TIME_READING_GAP_MAX + (has_file_source(inquiry) ? 0 : TIME_REST_MAX);
+    bool seems_running = inquiry->now - answer->lower.time <= lag_max;
     return answer->doubt == TIME_AFTER_END && seems_running && answer->time <= inquiry->now + TIME_TOLERANCE;
 }
 

@@ -3,6 +3,7 @@ import socket
 import ssl
 import sys
 import time
+from datetime import datetime, timezone
 
 import pytest
 from harness.client import grpc, refusal
@@ -42,6 +43,12 @@ def test_rare_heartbeats_cause_little_traffic(slow):
     began, before = time.monotonic(), leader.metric("etcd_network_peer_sent_bytes_total")
     time.sleep(3)
     assert (leader.metric("etcd_network_peer_sent_bytes_total") - before) / (time.monotonic() - began) < 333
+
+
+def test_rare_heartbeats_leave_a_quiet_time_exact(slow):
+    """The question makes the members read often for a minute, so this must follow the test of their traffic."""
+    time.sleep(3)  # with the previous test, the last read is older than TIME_READING_GAP_MAX
+    slow.followers()[0].ctl("get", "key", f"--at={datetime.now(timezone.utc).isoformat()}")
 
 
 def test_without_pre_vote_nobody_becomes_a_pre_candidate(slow):
