@@ -12,13 +12,14 @@
 enum { ELECT_TTL = 60 };
 
 /* Prints the key of the lock or election in the format of get. */
-static int show_hold(struct shell *shell, const struct recipe_hold *hold)
+static int show_hold(struct shell *shell, const struct recipe_hold *hold, int64_t deadline)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     request.key = message_binary(buf_bytes(&hold->key));
-    ProtobufCMessage *response;
+    const struct client_call_options options = {.deadline = deadline};
+    const ProtobufCMessage *response;
     struct client_error *error =
-        shell_call(shell, CLIENT_RANGE, &request.base, SHELL_PATIENT, NULL, &response);
+        blocking_call(shell->client, CLIENT_RANGE, &request.base, &options, shell->arena, &response);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     const Etcdserverpb__RangeResponse *range = (const Etcdserverpb__RangeResponse *)response;
     if (range->n_kvs == 0) return shell_fail(shell, SHELL_FAILED, "lock lost on init");
@@ -71,22 +72,29 @@ static void begin_tenure(struct holder *holder)
     wait_while(holder, TENURE_STARTING);
 }
 
-/* Shows the key, and waits for a signal or the loss. `lost` is etcd's text for that. */
+/* Shows the key, and waits for a signal or the loss. `lost` is etcd's text for that. Scripts act when they see the key,
+ * so it is shown only after a renewal has told for how long it is held. */
 static int hold_on(struct holder *holder, const char *lost)
 {
-    int status = show_hold(holder->shell, &holder->hold);
-    if (status != SHELL_OK) return status;
+    int status = SHELL_OK;
     begin_tenure(holder);
-    wait_while(holder, TENURE_HELD);
+    if (holder->state == TENURE_HELD)
+        status = show_hold(holder->shell, &holder->hold, tenure_deadline(holder->tenure));
+    if (status == SHELL_OK) wait_while(holder, TENURE_HELD);
     tenure_free(holder->tenure);
     return has_lost(holder) ? shell_fail(holder->shell, SHELL_FAILED, "%s: %s", lost, losses[holder->state])
-                            : SHELL_OK;
+                            : status;
 }
 
 /* Returns the status of a command that has released its key with this result. */
 static int status_after_release(struct shell *shell, int status, struct client_error *error)
 {
-    if (status == SHELL_OK && error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    /* An outage after the work is done must not make that work look as if it had failed. */
+    if (error != NULL && error->code == GRPC_DEADLINE_EXCEEDED)
+        shell_print_error(shell,
+                          "Warning: the cluster did not answer, so the key stays until its lease expires\n");
+    else if (status == SHELL_OK && error != NULL)
+        return shell_fail_call(shell, SHELL_FAILED, error);
     client_error_free(error);
     return status;
 }

@@ -5,6 +5,7 @@
 #include "api/message.h"
 #include "api/response.h"
 #include "api/txn.h"
+#include "base/duration.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
@@ -80,6 +81,15 @@ void recipe_session_free(struct recipe_session *session)
     if (session == NULL) return;
     blocking_inbox_free(session->inbox);
     free(session);
+}
+
+/* Changes a key of the session. It gives up after the TTL, because the lease may then have taken the key away. */
+static struct client_error *call_within_ttl(const struct recipe_session *session, enum client_rpc rpc,
+                                            const ProtobufCMessage *request, struct arena *arena,
+                                            void *response)
+{
+    const struct client_call_options options = {.deadline = client_deadline_after(session->ttl * SECOND)};
+    return blocking_call(session->blocking, rpc, request, &options, arena, response);
 }
 
 /* ---- waiting for older keys ---- */
@@ -231,7 +241,7 @@ struct client_error *recipe_unlock(struct recipe_session *session, struct recipe
     const Etcdserverpb__DeleteRangeResponse *response = NULL;
     blocking_hold_interrupts(session->blocking);
     struct client_error *error =
-        call(session->blocking, CLIENT_DELETE_RANGE, &request.base, arena, &response);
+        call_within_ttl(session, CLIENT_DELETE_RANGE, &request.base, arena, &response);
     blocking_release_interrupts(session->blocking);
     hold->was_deleted = error == NULL && response->deleted == 0;
     arena_free(arena);
@@ -251,7 +261,7 @@ static struct client_error *change_if_ours(struct recipe_session *session, const
     txn_add(&txn, TXN_THEN, operation);
 
     const Etcdserverpb__TxnResponse *response = NULL;
-    struct client_error *error = call(session->blocking, CLIENT_TXN, &txn.request.base, arena, &response);
+    struct client_error *error = call_within_ttl(session, CLIENT_TXN, &txn.request.base, arena, &response);
     *done = error == NULL && response->succeeded;
     arena_free(arena);
     return error;

@@ -42,7 +42,7 @@ void recipe_hold_deinit(struct recipe_hold *hold);
 /* Returns once the lock is held. */
 struct client_error *recipe_lock(struct recipe_session *session, const char *name, struct recipe_hold *hold)
     __attribute__((warn_unused_result));
-/* Deletes the key, even if an interrupt is pending. */
+/* Deletes the key, even if an interrupt is pending. Waits for at most the TTL. */
 struct client_error *recipe_unlock(struct recipe_session *session, struct recipe_hold *hold)
     __attribute__((warn_unused_result));
 
@@ -52,7 +52,8 @@ struct client_error *recipe_campaign(struct recipe_session *session, const char 
 /* Publishes a new value as leader. Returns API_ERROR_ELECTION_NOT_LEADER if it is no longer the leader. */
 struct client_error *recipe_proclaim(struct recipe_session *session, struct recipe_hold *hold,
                                      struct bytes value) __attribute__((warn_unused_result));
-/* Gives up the leadership, even if an interrupt is pending. Not being the leader is no error. */
+/* Gives up the leadership, even if an interrupt is pending. Waits for at most the TTL. Not being the leader is no
+ * error. */
 struct client_error *recipe_resign(struct recipe_session *session, struct recipe_hold *hold)
     __attribute__((warn_unused_result));
 

@@ -21,8 +21,9 @@ struct tenure {
     struct blocking_inbox *inbox;
     const struct recipe_hold *hold;
     enum tenure_state state;
-    int64_t ttl;                   /* in nanoseconds */
-    int64_t expiry;                /* the lease cannot expire before this time */
+    int64_t ttl; /* in nanoseconds */
+    /* The lease cannot expire before this time. While starting, this is what the first renewal would prove. */
+    int64_t expiry;
     int64_t next_round;            /* of calls */
     struct blocking_source *watch; /* NULL after it has ended */
     /* When each open renewal was sent; 0: unused. The address of its element is the tag of a renewal. */
@@ -114,7 +115,8 @@ struct tenure *tenure_new(struct blocking_client *blocking, const struct recipe_
     *tenure = (struct tenure){.blocking = blocking,
                               .inbox = blocking_inbox_new(blocking),
                               .hold = hold,
-                              .ttl = hold->ttl * SECOND};
+                              .ttl = hold->ttl * SECOND,
+                              .expiry = client_now() + hold->ttl * SECOND};
     send_round(tenure);
     watch_key(tenure, hold->header_revision);
     return tenure;
@@ -141,15 +143,14 @@ enum tenure_state tenure_update(struct tenure *tenure, bool waits)
         blocking_event_deinit(&event);
     }
 
-    if (tenure->state == TENURE_HELD && client_now() >= tenure_deadline(tenure))
-        tenure->state = TENURE_UNCONFIRMED;
+    if (!is_over(tenure) && client_now() >= tenure_deadline(tenure)) tenure->state = TENURE_UNCONFIRMED;
     if (!is_over(tenure) && client_now() >= tenure->next_round) send_round(tenure);
     return tenure->state;
 }
 
 int64_t tenure_next_update(const struct tenure *tenure)
 {
-    bool ends_first = tenure->state == TENURE_HELD && tenure_deadline(tenure) < tenure->next_round;
+    bool ends_first = !is_over(tenure) && tenure_deadline(tenure) < tenure->next_round;
     return ends_first ? tenure_deadline(tenure) : tenure->next_round;
 }
 

@@ -14,7 +14,7 @@
 struct tenure;
 
 enum tenure_state {
-    TENURE_STARTING, /* no renewal has been answered yet */
+    TENURE_STARTING, /* no renewal has been answered yet, so the holder must not act; the deadline applies */
     TENURE_HELD,
     /* These are final. */
     TENURE_KEY_DELETED,

@@ -1,14 +1,18 @@
 """The job of `etcdctl lock` never outlives its lock, and is not ended while it still has it."""
 import os
 import signal
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from harness.client import grpc, rpc
 from harness.programs import OURS
 from harness.waiting import wait_for
 
 LOST = 5
+STREAMS = "/LeaseKeepAlive", "/Watch"
 # It ignores SIGTERM, as do its child and a process that has detached itself. Each writes its id.
 STUBBORN = "trap '' TERM; (setsid sleep 300 & echo $! >>pids); sleep 300 & echo $! >>pids; echo $$ >>pids; echo begun; wait"
 
@@ -102,6 +106,51 @@ def test_the_job_survives_a_short_outage_and_ends_within_the_ttl_of_a_long_one(s
     finally:
         member.thaw()
     assert "--ttl" in job.holder.log()
+
+
+class Forwarder(grpc.GenericRpcHandler):
+    """Passes calls on to a server, but never answers the methods in `silent`. It shortens each lease to three seconds."""
+
+    def __init__(self, server, silent):
+        self.channel, self.silent, self.closed = grpc.insecure_channel(server.address), silent, threading.Event()
+        self.server = grpc.server(ThreadPoolExecutor(50), [self])
+        self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
+
+    def __enter__(self):
+        self.server.start()
+        return self
+
+    def __exit__(self, *_):
+        self.closed.set()
+        self.server.stop(None)
+        self.channel.close()
+
+    def service(self, details):
+        def forward(requests, _):
+            if details.method.endswith(self.silent):
+                self.closed.wait()
+                return
+            if details.method.endswith("/LeaseGrant"):
+                requests = iter([rpc.LeaseGrantRequest(TTL=3).SerializeToString()])
+            yield from self.channel.stream_stream(details.method)(requests)
+
+        return grpc.stream_stream_rpc_method_handler(forward)
+
+
+@pytest.mark.parametrize("command, silent, status, text", [
+    ("lock name", STREAMS, 1, "session expired"),
+    ("elect name value", STREAMS, 1, "session expired"),
+    ("lock name echo name/job", STREAMS, LOST, "The command was not started"),
+    pytest.param("lock name", "/Range", 1, "deadline exceeded", marks=pytest.mark.timed),
+    pytest.param("lock name true", "/DeleteRange", 0, "until its lease expires", marks=pytest.mark.timed),
+])
+def test_the_ttl_ends_a_holder_whichever_call_is_not_answered(sandbox, server, command, silent, status, text):
+    with Forwarder(server, silent) as forwarder:
+        holder = sandbox.spawn(OURS.etcdctl, f"--endpoints={forwarder.address}", *command.split())
+        assert holder.ended() == status
+    assert text in holder.log()
+    assert "name/" not in holder.log()
+    server.client.delete(b"name/", range_end=b"name0")
 
 
 def test_as_in_etcd_a_signal_for_etcdctl_alone_leaves_the_job_its_lock(sandbox, server):
