@@ -208,31 +208,33 @@ static void remember_login(struct shell *shell, const struct flag_set *flags, in
 
 /* Handles --user NAME:PASSWORD, --user NAME --password PASSWORD, and --user NAME, which asks for the
  * password. */
-static void read_login(struct shell *shell, const struct flag_set *flags, struct client_options *options)
+static int read_login(struct shell *shell, const struct flag_set *flags, struct client_options *options)
 {
     const char *user = flag_string(flags, "user"), *password = flag_string(flags, "password");
     const char *colon = strchr(user, ':');
-    if (user[0] == 0 || options->token != NULL) return;
+    if (user[0] == 0 || options->token != NULL) return SHELL_OK;
     /* The session's password is only valid for the session's user. */
     if (shell->session != NULL && flag_changed(flags, "user") && !flag_changed(flags, "password"))
         password = "";
     options->user = user;
     options->password = password;
-    if (password[0] != 0) return;
+    if (password[0] != 0) return SHELL_OK;
     if (colon != NULL) {
         options->user = arena_string(shell->arena, bytes_of(user, (size_t)(colon - user)));
         options->password = colon + 1;
-        return;
+        return SHELL_OK;
     }
     options->password = known_password(shell, flags, user);
-    if (options->password != NULL) return;
+    if (options->password != NULL) return SHELL_OK;
     struct buf secret = {0};
     /* In etcdtop, name the user in the prompt, because no command line above it shows the user. */
-    shell_read_secret(shell,
-                      shell->streams.ask != NULL ? arena_printf(shell->arena, "Password of %s: ", user)
-                                                 : "Password: ",
-                      &secret);
+    int status =
+        shell_read_secret(shell,
+                          shell->streams.ask != NULL ? arena_printf(shell->arena, "Password of %s: ", user)
+                                                     : "Password: ",
+                          &secret);
     options->password = arena_take_text(shell->arena, &secret);
+    return status;
 }
 
 static int check_limits(struct shell *shell, const struct flag_set *flags)
@@ -329,8 +331,8 @@ static int prepare(struct shell *shell, const struct invocation *line)
     status = discover(shell, flags, options);
     if (status == SHELL_OK) status = check_tls_texts(shell, flags);
     if (status == SHELL_OK) status = context_guard(shell, line, options);
+    if (status == SHELL_OK) status = read_login(shell, flags, options);
     if (status != SHELL_OK) return status;
-    read_login(shell, flags, options);
     /* With an empty password, the client would not log in. Refuse that in the interactive shell; a one-shot
      * command goes on, as etcd's does. */
     if (options->user != NULL && options->password[0] == 0 && shell->streams.manner == SHELL_INTERACTIVE &&

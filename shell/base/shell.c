@@ -1,4 +1,5 @@
 #include "shell/base/shell.h"
+#include "base/utf8_text.h"
 #include "client/access_query.h"
 #include "shell/base/denial.h"
 
@@ -544,8 +545,11 @@ const char *shell_input_path(struct shell *shell, const char *path)
 static bool read_more(struct shell *shell)
 {
     const struct shell_source *in = &shell->streams.in;
-    shell->is_input_too_large = shell->input.size > INPUT_MAX;
-    if (shell->input_ended || in->read == NULL || shell->is_input_too_large) return false;
+    if (shell->input.size > INPUT_MAX)
+        shell->input_problem =
+            "the input is larger than 64 MiB, the limit for one value or line: check what is "
+            "sent to standard input, or split it among several keys";
+    if (shell->input_ended || in->read == NULL || shell->input_problem != NULL) return false;
     uint8_t *at = buf_reserve(&shell->input, READ_SIZE);
     long size = in->read(in->context, at, READ_SIZE);
     if (size <= 0) {
@@ -558,6 +562,7 @@ static bool read_more(struct shell *shell)
 
 bool shell_read_all(struct shell *shell, struct buf *content)
 {
+    shell->input_problem = NULL;
     while (read_more(shell)) {
     }
     buf_append_bytes(content, buf_bytes(&shell->input));
@@ -566,7 +571,7 @@ bool shell_read_all(struct shell *shell, struct buf *content)
     return ended && !shell->interrupted;
 }
 
-bool shell_read_line(struct shell *shell, struct buf *line)
+static bool take_line(struct shell *shell, struct buf *line)
 {
     buf_clear(line);
     for (size_t searched = 0;;) {
@@ -585,14 +590,24 @@ bool shell_read_line(struct shell *shell, struct buf *line)
     return false;
 }
 
+bool shell_read_line(struct shell *shell, struct buf *line)
+{
+    shell->input_problem = NULL;
+    bool is_complete = take_line(shell, line);
+
+    struct bytes text = buf_bytes(line);
+    if (!utf8_text_begin(&text) && shell->input_problem == NULL) {
+        shell->input_problem = "the input " UTF8_TEXT_REFUSAL;
+        buf_clear(line);
+        return false;
+    }
+    if (text.size < line->size) buf_consume(line, line->size - text.size);
+    return is_complete;
+}
+
 int shell_fail_input(struct shell *shell, int status, const char *message)
 {
-    if (!shell->is_input_too_large) return shell_fail(shell, status, "%s", message);
-    return shell_fail(
-        shell, status,
-        "the input is larger than %d MiB, the limit for one value or line: check what is sent to "
-        "standard input, or split it among several keys",
-        INPUT_MAX >> 20);
+    return shell_fail(shell, status, "%s", shell->input_problem != NULL ? shell->input_problem : message);
 }
 
 static void trim_secret(struct buf *secret)
@@ -601,14 +616,14 @@ static void trim_secret(struct buf *secret)
     while (secret->size > 0 && isspace(secret->data[secret->size - 1])) secret->size--;
 }
 
-void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secret)
+int shell_read_secret(struct shell *shell, const char *prompt, struct buf *secret)
 {
     if (shell->streams.ask != NULL) {
         buf_clear(secret);
         if (!shell->streams.ask(shell->streams.context, SHELL_ASKS_SECRET, prompt, secret))
             shell_interrupt(shell);
         trim_secret(secret);
-        return;
+        return SHELL_OK;
     }
 
     /* In the interactive shell, prompt on the error stream, because the output may go to a pipe or a file. */
@@ -633,6 +648,8 @@ void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secr
     buf_append_bytes(secret, buf_bytes(&line));
     trim_secret(secret);
     buf_deinit(&line);
+    return shell->input_problem == NULL ? SHELL_OK
+                                        : shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", shell->input_problem);
 }
 
 bool shell_ask_terminal(void *context, const char *question)

@@ -149,9 +149,9 @@ struct shell {
     struct arena *arena; /* for the current command */
     struct buf input;    /* read from streams.in, but not yet used */
     bool input_ended;
-    bool is_input_too_large; /* the last read has stopped at the limit */
-    bool has_read_secret;    /* a password was read from the input; the frontend clears this flag */
-    bool has_lost_output;    /* writing the output has failed, and that was reported */
+    const char *input_problem; /* why the last read has refused the input; NULL if it has not */
+    bool has_read_secret;      /* a password was read from the input; the frontend clears this flag */
+    bool has_lost_output;      /* writing the output has failed, and that was reported */
 
     bool is_prepared;              /* options and style are set for the current command */
     struct client_options options; /* memory in the arena */
@@ -313,14 +313,14 @@ void shell_log(struct shell *shell, enum log_level level, const char *message, c
 const char *shell_input_path(struct shell *shell, const char *path);
 /* Reads the rest of the input. Returns false after an interrupt, or if there are more than 64 MiB. */
 bool shell_read_all(struct shell *shell, struct buf *content);
-/* Reads one line with its "\n". Returns false if the input ended first, or the line has more than 64 MiB; *line
- * then holds what came before. */
+/* Reads one line of text (base/utf8_text.h) with its "\n". Returns false if the input ended first, or the line has more
+ * than 64 MiB; *line then holds what came before. Also returns false, with an empty *line, if it is not UTF-8. */
 bool shell_read_line(struct shell *shell, struct buf *line);
 /* Like shell_fail, for use after shell_read_all or shell_read_line has returned false. Prints `message`, or
- * its own message if the input exceeded the size limit. */
+ * the reason why the input was refused. */
 int shell_fail_input(struct shell *shell, int status, const char *message);
-/* Prints the prompt, reads one line without echo and removes blanks around it. */
-void shell_read_secret(struct shell *shell, const char *prompt, struct buf *secret);
+/* Prints the prompt, reads one line without echo and removes blanks around it. Returns a shell status. */
+int shell_read_secret(struct shell *shell, const char *prompt, struct buf *secret);
 
 /* Asks whether to continue. Returns true if there is nobody to ask. A command that was declined fails, so
  * that what follows && does not run. */

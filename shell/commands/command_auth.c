@@ -170,27 +170,27 @@ static const struct flag passwd_flags[] = {
 /* Reads the password twice, without echo. SHELL_OK, or 128 after the error was printed. */
 static int ask_password(struct shell *shell, const char *name, struct buf *password)
 {
+    int status = shell_read_secret(shell, arena_printf(shell->arena, "Password of %s: ", name), password);
+    if (status != SHELL_OK) return status;
+    if (password->size == 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS,
+                          shell->interrupted ? "context canceled" : "empty password");
+    if (shell->streams.manner == SHELL_INTERACTIVE && typo_is_command(buf_bytes(password)))
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "expected a password, but this looks like a command");
+
     struct buf again = {0};
-    int status = SHELL_OK;
-    shell_read_secret(shell, arena_printf(shell->arena, "Password of %s: ", name), password);
-    if (password->size == 0) {
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS,
-                            shell->interrupted ? "context canceled" : "empty password");
-    } else if (shell->streams.manner == SHELL_INTERACTIVE && typo_is_command(buf_bytes(password))) {
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "expected a password, but this looks like a command");
-    } else {
+    status =
         shell_read_secret(shell,
                           arena_printf(shell->arena, "Type password of %s again for confirmation: ", name),
                           &again);
-        if (!bytes_equal(buf_bytes(password), buf_bytes(&again)))
-            status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "given passwords are different");
-    }
+    if (status == SHELL_OK && !bytes_equal(buf_bytes(password), buf_bytes(&again)))
+        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "given passwords are different");
     buf_deinit(&again);
     return status;
 }
 
 /* Reads one word from standard input. Empty input is an empty password. */
-static void read_password(struct shell *shell, struct buf *password)
+static int read_password(struct shell *shell, struct buf *password)
 {
     struct buf line = {0};
     shell_read_line(shell, &line);
@@ -198,6 +198,8 @@ static void read_password(struct shell *shell, struct buf *password)
     text += strspn(text, " \t\r\n");
     buf_append(password, text, strcspn(text, " \t\r\n"));
     buf_deinit(&line);
+    return shell->input_problem == NULL ? SHELL_OK
+                                        : shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", shell->input_problem);
 }
 
 static int get_password(struct shell *shell, const struct invocation *line, const char *name, char **result)
@@ -207,7 +209,7 @@ static int get_password(struct shell *shell, const struct invocation *line, cons
     if (flag_bool(&line->flags, "interactive") || shell->streams.ask != NULL)
         status = ask_password(shell, name, &password);
     else
-        read_password(shell, &password);
+        status = read_password(shell, &password);
     *result = arena_take_text(shell->arena, &password);
     return status;
 }

@@ -268,23 +268,24 @@ static struct client_error *follow(struct mirror *mirror, int64_t revision)
 
 /* ---- The command ---- */
 
-static void read_destination_login(struct shell *shell, const struct flag_set *flags,
-                                   struct client_options *options)
+static int read_destination_login(struct shell *shell, const struct flag_set *flags,
+                                  struct client_options *options)
 {
     const char *user = flag_string(flags, "dest-user"), *password = flag_string(flags, "dest-password");
     const char *colon = strchr(user, ':');
     options->user = user[0] != 0 ? user : NULL;
     options->password = password;
     options->token = NULL;
-    if (user[0] == 0 || password[0] != 0) return;
+    if (user[0] == 0 || password[0] != 0) return SHELL_OK;
     if (colon != NULL) {
         options->user = arena_string(shell->arena, bytes_of(user, (size_t)(colon - user)));
         options->password = colon + 1;
-        return;
+        return SHELL_OK;
     }
     struct buf secret = {0};
-    shell_read_secret(shell, "Destination Password: ", &secret);
+    int status = shell_read_secret(shell, "Destination Password: ", &secret);
     options->password = arena_take_text(shell->arena, &secret);
+    return status;
 }
 
 static const char *given(const struct flag_set *flags, const char *name)
@@ -307,8 +308,8 @@ static int open_destination(struct shell *shell, const struct invocation *line,
         .key_file = given(flags, "dest-key"),
         .ca_file = given(flags, "dest-cacert"),
     };
-    read_destination_login(shell, flags, &options);
-    return shell_dial(shell, &options, destination);
+    int status = read_destination_login(shell, flags, &options);
+    return status == SHELL_OK ? shell_dial(shell, &options, destination) : status;
 }
 
 /* Copies the keys and follows them, or only follows them from revision `start` if that is above 1. Keys with a lease are

@@ -85,7 +85,7 @@ static int read_block(struct transaction *transaction, add_fn *add, struct point
     while (status == SHELL_OK) {
         if (!shell_read_line(shell, &line)) {
             status = shell_fail_input(shell, SHELL_BAD_INPUT, "EOF");
-            if (shell->is_input_too_large) break;
+            if (shell->input_problem != NULL) break;
             shell_hint(shell, block == &transaction->failure
                                   ? "the transaction is missing its final blank line, so it was not sent: "
                                     "each of its three parts ends with one"

@@ -1,6 +1,5 @@
 /* auth and member: changes to the data directory of a stopped member (rescue/edit.h). */
 #include "base/escape.h"
-#include "base/utf8_text.h"
 #include "member/repair.h"
 #include "password/password.h"
 #include "rescue/edit.h"
@@ -71,23 +70,24 @@ static struct error *set_password(struct edit *edit, void *context)
     return edit_root_password(edit, buf_bytes(&password->hash));
 }
 
+static int hash_password(struct shell *shell, struct bytes password, struct buf *hash)
+{
+    if (password.size == 0)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: type one, or pipe it in");
+    if (password_hash(password, PASSWORD_COST_DEFAULT, hash)) return SHELL_OK;
+    return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s",
+                      password.size > PASSWORD_SIZE_MAX ? PASSWORD_TOO_LONG : PASSWORD_HAS_ZERO);
+}
+
 static int read_password(struct shell *shell, struct buf *hash)
 {
     bool is_typed = isatty(shell->streams.in.descriptor);
     struct buf first = {0}, second = {0};
-    int status = SHELL_OK;
-    shell_read_secret(shell, is_typed ? "New password for root: " : "", &first);
-    if (is_typed) shell_read_secret(shell, "Type it again: ", &second);
-    struct bytes password = buf_bytes(&first);
-    if (!utf8_text_begin(&password))
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "the password " UTF8_TEXT_REFUSAL);
-    else if (password.size == 0)
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "empty password: type one, or pipe it in");
-    else if (is_typed && !bytes_equal(buf_bytes(&first), buf_bytes(&second)))
+    int status = shell_read_secret(shell, is_typed ? "New password for root: " : "", &first);
+    if (status == SHELL_OK && is_typed) status = shell_read_secret(shell, "Type it again: ", &second);
+    if (status == SHELL_OK && is_typed && !bytes_equal(buf_bytes(&first), buf_bytes(&second)))
         status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "the passwords do not match");
-    else if (!password_hash(password, PASSWORD_COST_DEFAULT, hash))
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s",
-                            password.size > PASSWORD_SIZE_MAX ? PASSWORD_TOO_LONG : PASSWORD_HAS_ZERO);
+    if (status == SHELL_OK) status = hash_password(shell, buf_bytes(&first), hash);
     buf_deinit(&first);
     buf_deinit(&second);
     return status;

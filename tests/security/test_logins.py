@@ -68,6 +68,19 @@ def test_a_new_password_ends_the_old_one_and_its_tokens(root, login):
     assert (login("sue", "suepw"), login("sue", "other")) == (AUTH_FAILED, OK)
 
 
+@pytest.mark.parametrize("words", [["user", "add", "piped"], ["user", "add", "piped-once", "--interactive=false"], ["get", "k"]])
+def test_a_piped_password_may_have_a_byte_order_mark_but_no_other_encoding(root, login, words):
+    def pipe(encoding, status):
+        return root.member.ctl(user, *words, input="rootpw\r\nrootpw\r\n".encode(encoding), text=False, status=status)
+
+    adds = words[0] == "user"
+    user = "--user=root:rootpw" if adds else "--user=root"
+    for encoding in "utf-16", "utf-16-le":
+        assert b"is not UTF-8" in pipe(encoding, 128).stderr
+    pipe("utf-8-sig", 0)
+    assert not adds or login(words[2], "rootpw") == OK
+
+
 def test_an_unknown_name_costs_as_much_as_a_wrong_password(sandbox):
     """Or the time of a refusal would tell which names exist."""
     def cost(name):

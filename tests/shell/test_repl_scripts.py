@@ -36,6 +36,12 @@ def test_a_file_may_have_a_byte_order_mark_but_no_other_encoding(start_shell, sa
     start_shell("-f", path, prompts=False).expect(f"{path}{said}")
 
 
+def test_a_piped_transaction_may_have_a_byte_order_mark_but_no_other_encoding(server):
+    text = "\r\nput a 1\r\n\r\n\r\n"
+    assert server.ctl("txn", input=text.encode("utf-8-sig"), text=False).stdout.startswith(b"SUCCESS")
+    assert b"is not UTF-8" in server.ctl("txn", input=text.encode("utf-16"), text=False, status=3).stderr
+
+
 def test_the_lines_of_a_transaction_stay_together(server):
     server.ctl(input=f"txn\n\nput big {'x' * 70000}\n\nput else 1\n\ntxn --help\nput after 1\n")
     assert server.client.get(b"big").kvs[0].value == b"x" * 70000
