@@ -1,4 +1,5 @@
 /* etcdctl context list, set, use, unset and delete: they edit the file that base/context.h describes. */
+#include "base/arena_text.h"
 #include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/text.h"
@@ -54,6 +55,11 @@ static int run_list(struct shell *shell, const struct invocation *line)
         write_lines(&contexts, shell->arena, &out);
     shell_print_bytes(shell, buf_bytes(&out));
     if (out.size == 0) shell_note(shell, "none");
+    if (contexts.current[0] != 0 && contexts_find(&contexts, contexts.current) == NULL)
+        shell_print_error(
+            shell,
+            "Warning: %s names %s as current, but has no such context; choose one with `context use`\n",
+            contexts.path, arena_escape_line(shell->arena, contexts.current));
     buf_deinit(&out);
     return SHELL_OK;
 }

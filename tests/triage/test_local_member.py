@@ -793,6 +793,14 @@ def test_a_context_of_an_earlier_release_takes_intended_states(sandbox, ctl):
         {"name": "prod", "current": False, "endpoints": "a:1", "far-members": "tokyo-1,tokyo-2", "standby-members": "spare"}]
 
 
+def test_the_list_warns_of_a_current_context_that_does_not_exist(sandbox, ctl):
+    sandbox.path("etcdctl").mkdir()
+    sandbox.path("etcdctl/contexts.yaml").write_text("current: Prod\ncontexts:\n  prod:\n    endpoints: a:1\n")
+    assert "names Prod as current, but has no such context" in ctl("context", "list").stderr
+    ctl("context", "use", "prod")
+    assert ctl("context", "list").stderr == ""
+
+
 def test_an_empty_file_has_no_contexts(sandbox, ctl):
     sandbox.path("etcdctl").mkdir()
     sandbox.path("etcdctl/contexts.yaml").touch()
