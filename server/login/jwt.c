@@ -87,8 +87,8 @@ static struct error *read_key(const struct method *method, const char *path, boo
     if (error == NULL) {
         *key = (is_private ? pem_private_key : pem_public_key)(buf_bytes(&content));
         if (*key == NULL)
-            error = error_new(ERROR_INVALID, "%s contains no %s key in PEM format", path,
-                              is_private ? "private" : "public");
+            error = error_new(ERROR_INVALID, "%s contains no %s key in PEM format%s", path,
+                              is_private ? "private" : "public", pem_encoding_remark(buf_bytes(&content)));
         else if (!fits(method, *key))
             error =
                 error_new(ERROR_INVALID, "the key in %s does not match the method %s", path, method->name);
@@ -96,10 +96,6 @@ static struct error *read_key(const struct method *method, const char *path, boo
     pem_forget(&content);
     return error;
 }
-
-#if OPENSSL_VERSION_NUMBER < 0x30000000L
-#define EVP_PKEY_eq EVP_PKEY_cmp
-#endif
 
 static struct error *read_keys(struct jwt *jwt, const struct jwt_options *options)
 {

@@ -1,6 +1,7 @@
 #include "tls/pem.h"
 
 #include "base/text.h"
+#include "base/utf8_text.h"
 
 #include <openssl/crypto.h>
 #include <openssl/err.h>
@@ -30,7 +31,7 @@ static bool cut_suffix(struct bytes *text, struct bytes suffix)
 static struct bytes cut_line(struct bytes *text)
 {
     struct bytes line = bytes_split(text, '\n');
-    (void)cut_prefix(&line, BYTES_LITERAL("\xef\xbb\xbf"));
+    (void)utf8_text_begin(&line); /* any line may be the first of a file that was appended */
     while (line.size > 0 && line.data[line.size - 1] <= ' ') line.size--;
     return line;
 }
@@ -75,6 +76,11 @@ bool pem_next_block(struct bytes *text, struct bytes *type, struct buf *content)
     return false;
 }
 
+const char *pem_encoding_remark(struct bytes text)
+{
+    return utf8_text_begin(&text) ? "" : "; the file " UTF8_TEXT_REFUSAL;
+}
+
 /* ---- keys ---- */
 
 /* Moves *at into the next DER item if `enters` is set, or else past it. Returns false if there is no item
@@ -116,8 +122,6 @@ static EVP_PKEY *decode_pkcs8_version_2(struct bytes der)
 static EVP_PKEY *decode_private_key(struct bytes der)
 {
     EVP_PKEY *key = d2i_AutoPrivateKey(NULL, &(const uint8_t *){der.data}, (long)der.size);
-    /* OpenSSL 1.1 does not recognize an EC key that leaves out its public part. */
-    if (key == NULL) key = d2i_PrivateKey(EVP_PKEY_EC, NULL, &(const uint8_t *){der.data}, (long)der.size);
     return key != NULL ? key : decode_pkcs8_version_2(der);
 }
 

@@ -137,7 +137,8 @@ static struct error *no_certificate(struct bytes text, const char *path)
     if (bytes_find(text, bytes_of(key, sizeof(key) - 1)) != NULL)
         return error_new(ERROR_INVALID, "tls: failed to find certificate PEM data in certificate input, but "
                                         "did find a private key; PEM inputs may have been switched");
-    return error_new(ERROR_INVALID, "tls: failed to find any PEM data in certificate input (%s)", path);
+    return error_new(ERROR_INVALID, "tls: failed to find any PEM data in certificate input (%s)%s", path,
+                     pem_encoding_remark(text));
 }
 
 static struct error *add_certificate(struct bytes der, const char *path, STACK_OF(X509) * list)
@@ -232,8 +233,8 @@ static struct error *parse_pair(const struct tls_identity_file *identity, STACK_
         TRY(check_no_common_name(sk_X509_value(*list, 0), identity->certificate_file.path));
     *key = pem_private_key(buf_bytes(&identity->key_file.text));
     if (*key == NULL)
-        return error_new(ERROR_INVALID, "tls: failed to find a usable private key in key input (%s)",
-                         identity->key_file.path);
+        return error_new(ERROR_INVALID, "tls: failed to find a usable private key in key input (%s)%s",
+                         identity->key_file.path, pem_encoding_remark(buf_bytes(&identity->key_file.text)));
     if (X509_check_private_key(sk_X509_value(*list, 0), *key) == 1) return NULL;
     ERR_clear_error();
     return error_new(ERROR_INVALID, "tls: private key does not match public key");
@@ -752,7 +753,7 @@ struct error *tls_crl_parse(struct bytes data, STACK_OF(X509_CRL) * *lists)
         return NULL;
     }
     sk_X509_CRL_pop_free(found, X509_CRL_free);
-    return error_new(ERROR_INVALID, "x509: malformed crl");
+    return error_new(ERROR_INVALID, "x509: malformed crl%s", pem_encoding_remark(data));
 }
 
 static int compare_serials(const void *a, const void *b)

@@ -63,6 +63,14 @@ def test_an_authority_is_known_by_its_content(sandbox, certificates, release):
     member.start(f"--trusted-ca-file={authority}").client.put(b"key")
 
 
+@pytest.mark.parametrize("flag", ["--cert-file=", "--key-file=", "--trusted-ca-file=", "--client-crl-file=",
+                                  "--auth-token=jwt,sign-method=ES256,priv-key="])
+def test_a_file_in_utf16_is_refused_as_such(sandbox, certificates, flag):
+    sandbox.path("wide").write_text(new_key(sandbox, "ES256").read_text(), encoding="utf-16")
+    member = sandbox.member(security=certificates.security(mutual=True))
+    assert "is not UTF-8" in run(*member.command(f"{flag}{sandbox.path('wide')}"), "--check-config", status=1).stderr
+
+
 def signed(secret=b"secret", method="HS256", **claims):
     def encoded(data):
         return base64.urlsafe_b64encode(data).rstrip(b"=")
