@@ -22,6 +22,7 @@ struct anchor {
 
 struct reader {
     struct arena *arena;
+    struct bytes text;
     yaml_parser_t parser;
     yaml_event_t event; /* the parser's current event */
     struct anchor *anchors;
@@ -39,12 +40,37 @@ static size_t line_of(const struct reader *reader)
     return reader->event.start_mark.line + 1;
 }
 
+struct document_fault document_fault_of(const yaml_parser_t *parser, struct bytes text)
+{
+    struct document_fault fault = {.line = parser->problem_mark.line + 1,
+                                   .problem = parser->problem != NULL ? parser->problem : "this is not YAML",
+                                   .advice = ""};
+    if (parser->error == YAML_READER_ERROR) { /* of a wrong byte, libyaml knows only the offset */
+        for (size_t i = 0; i < parser->problem_offset && i < text.size; i++)
+            fault.line += text.data[i] == '\n';
+        return fault;
+    }
+
+    /* A key that has no plain space after its colon is noticed only on the next line. */
+    struct bytes previous = BYTES_EMPTY, line = BYTES_EMPTY;
+    for (size_t i = 0; i < fault.line; i++) {
+        previous = line;
+        line = bytes_split(&text, '\n');
+    }
+    const struct bytes no_break_space = BYTES_LITERAL("\xc2\xa0");
+    if (bytes_starts_with(bytes_trim_start(line, " "), BYTES_LITERAL("\t")))
+        fault.advice = "; indent with spaces, not tabs";
+    else if (bytes_find(line, no_break_space) != NULL || bytes_find(previous, no_break_space) != NULL)
+        fault.advice = "; replace the no-break space in this line or the one before with a plain space";
+    return fault;
+}
+
 static struct error *advance(struct reader *reader)
 {
     yaml_event_delete(&reader->event);
     if (yaml_parser_parse(&reader->parser, &reader->event) == 1) return NULL;
-    const char *problem = reader->parser.problem;
-    return malformed(reader->parser.problem_mark.line + 1, problem == NULL ? "unreadable" : problem);
+    struct document_fault fault = document_fault_of(&reader->parser, reader->text);
+    return malformed(fault.line, arena_printf(reader->arena, "%s%s", fault.problem, fault.advice));
 }
 
 /* ---- scalars ---- */
@@ -343,7 +369,7 @@ static struct error *read_document(struct reader *reader, struct document_value 
 
 struct error *document_read(struct arena *arena, struct bytes text, const struct document_value **root)
 {
-    struct reader reader = {.arena = arena};
+    struct reader reader = {.arena = arena, .text = text};
     struct document_value *value = NULL;
     if (yaml_parser_initialize(&reader.parser) == 0)
         return error_new(ERROR_OTHER, "out of memory for the configuration file");

@@ -45,4 +45,15 @@ struct document_entry {
 struct error *document_read(struct arena *arena, struct bytes text, const struct document_value **root)
     __attribute__((warn_unused_result));
 
+/* Why libyaml has stopped. */
+struct document_fault {
+    size_t line;         /* from 1 */
+    const char *problem; /* in libyaml's words */
+    const char *advice;  /* to append to the problem, if an invisible character may be the cause; or "" */
+};
+
+struct yaml_parser_s;
+/* Call this after the parser has failed on `text`. */
+struct document_fault document_fault_of(const struct yaml_parser_s *parser, struct bytes text);
+
 #endif

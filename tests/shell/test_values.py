@@ -246,6 +246,7 @@ def test_the_encryption_configuration_is_read_however_it_was_saved_or_is_refused
         assert "kind: Secret" in decoded(server, key, f"--encryption-config={path}")
     assert "kind: Secret" in decoded(server, key, "--encryption-config=/dev/stdin", input=ENCRYPTION)
     for content, cause in (("kind: Pod\n", 'no list "resources"'), ("a: [\n", "line 2"), ("", "no document"),
+                           ("resources:\n\t- a\n", "indent with spaces"),
                            (encryption({"aescbc": ("k", b"short")}), "has 5 bytes instead of 16, 24 or 32")):
         path.write_text(content)
         assert cause in server.ctl("get", key, f"--encryption-config={path}", status=128).stderr

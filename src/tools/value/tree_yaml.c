@@ -4,6 +4,7 @@
 
 #include "base/cstring.h"
 #include "base/text.h"
+#include "base/yaml_document.h"
 
 #include <ctype.h>
 #include <math.h>
@@ -189,6 +190,7 @@ void tree_write_yaml(struct buf *out, json_t *tree)
 /* ---- reading ---- */
 
 struct reader {
+    struct bytes text;
     yaml_parser_t parser;
     yaml_event_t event; /* the event that was parsed last */
     struct tree_budget budget;
@@ -204,8 +206,8 @@ static struct error *advance(struct reader *reader)
 {
     yaml_event_delete(&reader->event);
     if (yaml_parser_parse(&reader->parser, &reader->event)) return NULL;
-    return error_new(ERROR_INVALID, "line %zu: %s", reader->parser.problem_mark.line + 1,
-                     reader->parser.problem != NULL ? reader->parser.problem : "this is not YAML");
+    struct document_fault fault = document_fault_of(&reader->parser, reader->text);
+    return error_new(ERROR_INVALID, "line %zu: %s%s", fault.line, fault.problem, fault.advice);
 }
 
 /* Converts a scalar. It becomes a number, a boolean or null only if it is spelled as in JSON. */
@@ -281,7 +283,7 @@ static struct error *read_document(struct reader *reader, json_t **tree)
 
 struct error *tree_from_yaml(struct bytes text, json_t **tree, bool *is_whole)
 {
-    struct reader reader = {.is_whole = true};
+    struct reader reader = {.text = text, .is_whole = true};
     json_t *root = NULL;
     if (!yaml_parser_initialize(&reader.parser)) return error_new(ERROR_LIMIT, "no memory for a parser");
     yaml_parser_set_input_string(&reader.parser, text.size == 0 ? (const uint8_t *)"" : text.data, text.size);
