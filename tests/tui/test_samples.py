@@ -1,6 +1,6 @@
 """What users stored with any release still opens: samples/RELEASE/ has runs, links, lessons, settings and recordings.
 
-samples/expected.txt says what each run and lesson must come to. A change of the node or of an installed lesson must not alter that.
+samples/expected.txt says what each must come to. A change of the node or of an installed lesson must not alter that.
 """
 import base64
 import gzip
@@ -78,8 +78,7 @@ def test_settings_apply_and_are_written_with_todays_names(name, etcdtop, sandbox
     top.wait("q quit", absent="settings:")
     top.send(":du", ENTER).wait("▾TOTAL")
     assert top.send(":theme dark", ENTER, ":quit", ENTER).ended() == 0
-    assert sorted(path.read_text().splitlines()) == [
-        "database.sort = MEMBER", "du.sort = TOTAL down", "leases.sort = LEASE", "rules.sort = NAME", "theme = dark"]
+    assert ", ".join(sorted(path.read_text().splitlines())) == EXPECTED[name]
 
 
 @samples("recording.gz")
@@ -87,4 +86,4 @@ def test_a_recording_shows_its_member_until_it_is_killed(name, terminal, tmp_pat
     (tmp_path / "recording").write_bytes(gzip.decompress((SAMPLES / name).read_bytes()))
     replay = terminal(OURS.etcdtop, "--replay", tmp_path / "recording")
     replay.wait("★ leader", "m1")
-    replay.send(">", ">").wait("✖ CRITICAL", "quorum lost")
+    replay.send(">", ">", ">").wait("✖ CRITICAL", "quorum lost", EXPECTED[name])

@@ -1,7 +1,6 @@
 /* The dashboard's input and its results: keys, transactions, streams and names. */
 #include "base/duration.h"
 #include "base/memory.h"
-#include "base/wire.h"
 #include "shell/base/command.h"
 #include "tools/triage/judge/catalogue.h"
 #include "tools/triage/judge/phrase.h"
@@ -470,52 +469,6 @@ static void a_recording_makes_the_same_model(void **state)
     model_free(model);
 }
 
-static void write_record(FILE *file, const struct buf *record)
-{
-    struct buf framed = {0};
-    wire_bytes_field(&framed, 1, buf_bytes(record));
-    fwrite(framed.data, 1, framed.size, file);
-    buf_deinit(&framed);
-}
-
-/* The first releases recorded only the text of a member's failure, not its kind. */
-static void recordings_of_the_first_releases_tell_why_a_member_was_silent(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *words;
-        enum model_trouble trouble;
-    } cases[] = {{"dial tcp 10.0.0.1:2379: connect: connection refused", MODEL_REFUSED},
-                 {"context deadline exceeded", MODEL_HANGS},
-                 {"etcdserver: user name is empty", MODEL_LOGIN}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        char path[] = "/tmp/recording-XXXXXX";
-        FILE *file = fdopen(mkstemp(path), "w");
-        struct buf begin = {0}, answer = {0}, refresh = {0};
-        wire_uint_field(&begin, 1, 1);
-        wire_uint_field(&begin, 14, 1000000000);
-        wire_bytes_field(&begin, 13, BYTES_LITERAL("10.0.0.1:2379"));
-        wire_uint_field(&answer, 3, 1 + ANSWER_STATUS);
-        wire_uint_field(&answer, 4, 5);
-        wire_uint_field(&answer, 6, 1);
-        wire_bytes_field(&answer, 8, bytes_from_string(cases[i].words));
-        wire_uint_field(&refresh, 2, 1);
-        wire_uint_field(&refresh, 4, 6);
-        write_record(file, &begin);
-        write_record(file, &answer);
-        write_record(file, &refresh);
-        fclose(file);
-        struct recording *recording;
-        assert_null(recording_open(path, &recording));
-        assert_int_equal(recording_model(recording)->members[0]->trouble, cases[i].trouble);
-        recording_free(recording);
-        remove(path);
-        buf_deinit(&begin);
-        buf_deinit(&answer);
-        buf_deinit(&refresh);
-    }
-}
-
 /* Records a silent member and, twice, some evidence from its host. */
 static struct recording *record_local_evidence(uint64_t serial, const char *evidence)
 {
@@ -587,22 +540,9 @@ static void settings_of_earlier_releases_get_todays_names(void **state)
 static void a_recording_keeps_why_a_member_was_silent(void **state)
 {
     (void)state;
-    char path[] = "/tmp/recording-XXXXXX";
-    close(mkstemp(path));
-    struct model *model = model_new(1000000000);
-    struct recorder *recorder;
-    struct recording *recording;
-    model_add_endpoint(model, "127.0.0.1:1");
-    assert_null(recorder_open(path, model, &recorder));
-    const struct answer answer = {.kind = ANSWER_STATUS, .serial = 1, .failure = {MODEL_EXPIRED, "no words"}};
-    recorder_answer(recorder, &answer);
-    recorder_refresh(recorder, 1, 1);
-    assert_null(recorder_close(recorder));
-    assert_null(recording_open(path, &recording));
-    assert_int_equal(recording_model(recording)->members[0]->trouble, MODEL_EXPIRED);
+    struct recording *recording = record_local_evidence(1, "");
+    assert_int_equal(recording_model(recording)->members[0]->trouble, MODEL_HANGS);
     recording_free(recording);
-    model_free(model);
-    remove(path);
 }
 
 static void expect_verdict(struct endpoint_hash *hashes, size_t count, const char *part)
@@ -909,7 +849,6 @@ int main(void)
         cmocka_unit_test(settings_are_stored_as_lines),
         cmocka_unit_test(every_theme_distinguishes_good_from_bad),
         cmocka_unit_test(a_recording_makes_the_same_model),
-        cmocka_unit_test(recordings_of_the_first_releases_tell_why_a_member_was_silent),
         cmocka_unit_test(a_recorded_count_of_logged_errors_is_still_a_finding),
         cmocka_unit_test(a_postmortem_that_was_recorded_in_sentences_is_told_once),
         cmocka_unit_test(settings_of_earlier_releases_get_todays_names),

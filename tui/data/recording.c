@@ -34,7 +34,7 @@ enum record_field {
     FIELD_LINE = 12,     /* replaces the next line of that page */
     FIELD_ENDPOINT = 13, /* in the first record: an endpoint that the user gave */
     FIELD_INTERVAL = 14, /* in the first record: the time between refreshes */
-    FIELD_TROUBLE = 15,  /* for FIELD_FAILURE: enum model_trouble. Early recordings lack it. */
+    FIELD_TROUBLE = 15,  /* for FIELD_FAILURE: enum model_trouble */
 };
 
 enum { VERSION = 1, FILE_SIZE_MAX = 1024 * 1024 * 1024 };
@@ -234,29 +234,6 @@ struct upgrade {
     struct pages stories; /* each member's last postmortem in sentences */
 };
 
-/* Classifies a failure that was recorded without FIELD_TROUBLE. */
-static enum model_trouble trouble_of_words(const char *text)
-{
-    static const struct {
-        const char *part;
-        enum model_trouble trouble;
-    } signs[] = {
-        {"connection refused", MODEL_REFUSED},
-        {"user name is empty", MODEL_LOGIN},
-        {"authentication failed", MODEL_LOGIN_REFUSED},
-        {"invalid auth token", MODEL_LOGIN_REFUSED},
-        {"permission denied", MODEL_FORBIDDEN},
-        {"expired", MODEL_EXPIRED},
-        {"tls: ", MODEL_TLS},
-        {"x509: ", MODEL_TLS},
-        {"dial tcp", MODEL_UNREACHABLE}, /* a timeout, or no route to the host */
-        {"deadline exceeded", MODEL_HANGS},
-    };
-    for (size_t i = 0; i < ARRAY_COUNT(signs); i++)
-        if (strstr(text, signs[i].part) != NULL) return signs[i].trouble;
-    return MODEL_OTHER_TROUBLE;
-}
-
 /* Release 0.3 recorded a postmortem as finished sentences, such as "cause: its disk is full". They cannot be judged
  * again, so they become events whenever they change. */
 static void add_story_as_events(struct recording *recording, struct upgrade *upgrade,
@@ -382,10 +359,7 @@ static bool read_step(struct recording *recording, struct pages *pages, struct b
         if (field.number == FIELD_NOW) answer->now = (int64_t)field.value;
         if (field.number == FIELD_WALL) answer->wall = (int64_t)field.value;
         if (field.number == FIELD_ROUND_TRIP) answer->round_trip = (int64_t)field.value;
-        if (field.number == FIELD_FAILURE) {
-            const char *why = arena_string(recording->arena, field.bytes);
-            answer->failure = (struct model_failure){trouble_of_words(why), why};
-        }
+        if (field.number == FIELD_FAILURE) answer->failure.why = arena_string(recording->arena, field.bytes);
         if (field.number == FIELD_TROUBLE && field.value < MODEL_TROUBLES)
             answer->failure.trouble = (enum model_trouble)field.value;
         if (field.number == FIELD_MESSAGE) {

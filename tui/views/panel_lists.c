@@ -166,25 +166,6 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
     if (area.height >= 2) write_advice(canvas, &area, model);
 }
 
-/* ---- a panel of plain text lines ---- */
-
-void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *title, struct bytes text,
-                      size_t more)
-{
-    struct panel area = panel_inside(panel);
-    int x = panel_draw(canvas, panel, STYLE_TITLE, title);
-    while (text.size > 0) {
-        struct bytes line = bytes_split(&text, '\n');
-        if (area.height > 0)
-            canvas_middle(canvas, area.x, panel_cut_rows(&area, 1).y, area.width, STYLE_NORMAL, line);
-        else
-            more++;
-    }
-    char remark[48];
-    snprintf(remark, sizeof(remark), "and %zu more", more);
-    if (more > 0) panel_remark(canvas, panel, x, STYLE_DIM, remark);
-}
-
 /* ---- Events ---- */
 
 void panel_draw_event(struct canvas *canvas, struct panel row, const struct model_event *event)

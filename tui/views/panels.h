@@ -76,9 +76,6 @@ bool panel_client_only_polls(const Cetcdpb__Client *client, const Cetcdpb__Clien
 void panel_add_caller(struct short_names *names, const Cetcdpb__Caller *caller);
 void panel_draw_clients(struct canvas *canvas, struct panel panel, const struct model *model);
 void panel_draw_space(struct canvas *canvas, struct panel panel, const struct model *model);
-/* Draws lines of text, each ending in a newline. `more` is the number of lines that the caller has left out. */
-void panel_draw_lines(struct canvas *canvas, struct panel panel, const char *title, struct bytes text,
-                      size_t more);
 /* Draws one event on a single row, without a frame. */
 void panel_draw_event(struct canvas *canvas, struct panel row, const struct model_event *event);
 
