@@ -67,10 +67,6 @@ def give_back(port):
     _given_back.append(port)
 
 
-def free_ports(count):
-    return [free_port() for _ in range(count)]
-
-
 def _socket_inodes(pid):
     inodes = set()
     for descriptor in os.listdir(f"/proc/{pid}/fd"):

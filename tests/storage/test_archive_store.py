@@ -46,6 +46,17 @@ def assert_held(member):
     assert member.ctl("get", "precious", "--consistency=s", "--command-timeout=300ms", status=None).returncode != 0
 
 
+def lose_the_data(sandbox):
+    """Returns the stopped member, its backup directory, and the files there."""
+    member, directory = archiving(sandbox, *BRISK)
+    member.client.put(b"precious")
+    wait_for_backup(member, directory, "precious")
+    member.stop()
+    former = {*directory.glob("*.db"), *directory.glob("archive/*/*")}
+    shutil.rmtree(member.data)
+    return member, directory, former
+
+
 def test_an_empty_start_is_undone_by_a_restore(sandbox):
     member, directory = archiving(sandbox, *BRISK)
     member.client.put(b"precious")
@@ -59,12 +70,7 @@ def test_an_empty_start_is_undone_by_a_restore(sandbox):
 
 
 def test_an_empty_start_that_has_served_keeps_the_former_data_and_goes_on(sandbox):
-    member, directory = archiving(sandbox, *BRISK)
-    member.client.put(b"precious")
-    wait_for_backup(member, directory, "precious")
-    member.stop()
-    former = {*directory.glob("*.db"), *directory.glob("archive/*/*")}
-    shutil.rmtree(member.data)
+    member, directory, former = lose_the_data(sandbox)
     assert_held(member)
     member.stop()
 
@@ -79,12 +85,7 @@ def test_an_empty_start_that_has_served_keeps_the_former_data_and_goes_on(sandbo
 
 
 def test_an_empty_start_serves_nobody_until_it_is_accepted(sandbox):
-    member, directory = archiving(sandbox, *BRISK)
-    member.client.put(b"precious")
-    wait_for_backup(member, directory, "precious")
-    member.stop()
-    former = {*directory.glob("*.db"), *directory.glob("archive/*/*")}
-    shutil.rmtree(member.data)
+    member, directory, former = lose_the_data(sandbox)
 
     for _ in "first", "second":
         assert_held(member)
