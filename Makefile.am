@@ -29,6 +29,8 @@ SOAK_TARGETS =
 
 # Link order: a library comes before those it uses.
 BASE_LIBS = libbase.a
+# Every program has libbase.a, which needs OpenSSL for base64.
+LIBS += $(OPENSSL_LIBS)
 # For main programs and tests of everything up to the node.
 PROTO_LIBS = libproto.a $(PROTOBUF_C_LIBS)
 

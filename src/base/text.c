@@ -508,8 +508,8 @@ void text_humanize_bytes(struct buf *out, uint64_t size)
 
 /* --- hexadecimal and base64 ---
  *
- * base64 is written here, because the browser's build has neither OpenSSL nor libsodium, and because their decoders
- * refuse forms that Go accepts: the first the URL alphabet and missing padding, the second stray bits at the end. */
+ * base64 is decoded here, because the node needs that in the browser, which has neither OpenSSL nor libsodium. Their
+ * decoders also refuse forms that Go accepts: OpenSSL the URL alphabet and missing padding, libsodium stray bits. */
 
 void text_hex(struct buf *out, struct bytes bytes)
 {
@@ -532,21 +532,6 @@ bool text_parse_hex(struct bytes text, uint64_t *value)
         *value = *value << 4 | (uint64_t)digit;
     }
     return true;
-}
-
-void text_base64(struct buf *out, struct bytes bytes)
-{
-    static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    size_t size = (bytes.size + 2) / 3 * 4;
-    uint8_t *at = buf_reserve(out, size);
-    for (size_t i = 0; i < bytes.size; i += 3) {
-        size_t present = bytes.size - i < 3 ? bytes.size - i : 3;
-        uint32_t group = 0;
-        for (size_t k = 0; k < 3; k++) group = group << 8 | (k < present ? bytes.data[i + k] : 0);
-        for (size_t k = 0; k < 4; k++)
-            *at++ = k <= present ? (uint8_t)alphabet[group >> (18 - 6 * k) & 63] : '=';
-    }
-    out->size += size;
 }
 
 /* The value of a digit in either alphabet; 255 if it is none. */
