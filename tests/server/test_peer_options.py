@@ -41,13 +41,13 @@ def test_rare_heartbeats_cause_little_traffic(slow):
     for member in slow:
         member.wait_until_ready()  # after this read it has all entries
     began, before = time.monotonic(), leader.metric("etcd_network_peer_sent_bytes_total")
-    time.sleep(3)
+    time.sleep(6)
     assert (leader.metric("etcd_network_peer_sent_bytes_total") - before) / (time.monotonic() - began) < 333
 
 
 def test_rare_heartbeats_leave_a_quiet_time_exact(slow):
-    """The question makes the members read often for a minute, so this must follow the test of their traffic."""
-    time.sleep(3)  # with the previous test, the last read is older than TIME_READING_GAP_MAX
+    """The question makes the members read often for a minute, so this must follow the test of their traffic.
+    After that test, the last read is older than TIME_READING_GAP_MAX."""
     slow.followers()[0].ctl("get", "key", f"--at={datetime.now(timezone.utc).isoformat()}")
 
 
