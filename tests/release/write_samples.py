@@ -136,7 +136,9 @@ def main(version, folder):
         finally:
             for process in release.processes:
                 end(process, signal.SIGKILL)
-        subprocess.run("rm -rf m1 m2 m3 peer:* fenced/member/flight */member/wal/*.tmp && find . -size +100k -exec fallocate --dig-holes {} ';'", shell=True, check=True)
+        subprocess.run("rm -rf m1 m2 m3 peer:* fenced/member/flight */member/wal/*.tmp", shell=True, check=True)
+        # tar leaves out only holes, and preallocated zeros are none.
+        subprocess.run(["find", ".", "-size", "+100k", "-exec", "sh", "-c", 'cp -p --sparse=always "$0" copy && mv copy "$0"', "{}", ";"], check=True)
         subprocess.run(["tar", "--sparse", "--sort=name", "--numeric-owner", "-cJf", SAMPLES / f"{version}.tar.xz", "."], check=True)
 
 
