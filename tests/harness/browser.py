@@ -9,7 +9,10 @@ from harness.waiting import wait_for
 
 CHROMIUM = shutil.which("chromium")
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-         "--disable-component-update", "--disable-sync", "--host-resolver-rules=MAP * ~NOTFOUND", "--remote-debugging-pipe"]
+         "--disable-component-update", "--disable-sync", "--host-resolver-rules=MAP * ~NOTFOUND", "--remote-debugging-pipe",
+         # The browser's own pages, and those that it keeps in reserve, would take half of the time for opening ours.
+         "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton,BackForwardCache,"
+         "SpareRendererForSitePerProcess", "about:blank"]
 
 # The middle of the first visible element with this selector and text, or another point of it that nothing covers.
 FIND = """((selector, text) => {

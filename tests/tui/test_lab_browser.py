@@ -159,17 +159,19 @@ BY_MOUSE = {
 
 
 @live
-@pytest.mark.parametrize("lesson", sorted((SOURCE / "tui/lab/lessons").glob("*.lesson")), ids=lambda path: path.stem)
-def test_a_lesson_is_played_with_the_mouse_alone(browser, lesson):
+@pytest.mark.timeout(3600)
+def test_each_lesson_is_played_with_the_mouse_alone(browser):
     browser.open(FREE_PLAY, motion="reduce")
-    browser.click("#lessons")
-    number, title = int(lesson.name[:2]), re.search("^title: (.*)", lesson.read_text(encoding="utf-8"), re.MULTILINE)[1]
-    browser.click("dialog button", f"{number}. {title}")
-    tasks = iter(BY_MOUSE[number])
-    while go_to_task(browser):
-        assert not re.search(r"\b[Pp]ress\b|\bEnter\b| :\w", browser.text("#texts"))
-        solve(browser, next(tasks))
-    assert next(tasks, None) is None
+    for lesson in sorted((SOURCE / "tui/lab/lessons").glob("*.lesson")):
+        print(lesson.stem)
+        browser.click("#lessons")
+        number, title = int(lesson.name[:2]), re.search("^title: (.*)", lesson.read_text(encoding="utf-8"), re.MULTILINE)[1]
+        browser.click("dialog button", f"{number}. {title}")
+        tasks = iter(BY_MOUSE[number])
+        while go_to_task(browser):
+            assert not re.search(r"\b[Pp]ress\b|\bEnter\b| :\w", browser.text("#texts"))
+            solve(browser, next(tasks))
+        assert next(tasks, None) is None
 
 
 @live

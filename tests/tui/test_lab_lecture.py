@@ -87,15 +87,10 @@ def test_page_down_alone_ends_a_lesson_in_a_terminal(lab, lesson):
     pytest.fail(session.text())
 
 
-@live
-@in_chromium
-@pytest.mark.parametrize("lesson", LESSONS, ids=lambda path: path.stem)
-def test_page_down_alone_ends_a_lesson_on_a_projector_and_every_slide_is_readable(browser, lesson):
-    open_anew(browser)
-    # The test moves the page's clock, so that a busy machine sees the same moments of each scene.
-    browser.value("window.requestAnimationFrame = () => 0")
+def present(browser, lesson):
+    print(lesson.stem)
     do(browser, f"lesson {int(lesson.name[:2])}")
-    browser.press("j")
+    assert "The lesson is over" not in browser.text("#texts")
     for _ in range(PRESSES_MAX):
         assert browser.value(FLAWS) == []
         assert "action:" not in browser.text("#texts")
@@ -113,6 +108,18 @@ def test_page_down_alone_ends_a_lesson_on_a_projector_and_every_slide_is_readabl
         if right and not browser.value("state.isBad"):  # homework waits for a second press
             assert f"✓ {right}" in browser.text("#texts")
     pytest.fail(browser.text("#texts"))
+
+
+@live
+@in_chromium
+@pytest.mark.timeout(7200)
+def test_page_down_alone_ends_each_lesson_on_a_projector_and_every_slide_is_readable(browser):
+    open_anew(browser)
+    # The test moves the page's clock, so that a busy machine sees the same moments of each scene.
+    browser.value("window.requestAnimationFrame = () => 0")
+    browser.press("j")
+    for lesson in LESSONS:
+        present(browser, lesson)
 
 
 @live
@@ -155,19 +162,19 @@ def test_random_typed_logs_are_shown_whole_with_clients_on_their_side(browser):
 @live
 @in_chromium
 @pytest.mark.parametrize("language", ["en", "zh"])
-@pytest.mark.parametrize("figure", ["6", "7", "8a", "8b", "8c", "8d", "8e"])
-def test_the_fates_need_no_scrolling_and_a_remote_shows_all_answers(browser, figure, language):
+def test_the_fates_need_no_scrolling_and_a_remote_shows_all_answers(browser, language):
     fits = "{}.getBoundingClientRect().bottom <= $('answers').getBoundingClientRect().bottom + 1"
     open_anew(browser)
     browser.value(f"setLanguage('{language}')")
-    do(browser, f"figure {figure}", "projector on", "questions")
-    assert browser.value(fits.format("$('answers').querySelector('h3:last-of-type').previousSibling"))
+    for figure in "6", "7", "8a", "8b", "8c", "8d", "8e":
+        do(browser, f"figure {figure}", "projector on", "questions")
+        assert browser.value(fits.format("$('answers').querySelector('h3:last-of-type').previousSibling")), figure
 
-    if not browser.value(fits.format("$('answers').lastChild")):
+        if not browser.value(fits.format("$('answers').lastChild")):
+            browser.press("PageDown")
+        assert is_seen(browser, "#answers") and browser.value(fits.format("$('answers').lastChild")), figure
         browser.press("PageDown")
-    assert is_seen(browser, "#answers") and browser.value(fits.format("$('answers').lastChild"))
-    browser.press("PageDown")
-    assert not is_seen(browser, "#answers")
+        assert not is_seen(browser, "#answers"), figure
 
 
 @live
