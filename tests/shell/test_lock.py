@@ -25,10 +25,11 @@ def is_running(pid):
 
 
 class Job:
-    def __init__(self, sandbox, endpoints, ttl, script=STUBBORN, **popen):
+    def __init__(self, sandbox, endpoints, ttl, script=STUBBORN):
+        """In a process group of its own: an orphaned group gets SIGHUP if the job ends while any other of its processes is stopped."""
         self.folder = sandbox.folder
         self.holder = sandbox.spawn(OURS.etcdctl, f"--endpoints={endpoints}", "lock", f"--ttl={ttl}", "name", "--", "sh", "-c", script,
-                                    cwd=self.folder, **popen)
+                                    cwd=self.folder, process_group=0)
         self.holder.wait_for_log("begun")
 
     def processes(self):
@@ -73,7 +74,7 @@ def test_a_job_that_succeeds_without_its_lock_is_no_success(server):
 
 @pytest.mark.parametrize("kill", [os.kill, os.killpg])
 def test_the_job_ends_when_etcdctl_is_killed(sandbox, server, kill):
-    job = Job(sandbox, server.address, ttl=6000, start_new_session=True)
+    job = Job(sandbox, server.address, ttl=6000)
     kill(job.holder.process.pid, signal.SIGKILL)
     wait_for("the job has ended", lambda: job.processes() == [])
     job.holder.ended()
