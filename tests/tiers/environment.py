@@ -27,7 +27,7 @@ _INHERITED = (
     # for benchmarks; the runners of tests replace them
     "TMPDIR", "GOMAXPROCS",
     # options of single tests
-    "SEED", "TEST_SEED", "SIM_*", "FUZZ_SEEDS", "DAMAGE_*", "ALL_SLIPS", "KEEP", "KEEP_DRAWS", "RECORD_FACTS",
+    "SEED", "TEST_SEED", "SIM_*", "FUZZ_SEEDS", "DAMAGE_*", "ALL_SLIPS", "KEEP", "KEEP_DRAWS", "RECORD_FACTS", "WALK_VIEW",
     # options of the tools that run and observe the tests
     "PYTEST_*", "TESTS_BEGAN_AT", "?SAN_OPTIONS", "UBSAN_OPTIONS", "COVERAGE_FOLDER", "GCOV_*",
 )
