@@ -103,7 +103,7 @@ def test_the_others_find_a_member_at_its_new_peer_url(cluster):
 
 
 @pytest.mark.parametrize("updates_first", [False, True], ids=["one by one", "all updates first"])
-@pytest.mark.parametrize("asked", [0, 1, 2])
+@pytest.mark.parametrize("asked", [0, pytest.param(1, marks=pytest.mark.soak), 2])
 def test_the_peer_urls_move_to_https(cluster, certificates, updates_first, asked):
     """Meanwhile, members without certificates cannot dial those that have moved."""
     def update(member):

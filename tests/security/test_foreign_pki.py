@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import pytest
 from harness.certificates import Authority, Pair, Security
+from harness.options import scale
 from harness.programs import ETCD35, OURS, run
 from harness.waiting import wait_for
 
@@ -96,7 +97,7 @@ def test_a_missed_renewal_of_a_short_lived_certificate_is_reported(sandbox):
     assert Site(sandbox, STYLES["vault"], used=0.95).findings() == ["certificate-expires"]
 
 
-@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("style", scale(["cfssl", "spire"], in_soak=STYLES))  # these two differ in every trait
 @pytest.mark.parametrize("order", list(itertools.permutations(STEPS)), ids="-".join)
 def test_a_ca_is_trusted_until_it_is_retired(sandbox, style, order):
     site, pki = Site(sandbox, STYLES[style]), STYLES[style]

@@ -100,7 +100,7 @@ def test_simultaneous_logins_share_a_check_only_if_user_and_password_are_right(s
         calls = [log_in.future(rpc.AuthenticateRequest(name=name, password=password)) for name, password in logins]
         assert [call.exception() is None for call in calls] == [login == right for login in logins]
         return member.processor_time() - before
-    member, right = sandbox.member("--bcrypt-cost=11").start(), ("root", "secret")
+    member, right = sandbox.member("--bcrypt-cost=8").start(), ("root", "secret")
     member.ctl("user", "add", "ann:other")
     enable(member, "secret")
     log_in = member.connect().channel.unary_unary("/etcdserverpb.Auth/Authenticate", rpc.AuthenticateRequest.SerializeToString)

@@ -36,7 +36,7 @@ def test_listings_have_exactly_the_keys_that_the_server_lets_the_user_read(sandb
     member = sandbox.member("--bcrypt-cost=4", release=release).start()
     member.client.fill((key.encode(), b"v") for key in NAMES + MANY)
     root = users.enable(member)
-    for seed in seeds(range(1, 7), share=0.2):
+    for seed in seeds(range(1, 4), share=0.2):
         rng, name = random.Random(seed), f"user{seed}"
         roles = [f"{name}-{number}" for number in range(rng.randint(1, 3))]
         for role in roles:

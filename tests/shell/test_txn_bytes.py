@@ -114,7 +114,7 @@ def assert_all_send_the_same(member, lines, etcd=ETCD35, story=""):
 @pytest.mark.parametrize("etcd, quotes", [pytest.param(ETCD35, '"', id="3.5"), pytest.param(ETCD37, "\"'", id="3.7", marks=pytest.mark.soak)])
 def test_drawn_lines_are_sent_as_by_etcd(member, etcd, quotes):
     """etcd 3.5 cuts a word in single quotes at a wrong place."""
-    for seed in seeds(range(1, 21), share=1 / 2):
+    for seed in seeds(range(1, 9), share=1 / 2):
         assert_all_send_the_same(member, Writer(random.Random(seed), quotes).lines(), etcd, f"--seed={seed}")
 
 

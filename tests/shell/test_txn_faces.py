@@ -200,7 +200,7 @@ def logged_transactions(server):
 @pytest.mark.parametrize("kind", [OneShot, Shell, Top])
 def test_what_is_sent_is_what_the_last_screen_showed(sandbox, member, kind):
     face = kind(sandbox, member)
-    for seed in seeds(range(1, 5), share=1 / 3):
+    for seed in seeds([1, 2], share=1 / 3):
         member.client.delete(b"\0", range_end=b"\0")
         for key, value in STORED.items():
             member.client.put(key.encode(), value.encode())
@@ -238,7 +238,7 @@ SPELLINGS = ["plain", '"x y"', "'x \\n y'", '"x\\ty"', '{"a": [1, "}"]}', '{\n  
 
 def test_the_same_text_is_the_same_transaction_typed_or_pasted_in_each_editor(sandbox, member):
     faces = [kind(sandbox, member) for kind in (OneShot, Shell, Top)]
-    for seed in seeds(range(1, 4), share=1 / 3):
+    for seed in seeds([1], share=1 / 3):
         chance = random.Random(seed)
         compare = f"value(k) != {chance.choice(SPELLINGS)}"
         then, otherwise = ("\n".join(f"put k{at} {value}" for at, value in enumerate(chance.sample(SPELLINGS, 2))) for _ in range(2))

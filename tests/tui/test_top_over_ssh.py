@@ -1,7 +1,7 @@
 """Twenty daily jobs, done over ssh on a host that has only busybox and the copied programs (harness/bare_host.py).
 
 The host knows neither the terminal nor any locale. Each job is done by root, and by a guest whose etcd user may read and write
-only /app/, on our server and on etcd. Afterwards the whole store must be as the job's row says.
+only /app/, on our server and, in the soak, on etcd. Afterwards the whole store must be as the job's row says.
 """
 import json
 
@@ -226,7 +226,7 @@ def host(module_sandbox):
     return made
 
 
-@pytest.fixture(scope="module", params=[OURS, ETCD35])
+@pytest.fixture(scope="module", params=[OURS, pytest.param(ETCD35, marks=pytest.mark.soak)])
 def protected(request):
     """A member with both users, and a client of root."""
     with Sandbox(in_memory=True) as sandbox:

@@ -5,8 +5,8 @@ import threading
 
 import pytest
 from harness import users
+from harness.options import scale
 from harness.programs import ETCD35, OURS, built, run
-from harness.sandbox import Sandbox
 from harness.waiting import wait_for
 
 LONG = "/app/services/checkout-europe-west/instances/"
@@ -19,6 +19,8 @@ EXPIRING = {
     "clients (child)",  # a connection is listed only while its load stands out, and the walk's own load varies
 }
 VIEW_LIMIT = 300  # seconds for one view. The whole walk takes many minutes, and more with each new view.
+USUAL_WALKS = [(OURS, "root", 80, 24), (OURS, "alice", 120, 36), (ETCD35, "root", 120, 36)]
+ALL_WALKS = [(release, user, *size) for release in (OURS, ETCD35) for user in ("root", "alice") for size in ((80, 24), (120, 36))]
 
 
 def furnish(sandbox, cluster, release):
@@ -47,21 +49,20 @@ def furnish(sandbox, cluster, release):
     return root
 
 
-@pytest.fixture(scope="module", params=[OURS, ETCD35])
-def furnished(request):
-    with Sandbox(in_memory=True) as sandbox:
-        every_request_is_slow = ["--warning-unary-request-duration=1us"] if request.param is OURS else []
-        cluster = sandbox.cluster([request.param] * 3, "--bcrypt-cost=4", "--auth-token-ttl=3600", *every_request_is_slow).start()
-        root, ended = furnish(sandbox, cluster, request.param), threading.Event()
+@pytest.fixture
+def furnished(sandbox, release):
+    every_request_is_slow = ["--warning-unary-request-duration=1us"] if release is OURS else []
+    cluster = sandbox.cluster([release] * 3, "--bcrypt-cost=4", "--auth-token-ttl=3600", *every_request_is_slow).start()
+    root, ended = furnish(sandbox, cluster, release), threading.Event()
 
-        def keep_writing():
-            while not ended.wait(2):
-                root.put(b"/app/color", b"green")
-        writer = threading.Thread(target=keep_writing)
-        writer.start()
-        yield request.param, cluster
-        ended.set()
-        writer.join()
+    def keep_writing():
+        while not ended.wait(2):
+            root.put(b"/app/color", b"green")
+    writer = threading.Thread(target=keep_writing)
+    writer.start()
+    yield cluster
+    ended.set()
+    writer.join()
 
 
 def wait_until_walked(walker, report):
@@ -77,12 +78,10 @@ def wait_until_walked(walker, report):
 
 @pytest.mark.long
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("user", ["root", "alice"])
-@pytest.mark.parametrize("width, height", [(80, 24), (120, 36)])
-def test_every_view_row_and_action(sandbox, furnished, user, width, height):
-    release, cluster = furnished
+@pytest.mark.parametrize("release, user, width, height", scale(USUAL_WALKS, in_soak=ALL_WALKS))
+def test_every_view_row_and_action(sandbox, furnished, release, user, width, height):
     report = sandbox.path("report")
-    walker = sandbox.terminal(built("tests/tui/walker"), f"--endpoints={cluster[0].endpoint}", f"--user={user}:pw", "--interval=100ms",
+    walker = sandbox.terminal(built("tests/tui/walker"), f"--endpoints={furnished[0].endpoint}", f"--user={user}:pw", "--interval=100ms",
                               width=width, height=height, XDG_CONFIG_HOME=sandbox.folder, WALK_REPORT=report)
     wait_until_walked(walker, report)
     text = report.read_text()
