@@ -9,6 +9,7 @@
 #include "member/marker_files.h"
 #include "net/notify.h"
 #include "server/engine/rpc.h"
+#include "server/maintenance/start_check.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -38,6 +39,7 @@ static void serve_clients(struct loop *loop, struct loop_task *task)
     check->is_published = true;
     if (check->under_way || check->error != NULL || server->is_stopping) return;
     if (metric_gauge_read(&server->metrics.is_held) != 0 || server->self_monitor.is_serving) return;
+    start_check_save_founding(server->start_check);
     server->self_monitor.is_serving = true;
     self_monitor_measure(server);
     atomic_store(&server->services.is_open, true);
@@ -49,6 +51,23 @@ void lifecycle_release_clients(void *context)
 {
     struct server *server = context;
     if (server->initial_check.is_published) serve_clients(server->control, &server->published);
+}
+
+static void follow_standing(struct loop *loop, struct loop_task *task)
+{
+    struct server *server = CONTAINER(task, struct server, standing);
+    (void)loop;
+    atomic_store(&server->is_standing_posted, false);
+    if (server->is_stopping) return;
+
+    start_check_save_founding(server->start_check);
+    start_check_set_contested(server->start_check, peers_are_contested(server->peer.peers));
+}
+
+void lifecycle_standing_changed(void *context)
+{
+    struct server *server = context;
+    if (!atomic_exchange(&server->is_standing_posted, true)) loop_post(server->control, &server->standing);
 }
 
 static void on_published(void *context)
@@ -176,6 +195,7 @@ void lifecycle_catch_signals(struct server *server)
 void lifecycle_init(struct server *server)
 {
     server->published.run = serve_clients;
+    server->standing.run = follow_standing;
     server->removed.run = removal_begins;
     server->told_removed.run = stop_removed_member;
 }

@@ -322,6 +322,8 @@ static struct error *make_peers(struct server *server)
         .snap_metrics = &server->snap_metrics,
         .now = now_nanoseconds,
         .on_removed = lifecycle_told_removed,
+        .on_standing = lifecycle_standing_changed,
+        .may_be_stray = start_check_may_be_stray(&server->member, options),
         .context = server,
     };
     io->peers = peers_new(&config);

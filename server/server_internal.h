@@ -143,6 +143,8 @@ struct server {
     atomic_bool is_purge_posted;
     bool is_purge_wanted; /* after the round that is under way */
     struct loop_task published, removed, told_removed;
+    struct loop_task standing; /* posted by lifecycle_standing_changed */
+    atomic_bool is_standing_posted;
     int64_t dismissed_at; /* control loop: when a removed member leaves its peers; 0: it is not removed */
     struct engine_task give_up;
     const char *running_at;  /* in a dry run, a peer address that is in use; or NULL */
@@ -193,6 +195,8 @@ void lifecycle_init(struct server *server);
 void lifecycle_connect_engine(struct server *server, struct engine_config *config);
 /* Lets the clients in if nothing else holds them back. For start_check_config.on_release. */
 void lifecycle_release_clients(void *context);
+/* For peers_config.on_standing. Any thread. */
+void lifecycle_standing_changed(void *context);
 void lifecycle_catch_signals(struct server *server);
 /* Another member reports that this one has been removed, and refuses to talk to it. Any thread. */
 void lifecycle_told_removed(void *context);

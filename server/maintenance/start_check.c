@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "fs/output_file.h"
+#include "member/image.h"
 #include "member/marker_files.h"
 #include "net/loop.h"
 #include "server/maintenance/earlier_data.h"
@@ -41,6 +42,8 @@ struct start_check {
     struct cluster_initial initial;
 
     bool may_be_apart, is_apart;
+    bool is_contested;
+    uint64_t saved_founding;
     struct inquiry {
         uv_work_t work;
         bool is_pending; /* until it has shown that no other cluster answers */
@@ -189,7 +192,8 @@ static void list_peers(const struct start_check *check, struct cluster_urls *url
 
 static void update_hold(struct start_check *check)
 {
-    bool is_held = check->inquiry.is_pending || (check->state != FORMER_NONE && check->holds);
+    bool is_held =
+        check->inquiry.is_pending || check->is_contested || (check->state != FORMER_NONE && check->holds);
     bool was_held = metric_gauge_read(check->config.is_held) != 0;
     metric_set(check->config.is_held, is_held);
     if (was_held && !is_held) check->config.on_release(check->config.context);
@@ -227,6 +231,31 @@ struct error *start_check_ask_peers(struct start_check *check)
     inquiry->is_pending = false;
     update_hold(check);
     return NULL;
+}
+
+/* ---- other clusters that claim this member ---- */
+
+bool start_check_may_be_stray(const struct member *member, const struct options *options)
+{
+    int64_t revision = 0;
+    if (!options->is_initial_cluster_implied && !names_other_members(options)) return false;
+    return call_succeeds(member_newest_revision(member->backend, &revision)) && revision <= 1;
+}
+
+void start_check_set_contested(struct start_check *check, bool is_contested)
+{
+    check->is_contested = is_contested;
+    update_hold(check);
+}
+
+/* A failure must not stop the member: the next start finds the founding in the log, or learns it from the leader. */
+void start_check_save_founding(struct start_check *check)
+{
+    const struct member *member = check->config.member;
+    uint64_t founding = (uint64_t)metric_gauge_read(&engine_node_metrics(check->config.engine)->founding);
+    if (!node_founding_is_known(founding) || founding == check->saved_founding) return;
+    if (member_is_in_place(member) && call_succeeds(marker_save_founding(member, founding)))
+        check->saved_founding = founding;
 }
 
 /* ---- detecting an empty start while backups hold earlier data ---- */
@@ -425,6 +454,7 @@ struct start_check *start_check_new(const struct start_check_config *config)
     struct start_check *check = mem_zalloc(1, sizeof(*check));
     check->config = *config;
     check->timer.run = step;
+    check->saved_founding = member->recovery.founding;
     check->note_path = mem_printf("%s/former", member->directory.member);
 
     /* After the first start, a member runs even with a malformed --initial-cluster. */

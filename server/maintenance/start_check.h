@@ -51,6 +51,9 @@ struct start_check_config {
 struct error *start_check_refuse_split(const struct member *member, const struct options *options)
     __attribute__((warn_unused_result));
 
+/* Returns the value for peers_config.may_be_stray. Call it before the node runs. */
+bool start_check_may_be_stray(const struct member *member, const struct options *options);
+
 /* Starts both checks. Call it before the node runs and before anything is written to --backup-dir. It waits
  * only briefly for that directory. */
 struct start_check *start_check_new(const struct start_check_config *config)
@@ -59,6 +62,10 @@ struct start_check *start_check_new(const struct start_check_config *config)
  * peers. Call it once this member answers on its peer ports: of two that start together, at least one then
  * hears the other. */
 struct error *start_check_ask_peers(struct start_check *check) __attribute__((warn_unused_result));
+/* Also holds the member while another cluster contests it (peers_are_contested). */
+void start_check_set_contested(struct start_check *check, bool is_contested);
+/* Saves node_metrics.founding for later starts, if it is new. */
+void start_check_save_founding(struct start_check *check);
 /* Call this on the loop's thread, before the engine stops. */
 void start_check_free(struct start_check *check);
 

@@ -67,6 +67,7 @@ struct options {
     const char *initial_advertise_peer_urls;
     const char *advertise_client_urls;
     const char *initial_cluster;
+    bool is_initial_cluster_implied; /* it was not set, so it names only this member */
     const char *initial_cluster_state;
     const char *initial_cluster_token;
     const char *v2_deprecation;

@@ -334,6 +334,7 @@ static struct error *complete_initial_cluster(struct options_parsed *parsed)
     struct buf cluster = {0};
     struct cluster_urls urls = {0};
     if (*options->initial_cluster != '\0') return NULL;
+    options->is_initial_cluster_implied = true;
     if (strcmp(options->name, "default") == 0) {
         options->initial_cluster = "default=http://localhost:2380";
         return NULL;

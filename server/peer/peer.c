@@ -41,10 +41,12 @@ struct peer_report {
         REPORT_VERSION,
         REPORT_GREETING,
         REPORT_NEW_STREAM,
-        REPORT_ACTIVE
+        REPORT_ACTIVE,
+        REPORT_CONTEST
     } kind;
     int64_t since, election_timeout;
-    bool takes_reports, has_overrides;
+    uint64_t founding;
+    bool takes_reports, has_overrides, is_contested;
     char version[PEER_VERSION_SIZE];
     struct version version_limit;
 };
@@ -209,6 +211,10 @@ static void run_report(struct engine *engine, struct node *node, struct engine_t
         node_peer_election_timeout(node, report->id, report->election_timeout);
         node_peer_takes_reports(node, report->id, report->takes_reports);
         node_peer_has_overrides(node, report->id, report->has_overrides);
+        node_peer_founding(node, report->id, report->founding);
+        break;
+    case REPORT_CONTEST:
+        node_set_contested(node, report->is_contested);
         break;
     case REPORT_NEW_STREAM:
         node_peer_reconnected(node, report->id);
@@ -244,14 +250,23 @@ void peer_report_gone(struct peer *peer)
     engine_post(peer->peers->engine, &report_new(peer->id, REPORT_GONE)->task);
 }
 
-void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports, bool has_overrides)
+void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports, bool has_overrides,
+                          uint64_t founding)
 {
     if (peer->peers->closed) return;
     struct peer_report *report = report_new(peer->id, REPORT_GREETING);
     report->election_timeout = election_timeout;
     report->takes_reports = takes_reports;
     report->has_overrides = has_overrides;
+    report->founding = founding;
     engine_post(peer->peers->engine, &report->task);
+}
+
+void peers_report_contest(struct peers *peers, bool is_contested)
+{
+    struct peer_report *report = report_new(RAFT_NONE, REPORT_CONTEST);
+    report->is_contested = is_contested;
+    engine_post(peers->engine, &report->task);
 }
 
 void peer_report_new_stream(struct peer *peer)
@@ -378,9 +393,13 @@ size_t peer_headers(const struct peer *peer, struct http_header headers[PEER_HEA
     const struct {
         const char *name, *value;
     } rows[] = {
-        {"X-Server-From", peers->member_id_text}, {"X-Server-Version", peers->config.version},
-        {"X-Min-Cluster-Version", "3.0.0"},       {"X-Etcd-Cluster-Id", peers->cluster_id_text},
-        {"X-PeerURLs", peers->own_urls_text},     {"X-Raft-To", peer->id_text},
+        {"X-Server-From", peers->member_id_text},
+        {"X-Server-Version", peers->config.version},
+        {"X-Min-Cluster-Version", "3.0.0"},
+        {"X-Etcd-Cluster-Id", peers->cluster_id_text},
+        {"X-PeerURLs", peers->own_urls_text},
+        {PEER_FOUNDING_HEADER, peer_founding_text(peer)},
+        {"X-Raft-To", peer->id_text},
     };
     size_t count = sizeof(rows) / sizeof(rows[0]);
     assert(count <= PEER_HEADERS_MAX);
@@ -544,6 +563,7 @@ static void take_membership(struct peers *peers, struct cluster *cluster)
         update_peer(peer, &member->peer_urls);
         if (peer->is_remote) start_peer(peer);
     }
+    peer_rivals_review(peers);
 }
 
 void peers_join(struct peers *peers, uint64_t id, const struct cluster_urls *urls)
@@ -693,6 +713,7 @@ static void on_alive(struct loop *loop, struct loop_timer *timer)
     struct peer *peer;
     int64_t now = clock_monotonic();
     LIST_FOREACH (peer, &peers->list, link) peer_streams_tick(peer, now);
+    peer_rivals_review(peers);
     loop_timer_set(loop, timer, now + PEER_ALIVE_INTERVAL);
 }
 
@@ -702,6 +723,7 @@ struct peers *peers_new(const struct peers_config *config)
     struct buf urls = {0};
     peers->config = *config;
     peers->logger = config->logger;
+    peers->rivals.started_at = clock_monotonic();
     rng_init(&peers->rng, config->member_id ^ (uint64_t)clock_wall());
     bool valid = version_parse(bytes_from_string(config->version), &peers->version);
     assert(valid); /* otherwise other members might fail to parse it */

@@ -60,10 +60,13 @@ struct peers_config {
     struct fs *fs; /* for received databases */
     const char *snap_directory;
     bool pass_over_v2_keys; /* accept received databases with v2 keys; otherwise they are refused */
+    bool may_be_stray;      /* the member started empty, and its options do not say that it is to be alone */
     struct snap_metrics *snap_metrics;
     uint64_t (*now)(void *context); /* a clock in nanoseconds, for timing writes */
     /* Called once, when another member reports that this one was removed from the cluster. */
     void (*on_removed)(void *context);
+    /* Called when node_metrics.founding or peers_are_contested has changed; may be NULL. */
+    void (*on_standing)(void *context);
     void *context;
 };
 
@@ -92,6 +95,9 @@ void peers_send_snapshot(struct peers *peers, struct node_peer_message *message,
                          const struct backend_reader *reader);
 /* Updates the member list. The cluster is copied. Any thread. */
 void peers_set_membership(struct peers *peers, const struct cluster *cluster);
+/* Whether this member's cluster seems to have been founded by mistake, in the place of another one that is calling.
+ * The node is told so, too. Any thread. */
+bool peers_are_contested(const struct peers *peers);
 /* Whether the member list is known, and lacks this id. */
 bool peers_lack_member(const struct peers *peers, uint64_t id);
 

@@ -114,7 +114,23 @@ static void remember_sender(struct http_exchange *exchange)
     free(text);
 }
 
-/* Checks method, versions and cluster ID before anything else. Returns false if it has responded with an
+/* Exchanges foundings with the sender. Returns false if it has responded with an error. */
+static bool check_founding(struct http_exchange *exchange)
+{
+    struct bytes from;
+    uint64_t id;
+    if (!http_request_header(exchange, "x-server-from", &from) || !text_parse_hex(from, &id)) return true;
+    struct peer *peer = peers_find(peers_of(exchange), id);
+    if (peer == NULL) return true;
+
+    http_add_header(exchange, PEER_FOUNDING_HEADER, peer_founding_text(peer));
+    if (!peer_is_rival(peer, peer_founding_of_request(exchange))) return true;
+    peer_rivals_hear_rival(peer);
+    http_error(exchange, 412, PEER_RIVAL_ERROR);
+    return false;
+}
+
+/* Checks method, versions, cluster ID and founding before anything else. Returns false if it has responded with an
  * error. */
 static bool check_headers(struct http_exchange *exchange, const char *method)
 {
@@ -132,7 +148,7 @@ static bool check_headers(struct http_exchange *exchange, const char *method)
     else if (peers->closed)
         refuse(exchange, 503, "etcdserver: server stopped");
     else
-        return true;
+        return check_founding(exchange);
     return false;
 }
 
@@ -164,6 +180,7 @@ static void serve_stream(struct http_exchange *exchange)
     uint64_t id;
     if (!method_allowed(exchange, "GET")) return;
     http_add_header(exchange, "X-Server-Version", peers->config.version);
+    if (!is_of_this_cluster(exchange)) peer_rivals_hear_caller(peers, exchange);
     if (!check_headers(exchange, "GET")) return;
     http_request_header(exchange, "x-raft-to", &to);
     if (!split_stream_path(http_request(exchange)->path, &stream, &id_text)) {

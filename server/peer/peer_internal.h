@@ -15,6 +15,7 @@
  *   peer_hash.c       hashes of the other members' data
  *   peer_schedule.c      which member may defragment or back up now
  *   peer_data_loss_check.c       what the other members know of this one's past
+ *   peer_rivals.c     other clusters that claim this member
  *   peer_snapshot_send.c, peer_snapshot_receive.c
  *                     POST /raft/snapshot
  *   peer_handlers.c   requests that the peer ports serve
@@ -62,6 +63,9 @@ enum {
 /* Not in etcd. In the response that opens a stream: the member accepts messages of the type
  * RAFT_NODE_REPORT. */
 #define PEER_REPORTS_HEADER "x-node-reports"
+/* Not in etcd. In requests that have the cluster ID, and in their responses: node_metrics.founding, in hex. */
+#define PEER_FOUNDING_HEADER "x-cluster-founding"
+#define PEER_RIVAL_ERROR     "the cluster was founded twice"
 /* Not in etcd. The header, in the response that opens a stream, says that the member serves PEER_RULES_PATH.
  * Its value is "0" if the member has no rules to send. */
 #define PEER_RULES_PATH   "/members/rules"
@@ -98,6 +102,7 @@ struct peer_writer {
     struct peer *peer;
     enum peer_stream stream;
     struct http_exchange *exchange; /* NULL: not open */
+    uint64_t founding;              /* the member's, when it opened the stream */
     struct peer_codec codec;
     struct peer_queue queue;
 };
@@ -112,6 +117,7 @@ struct peer_reader {
     struct peer_codec codec;
     struct loop_timer retry;
     struct backoff backoff;
+    uint64_t founding; /* the member's, when it accepted the stream */
     int64_t attached_at, heard_at;
     bool attached;
     bool waits_for_member; /* no attempt is planned until the member becomes active */
@@ -229,6 +235,7 @@ struct peer {
     bool rejects;         /* a stream from the peer has ended, and the peer has rejected the next one */
     int64_t active_since; /* when the peer became active; 0: it is inactive */
     int64_t reported_at;  /* when the node was last told that the peer is unreachable */
+    int64_t rival_at;     /* when the peer last showed another founding; 0: never */
     size_t receiving;     /* messages that the node has not processed yet */
     uint64_t reports_without_index; /* in a row; they reveal a release that is too old */
     struct peer_metrics *metrics;
@@ -244,6 +251,16 @@ struct peer_metrics_entry {
 };
 
 TAILQ_HEAD(forward_queue, forward);
+
+struct peer_rivals {
+    int64_t started_at;
+    int64_t called_at; /* when a caller last asked for a stream; 0: never */
+    char caller[256];  /* its peer URLs */
+    int64_t log_at;    /* when to repeat the error; 0: none stands */
+    uint64_t founding; /* at the last review */
+    char founding_text[PEER_ID_SIZE];
+    atomic_bool is_contested;
+};
 
 struct peers {
     struct peers_config config;
@@ -280,6 +297,7 @@ struct peers {
     struct loop_timer alive, conditions;
     _Atomic(struct peer_metrics_entry *) metrics;
     int64_t reached_at; /* when a peer port last got a request; 0: never */
+    struct peer_rivals rivals;
     bool closed;
     bool told_removed;
 };
@@ -308,8 +326,9 @@ void peer_report_unreachable(struct peer *peer);
  * received. */
 void peer_report_gone(struct peer *peer);
 /* Tells the node what the peer announced when it opened a stream. An election timeout of 0 is unknown. */
-void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports,
-                          bool has_overrides);
+void peer_report_greeting(struct peer *peer, int64_t election_timeout, bool takes_reports, bool has_overrides,
+                          uint64_t founding);
+void peers_report_contest(struct peers *peers, bool is_contested);
 void peers_report_snapshot(struct peers *peers, uint64_t id, bool success);
 /* tells the node the peer's version; NULL: unknown */
 void peer_report_version(struct peer *peer, const char *version);
@@ -469,6 +488,21 @@ void peer_view_stop(struct peer *peer);
 /* Returns the cluster's founding revision (PEER_ORIGIN_HEADER) from a response to GET /members, or 0 if it
  * has none. */
 int64_t peer_view_origin(const struct http_header *headers, size_t count);
+
+/* ---- peer_rivals.c ---- */
+
+/* The value of PEER_FOUNDING_HEADER for this peer. It is valid until the next call. */
+const char *peer_founding_text(const struct peer *peer);
+/* These read that header, from a response and from a request. */
+uint64_t peer_founding_in(const struct http_header *headers, size_t count);
+uint64_t peer_founding_of_request(const struct http_exchange *exchange);
+/* Whether nothing may be exchanged with the peer on a connection on which it has told this founding. */
+bool peer_is_rival(const struct peer *peer, uint64_t founding);
+/* Call these after refusing a rival, and a stream for another cluster ID. */
+void peer_rivals_hear_rival(struct peer *peer);
+void peer_rivals_hear_caller(struct peers *peers, const struct http_exchange *exchange);
+/* Decides whether this member is contested, and reports it. Call it regularly, and when the member list changes. */
+void peer_rivals_review(struct peers *peers);
 
 /* ---- peer_snapshot_send.c ---- */
 

@@ -62,6 +62,7 @@ void peer_writer_attach(struct peer_writer *writer, struct http_exchange *exchan
                  LOG_STRING("remote-peer-id", peer->id_text));
     }
     writer->exchange = http_exchange_ref(exchange);
+    writer->founding = peer_founding_of_request(exchange);
     http_exchange_set_context(exchange, writer);
     peer_trust_note_stream(peer, PEER_AS_CLIENT, http_exchange_transport(exchange));
     peer_codec_init(&writer->codec, writer->stream, peers->config.member_id, peer->id);
@@ -140,7 +141,7 @@ void peer_writer_pump(struct peer_writer *writer)
 bool peer_writer_put(struct peer_writer *writer, struct node_peer_message *message)
 {
     struct peer *peer = writer->peer;
-    if (writer->exchange == NULL) return false;
+    if (writer->exchange == NULL || peer_is_rival(writer->peer, writer->founding)) return false;
     if (writer->queue.count >= PEER_WRITER_QUEUE_MAX) {
         metric_add(&peer->metrics->sent_failures, 1);
         log_warn(peer->peers->logger,
@@ -159,9 +160,11 @@ static void writer_tick(struct peer_writer *writer, int64_t now)
 {
     if (writer->exchange == NULL) return;
     struct transport *transport = http_exchange_transport(writer->exchange);
-    if (transport_stalled_for(transport, now) > writer->peer->peers->config.write_timeout) {
+    bool is_rival = peer_is_rival(writer->peer, writer->founding);
+    if (is_rival || transport_stalled_for(transport, now) > writer->peer->peers->config.write_timeout) {
         http_abort(writer->exchange);
-        writer_lost(writer, "the other member is not reading from the connection");
+        writer_lost(writer,
+                    is_rival ? PEER_RIVAL_ERROR : "the other member is not reading from the connection");
         return;
     }
     struct buf *scratch = &writer->peer->peers->scratch;
@@ -238,6 +241,13 @@ static void on_response(struct http1_client_request *request, int status, const 
     reader->heard_at = loop_now(peer->peers->config.loop);
     bool foreign = http_find_header(headers, count, "x-etcd-cluster-id", &cluster) &&
                    !bytes_equal(cluster, bytes_from_string(peer->peers->cluster_id_text));
+    reader->founding = peer_founding_in(headers, count);
+    if (!foreign && peer_is_rival(peer, reader->founding)) {
+        free(reader->why);
+        reader->why = mem_strdup(PEER_RIVAL_ERROR);
+        peer_rivals_hear_rival(peer);
+        return;
+    }
     if (status == 200 && !foreign) {
         peer->accepts_batched_renewals = http_find_header(headers, count, PEER_RENEWALS_HEADER, &unused);
         peer->rules.are_supported = http_find_header(headers, count, PEER_RULES_HEADER, &rules);
@@ -245,7 +255,7 @@ static void on_response(struct http1_client_request *request, int status, const 
         reader_attached(reader);
         peer_report_greeting(peer, election_timeout_in(headers, count),
                              http_find_header(headers, count, PEER_REPORTS_HEADER, &unused),
-                             bytes_equal(rules, BYTES_LITERAL("1")));
+                             bytes_equal(rules, BYTES_LITERAL("1")), reader->founding);
         return;
     }
     char why[80];
@@ -274,6 +284,11 @@ static void on_body(struct http1_client_request *request, struct bytes piece)
     struct peer *peer = reader->peer;
     reader->heard_at = loop_now(peer->peers->config.loop);
     if (!reader->attached) return; /* the text of an error response */
+    /* This member may have learned its own founding since the stream was opened. */
+    if (peer_is_rival(peer, reader->founding)) {
+        reader_cut(reader, PEER_RIVAL_ERROR);
+        return;
+    }
     peer->link_state.heard_at = reader->heard_at;
     /* The failure of an older connection may have been noticed after these two were opened. */
     if (peer->writers[reader->stream].exchange != NULL)

@@ -63,7 +63,7 @@ void service_refuse(struct grpc_call *call, enum api_error error)
 
 void service_fail(struct grpc_call *call, const struct node_request *request)
 {
-    if (request->error == API_ERROR_UNFIT && !request->was_proposed)
+    if (request->error == API_ERROR_UNFIT && !request->was_proposed && request->error_text == NULL)
         turn_away(call);
     else
         grpc_call_finish(call, rpc_code(request), bytes_from_string(rpc_text(request)));

@@ -256,6 +256,35 @@ struct error *marker_load_fence(struct member *member, uint64_t last_term)
     return error;
 }
 
+/* ---- founding ---- */
+
+struct error *marker_save_founding(const struct member *member, uint64_t founding)
+{
+    return save(member, "founding",
+                mem_printf("founding 1\nmember %" PRIx64 "\ncluster %" PRIx64 "\nvalue %" PRIx64 "\n",
+                           member->id, member->cluster_id, founding));
+}
+
+static uint64_t parse_founding(const struct member *member, const char *text)
+{
+    uint64_t id = 0, cluster_id = 0, founding = 0;
+    bool is_whole = skip(&text, "founding 1\n") && skip_id(&text, "member ", &id) &&
+                    skip_id(&text, "cluster ", &cluster_id) && skip_id(&text, "value ", &founding);
+    bool is_own = id == member->id && cluster_id == member->cluster_id;
+    return is_whole && is_own ? founding : NODE_FOUNDING_UNTOLD;
+}
+
+struct error *marker_load_founding(struct member *member)
+{
+    if (raft_memory_storage_last_term(member->recovery.log) <= CLUSTER_FIRST_TERM) return NULL;
+
+    struct buf content = {0};
+    struct error *error = load(member, "founding", &content);
+    member->recovery.founding = parse_founding(member, buf_string(&content));
+    buf_deinit(&content);
+    return error;
+}
+
 /* ---- starting ---- */
 
 static const char *const mark_names[NODE_MARKS] = {[NODE_MARK_DIVERGED] = "diverged",
@@ -290,5 +319,6 @@ struct error *marker_begin(const struct member *member)
     for (enum node_mark mark = 0; mark < NODE_MARKS; mark++)
         if (!member->recovery.marks[mark]) TRY(marker_set(member, mark, false));
     if (!member->recovery.is_fenced) TRY(marker_lift_fence(member));
+    if (member->recovery.founding == NODE_FOUNDING_UNTOLD) TRY(remove_marker(member, "founding"));
     return member->unsaved.has_origin ? marker_save_origin(member) : NULL;
 }

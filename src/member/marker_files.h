@@ -4,6 +4,11 @@
  *     member/origin    origin 1                        the revision of the data with which the cluster began: 1, or
  *                      revision 1234                   that of the snapshot that the cluster was restored from
  *
+ *     member/founding  founding 1                      node_metrics.founding, for when the log no longer shows it. It
+ *                      member 8e9e05c52164694d         applies only to this member of this cluster, and only if its log
+ *                      cluster cdf818194e3a8c32        has an entry from a leader
+ *                      value 5a1b2c3d4
+ *
  *     member/fenced    fenced 2                        applies only to this member of this cluster. A member that is
  *                      member 8e9e05c52164694d         added in its place has another id, and removes the file.
  *                      cluster cdf818194e3a8c32        "until healed": the member starts, and heals (node/rejoin.c).
@@ -46,6 +51,8 @@ struct error *marker_load_origin(struct member *member) __attribute__((warn_unus
 /* Reads member/origin. Leaves *origin unchanged if the file is missing or has another format. */
 struct error *marker_read_origin(const struct member *member, int64_t *origin)
     __attribute__((warn_unused_result));
+/* Sets member->recovery.founding; the log must be open. */
+struct error *marker_load_founding(struct member *member) __attribute__((warn_unused_result));
 /* Reads member/fenced. Returns ERROR_FENCED, with reason and advice, if this member must not start. Otherwise
  * sets member->recovery.is_fenced. The member's id, cluster id and recovery.snapshot_index must be known;
  * `last_term` is the term of its last log entry. */
@@ -85,6 +92,8 @@ struct error *marker_put(const struct member *member, const char *name, bool exi
 
 /* Any thread may call the functions below. */
 
+struct error *marker_save_founding(const struct member *member, uint64_t founding)
+    __attribute__((warn_unused_result));
 /* These create and remove the fence of a member that must heal. Both are durable when they return. */
 struct error *marker_raise_fence(const struct member *member) __attribute__((warn_unused_result));
 struct error *marker_lift_fence(const struct member *member) __attribute__((warn_unused_result));

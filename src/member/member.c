@@ -712,6 +712,7 @@ struct error *member_open(const struct member_options *options, struct member *m
     struct error *error = wal_exists(options->fs, member->directory.wal, &has_log);
     if (error == NULL) error = has_log ? restart(options, member) : start_new(options, member);
     if (error == NULL) error = marker_load_origin(member);
+    if (error == NULL) error = marker_load_founding(member);
     if (error != NULL) error_free(member_close(member));
     return error;
 }

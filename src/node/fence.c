@@ -12,6 +12,8 @@
  * If the member's data are an earlier state of the cluster's, it rejoins (rejoin.c). If they may belong to another
  * history, the node stops, and node_run or node_stand_in_end returns the reason.
  *
+ * Members that both know their founding (founding.h), and differ in it, get no messages from each other at all.
+ *
  * A member of a restored cluster asks for its peers' origins at every start. A peer that was left out of the restore
  * has the same ids and a higher term: it would be elected, and undo the restore.
  */

@@ -7,6 +7,7 @@
 #include "node/compaction.h"
 #include "node/expiry.h"
 #include "node/fence.h"
+#include "node/founding.h"
 #include "node/healing.h"
 #include "node/log_memory.h"
 #include "node/page_fetch.h"
@@ -214,6 +215,7 @@ static struct error *run(struct node *node)
     node_read_advance(node);
     do {
         while (raft_has_ready(node->raft)) node_take_ready(node);
+        node_find_founding(node);
         TRY(node_apply_some(node));
         node_repeat_late_proposals(node);
         if (!node->run_is_long && node_admit_waiting_writes(node)) node_flush_proposals(node);

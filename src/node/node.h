@@ -353,6 +353,19 @@ enum node_mark {
     NODE_MARKS,
 };
 
+/* A cluster's founding tells it from others with the same ids (founding.h). Members send each other these numbers, and
+ * save them. Any higher one is a founding. */
+enum {
+    NODE_FOUNDING_UNTOLD, /* it is not committed yet, or the member's program knows of no foundings */
+    NODE_FOUNDING_MISSED, /* the member's log begins later */
+    NODE_FOUNDING_EARLY,  /* stands for the founding of a cluster whose members have all missed it */
+};
+
+static inline bool node_founding_is_known(uint64_t founding)
+{
+    return founding >= NODE_FOUNDING_EARLY;
+}
+
 /* The state found on disk. node_new takes over its content. */
 struct node_recovery {
     struct backend *backend; /* open; the node uses its node side, the caller keeps ownership */
@@ -361,6 +374,7 @@ struct node_recovery {
     uint64_t snapshot_index;       /* index of the newest snapshot on disk; 0: none */
     struct mvcc_stored_keys *keys; /* NULL: the node reads them from the backend */
     int64_t origin;                /* the revision with which it founded its cluster; 0: unknown */
+    uint64_t founding;             /* the last node_metrics.founding that was saved */
     bool is_fenced;                /* until it has healed: its last NODE_FENCE_RAISE was not lifted */
     bool marks[NODE_MARKS];        /* as its log writes have left them */
     /* It is new, and has heard from the others under a program that publishes a member before its first entry. */
@@ -459,6 +473,8 @@ void node_peer_gone(struct node *node, uint64_t id);
 void node_peer_election_timeout(struct node *node, uint64_t id, int64_t timeout);
 /* Whether this member takes messages of the type RAFT_NODE_REPORT. Call it whenever a new connection has told. */
 void node_peer_takes_reports(struct node *node, uint64_t id, bool takes_reports);
+/* This member's node_metrics.founding. Call it whenever a new connection has told. */
+void node_peer_founding(struct node *node, uint64_t id, uint64_t founding);
 /* A connection to this member has been up since this time; 0: there is no connection. */
 void node_peer_active(struct node *node, uint64_t id, int64_t since);
 /* This member's messages arrive on a new connection, so earlier ones may have been lost. */
@@ -497,6 +513,9 @@ void node_rebuilt(struct node *node, bool success);
 void node_save_snapshot_from(struct node *node, uint64_t index);
 /* Tells whether the log or the database is no longer where a restart would look for it (lost_files.h). */
 void node_set_files_gone(struct node *node, bool are_gone);
+/* Tells whether this member's cluster seems to have been founded by mistake, in the place of another. Meanwhile, clients
+ * get API_ERROR_UNFIT for all but logins and diagnosis. */
+void node_set_contested(struct node *node, bool is_contested);
 /* Changes node_config.tolerates_divergence. */
 void node_tolerate_divergence(struct node *node, bool tolerates);
 /* Changes node_limits.quota_bytes. Members may differ in it: it decides whether a write is proposed and how it is
@@ -675,6 +694,7 @@ struct node_metrics {
     /* It has a leader, or one has just gone. Clients that require a leader are not turned away before an election
      * timeout has passed, as with etcd: those of the dead leader arrive at just this moment. */
     metric_gauge expects_leader;
+    metric_gauge founding; /* see NODE_FOUNDING_UNTOLD */
     metric_gauge leader, term, keys, watchers, slow_watchers, watch_streams, pending_events, revision,
         compact_revision;
     metric_gauge put_bytes, db_compaction_last, db_size, db_size_in_use, open_read_transactions, leases;

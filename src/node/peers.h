@@ -23,6 +23,7 @@ struct node_peer {
     int64_t election_timeout; /* the timeout that the peer has reported; 0: unknown */
     /* until then the peer counts as active, even if a quorum check has cleared raft's recent_active */
     int64_t counts_until;
+    uint64_t founding; /* as the peer has told when it connected */
     enum { NODE_REPORTS_UNKNOWN, NODE_REPORTS_TAKEN, NODE_REPORTS_NOT_TAKEN } reports;
     struct node_report report; /* the peer's latest report */
     int64_t reported_at;       /* when `report` arrived; 0: never */

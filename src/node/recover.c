@@ -10,6 +10,7 @@
 #include "base/duration.h"
 #include "node/comparison.h"
 #include "node/fence.h"
+#include "node/founding.h"
 #include "node/rejoin.h"
 #include "node/replay.h"
 #include "node/versions.h"
@@ -267,6 +268,7 @@ struct error *node_new(const struct node_config *config, struct node_recovery *r
         return error;
     }
     node_fence_recover(node, recovery);
+    node_founding_recover(node, recovery);
     if (recovery->is_fenced) node_rejoin_resume(node);
     node_recover_marks(node, recovery);
     node_log_version(node);

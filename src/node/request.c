@@ -2,6 +2,7 @@
 #include "node/node_internal.h"
 
 #include "node/authorize.h"
+#include "node/founding.h"
 #include "node/healing.h"
 #include "node/jobs.h"
 #include "node/propose.h"
@@ -173,6 +174,11 @@ void node_submit(struct node *node, struct node_request *request)
     request->node.arrived = node_arrival(node);
     if (node->stopped) {
         node_reply(node, request, API_ERROR_STOPPED);
+        return;
+    }
+    if (node_contest_refuses(node, request)) {
+        request->error_text = "etcdserver: this member may have started on the wrong data; see its log";
+        node_reply(node, request, API_ERROR_UNFIT);
         return;
     }
     if (node_needs_repair(node))

@@ -153,13 +153,15 @@ def bootstrap_again(cluster):
 
 
 @pytest.mark.parametrize("role", ["follower", "leader"])
-def test_the_directory_of_an_earlier_cluster_with_the_same_flags_is_refused(cluster, role):
+def test_the_directory_of_an_earlier_cluster_with_the_same_flags_is_refused(sandbox, role):
+    """etcd does not tell its founding, so only the entries give the directory away."""
+    cluster = sandbox.cluster([ETCD35] * 3, *FLAGS).start()
     elect_beyond(cluster, bootstrap_again(cluster))  # or that directory could win an election, as in the next test
     for _ in range(40):
         put(cluster, b"newest")
     victim = cluster.leader() if role == "leader" else cluster.followers()[0]
     victim.kill()
-    victim.data = victim.data.with_suffix(".earlier")
+    victim.release, victim.data = OURS, victim.data.with_suffix(".earlier")
     flag = check_refused(victim.spawn(), "it has committed different entries")
     said = run(OURS.etcdutl, "doctor", victim.data, status=2).stdout
     assert "loses nothing" not in said
@@ -167,7 +169,8 @@ def test_the_directory_of_an_earlier_cluster_with_the_same_flags_is_refused(clus
     check_healed(cluster, start_anew(cluster, victim, flag))
 
 
-def test_if_an_earlier_clusters_directory_wins_the_election_the_others_stop_and_can_be_rescued(sandbox, cluster):
+def test_if_an_earlier_clusters_directory_wins_the_election_the_others_stop_and_can_be_rescued(sandbox):
+    cluster = sandbox.cluster([ETCD35] * 3, *FLAGS).start()
     elect_beyond(cluster, 10)
     bootstrap_again(cluster)
     for _ in range(20):  # a member that is killed may forget that its last entry was committed
@@ -176,6 +179,7 @@ def test_if_an_earlier_clusters_directory_wins_the_election_the_others_stop_and_
     earlier, follower, _ = cluster
     earlier.data = earlier.data.with_suffix(".earlier")
     earlier.spawn()
+    follower.release = OURS
     check_refused(follower.spawn(), "it has committed different entries")
     earlier.kill()
     said = run(OURS.etcdutl, "doctor", follower.data, status=2).stdout
@@ -365,7 +369,7 @@ def test_restored_members_ignore_one_that_was_down_meanwhile(sandbox):
     for member in cluster:
         member.spawn()
     for member in restored:
-        member.wait_for_log("began with other data")
+        member.wait_for_log("data from another bootstrap or restore")
         assert wait_for(f"{member} reads", lambda member=member: member.client.get(b"since")).count == 1
     kill_all(cluster)
 

@@ -131,7 +131,7 @@ static bool is_of_data(enum sign sign)
 {
     return sign == SIGN_UNFIT || sign == SIGN_HEALED || sign == SIGN_DAMAGE_RECURS ||
            sign == SIGN_DATA_DISPUTED || sign == SIGN_OUTVOTED || sign == SIGN_RESTORED_APART ||
-           sign == SIGN_STARTED_EMPTY;
+           sign == SIGN_STARTED_EMPTY || sign == SIGN_FOUNDED_TWICE;
 }
 
 /* Whether a TLS error is outdated, because the certificates were renewed after it. */
@@ -163,10 +163,11 @@ static void gather_warning(const struct gathering *on, const Cetcdpb__Condition 
 {
     enum sign message = gather_sign(condition),
               sign = sign_of_condition(condition, warning_text(on, condition));
-    /* A member reports these two conditions until they are resolved, so their age is irrelevant. */
+    /* A member reports these conditions until they are resolved, so their age is irrelevant. */
     if (message == SIGN_RESTORED_APART || message == SIGN_STARTED_EMPTY)
         ADD_FACT_OF_KIND(on, message == SIGN_STARTED_EMPTY ? F_STARTED_EMPTY : F_RESTORED_APART,
                          .text = condition->detail);
+    if (message == SIGN_FOUNDED_TWICE) ADD_FACT(on, FOUNDED_TWICE, .text = condition->detail);
     if (is_of_data(message) || condition->n_recent == 0) return;
     if (sign == SIGN_LOG_LOST && gather_logged(on, SIGN_LOG_DAMAGED, INFINITY) != NULL)
         return; /* the member has dropped its damaged log itself, which is reported separately */
