@@ -382,6 +382,18 @@ static void print_raise(const struct restoring *restoring)
                     restoring->continues_at);
 }
 
+/* A snapshot does not show which revisions were used after it, and scripts expect its own. The line is logged, because
+ * etcd prints nothing on standard output. */
+static void warn_of_kept_revision(const struct invocation *line, const struct restore_options *options)
+{
+    if (flag_changed(&line->flags, "bump-revision")) return;
+    log_warn(
+        options->logger,
+        "revisions after the snapshot's will be used again, so former watchers can miss changes",
+        LOG_STRING("advice",
+                   "to avoid that, restore every member with --bump-revision 1000000000 --mark-compacted"));
+}
+
 /* ---- snapshot restore ---- */
 
 static int try_restore(struct shell *shell, struct restoring *restoring)
@@ -506,6 +518,7 @@ int etcdutl_restore_input(struct stored_input *input, const struct invocation *l
     if (error != NULL) return stored_input_fail(input, error);
     if (input->opened.kind == OPENED_BACKUPS) print_restored(shell, "Restored", &restoring.restored);
     print_raise(&restoring);
+    if (is_plain) warn_of_kept_revision(line, options);
     error = is_plain ? NULL : carry_rules_over(&restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
     if (input->opened.kind != OPENED_BACKUPS) return SHELL_OK;

@@ -2,6 +2,7 @@
 import functools
 import json
 import random
+import re
 import time
 
 import pytest
@@ -80,6 +81,15 @@ def test_a_restore_can_raise_the_revision(sandbox, saved, server):
     assert list(client.everything().kvs) == before["keys"]
     assert "compacted" in refusal(client.get, b"k", revision=before["revision"]).details()
     assert client.put(b"k").header.revision == before["revision"] + 1000001
+
+
+def test_a_restore_that_keeps_the_revision_names_the_options_that_raise_it(sandbox, saved):
+    file, _ = saved()
+    done = run(OURS.etcdutl, "snapshot", "restore", file, f"--data-dir={sandbox.path('kept')}")
+    assert done.stdout == ""
+    options = re.search(r"--bump-revision \d+ --mark-compacted", done.stderr)[0].split()
+    raised = run(OURS.etcdutl, "snapshot", "restore", file, f"--data-dir={sandbox.path('raised')}", *options)
+    assert "--bump-revision" not in raised.stderr
 
 
 def test_the_former_members_do_not_count_after_a_restore_by_3_4(sandbox, saved):
