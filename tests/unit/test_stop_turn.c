@@ -44,7 +44,10 @@ static void see_member(struct cluster *cluster, size_t index, struct model_membe
     const struct process *process = &cluster->processes[index];
     enum sight sight = (enum sight)rng_below(&cluster->rng, SIGHTS);
     if (process->condition != SERVES && sight < STALE) sight = NOTHING;
-    *member = (struct model_member){.id = index + 1, .listed = true};
+    member->id = index + 1;
+    member->listed = true;
+    member->start_count = 0;
+    member->report = member->last_report = NULL;
     member->is_up = sight == BY_METRICS || sight == WITHOUT_START;
     member->has_metrics = sight == BY_METRICS;
 
@@ -95,13 +98,17 @@ static bool is_seen_storing(struct cluster *cluster, size_t index, const struct 
 /* Examines the cluster for a host that wants to stop a member. Returns whether the quorum can spare it. */
 static bool examine(struct cluster *cluster, size_t stopped, struct stop_turn *turn)
 {
-    struct model *model = arena_zalloc(cluster->arena, sizeof(*model));
+    /* They are used again, because clearing their megabyte would be most of the test's work. */
+    static struct model reused_model;
+    static struct model_member reused_members[MEMBERS_MOST];
+    struct model *model = &reused_model;
+    model->member_count = cluster->size;
     struct facts *facts = facts_new(cluster->arena);
     facts_add(facts, (struct fact){.kind = F_MEMBERS_KNOWN, .subject = FACTS_CLUSTER});
     size_t left = 0;
     uint64_t storing = 0;
     for (size_t i = 0; i < cluster->size; i++) {
-        model->members[model->member_count++] = arena_alloc(cluster->arena, sizeof(struct model_member));
+        model->members[i] = &reused_members[i];
         see_member(cluster, i, model->members[i], facts);
         left +=
             i != stopped && cluster->processes[i].condition == SERVES && !cluster->processes[i].disk_hangs;
