@@ -7,8 +7,6 @@
 #include "bolt/residency.h"
 #include "tests/bolt/support.h"
 
-#include <unistd.h>
-
 static const char *const path = "/db";
 
 static int set_up(void **state)
@@ -1068,76 +1066,6 @@ static void a_large_commit_is_synced_at_once_if_any_sync_is_slow(void **state)
     assert_in_range(syncs_of_large_commit(*state, 3 * SECOND).count, 1, 3);
 }
 
-/* The number of resident pages of mapped files in this process. */
-static long resident_file_pages(void)
-{
-    long resident = 0, shared = 0;
-    FILE *file = fopen("/proc/self/statm", "r");
-    assert_non_null(file);
-    assert_int_equal(fscanf(file, "%*d %ld %ld", &resident, &shared), 2);
-    fclose(file);
-    return shared;
-}
-
-static void forgotten_pages_leave_memory_and_come_back(void **state)
-{
-    (void)state;
-    char folder[] = "/tmp/test_bolt.XXXXXX", file[64];
-    assert_non_null(mkdtemp(folder));
-    snprintf(file, sizeof(file), "%s/db", folder);
-    struct bolt *db;
-    struct bolt_tx *tx;
-    struct bolt_bucket bucket;
-    enum { ROWS = 2000, VALUE = 4000 };
-    must(bolt_open(fs_real(), file, NULL, &db));
-    must(bolt_begin_write(db, &tx));
-    must(bolt_bucket_create(tx, BYTES_LITERAL("b"), &bucket));
-    fill(&bucket, 0, ROWS, VALUE);
-    must(bolt_commit(tx));
-    must(bolt_begin_read(db, &tx));
-    bucket = must_open_bucket(tx, "b");
-    for (unsigned round = 0; round < 2; round++) {
-        for (unsigned i = 0; i < ROWS; i++) {
-            uint8_t key[REVISION_KEY_SIZE];
-            struct bytes value;
-            bool found;
-            must(bolt_get(&bucket, revision_key(i, key), &value, &found));
-            assert_int_equal(value.data[VALUE - 1], i % 251);
-        }
-        long before = resident_file_pages();
-        bolt_forget_pages(db);
-        assert_true(resident_file_pages() <= before - (long)ROWS * VALUE / sysconf(_SC_PAGESIZE) / 2);
-    }
-    bolt_end_read(tx);
-    must(bolt_close(db));
-    must(fs_remove_tree(fs_real(), folder));
-}
-
-static struct bolt *forgetting;
-
-static void expect_unlocked(struct fs_file *file, const uint8_t *data, uint64_t length)
-{
-    (void)file;
-    (void)data;
-    (void)length;
-    assert_int_equal(pthread_mutex_trylock(&forgetting->mutex), 0);
-    pthread_mutex_unlock(&forgetting->mutex);
-    function_called();
-}
-
-static void readers_do_not_wait_while_pages_are_forgotten(void **state)
-{
-    must(bolt_open(fs_sim_fs(*state), path, NULL, &forgetting));
-    const struct fs_file_vtable *usual = forgetting->file->vtable;
-    struct fs_file_vtable watched = *usual;
-    watched.forget = expect_unlocked;
-    forgetting->file->vtable = &watched;
-    expect_function_call(expect_unlocked);
-    bolt_forget_pages(forgetting);
-    forgetting->file->vtable = usual;
-    must(bolt_close(forgetting));
-}
-
 /* Returns how many of the rows bolt_multi_get has left to bolt_get. All others must be what bolt_get finds. */
 static size_t compare_multi_get(const struct bolt_bucket *bucket, uint64_t seed, unsigned rows)
 {
@@ -1233,8 +1161,6 @@ int main(void)
         test(after_a_failed_sync_nothing_is_written_any_more),
         test(a_large_commit_is_synced_in_a_few_portions),
         test(a_large_commit_is_synced_at_once_if_any_sync_is_slow),
-        test(forgotten_pages_leave_memory_and_come_back),
-        test(readers_do_not_wait_while_pages_are_forgotten),
     };
     return cmocka_run_group_tests_name("bolt", tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include "tests/bolt/support.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { ROWS = 20000, VALUE = 1000, FILE_BLOCKS = 16384, MEGABYTE = (1 << 20) / FS_BLOCK };
 
@@ -271,6 +272,72 @@ static void a_passing_check_keeps_few_pages(void **state)
     assert_in_range(disk.blocks_read, file_blocks() * 9 / 10, file_blocks() * 11 / 10);
 }
 
+/* The number of resident pages of mapped files in this process. */
+static long resident_file_pages(void)
+{
+    long resident = 0, shared = 0;
+    FILE *file = fopen("/proc/self/statm", "r");
+    assert_non_null(file);
+    assert_int_equal(fscanf(file, "%*d %ld %ld", &resident, &shared), 2);
+    fclose(file);
+    return shared;
+}
+
+static void forgotten_pages_leave_memory_and_come_back(void **state)
+{
+    (void)state;
+    char folder[] = "/tmp/test_bolt.XXXXXX", file[64];
+    assert_non_null(mkdtemp(folder));
+    snprintf(file, sizeof(file), "%s/db", folder);
+    struct bolt *db;
+    struct bolt_tx *tx;
+    struct bolt_bucket bucket;
+    enum { LARGE_ROWS = 2000, LARGE = 4000 };
+    uint8_t key[REVISION_KEY_SIZE], written[LARGE];
+    must(bolt_open(fs_real(), file, NULL, &db));
+    must(bolt_begin_write(db, &tx));
+    must(bolt_bucket_create(tx, BYTES_LITERAL("b"), &bucket));
+    for (unsigned i = 0; i < LARGE_ROWS; i++) {
+        memset(written, (int)(i % 251), LARGE);
+        must(bolt_put(&bucket, revision_key(i, key), bytes_of(written, LARGE)));
+    }
+    must(bolt_commit(tx));
+    must(bolt_begin_read(db, &tx));
+    bucket = must_open_bucket(tx, "b");
+    for (unsigned round = 0; round < 2; round++) {
+        for (unsigned i = 0; i < LARGE_ROWS; i++) {
+            struct bytes value;
+            bool found;
+            must(bolt_get(&bucket, revision_key(i, key), &value, &found));
+            assert_int_equal(value.data[LARGE - 1], i % 251);
+        }
+        long before = resident_file_pages();
+        bolt_forget_pages(db);
+        assert_true(resident_file_pages() <= before - (long)LARGE_ROWS * LARGE / sysconf(_SC_PAGESIZE) / 2);
+    }
+    bolt_end_read(tx);
+    must(bolt_close(db));
+    must(fs_remove_tree(fs_real(), folder));
+}
+
+static void expect_unlocked(struct fs_file *file, const uint8_t *data, uint64_t length)
+{
+    (void)file;
+    (void)data;
+    (void)length;
+    assert_int_equal(pthread_mutex_trylock(&disk.db->mutex), 0);
+    pthread_mutex_unlock(&disk.db->mutex);
+    function_called();
+}
+
+static void readers_do_not_wait_while_pages_are_forgotten(void **state)
+{
+    (void)state;
+    disk.vtable.forget = expect_unlocked;
+    expect_function_call(expect_unlocked);
+    bolt_forget_pages(disk.db);
+}
+
 int main(void)
 {
 #define test(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -283,6 +350,8 @@ int main(void)
         test(an_image_leaves_the_cache_as_it_was),
         test(a_pass_gives_back_what_it_has_borrowed),
         test(a_passing_check_keeps_few_pages),
+        cmocka_unit_test(forgotten_pages_leave_memory_and_come_back),
+        test(readers_do_not_wait_while_pages_are_forgotten),
     };
     return cmocka_run_group_tests_name("bolt_residency", tests, NULL, NULL);
 }
