@@ -66,6 +66,8 @@ def run(options):
             environment.enter()
             environment.use_short_paths()
             os.environ["GOMAXPROCS"] = str(environment.processors_for(options.test_name))
+            # Recording the whole stack of each allocation takes a fifth of the time. A test that is run by hand still does.
+            os.environ.setdefault("ASAN_OPTIONS", "malloc_context_size=5")
             status = subprocess.call(command if is_timed else ["nice", "-n", "5", *command],
                                      stdin=subprocess.DEVNULL, stdout=output, stderr=output)
         seconds = time.monotonic() - begun

@@ -1,6 +1,6 @@
 #!/bin/sh
 # tsan.sh FOLDER [ROUNDS]: builds there with ThreadSanitizer, and runs tests that give work to every thread of ARCHITECTURE.md's
-# table. With ROUNDS it then runs more tests, that often. Any report is a failure.
+# table. With ROUNDS it then runs more tests, that often. Any report is a failure. With ROUNDS=0 it only builds.
 set -eu
 source=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
@@ -11,6 +11,7 @@ run_tests() { (cd "$source/tests" && BUILD_DIR=$OLDPWD ./pytest -q "$@"); }
 cc -D_GNU_SOURCE -O1 -c "$source/tests/tiers/tsan_close.c"
 build proto/.stamp
 build etcd
+[ "${2-}" != 0 ] || exit 0
 run_tests server/test_stop_under_load.py storage/test_page_cache.py cluster/test_long_apply.py \
     -k 'under_load or set_aside or one_of_two_members'
 run_tests server/test_memory_budget.py -k 'burst or json'
