@@ -1,5 +1,6 @@
 /* Compares what the lists of keys, versions and events claim with the store, while a user acts at random and answers
  * are slow, refused or cut off. When the faults end, each list must become complete. The argument is the number of seeds. */
+#include "base/array.h"
 #include "base/duration.h"
 #include "tests/unit/history_store.h"
 #include "tui/data/deleted_keys.h"
@@ -31,9 +32,7 @@ static const struct choice {
 
 static const struct choice *draw_filter(struct history_store *store)
 {
-    return &filters[rng_chance(&store->rng, 1, 3)
-                        ? 0
-                        : rng_below(&store->rng, sizeof(filters) / sizeof(filters[0]))];
+    return &filters[rng_chance(&store->rng, 1, 3) ? 0 : rng_below(&store->rng, ARRAY_COUNT(filters))];
 }
 
 static bool passes(const struct choice *filter, int key, struct bytes value)
@@ -58,7 +57,7 @@ static void serve_all(struct history_store *store)
 enum { WATCHED_KEYS = 2500 };
 
 /* A row of a stream also has the revision, the size and the old value. */
-static bool is_shown(const struct choice *filter, const struct change *change)
+static bool row_matches(const struct choice *filter, const struct change *change)
 {
     if (change->key >= WATCHED_KEYS) return false;
     struct buf row = {0};
@@ -72,6 +71,17 @@ static bool is_shown(const struct choice *filter, const struct change *change)
         strstr(buf_string(&row), filter->with) != NULL && strstr(buf_string(&row), filter->without) == NULL;
     buf_deinit(&row);
     return is_in;
+}
+
+/* Each row is judged once for each filter, because the whole window is checked after every step. */
+static enum verdict { UNJUDGED, SHOWN, HIDDEN } verdicts[ARRAY_COUNT(filters)][STORE_CHANGES_MAX];
+
+static bool is_shown(const struct history_store *store, const struct choice *filter,
+                     const struct change *change)
+{
+    enum verdict *verdict = &verdicts[filter - filters][change - store->changes];
+    if (*verdict == UNJUDGED) *verdict = row_matches(filter, change) ? SHOWN : HIDDEN;
+    return *verdict == SHOWN;
 }
 
 /* Between its ends, the window has exactly the events that match, but for those that a gap stands for. */
@@ -90,7 +100,8 @@ static void check_window(const struct history_store *store, const struct stream 
             from = event_queue_at(events, row)->end;
             CHECK(from.revision <= store->compacted);
         }
-        if (position_is_before(at, from) || !position_is_before(at, events->end) || !is_shown(filter, change))
+        if (position_is_before(at, from) || !position_is_before(at, events->end) ||
+            !is_shown(store, filter, change))
             continue;
 
         CHECK(row < events->count);
@@ -159,6 +170,7 @@ static void a_stream_is_a_window_onto_the_history(void **state)
     for (seed = 0; seed < seeds; seed++) {
         struct history_store *store = history_store_new(seed);
         const struct choice *filter = filters;
+        memset(verdicts, 0, sizeof(verdicts));
         store->large_permille = seed % 3 == 0 ? 2 : seed % 25 == 1 ? 100 : 0;
         for (int i = 0; i < 10; i++) history_store_write(store);
         struct stream *stream =
