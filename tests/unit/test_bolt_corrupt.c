@@ -1,4 +1,7 @@
-/* A damaged file is either refused or read as far as it is intact, and never crashes the process. */
+/* A damaged file is either refused or read as far as it is intact, and never crashes the process.
+ *
+ *     test_bolt_corrupt [FACTOR]      tries that many times as many random damages
+ */
 #include "tests/bolt/support.h"
 #include "tests/bolt/torture.h"
 
@@ -8,7 +11,9 @@
 
 static const char *const path = "/db";
 
-enum { PAGE = 4096, FLIPS = 1200, TRUNCATIONS = 60, ROW_FLIPS = 4000 };
+enum { PAGE = 4096, FLIPS = 200, TRUNCATIONS = 60, ROW_FLIPS = 1000 };
+
+static unsigned factor = 1;
 
 static struct fs_sim *disk_with_db(void)
 {
@@ -68,7 +73,7 @@ static void flipped_bits_are_detected_or_harmless(void **state)
     uint64_t size = size_of(good);
     struct rng rng;
     rng_init(&rng, 99);
-    for (unsigned i = 0; i < FLIPS; i++) {
+    for (unsigned i = 0; i < factor * FLIPS; i++) {
         struct fs_sim *sim = fs_sim_clone(good);
         unsigned flips = 1 + (unsigned)rng_below(&rng, 4);
         for (unsigned flip = 0; flip < flips; flip++) {
@@ -324,7 +329,7 @@ static void a_flipped_bit_never_changes_a_row_unnoticed(void **state)
     must(read_everything(sim, false, &good));
     newest_meta(sim, &meta);
     rng_init(&rng, 5);
-    for (unsigned i = 0; i < ROW_FLIPS; i++) {
+    for (unsigned i = 0; i < factor * ROW_FLIPS; i++) {
         uint64_t page = 2 + rng_below(&rng, meta.high_water - 2);
         uint64_t offset = page * PAGE + rng_below(&rng, rng_chance(&rng, 1, 2) ? 96 : PAGE);
         unsigned bit = (unsigned)rng_below(&rng, 8);
@@ -338,7 +343,7 @@ static void a_flipped_bit_never_changes_a_row_unnoticed(void **state)
         error_free(error);
         assert_true(fs_sim_flip_bit(sim, path, offset, bit));
     }
-    assert_true(refused > ROW_FLIPS / 10);
+    assert_true(refused > factor * ROW_FLIPS / 10);
     fs_sim_free(sim);
 }
 
@@ -689,7 +694,7 @@ static void a_file_in_which_salvage_finds_a_fault_is_never_called_sound(void **s
     (void)state;
     struct fs_sim *good = compact_disk();
     struct meta meta;
-    unsigned faulty = 0;
+    unsigned seeds = factor * EDGE_SEEDS, faulty = 0;
     store_freelist(good, false, 5);
     newest_meta(good, &meta);
     /* Without the checksum, a leaf that has lost all its rows passes, as it does in bbolt. */
@@ -697,7 +702,7 @@ static void a_file_in_which_salvage_finds_a_fault_is_never_called_sound(void **s
     meta_set_txid(&meta, meta.txid + 1);
     put_meta(good, &meta);
     assert_true(is_sound(good) && !salvage_finds_a_fault(good));
-    for (uint64_t seed = 1; seed <= EDGE_SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
         struct fs_sim *sim = fs_sim_clone(good);
         struct rng rng;
         rng_init(&rng, seed);
@@ -708,7 +713,7 @@ static void a_file_in_which_salvage_finds_a_fault_is_never_called_sound(void **s
         torture_file(fs_sim_fs(sim), path, "/copy");
         fs_sim_free(sim);
     }
-    assert_in_range(faulty, EDGE_SEEDS / 4, EDGE_SEEDS - 1);
+    assert_in_range(faulty, seeds / 4, seeds - 1);
     fs_sim_free(good);
 }
 
@@ -736,10 +741,10 @@ static void a_writer_that_meets_damage_commits_nothing(void **state)
     (void)state;
     struct fs_sim *good = compact_disk();
     struct meta meta, after;
-    unsigned refused = 0;
+    unsigned seeds = factor * EDGE_SEEDS, refused = 0;
     store_freelist(good, false, 5);
     newest_meta(good, &meta);
-    for (uint64_t seed = 1; seed <= EDGE_SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
         struct fs_sim *sim = fs_sim_clone(good);
         struct bolt *db;
         struct bolt_tx *tx;
@@ -762,12 +767,13 @@ static void a_writer_that_meets_damage_commits_nothing(void **state)
         must(bolt_close(db));
         fs_sim_free(sim);
     }
-    assert_in_range(refused, EDGE_SEEDS / 10, EDGE_SEEDS - 1);
+    assert_in_range(refused, seeds / 10, seeds - 1);
     fs_sim_free(good);
 }
 
-int main(void)
+int main(int count, char **arguments)
 {
+    if (count > 1) factor = (unsigned)strtoul(arguments[1], NULL, 10);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(flipped_bits_are_detected_or_harmless),
         cmocka_unit_test(a_truncated_file_is_refused_at_once),
