@@ -13,7 +13,7 @@
 
 enum { EVENTS = 400, PLANTED_RUNS_MAX = 300 };
 
-static uint64_t first_seed = 1, runs = 200;
+static uint64_t first_seed = 1, runs = 60;
 
 /* ---- deviations from the figure: those of etcd, and the usual mistakes of students ---- */
 

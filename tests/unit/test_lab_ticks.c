@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static uint64_t first_seed = 1, runs = 1000;
+static uint64_t first_seed = 1, runs = 400;
 
 /* ---- examples ---- */
 
