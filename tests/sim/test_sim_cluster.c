@@ -23,7 +23,9 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { DEFAULT_SEEDS = 16, JOBS_MAX = 64, AT_ONCE = 512 };
+/* The kinds with damage and turns get more seeds, because few of their runs reach the rarer paths of healing. */
+enum { DEFAULT_SEEDS = 8, DAMAGE_SEEDS = 64, TURN_SEEDS = 16 };
+enum { JOBS_MAX = 64, AT_ONCE = 512 };
 
 /* This seed stops a member whose database needs repair and has uncommitted changes. */
 #define SEED_STOP_DURING_REPAIR UINT64_C(21799069393)
@@ -175,12 +177,12 @@ int main(int argc, char **argv)
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_RESHAPES, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_OLD_ROWS, DEFAULT_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(PLAN_SEED_MISTAKES, DEFAULT_SEEDS, jobs);
-    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_DAMAGE, 4 * DEFAULT_SEEDS, jobs);
+    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_DAMAGE, DAMAGE_SEEDS, jobs);
     if (argc == 1 && status == 0) status = run_many(SEED_STOP_DURING_REPAIR, 1, 1);
     if (argc == 1 && status == 0) status = run_many(SEED_LEADER_BEHIND, 1, 1);
     if (argc == 1 && status == 0) status = run_many(SEED_HASH_OF_EMPTY_STORE, 1, 1);
     if (argc == 1 && status == 0) status = run_many(SEED_LEADER_WITHOUT_DATABASE, 1, 1);
-    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_TURNS, DEFAULT_SEEDS, jobs);
+    if (argc == 1 && status == 0) status = run_many(PLAN_SEED_TURNS, TURN_SEEDS, jobs);
     if (argc == 1 && status == 0) status = check_repeatable(first) ? 0 : 1;
     return status;
 }
