@@ -106,9 +106,11 @@ AS_IF([test -n "$SANITIZERS"], [
   SANITIZER_CFLAGS="-fsanitize=$SANITIZERS -fno-omit-frame-pointer -fno-sanitize-recover=all"
 ])
 dnl The tests start thousands of processes. Without the relocation of the sanitizers' tables, a start takes a third less time.
-dnl gold links the hundreds of test programs in less than half the time. lld would not do: its --wrap also redirects calls within a file.
 AS_CASE([$SANITIZERS], [*address*], [
-  AX_APPEND_LINK_FLAGS([-no-pie -static-libasan -static-libubsan -fuse-ld=gold], [SANITIZER_LDFLAGS], [$SANITIZER_CFLAGS])
+  AX_APPEND_LINK_FLAGS([-no-pie -static-libasan -static-libubsan], [SANITIZER_LDFLAGS], [$SANITIZER_CFLAGS])
+  dnl gold links the hundreds of test programs in less than half the time, but warns of clang's runtime. lld would not do: its --wrap
+  dnl also redirects calls within a file.
+  AX_APPEND_LINK_FLAGS([-fuse-ld=gold], [SANITIZER_LDFLAGS], [$SANITIZER_CFLAGS -Wl,--fatal-warnings])
 ])
 AC_SUBST([SANITIZER_CFLAGS])
 AC_SUBST([SANITIZER_LDFLAGS])
