@@ -144,6 +144,20 @@ static const struct answer *ask_all(struct asking *asking, const struct bootstra
     return enough;
 }
 
+/* Like ask_all, but returns only the URL that has answered, or NULL. */
+static const char *find_answering(const struct bootstrap *bootstrap, const struct cluster_urls *urls,
+                                  const char *target, int64_t timeout,
+                                  bool (*is_enough)(void *context, const struct answer *answer),
+                                  void *context)
+{
+    struct asking asking;
+    asking_init(&asking, bootstrap, urls);
+    const struct answer *answer = ask_all(&asking, bootstrap, target, timeout, is_enough, context);
+    const char *url = answer == NULL ? NULL : answer->url;
+    asking_deinit(&asking);
+    return url;
+}
+
 /* ---- /members ---- */
 
 struct members {
@@ -293,13 +307,7 @@ static void append_urls(struct cluster_urls *urls, const struct cluster_member *
 static const char *ask_for_downgrade(const struct bootstrap *bootstrap, const struct cluster_urls *urls,
                                      int64_t timeout, bool *enabled)
 {
-    struct asking asking;
-    asking_init(&asking, bootstrap, urls);
-    const struct answer *answer =
-        ask_all(&asking, bootstrap, "/downgrade/enabled", timeout, is_downgrade, enabled);
-    const char *url = answer == NULL ? NULL : answer->url;
-    asking_deinit(&asking);
-    return url;
+    return find_answering(bootstrap, urls, "/downgrade/enabled", timeout, is_downgrade, enabled);
 }
 
 static bool is_downgrading(const struct bootstrap *bootstrap, uint64_t own)
@@ -505,13 +513,7 @@ static bool is_from_cluster(void *context, const struct answer *answer)
 
 const char *bootstrap_find_cluster(const struct bootstrap *bootstrap, const struct cluster_urls *urls)
 {
-    struct asking asking;
-    asking_init(&asking, bootstrap, urls);
-    const struct answer *answer =
-        ask_all(&asking, bootstrap, "/members", STRANGER_TIMEOUT, is_from_cluster, NULL);
-    const char *url = answer == NULL ? NULL : answer->url;
-    asking_deinit(&asking);
-    return url;
+    return find_answering(bootstrap, urls, "/members", STRANGER_TIMEOUT, is_from_cluster, NULL);
 }
 
 /* ---- starting over ---- */

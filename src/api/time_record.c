@@ -45,9 +45,3 @@ void time_record_add(struct time_record *record, struct time_reading reading)
     ARRAY_RESERVE(record->readings, record->capacity, record->count + 1);
     record->readings[record->count++] = reading;
 }
-
-void time_record_deinit(struct time_record *record)
-{
-    free(record->readings);
-    *record = (struct time_record){0};
-}

@@ -73,7 +73,6 @@ struct time_record {
 };
 
 void time_record_add(struct time_record *record, struct time_reading reading);
-void time_record_deinit(struct time_record *record);
 
 /* Whether two successive readings of a clock are too far apart, in either direction, for TIME_FOLLOWS. */
 static inline bool time_is_break(int64_t before, int64_t after)
