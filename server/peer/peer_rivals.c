@@ -188,15 +188,23 @@ void peer_rivals_hear_rival(struct peer *peer)
     if (is_news) peer_rivals_review(peer->peers);
 }
 
+/* Between two series of calls the member has served. If it has stored keys by then, clients depend on it. */
+static bool heeds_new_calls(const struct peers *peers)
+{
+    const struct peer_rivals *rivals = &peers->rivals;
+    if (rivals->called_at == 0) return clock_monotonic() - rivals->started_at < PEER_REACHED_WITHIN;
+    return metric_gauge_read(&engine_node_metrics(peers->engine)->revision) <= 1;
+}
+
 void peer_rivals_hear_caller(struct peers *peers, const struct http_exchange *exchange)
 {
     struct peer_rivals *rivals = &peers->rivals;
     struct bytes urls;
-    bool is_early = rivals->called_at != 0 || clock_monotonic() - rivals->started_at < PEER_REACHED_WITHIN;
-    if (!peers->config.may_be_stray || !is_early || !http_request_header(exchange, "x-peerurls", &urls))
-        return;
+    if (!peers->config.may_be_stray || !http_request_header(exchange, "x-peerurls", &urls)) return;
 
     bool is_news = !is_recent(rivals->called_at);
+    if (is_news && !heeds_new_calls(peers)) return;
+
     rivals->called_at = clock_monotonic();
     if (!is_news) return;
     snprintf(rivals->caller, sizeof(rivals->caller), "%.*s", (int)urls.size, (const char *)urls.data);

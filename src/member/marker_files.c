@@ -2,6 +2,7 @@
 
 #include "backend/backend.h"
 #include "base/buf.h"
+#include "base/crc32c.h"
 #include "base/error_combine.h"
 #include "bolt/bolt.h"
 #include "fs/files.h"
@@ -258,20 +259,55 @@ struct error *marker_load_fence(struct member *member, uint64_t last_term)
 
 /* ---- founding ---- */
 
+/* Returns a number that identifies a committed entry with data, or 0 if the log has no such entry at `index`. */
+static uint64_t fingerprint_at(const struct raft_memory_storage *log, uint64_t index)
+{
+    uint64_t position = index - log->compacted_index - 1;
+    if (position >= log->entries.count || index > log->hard_state.commit) return 0;
+
+    const struct raft_entry *entry = &log->entries.items[position];
+    struct bytes data = blob_bytes(entry->data);
+    if (entry->type != RAFT_ENTRY_NORMAL || data.size == 0) return 0;
+    return entry->term << 32 | crc32c(0, data.data, data.size);
+}
+
+static struct log_witness find_witness(const struct raft_memory_storage *log)
+{
+    for (uint64_t index = log->compacted_index + log->entries.count; index > log->compacted_index; index--) {
+        uint64_t fingerprint = fingerprint_at(log, index);
+        if (fingerprint != 0) return (struct log_witness){index, fingerprint};
+    }
+    return (struct log_witness){0};
+}
+
+/* Another program may have replaced the log, and left the file. The node checks a real founding against the log's
+ * beginning, but cannot check NODE_FOUNDING_EARLY. */
+static bool fits_log(const struct raft_memory_storage *log, uint64_t founding, struct log_witness witness)
+{
+    bool has_beginning = log->compacted_term <= CLUSTER_FIRST_TERM;
+    if (founding != NODE_FOUNDING_EARLY || !has_beginning) return true;
+    return witness.index != 0 && fingerprint_at(log, witness.index) == witness.fingerprint;
+}
+
 struct error *marker_save_founding(const struct member *member, uint64_t founding)
 {
     return save(member, "founding",
-                mem_printf("founding 1\nmember %" PRIx64 "\ncluster %" PRIx64 "\nvalue %" PRIx64 "\n",
-                           member->id, member->cluster_id, founding));
+                mem_printf("founding 1\nmember %" PRIx64 "\ncluster %" PRIx64 "\nindex %" PRIx64
+                           "\nentry %" PRIx64 "\nvalue %" PRIx64 "\n",
+                           member->id, member->cluster_id, member->witness.index, member->witness.fingerprint,
+                           founding));
 }
 
 static uint64_t parse_founding(const struct member *member, const char *text)
 {
     uint64_t id = 0, cluster_id = 0, founding = 0;
+    struct log_witness witness = {0};
     bool is_whole = skip(&text, "founding 1\n") && skip_id(&text, "member ", &id) &&
-                    skip_id(&text, "cluster ", &cluster_id) && skip_id(&text, "value ", &founding);
+                    skip_id(&text, "cluster ", &cluster_id) && skip_id(&text, "index ", &witness.index) &&
+                    skip_id(&text, "entry ", &witness.fingerprint) && skip_id(&text, "value ", &founding);
     bool is_own = id == member->id && cluster_id == member->cluster_id;
-    return is_whole && is_own ? founding : NODE_FOUNDING_UNTOLD;
+    bool applies = is_whole && is_own && fits_log(member->recovery.log, founding, witness);
+    return applies ? founding : NODE_FOUNDING_UNTOLD;
 }
 
 struct error *marker_load_founding(struct member *member)
@@ -280,6 +316,7 @@ struct error *marker_load_founding(struct member *member)
 
     struct buf content = {0};
     struct error *error = load(member, "founding", &content);
+    member->witness = find_witness(member->recovery.log);
     member->recovery.founding = parse_founding(member, buf_string(&content));
     buf_deinit(&content);
     return error;

@@ -6,7 +6,9 @@
  *
  *     member/founding  founding 1                      node_metrics.founding, for when the log no longer shows it. It
  *                      member 8e9e05c52164694d         applies only to this member of this cluster, and only if its log
- *                      cluster cdf818194e3a8c32        has an entry from a leader
+ *                      cluster cdf818194e3a8c32        has an entry from a leader. NODE_FOUNDING_EARLY does not apply to a
+ *                      index 1f                        log that has its beginning, but lacks this entry (log_witness)
+ *                      entry 27c01e5a9
  *                      value 5a1b2c3d4
  *
  *     member/fenced    fenced 2                        applies only to this member of this cluster. A member that is
@@ -51,7 +53,7 @@ struct error *marker_load_origin(struct member *member) __attribute__((warn_unus
 /* Reads member/origin. Leaves *origin unchanged if the file is missing or has another format. */
 struct error *marker_read_origin(const struct member *member, int64_t *origin)
     __attribute__((warn_unused_result));
-/* Sets member->recovery.founding; the log must be open. */
+/* Sets member->recovery.founding and member->witness; the log must be open. */
 struct error *marker_load_founding(struct member *member) __attribute__((warn_unused_result));
 /* Reads member/fenced. Returns ERROR_FENCED, with reason and advice, if this member must not start. Otherwise
  * sets member->recovery.is_fenced. The member's id, cluster id and recovery.snapshot_index must be known;

@@ -93,6 +93,12 @@ enum member_fault {
     MEMBER_FAULT_ONLY_DATABASE, /* no other voter has one */
 };
 
+/* An entry by which a later start can tell whether the log is still the same one. */
+struct log_witness {
+    uint64_t index; /* 0: none */
+    uint64_t fingerprint;
+};
+
 struct member {
     enum member_fault fault; /* stays when the member is closed */
     uint64_t id;
@@ -106,6 +112,7 @@ struct member {
     struct wal *wal;                /* NULL after another owner has taken it */
     struct backend *backend;
     struct node_recovery recovery; /* its log and keys are NULL after another owner has taken them */
+    struct log_witness witness;    /* the last committed entry with data that this start has loaded */
     struct {
         struct raft_hard_state hard_state;
         struct raft_entries entries;

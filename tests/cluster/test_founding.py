@@ -123,3 +123,63 @@ def test_a_new_member_without_the_printed_settings_serves_nobody(sandbox):
     stray.initial_cluster, stray.flags = printed, flags
     stray.spawn()
     wait_for("it has joined", lambda: "k" in stray.ctl("get", "k", "--consistency=s", status=None).stdout)
+
+
+def test_calls_that_come_back_do_not_stop_a_member_that_has_served_since(sandbox):
+    cluster = sandbox.cluster(1, *FLAGS).start()
+    alone = cluster.admit(learner=True)
+    alone.initial_cluster, alone.flags = "", []
+    alone.spawn().wait_for_log("instead of joining")
+    cluster[0].kill()
+    alone.wait_until_ready().client.put(b"k")
+
+    mismatches = alone.log().count("cluster ID mismatch")
+    cluster[0].start()
+    alone.wait_for_log("cluster ID mismatch", times=mismatches + 1)
+    assert alone.log().count("instead of joining") == 1
+    assert alone.serves()
+
+
+def test_the_log_overrules_a_founding_that_was_left_in_the_directory(sandbox):
+    """As after a rollback, if the new files of a restore or bootstrap are put beside the old ones."""
+    cluster = sandbox.cluster([ETCD35], *FLAGS, "--snapshot-count=5").start()
+    first = cluster[0]
+    write(cluster, b"k-old")
+    first.stop()
+    first.release, first.flags = OURS, FLAGS
+    first.start()
+    wait_for("it is saved", (first.data / "member/founding").exists)
+    first.stop()
+
+    for folder in ("wal", "snap"):
+        shutil.rmtree(first.data / "member" / folder)
+    first.release = ETCD35
+    first.start().client.put(b"k-new")
+    first.stop()
+    first.release, cluster.flags = OURS, FLAGS
+    first.start()
+    second = cluster.admit().spawn()
+    files = [member.data / "member/founding" for member in cluster]
+    wait_for("it is saved", files[1].exists)
+    assert files[0].read_text().split()[-1] == files[1].read_text().split()[-1]
+    assert keys(second) == ["k-new"]
+
+
+def test_the_stand_in_for_a_founding_stays_when_the_logs_beginning_is_back(sandbox):
+    cluster = sandbox.cluster([ETCD35], *FLAGS, "--snapshot-count=5").start()
+    member, saved = cluster[0], cluster[0].data / "member/founding"
+    for _ in range(2):  # the second time, too few entries for a snapshot
+        write(cluster, b"k")
+        member.stop()
+        member.flags = FLAGS
+        member.start()
+    member.stop()
+    member.release = OURS
+    member.start()
+    wait_for("it is saved", saved.exists)
+    member.stop()
+
+    for snapshot in member.data.glob("member/snap/*.snap"):
+        snapshot.unlink()
+    member.start().stop()
+    assert saved.read_text().endswith("value 2\n")  # NODE_FOUNDING_EARLY
