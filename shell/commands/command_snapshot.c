@@ -1,6 +1,7 @@
 /* snapshot: saves a snapshot of the backend to a file. */
 #include "archive/format/rows.h"
 #include "base/arena_text.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "fs/fs.h"
@@ -32,6 +33,8 @@ enum {
  * first warning, and SILENCE_AGAIN between further ones. */
 #define SILENCE_FIRST (3 * SECOND)
 #define SILENCE_AGAIN (30 * SECOND)
+
+#define KEPT_SUFFIX ".highest-revision"
 
 struct download {
     bool allows_stale;
@@ -165,21 +168,42 @@ static struct error *wait_until_current(struct shell *shell, struct download *do
     return error_is(error, ERROR_UNAVAILABLE) ? refuse_stale(error) : error;
 }
 
-/* A cluster that has lost its data and started anew would otherwise have the next scheduled backup destroy the last
- * good one. */
-static struct error *check_replacement(const struct destination *place, int64_t revision)
+/* Returns the revision of the snapshot at `path`, or 0 if there is none. Links and planted files do not count. */
+static int64_t revision_of_file(const char *path)
 {
-    enum { UNWRITTEN_REVISION = 1 }; /* of a store to which no key was ever written */
-    struct changes_mark earlier;
-    bool is_file = place->occupant == OCCUPANT_TRUSTED && S_ISREG(place->status.st_mode);
-    if (revision > UNWRITTEN_REVISION || !is_file) return NULL;
-    if (!call_succeeds(rows_read_file_mark(fs_real(), place->path, &earlier))) return NULL;
-    if (earlier.position.revision <= UNWRITTEN_REVISION) return NULL;
-    return error_new(ERROR_EXISTS,
-                     "this cluster has never held a key, so %s, a snapshot of revision %" PRId64
-                     ", was left unchanged. Check the endpoint; if the cluster is meant to be new, move that "
-                     "file away",
-                     place->path, earlier.position.revision);
+    struct destination place;
+    struct changes_mark mark;
+    if (!call_succeeds(destination_find(&place, path, false))) return 0;
+    bool is_file = place.occupant == OCCUPANT_TRUSTED && S_ISREG(place.status.st_mode);
+    destination_deinit(&place);
+    return is_file && call_succeeds(rows_read_file_mark(fs_real(), path, &mark)) ? mark.position.revision : 0;
+}
+
+/* Sets the snapshot that `file` will replace aside, if it has a higher revision. Otherwise the next scheduled backup of
+ * a cluster that has lost its data would destroy the last good one. */
+static struct error *keep_higher_snapshot(struct shell *shell, const struct output_file *file,
+                                          int64_t revision)
+{
+    const struct destination *place = &file->destination;
+    int64_t earlier = revision_of_file(place->path);
+    if (earlier <= revision) return NULL;
+
+    const char *kept = arena_printf(shell->arena, "%s" KEPT_SUFFIX, place->path);
+    int64_t highest = revision_of_file(kept);
+    if (earlier > highest) {
+        /* The new file is made durable first, so that a full disk leaves the earlier one in its place. The rename is
+         * made durable before the new file takes the name. */
+        TRY(output_file_sync(file->stream, file->part));
+        if (renameat(place->folder, place->name, place->folder, path_base_name(kept)) != 0)
+            return error_system(errno, "rename %s to %s", place->path, kept);
+        TRY(output_file_sync(file->stream, file->part));
+        highest = earlier;
+    }
+    shell_print_error(shell,
+                      "Warning: %s had revision %" PRId64 ", but the new snapshot has only %" PRId64
+                      ". The snapshot of revision %" PRId64 " is kept as %s\n",
+                      place->path, earlier, revision, highest, kept);
+    return NULL;
 }
 
 /* Checks the revision of a complete temporary file, because a proxy may have passed the two calls to different members.
@@ -197,8 +221,8 @@ static struct error *finish_file(struct shell *shell, const struct download *dow
         return refuse_stale(error_new(ERROR_UNAVAILABLE,
                                       "its snapshot has revision %" PRId64 ", not %" PRId64,
                                       mark.position.revision, download->acknowledged));
-    TRY(check_replacement(&download->file.destination, mark.position.revision));
-    return snapshot_file_clear_free_pages(fs_real(), path);
+    TRY(snapshot_file_clear_free_pages(fs_real(), path));
+    return keep_higher_snapshot(shell, &download->file, mark.position.revision);
 }
 
 /* Waits for the next event of the stream, and logs a warning during long silences. Returns false after an

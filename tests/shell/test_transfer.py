@@ -316,15 +316,22 @@ def test_an_export_without_keys_keeps_the_earlier_file(server, sandbox):
     assert backup.read_text() == ""
 
 
-def test_a_cluster_that_never_held_a_key_does_not_replace_a_snapshot(member, server, sandbox):
-    backup = sandbox.path("backup")
-    for _ in "new file", "snapshot without keys":
-        member.ctl("snapshot", "save", backup)
-    server.client.put(b"/saved", b"1")
-    server.ctl("snapshot", "save", backup)
-    earlier = backup.read_bytes()
-    assert "move that file away" in member.ctl("snapshot", "save", backup, status=5).stderr
-    assert backup.read_bytes() == earlier
+def test_the_replaced_snapshot_with_the_highest_revision_is_kept(member, sandbox):
+    def saved_after(writes):
+        member.client.fill((b"key%d" % number, b"") for number in range(writes))
+        assert "Warning" not in member.ctl("snapshot", "save", sandbox.path("rising")).stderr
+        return sandbox.path("rising").read_bytes()
+
+    low, middle, high = (saved_after(writes=2) for _ in range(3))
+    emptied = sandbox.member().start()
+    emptied.client.put(b"heartbeat")
+    backup, kept = sandbox.path("backup"), sandbox.path("backup.highest-revision")
+    for replaced, highest in (middle, middle), (low, middle), (high, high):
+        backup.write_bytes(replaced)
+        assert f"is kept as {kept}" in emptied.ctl("snapshot", "save", backup).stderr
+        assert backup.read_bytes() != replaced and kept.read_bytes() == highest
+    assert "Warning" not in emptied.ctl("snapshot", "save", backup).stderr
+    assert list(sandbox.folder.glob("*highest*")) == [kept] and kept.read_bytes() == high
 
 
 @pytest.mark.parametrize("command", ["get", "export"])
