@@ -17,6 +17,7 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/remote_copy.h"
+#include "shell/offline/restore_auth.h"
 #include "shell/offline/restore_rules.h"
 
 #include <inttypes.h>
@@ -365,13 +366,15 @@ static struct error *choose_revision(struct restoring *restoring)
     return check_raise_is_enough(restoring);
 }
 
-/* Returns the value of --point that gives the same state. For the other members of a cluster, it also has the revision. */
+/* Returns the value of --point that gives the same state. For the other members of a cluster, it also has the revision.
+ * The option that this state may need follows. */
 static const char *point_to_repeat(const struct restoring *restoring)
 {
     struct arena *arena = restoring->steps.shell->arena;
     const struct point_text point = point_text(restoring->restored.point);
-    if (!restores_several_members(restoring)) return arena_strdup(arena, point.text);
-    return arena_printf(arena, "%s.%" PRId64, point.text, restoring->continues_at);
+    const char *option = restore_auth_option(restoring->steps.line);
+    if (!restores_several_members(restoring)) return arena_printf(arena, "%s%s", point.text, option);
+    return arena_printf(arena, "%s.%" PRId64 "%s", point.text, restoring->continues_at, option);
 }
 
 static void print_raise(const struct restoring *restoring)
@@ -396,6 +399,13 @@ static void warn_of_kept_revision(const struct invocation *line, const struct re
 
 /* ---- snapshot restore ---- */
 
+static struct error *check_auth(const struct restoring *restoring, const char *database)
+{
+    const struct restore_present present = {.backups = restoring->restore.place};
+    return restore_auth_check(restoring->steps.shell, restoring->steps.line, database, &restoring->restored,
+                              &present);
+}
+
 static int try_restore(struct shell *shell, struct restoring *restoring)
 {
     const struct archive_restored *restored = &restoring->restored;
@@ -405,6 +415,7 @@ static int try_restore(struct shell *shell, struct restoring *restoring)
                           "shows what it holds");
     restoring->began = clock_wall();
     struct error *error = restore_into_scratch(restoring, ARCHIVE_FOR_TRIAL);
+    if (error == NULL) error = check_auth(restoring, restoring->restore.output);
     remove_scratch(restoring);
     if (error == NULL) error = choose_revision(restoring);
     if (error != NULL) return etcdutl_fail(shell, SHELL_FAILED, error);
@@ -442,6 +453,7 @@ static struct error *make_members_database(void *context, const char *path)
         restoring->restore.place = input->opened.place;
         restoring->began = clock_wall();
         TRY(make_database(restoring, path));
+        TRY(check_auth(restoring, path));
     } else {
         TRY(stored_input_to_database(input, path, options->skip_hash_check));
     }

@@ -15,6 +15,7 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/etcdutl_archive.h"
+#include "shell/offline/restore_auth.h"
 #include "shell/offline/restore_rules.h"
 #include "shell/offline/restore_site.h"
 
@@ -321,6 +322,7 @@ static void write_command(struct buf *out, const struct job *job, const char *na
     add_option(out, job, "data-dir", adapt_to_member(job, job->site.data, name));
     add_option(out, job, "wal-dir", adapt_to_member(job, option(job, "wal-dir"), name));
     if (flag_bool(&job->line->flags, "skip-hash-check")) buf_append_string(out, " --skip-hash-check");
+    buf_append_string(out, restore_auth_option(job->line));
 }
 
 static void write_start(struct buf *out, const char *command)
@@ -356,6 +358,15 @@ static void show_next_steps(const struct job *job)
 
 /* ---- running the restore ---- */
 
+static struct error *check_auth(const struct job *job)
+{
+    const struct restore_site *site = &job->site;
+    const struct archive_place own = {fs_real(), &site->backups, .count = site->backups[0] != '\0'};
+    const struct restore_present present = {restore_site_last_files(site), site->wal,
+                                            has_backups(job) ? job->input.opened.place : own};
+    return restore_auth_check(job->shell, job->line, job->database, &job->state, &present);
+}
+
 static struct error *restore_database_and_plan(struct job *job, const char *folder)
 {
     job->database = TEXT("%s/db", folder);
@@ -366,7 +377,8 @@ static struct error *restore_database_and_plan(struct job *job, const char *fold
     restore_rules_find(&job->rules, restore_site_last_files(&job->site), &job->input.opened,
                        job->state.series, job->shell->arena);
     show_plan(job);
-    return check_is_newest(job);
+    TRY(check_is_newest(job));
+    return check_auth(job);
 }
 
 static struct error *dry_run(struct job *job)
@@ -523,6 +535,7 @@ static const struct flag flags[] = {
     {"plan", 0, FLAG_STRING, "", "Restore what the first host has restored; it prints this option", NULL},
     {"above", 0, FLAG_INT, "0",
      "A revision that clients have seen, if neither the backup nor the data directory shows it", NULL},
+    RESTORE_AUTH_FLAG,
     ETCDUTL_ARCHIVE_FLAG,
     {"ignore-running", 0, FLAG_BOOL, "false", "Go on although former members on other hosts still answer",
      NULL},

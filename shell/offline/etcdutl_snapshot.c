@@ -8,6 +8,7 @@
 #include "shell/base/time_flag.h"
 #include "shell/offline/etcdutl.h"
 #include "shell/offline/etcdutl_archive.h"
+#include "shell/offline/restore_auth.h"
 #include "shell/offline/stored_input.h"
 #include "shell/present/text_table.h"
 
@@ -207,6 +208,7 @@ const struct flag etcdutl_restore_flags[] = {
     AT_FLAG("at", "The point in time to restore from an archive"),
     {"rev", 0, FLAG_INT, "0", "The revision to restore from an archive (0: the latest)", NULL},
     ETCDUTL_POINT_FLAG,
+    RESTORE_AUTH_FLAG,
     {"dry-run", 0, FLAG_BOOL, "false", "Only show the archive's restore point and what it contains", NULL},
     {"initial-memory-map-size", 0, FLAG_UINT, "10737418240",
      "Bytes of address space to reserve for the database; 0 means the default", NULL},

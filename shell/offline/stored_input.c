@@ -90,9 +90,56 @@ struct error *stored_input_as_file(struct stored_input *input, struct archive_ta
     return NULL;
 }
 
+/* Whether a member, with its log applied, has other keys or access control than its database file alone. */
+static bool differs_from_file(const struct opened *opened, const struct offline_member *member)
+{
+    const struct opened file = {opened->fs, OPENED_SNAPSHOT, opened->path, .wal = ""};
+    struct offline_member alone;
+    struct node_status with_log, without_log;
+    if (!call_succeeds(offline_member_open(&file, &alone))) return false;
+    node_status(member->node, &with_log);
+    node_status(alone.node, &without_log);
+    offline_member_close(&alone);
+
+    bool has_same_auth = with_log.auth_enabled == without_log.auth_enabled &&
+                         with_log.auth_revision == without_log.auth_revision;
+    return with_log.revision > without_log.revision || !has_same_auth;
+}
+
+/* Refuses the database file in a data directory if the log beside it has later committed changes. Applying them unasked
+ * would make this member differ from those that get a copy of the file. A directory that cannot be read passes,
+ * because the file is then the last resort. */
+static struct error *check_log_is_applied(const struct stored_input *input)
+{
+    const struct opened *opened = &input->opened;
+    struct offline_member member;
+    if (opened->member == NULL || !call_succeeds(offline_member_open(opened, &member))) return NULL;
+
+    struct error *error = NULL;
+    if (member.member_folder != NULL && differs_from_file(opened, &member)) {
+        const char *folder = arena_shell_word(input->shell->arena, member.member_folder);
+        const char *way =
+            member.warning.size == 0
+                ? arena_printf(input->shell->arena, "give --from %s instead of the file", folder)
+                : arena_printf(
+                      input->shell->arena,
+                      "run `etcdutl rescue %s --output DIR`, and give --from DIR instead of the file",
+                      folder);
+        error = error_new(
+            ERROR_INVALID,
+            "%s lacks committed changes that are in the log beside it.\nTo keep them, %s. Copy that whole "
+            "directory to the other hosts, and restore from it there, too.\nTo drop them, copy the file "
+            "elsewhere, and restore the copy",
+            opened->path, way);
+    }
+    offline_member_close(&member);
+    return error;
+}
+
 struct error *stored_input_to_database(const struct stored_input *input, const char *to, bool skip_digest)
 {
     const struct opened *opened = &input->opened;
+    if (opened->kind == OPENED_SNAPSHOT && skip_digest) TRY(check_log_is_applied(input));
     if (opened->kind == OPENED_SNAPSHOT)
         return unpacked_fs_link(opened->fs, opened->path, to)
                    ? snapshot_file_to_database(fs_real(), to, skip_digest)

@@ -36,7 +36,7 @@ struct error *stored_input_open_word(struct stored_input *input, const struct in
 struct error *stored_input_as_file(struct stored_input *input, struct archive_target target,
                                    const char **path) __attribute__((warn_unused_result));
 /* Writes a durable database to `to` from a snapshot or data directory; it does not take archives. Refuses a
- * data directory whose last changes are uncertain. Call it at most once. */
+ * data directory whose last changes are uncertain, and a database file that is behind the log beside it. Call it at most once. */
 struct error *stored_input_to_database(const struct stored_input *input, const char *to, bool skip_digest)
     __attribute__((warn_unused_result));
 

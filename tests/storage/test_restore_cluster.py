@@ -374,3 +374,55 @@ def test_etcds_command_gives_a_late_member_no_revision_of_its_own(sandbox):
     joining, _ = re.findall(r"--point (\S+)", restore_member(late, point, status=1).stderr)
     restore_member(late, joining)
     assert late.start().client.revision() == early[0].client.revision()
+
+
+def test_a_restore_turns_authentication_off_only_on_request(sandbox, restore):
+    member = sandbox.member("--bcrypt-cost=4", f"--backup-dir={sandbox.path('backups')}").start()
+    for command in ("user add root:pw", "user grant-role root root", "user add left:pw", "user add leaked:pw", "user add demoted:pw",
+                    "role add app", "role grant-permission app read key", "user grant-role demoted app", "put key open"):
+        member.ctl(*command.split())
+    snapshot, revision = snapshot_of(member), member.client.revision()
+    member.ctl("user", "passwd", "leaked", "--interactive=false", input="new\n")
+    for command in "user delete left", "role revoke-permission app key", "auth enable", "--user=root:pw put key secret":
+        member.ctl(*command.split())
+    backups = sandbox.path("backups")
+    wait_for("the archive has the last write", lambda: f" to {revision + 1} can" in run(OURS.etcdutl, "snapshot", "verify", backups, status=None).stdout)
+    member.kill()
+
+    from_archive = "snapshot", "restore", f"--from={backups}", f"--data-dir={sandbox.path('new')}"
+    for refused in (restore(snapshot, *place(member), status=1),
+                    restore(backups, f"--rev={revision}", f"--name={member}", f"--data-dir={sandbox.path('empty')}", status=1),
+                    run(OURS.etcdutl, *from_archive, f"--rev={revision}", status=1)):
+        assert "add --allow-auth-off" in refused.stderr
+        assert re.findall(r'"(\w+)" (?:was|gets back a?) ?(deleted|former \w+)', refused.stdout) == [
+            ("demoted", "former permissions"), ("leaked", "former password"), ("left", "deleted")]
+
+    said = run(OURS.etcdutl, *from_archive, f"--rev={revision}", "--allow-auth-off").stdout
+    shutil.rmtree(sandbox.path("new"))
+    run(OURS.etcdutl, *from_archive, *re.search(r"--point .*", said)[0].split())
+
+    members = f"--members={member}={member.peer_url},other=http://127.0.0.1:{sandbox.port()}"
+    other, = commands_for_others(restore(snapshot, *place(member), members, "--allow-auth-off").stdout)
+    assert "--allow-auth-off" in other
+
+
+def test_a_database_file_that_is_behind_its_log_is_refused(sandbox):
+    def restore_into(name, *source, status=0):
+        return run(OURS.etcdutl, "snapshot", "restore", *source, "--skip-hash-check", f"--data-dir={sandbox.path(name)}", status=status)
+
+    member = sandbox.member().start()
+    member.client.put(b"key", b"early")
+    member.stop()
+    restore_into("whole", member.db)
+    shutil.copy(member.db, sandbox.path("copy"))
+    member.start().client.put(b"key", b"late")
+    member.kill()
+    shutil.copy(sandbox.path("copy"), member.db)  # as if it was killed before its next commit
+
+    advice = re.search(r"--from \S+", restore_into("new", member.db, status=1).stderr)[0]
+    restore_into("new", *advice.split())
+    assert run(OURS.etcdctl, "--from", sandbox.path("new"), "get", "key").stdout == "key\nlate\n"
+    restore_into("from-copy", sandbox.path("copy"))
+    for segment in member.data.glob("member/wal/*.wal"):
+        segment.write_bytes(b"damaged" * 100)
+    restore_into("last-resort", member.db)
