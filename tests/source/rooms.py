@@ -80,7 +80,7 @@ shell/present            base api value
 shell/base               base api value host fs net client source shell/present
 shell/transfer           base api value fs mvcc lease member archive/ship archive/retain archive/write net http client shell/present
                          shell/base
-shell/offline            base api raft fs backend mvcc cluster net client member archive/format archive/restore archive/ship rescue shell/present
+shell/offline            base api raft fs backend mvcc auth cluster net client member archive/format archive/restore archive/ship rescue shell/present
                          password tls host source shell/base rules
 shell/commands           base api value host accounting fs net tls http client source triage shell/present shell/base triage/judge
                          triage/collect triage/facts triage/report logs playback incident shell/transfer shell/offline rules
