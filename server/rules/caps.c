@@ -431,7 +431,9 @@ struct node_verdict caps_check(struct rules *rules, const struct attempt *attemp
             release(rules, request->node.guarded, false);
             request->node.guarded = NULL;
         }
-        return fit == FITS_NOT ? active->refusal : (struct node_verdict){.wait = RECHECK_DELAY};
+        return fit == FITS_NOT
+                   ? active->refusal
+                   : (struct node_verdict){.wait = RECHECK_DELAY, .lacks_page = sizing.lacks_page};
     }
     return (struct node_verdict){0};
 }

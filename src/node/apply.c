@@ -89,10 +89,12 @@ static struct error *notify_watches(struct node *node, struct node_application *
     struct watch_stats before, after;
     if (node->kv.change_count == 0) return NULL;
     watch_hub_stats(node->watches, &before);
-    TRY(watch_hub_notify(node->watches, node->kv.changes, node->kv.change_count));
+    node_waiting_pause(node); /* a watcher that needs an uncached previous value falls behind instead */
+    struct error *error = watch_hub_notify(node->watches, node->kv.changes, node->kv.change_count);
+    node_waiting_resume(node);
     watch_hub_stats(node->watches, &after);
     application->events = after.events - before.events;
-    return NULL;
+    return error;
 }
 
 static struct error *apply_put(struct node *node, struct node_application *application)

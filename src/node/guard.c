@@ -7,6 +7,7 @@
 #include "node/node_internal.h"
 #include "node/page_fetch.h"
 #include "node/snapshot.h"
+#include "node/write_order.h"
 
 /* The delayed requests are not sorted by time, so their queue is searched at most this often. */
 #define SEARCH_INTERVAL (5 * MILLISECOND)
@@ -26,6 +27,7 @@ bool node_guard_passes(struct node *node, struct node_request *request)
     }
     if (verdict.wait == 0) return true;
 
+    if (verdict.lacks_page) node_keep_turn(node, request);
     request->node.held_until = node->now + verdict.wait;
     node->guarded_until = min_int64(node_guard_wake_at(node), request->node.held_until);
     node_queue_put(&node->queues[QUEUE_GUARDED], request);

@@ -17,6 +17,7 @@ struct node_verdict {
     enum api_error error;
     const char *text; /* replaces the error's usual text, and must outlive the node; may be NULL */
     int64_t wait;     /* ask again after this many nanoseconds, unless the request times out */
+    bool lacks_page;  /* that is because node_key_is_cached has returned false */
 };
 
 struct node_guard {

@@ -143,7 +143,7 @@ static bool leads(const struct node *node)
            status.lead_transferee == RAFT_NONE;
 }
 
-/* While the watchers' fetch runs, those with cached rows go on. Others that miss a page try again when it has ended. */
+/* Watchers that miss a page are set aside until it is fetched, and those with cached rows go on. */
 static struct error *feed_watchers(struct node *node)
 {
     size_t rows = node->config.limits.range_slice;
@@ -151,7 +151,7 @@ static struct error *feed_watchers(struct node *node)
     node_cached_scan_begin(node);
     enum watch_dry_run slice =
         watch_hub_dry_run(node->watches, rows, is_fetching ? 0 : NODE_FETCHES_IN_A_ROW);
-    node_dry_run_end(node, is_fetching ? NULL : node_scan_missed(node, NODE_SCAN_WATCHERS));
+    node_watchers_dry_run_end(node);
 
     node_waiting_begin(node);
     struct error *error = watch_hub_run(node->watches, node->now, slice == WATCH_NO_SLICE ? 0 : rows, &more);

@@ -216,6 +216,7 @@ struct node_request {
         void *guarded;             /* belongs to the guard */
         struct node_demand demand; /* set once it is needed */
         struct admission_ticket ticket; /* reads use only its item */
+        struct node_turn *turn;         /* writes: later ones to its keys wait for it (write_order.h) */
         int64_t queued_for;             /* writes: the timeout starts again when they are proposed */
         bool is_write;
         bool registered;                  /* it is in the table of waiters */

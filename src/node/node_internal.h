@@ -85,7 +85,9 @@ enum node_queue {
     QUEUE_FAIR_READS,
     QUEUE_WRITES_WITHOUT_MEMORY, /* until their responses fit the budget */
     QUEUE_READS_WITHOUT_MEMORY,
-    QUEUE_GUARDED, /* the guard lets them wait */
+    QUEUE_GUARDED,       /* the guard lets them wait */
+    QUEUE_WRITES_BEHIND, /* an earlier write of their connection to the same keys is not proposed yet */
+    QUEUE_WRITES_DUE, /* it is now, so they go on in the next run; node_fail_requests needs this queue last */
     NODE_QUEUES,
 };
 

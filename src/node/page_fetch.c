@@ -42,6 +42,7 @@ enum {
 struct slot {
     struct node_fetch fetch; /* belongs to the node's caller while the fetch runs */
     bool is_running;
+    bool is_for_watchers;
     uint64_t first_block, extent_count; /* identify the extents that the fetch began with */
     uint64_t ticks;                     /* ticks since the fetch began or ended */
     uint64_t awaited_ticks;             /* ticks since a client began to wait for the fetch; 0: none has */
@@ -154,8 +155,9 @@ static void record_miss(struct node *node, const struct node_miss *missed)
 }
 
 /* Starts a fetch for the pages that were just missed, and notes it in *missed. If the chosen fetch is running
- * already, it may bring other pages; the work then misses again, and gets the next fetch. */
-static void fetch_misses(struct node *node, struct node_miss *missed)
+ * already, it may bring other pages; the work then misses again, and gets the next fetch. Returns the chosen
+ * slot, or NULL if there is none. */
+static struct slot *fetch_misses(struct node *node, struct node_miss *missed)
 {
     struct bolt_extents *extents = &node->cache->residency.missed;
     struct slot *slot = choose_slot(node->cache, missed);
@@ -165,12 +167,13 @@ static void fetch_misses(struct node *node, struct node_miss *missed)
         missed->fetch = slot == NULL ? NULL : &slot->fetch;
         metric_add(&node->metrics.cache_misses, 1);
     }
-    if (slot == NULL || slot->is_running) return;
+    if (slot == NULL || slot->is_running) return slot;
 
     free(slot->fetch.pages.extents.items);
     slot->fetch.pages.extents = *extents;
     *extents = (struct bolt_extents){0};
     start_fetch(node, slot);
+    return slot;
 }
 
 /* ---- reading without waiting for the disk ---- */
@@ -237,6 +240,21 @@ bool node_dry_run_end(struct node *node, struct node_miss *missed)
     return end_reading(node, node->cache->residency.missed.count > 0, missed);
 }
 
+/* While the watchers' own fetch runs, other watchers get a shared one if there is room, so that they do not wait for
+ * thousands of pages that they do not need. The end of the watchers' own fetch lets all of them try again. */
+void node_watchers_dry_run_end(struct node *node)
+{
+    struct node_cache *cache = node->cache;
+    if (cache->residency.missed.count > 0) {
+        bool is_fetching = node_scan_waits(node, NODE_SCAN_WATCHERS);
+        struct slot *slot = fetch_misses(node, is_fetching ? NULL : &cache->scans[NODE_SCAN_WATCHERS]);
+        if (slot == NULL) slot = &cache->slots[FIRST_SCAN_FETCH + NODE_SCAN_WATCHERS];
+        slot->is_for_watchers = true;
+        watch_hub_await(node->watches, &slot->fetch);
+    }
+    end_reading(node, false, NULL);
+}
+
 void node_waiting_begin(struct node *node)
 {
     begin_reading(node, true, 0);
@@ -246,6 +264,17 @@ void node_waiting_end(struct node *node, bool had_dry_run)
 {
     backend_set_residency(node->backend, NULL);
     if (had_dry_run) node->cache->unforeseen_pages += node->cache->residency.waited;
+}
+
+void node_waiting_pause(struct node *node)
+{
+    node->cache->residency.waits = false;
+}
+
+void node_waiting_resume(struct node *node)
+{
+    node->cache->residency.waits = true;
+    node->cache->residency.missed.count = 0;
 }
 
 uint64_t node_unforeseen_pages(const struct node *node)
@@ -353,11 +382,12 @@ void node_fetched(struct node *node, struct node_fetch *fetch)
     for (size_t i = 0; i < extents->count; i++)
         bolt_residency_add(&node->cache->residency, extents->items[i]);
     extents->count = 0;
+    if (slot->is_for_watchers)
+        watch_hub_fetched(node->watches, fetch->number < SHARED_FETCHES ? fetch : NULL);
     *slot = (struct slot){.fetch = *fetch};
 
     if (fetch->number >= FIRST_SCAN_FETCH)
         node->cache->scans[fetch->number - FIRST_SCAN_FETCH].extent.count = 0;
-    if (fetch->number == FIRST_SCAN_FETCH + NODE_SCAN_WATCHERS) watch_hub_fetched(node->watches);
     resume_requests(node, fetch);
 }
 

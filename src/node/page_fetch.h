@@ -32,10 +32,16 @@ struct error *node_cached_end(struct node *node, struct error *error, struct nod
 void node_cached_scan_begin(struct node *node);
 /* Replaces node_cached_end after a dry run, which goes on after a miss. Returns whether it has missed anything. */
 bool node_dry_run_end(struct node *node, struct node_miss *missed);
+/* Replaces node_dry_run_end after watch_hub_dry_run, and lets the watchers go on when their pages are there. */
+void node_watchers_dry_run_end(struct node *node);
 /* Between these two calls, reads of the backend wait for the disk. For work that cannot be undone and tried
  * again. `had_dry_run` means that a dry run has just found all of the work's pages in the cache. */
 void node_waiting_begin(struct node *node);
 void node_waiting_end(struct node *node, bool had_dry_run);
+/* For a part of such work that can do without a row: between these two calls, reads fail instead of waiting, and
+ * nothing is fetched for them. */
+void node_waiting_pause(struct node *node);
+void node_waiting_resume(struct node *node);
 /* Whether the next write is likely to miss the page cache. Each miss makes the cache count as cold for one more
  * second, up to a minute ahead. Compactions and scans of the whole database do not count, because they read old pages. */
 bool node_cache_is_cold(const struct node *node);

@@ -1,8 +1,8 @@
 /* An entry cannot stop halfway, and all later ones wait for it. So it should find its rows in the page cache: those that
- * it compares, keeps a part of or returns, and the previous values that watchers want. A dry run looks for these rows
+ * it compares, keeps a part of or returns, and the previous values that the guard counts. A dry run looks for these rows
  * and changes nothing (mvcc/kv_dry_run.h). A write gets dry runs at up to four stages:
  *
- *     before it is proposed   on its client's member. It waits by itself, and other writes overtake it.
+ *     before it is proposed   on its client's member. Writes to other keys overtake it (write_order.h).
  *     while it is saved       on every member whose cache is cold. Nobody waits, and the disk works meanwhile.
  *     while it is queued      behind an entry that waits for pages, so that a backlog waits once for the disk.
  *     before it is applied    on every member. Later entries wait too, but the node does all its other work.
@@ -23,6 +23,7 @@
 #include "node/propose.h"
 #include "node/queuing.h"
 #include "node/snapshot.h"
+#include "node/write_order.h"
 
 #include <sys/param.h>
 
@@ -70,18 +71,6 @@ bool node_entry_reads_rows(uint32_t field)
 
 /* ---- the dry run of one write ---- */
 
-static bool guard_reads_previous(const struct node *node, struct bytes key)
-{
-    const struct node_guard *guard = node->config.guard;
-    return guard != NULL && guard->reads_previous(guard->context, key);
-}
-
-static bool wants_previous(void *context, struct bytes key)
-{
-    const struct node *node = context;
-    return watch_hub_wants_previous(node->watches, key) || guard_reads_previous(node, key);
-}
-
 static void dry_run_revoke(struct node *node, struct kv_dry_run *dry_run,
                            const Etcdserverpb__LeaseRevokeRequest *request)
 {
@@ -94,8 +83,12 @@ static void dry_run_revoke(struct node *node, struct kv_dry_run *dry_run,
 
 static void dry_run_write(struct node *node, uint32_t field, const void *message, bool answers)
 {
-    struct kv_dry_run dry_run = {.kv = &node->kv, .answers = answers, .context = node};
-    if (wants_previous(node, BYTES_EMPTY)) dry_run.wants_previous = wants_previous;
+    const struct node_guard *guard = node->config.guard;
+    struct kv_dry_run dry_run = {.kv = &node->kv, .answers = answers};
+    if (guard != NULL && guard->reads_previous(guard->context, BYTES_EMPTY)) {
+        dry_run.wants_previous = guard->reads_previous;
+        dry_run.context = guard->context;
+    }
 
     if (field == NODE_FIELD_PUT)
         kv_dry_run_put(&dry_run, message);
@@ -131,7 +124,10 @@ bool node_write_waits_for_pages(struct node *node, struct node_request *request)
 
     node_cached_begin(node);
     dry_run_write(node, field, request->message, true);
-    return node_dry_run_end(node, &request->node.missed) && node_waits_for_fetch(node, request);
+    if (!node_dry_run_end(node, &request->node.missed)) return false;
+
+    node_keep_turn(node, request);
+    return node_waits_for_fetch(node, request);
 }
 
 /* ---- before an entry is applied ---- */

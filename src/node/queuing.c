@@ -21,6 +21,7 @@
 #include "node/propose.h"
 #include "node/snapshot.h"
 #include "node/stall.h"
+#include "node/write_order.h"
 
 struct node_queuing {
     struct admission *admission; /* orders the writes */
@@ -89,6 +90,7 @@ static void on_memory(void *context, struct budget_claim *claim)
 void node_queuing_end(struct node *node, struct node_request *request)
 {
     struct admission_ticket *ticket = &request->node.ticket;
+    node_end_turn(node, request);
     if (fair_item_waits(&ticket->item) && request->node.is_write)
         admission_withdraw(node->queuing->admission, ticket);
     else if (fair_item_waits(&ticket->item))
@@ -161,6 +163,7 @@ static void expire_writes_in(struct node *node, enum node_queue queue)
 
 void node_expire_writes_without_pages(struct node *node)
 {
+    expire_oldest(node, &node->queues[QUEUE_WRITES_BEHIND]);
     expire_writes_in(node, QUEUE_PAGES_MISSED);
     expire_writes_in(node, QUEUE_PAGES_FETCHING);
 }
@@ -173,6 +176,7 @@ static void propose(struct node *node, struct node_request *request)
     node_propose(node, request);
     if (request->node.id == 0) return;
 
+    node_end_turn(node, request);
     if (!admission_has_in_flight(queuing->admission)) queuing->progress_at = node->now;
     admission_proposed(queuing->admission, &request->node.ticket, request->node.id);
 }
@@ -296,11 +300,13 @@ void node_queuing_run(struct node *node)
         budget_grant(&queuing->claims, on_memory, node);
     }
     node_admit_waiting_writes(node);
+    node_dispatch_due_writes(node);
 }
 
 int64_t node_queuing_wake_at(const struct node *node)
 {
     const struct node_queuing *queuing = node->queuing;
+    if (!TAILQ_EMPTY(&node->queues[QUEUE_WRITES_DUE])) return node->now;
     if (node->run_is_long && !TAILQ_EMPTY(&node->queues[QUEUE_FAIR_WRITES])) return node->now;
     int64_t at = queuing->claims.count > 0 ? queuing->poll_at : INT64_MAX;
     int64_t pause = STAILQ_EMPTY(&node->apply_queue) ? admission_retry_after(queuing->admission) : INT64_MAX;

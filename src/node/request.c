@@ -9,6 +9,7 @@
 #include "node/queuing.h"
 #include "node/stall.h"
 #include "node/stand_in.h"
+#include "node/write_order.h"
 
 #include <assert.h>
 
@@ -194,7 +195,7 @@ void node_dispatch(struct node *node, struct node_request *request)
         node_reply(node, request, error);
         return;
     }
-    if (!node_guard_passes(node, request)) return;
+    if (node_waits_for_turn(node, request) || !node_guard_passes(node, request)) return;
     node_operation_row(request->operation)->submit(node, request);
 }
 

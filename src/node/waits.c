@@ -109,6 +109,7 @@ void node_account_waiting(struct node *node)
                                              QUEUE_WRITES_WITHOUT_MEMORY,
                                              QUEUE_READS_WITHOUT_MEMORY,
                                              QUEUE_JOBS,
+                                             QUEUE_WRITES_BEHIND,
                                              QUEUE_PAGES_MISSED,
                                              QUEUE_PAGES_FETCHING};
     const struct node_observer *observer = node->config.observer;

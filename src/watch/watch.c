@@ -4,6 +4,7 @@
 #include "api/keys.h"
 #include "base/container.h"
 #include "base/duration.h"
+#include "base/error_combine.h"
 #include "base/memory.h"
 #include "base/prefetch.h"
 #include "watch/watch_internal.h"
@@ -73,6 +74,7 @@ void watch_hub_free(struct watch_hub *hub)
     assert(hub->watcher_count == 0 && hub->slow_count == 0 && hub->unsent_bytes == 0);
     watch_index_deinit(&hub->index);
     heap_deinit(&hub->progress);
+    heap_deinit(&hub->spared);
     free(hub);
 }
 
@@ -343,6 +345,7 @@ static void enter_state(struct watcher *watcher, enum watcher_state state)
     case WATCHER_SYNCED:
         TAILQ_INSERT_TAIL(&watcher->group->synced, watcher, group_link);
         stream->synced_count++;
+        watcher->was_synced = true;
         break;
     case WATCHER_QUEUED:
         TAILQ_INSERT_TAIL(&stream->hub->unsynced, watcher, queue_link);
@@ -352,8 +355,11 @@ static void enter_state(struct watcher *watcher, enum watcher_state state)
         break;
     case WATCHER_FETCHING:
         TAILQ_INSERT_TAIL(&stream->hub->fetching, watcher, queue_link);
+        watcher->fetch = NULL;
+        watcher_spare_if_live(watcher);
         break;
     case WATCHER_BLOCKED:
+        if (TAILQ_EMPTY(&stream->blocked)) stream->read_at = stream->hub->now;
         TAILQ_INSERT_TAIL(&stream->blocked, watcher, queue_link);
         stream->is_throttled = true;
         break;
@@ -380,6 +386,7 @@ void watcher_set_state(struct watcher *watcher, enum watcher_state state)
 {
     leave_state(watcher);
     enter_state(watcher, state);
+    if (!is_unsynced(state)) watcher_stop_sparing(watcher);
     end_throttling_if_synced(watcher->stream);
 }
 
@@ -395,6 +402,7 @@ static void watcher_free(struct watcher *watcher)
 {
     assert(watcher->batch == NULL);
     leave_state(watcher);
+    watcher_stop_sparing(watcher);
     if (watcher->group != NULL) drop_group(watcher);
     watcher->stream->hub->watcher_count--;
     HASH_DEL(watcher->stream->watchers, watcher);
@@ -466,7 +474,7 @@ static struct error *read_previous(struct watch_hub *hub, const struct watch_eve
 {
     struct mvcc_entry entry;
     int64_t before = event->revision - 1, replaced = event->replaced.revision.main;
-    *found = !event->is_new && before > 0 && before >= mvcc_compact_revision(hub->store);
+    *found = !event->is_new && before > 0 && before >= watch_oldest_revision(hub);
     if (!*found) return NULL;
 
     /* If a transaction changes a key twice, the second change replaces a row of the same revision. */
@@ -475,14 +483,18 @@ static struct error *read_previous(struct watch_hub *hub, const struct watch_eve
 }
 
 /* Encodes the event for this watcher. The previous value is read from the store when the first watcher asks
- * for it. If there was none, or it is compacted, both forms are the same. */
+ * for it. If there was none, or it is compacted, both forms are the same. *blob is NULL if it is not cached. */
 static struct error *encoded(struct watch_hub *hub, struct watch_event *event, bool with_previous,
                              struct blob **blob)
 {
+    *blob = NULL;
+    if (with_previous && event->is_previous_uncached) return NULL;
     if (with_previous && event->previous == NULL) {
         bool found;
         struct bytes key_value;
-        TRY(read_previous(hub, event, &found, &key_value));
+        struct error *error = read_previous(hub, event, &found, &key_value);
+        event->is_previous_uncached = error_is(error, ERROR_WOULD_BLOCK);
+        if (error != NULL) return error_ignore(ERROR_WOULD_BLOCK, error);
         if (found) event->previous = watch_event_encode(event->deleted, event->key_value, &key_value);
     }
     if (with_previous && event->previous != NULL) {
@@ -566,9 +578,13 @@ static inline void batch_append(struct watcher *watcher, int64_t revision, struc
     count_unsent(watcher->stream, part->size);
 }
 
-static bool is_filtered(const struct watcher *watcher, const struct watch_event *event)
+/* Ends the watcher's batch before this revision, even if it has some of its events already. */
+static void leave_out(struct watcher *watcher, int64_t revision)
 {
-    return event->deleted ? watcher->no_delete : watcher->no_put;
+    if (watcher->batch != NULL && watcher->batch_last == revision)
+        batch_cut(watcher);
+    else
+        watcher->left_out = revision;
 }
 
 struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event,
@@ -576,18 +592,22 @@ struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event
 {
     assert(watcher->left_out == 0 && event->revision >= watcher->min_revision);
     *added = WATCH_FILTERED;
-    if (is_filtered(watcher, event)) return NULL;
+    if (watcher_filters_out(watcher, event->deleted)) return NULL;
 
     *added = WATCH_FULL;
     if (!batch_has_room(watcher, event->revision)) {
-        if (watcher->batch != NULL && watcher->batch_last == event->revision)
-            batch_cut(watcher);
-        else
-            watcher->left_out = event->revision;
+        leave_out(watcher, event->revision);
         return NULL;
     }
+
     struct blob *part;
     TRY(encoded(watcher->stream->hub, event, watcher->prev_kv, &part));
+    if (part == NULL) {
+        *added = WATCH_UNCACHED;
+        leave_out(watcher, event->revision);
+        return NULL;
+    }
+
     if (!watcher->batch_is_open) batch_open(watcher, batches);
     batch_append(watcher, event->revision, part);
     *added = WATCH_ADDED;
@@ -683,14 +703,29 @@ static inline void end_revision(struct watcher *watcher, int64_t revision)
 }
 
 /* Most revisions have a single event. If that fits, one visit to the watcher does all the work. */
-static inline struct error *add_whole_revision(struct watcher *watcher, struct watch_event *event)
+static inline struct error *add_whole_revision(struct watcher *watcher, struct watch_event *event,
+                                               enum watch_added *added)
 {
     struct blob *part = watcher->prev_kv ? event->previous : event->plain;
     if (part == NULL) TRY(encoded(watcher->stream->hub, event, watcher->prev_kv, &part));
+    *added = part == NULL ? WATCH_UNCACHED : WATCH_ADDED;
+    if (part == NULL) return NULL;
+
     if (watcher->batch == NULL) batch_new(watcher);
     batch_append(watcher, event->revision, part);
     end_revision(watcher, event->revision);
     return NULL;
+}
+
+/* The watcher has received everything before this revision and still needs this one. */
+static void fall_behind(struct watcher *watcher, int64_t revision, enum watch_added reason)
+{
+    send_waiting_batch(watcher);
+    watcher->min_revision = revision;
+    watcher->left_out = 0;
+    watcher->stream->is_throttled = true;
+    watcher_set_state(watcher, reason == WATCH_FULL ? WATCHER_BLOCKED : WATCHER_QUEUED);
+    if (reason == WATCH_UNCACHED) watcher_spare(watcher);
 }
 
 static void notify_group(void *context, struct watch_group *group)
@@ -706,19 +741,13 @@ static void notify_group(void *context, struct watch_group *group)
         if (!watcher->batch_is_open) begin_revision(watcher, event->revision);
 
         enum watch_added added = WATCH_ADDED;
-        if (notification->is_only_change && !is_filtered(watcher, event) &&
+        if (notification->is_only_change && !watcher_filters_out(watcher, event->deleted) &&
             !watch_stream_is_full(watcher->stream))
-            notification->error = add_whole_revision(watcher, event);
+            notification->error = add_whole_revision(watcher, event, &added);
         else
             notification->error = watch_batch_add(watcher, event, &notification->batches, &added);
         if (added == WATCH_ADDED) watcher->stream->notified = event->revision;
-        if (added != WATCH_FULL) continue;
-
-        /* The watcher has received everything before this revision and still needs this one. */
-        send_waiting_batch(watcher);
-        watcher->min_revision = event->revision;
-        watcher->left_out = 0;
-        watcher_set_state(watcher, WATCHER_BLOCKED);
+        if (added == WATCH_FULL || added == WATCH_UNCACHED) fall_behind(watcher, event->revision, added);
     }
 }
 
@@ -779,6 +808,9 @@ static void cancel_deferred(struct watch_hub *hub, int64_t now)
 
 struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows, bool *more)
 {
+    hub->now = now;
+    watch_limit_sparing(hub);
+
     struct heap_node *due;
     while ((due = heap_first(&hub->progress)) != NULL && due->key <= now) {
         struct watch_stream *stream = CONTAINER(due, struct watch_stream, progress);
@@ -794,6 +826,10 @@ struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows,
 
 void watch_hub_restore(struct watch_hub *hub, struct mvcc_store *store)
 {
+    struct heap_node *spared;
+    while ((spared = heap_first(&hub->spared)) != NULL) /* their history goes with the old store */
+        watcher_stop_sparing(CONTAINER(spared, struct watcher, spared));
+
     hub->store = store;
     int64_t synced_to = hub->revision;
     hub->revision = mvcc_revision(store);
@@ -930,6 +966,7 @@ void watch_delivered(struct watch_stream *stream, size_t bytes)
     if (bytes > 0) stream->backlog = stream->backlog * (stream->unsent_bytes - bytes) / stream->unsent_bytes;
     uncount_unsent(stream, bytes);
     stream->delivered_position += bytes;
+    if (bytes > 0) stream->read_at = stream->hub->now;
     release_held(stream);
     if (stream->delivered_position >= stream->mark_position) {
         stream->control_before =

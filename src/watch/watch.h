@@ -30,6 +30,11 @@
  * All streams also share memory_bytes: a window is full early if its events take an eighth of what is left. But each
  * stream may have WATCH_MEMORY_LEAST, so those that are not read cannot stop the others.
  *
+ * Uncached previous values. A synced watcher that needs one becomes unsynced, so that the write does not wait for the
+ * disk. That is not its client's fault, so the watcher is spared by compactions until it is synced again: the hub pins
+ * the history that it needs (mvcc_pin). A compaction waits for that at most WATCH_SPARED_TIME, and only
+ * WATCH_SPARED_UNREAD_TIME for a client that has stopped reading.
+ *
  * Guarantees for each watcher: it receives events in order of revision, each exactly once and none missing;
  * if that is impossible, a canceled response reports the compact revision. All events of a revision are in
  * one response or its fragments. If a response with events or progress has revision r in its header, the
@@ -44,6 +49,7 @@
 #define WATCH_WATCH_H
 
 #include "base/blob.h"
+#include "base/duration.h"
 #include "base/error.h"
 #include "base/mailbox.h"
 #include "mvcc/store.h"
@@ -86,6 +92,9 @@ void watch_message_free(struct watch_message *message);
 
 /* ---- the hub ---- */
 
+#define WATCH_SPARED_TIME        (5 * MINUTE)
+#define WATCH_SPARED_UNREAD_TIME (5 * SECOND)
+
 struct watch_options {
     size_t window_bytes;       /* per stream; 0: 1 MiB */
     size_t memory_bytes;       /* for the events of all streams; 0: no limit */
@@ -108,7 +117,8 @@ void watch_hub_free(struct watch_hub *hub);
 /* Sets the header of future responses, except for its revision. */
 void watch_hub_set_header(struct watch_hub *hub, uint64_t cluster_id, uint64_t member_id, uint64_t raft_term);
 
-/* Call this after each mvcc_txn_end that returned changes, before anything else is done with the store. */
+/* Call this after each mvcc_txn_end that returned changes, before anything else is done with the store. If
+ * reading a previous value fails with ERROR_WOULD_BLOCK, the watchers that want it fall behind, and this succeeds. */
 struct error *watch_hub_notify(struct watch_hub *hub, const struct mvcc_change *changes, size_t count)
     __attribute__((warn_unused_result));
 
@@ -120,18 +130,19 @@ struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows,
 /* Plans the next slice of catching up so that it reads only cached pages. A slice cannot stop within a
  * revision, so a caller that must not wait for the disk calls this first, under backend_set_residency. It
  * chooses the slice's watchers, and ends the slice before the first revision that needs an uncached page. If
- * that leaves nothing, those watchers are set aside until watch_hub_fetched, and other watchers go on.
+ * that leaves nothing, the watchers that lack a page are set aside until watch_hub_fetched, and other watchers go on.
  *
  * `fetches_max` limits how often in a row the same watcher is set aside; with 0, this call does not count
  * towards the limit. After WATCH_NO_SLICE, call watch_hub_run with `max_rows` 0. Otherwise call watch_hub_run
  * next, with the same `max_rows`. */
 enum watch_dry_run { WATCH_NO_SLICE, WATCH_SLICE_CACHED, WATCH_SLICE_UNCACHED };
 enum watch_dry_run watch_hub_dry_run(struct watch_hub *hub, size_t max_rows, unsigned fetches_max);
-void watch_hub_fetched(struct watch_hub *hub);
+/* Records which fetch brings the pages of the watchers that the last dry run has set aside. It is only compared. */
+void watch_hub_await(struct watch_hub *hub, const void *fetch);
+/* Lets the watchers go on that await this fetch; with NULL, all that are set aside. */
+void watch_hub_fetched(struct watch_hub *hub, const void *fetch);
 /* Calls watch_stream_abort for the streams of the watchers that are set aside. */
 void watch_hub_abort_fetching(struct watch_hub *hub);
-/* Whether watch_hub_notify may read the previous value of this key. An empty key stands for any. */
-bool watch_hub_wants_previous(const struct watch_hub *hub, struct bytes key);
 
 /* When watch_hub_run must be called even without any event; INT64_MAX: never. */
 int64_t watch_hub_wake_at(const struct watch_hub *hub);
@@ -205,7 +216,7 @@ void watch_refuse(struct watch_stream *stream, const char *reason);
 /* Responds with canceled if the id is known; otherwise there is no response. */
 void watch_cancel(struct watch_stream *stream, int64_t id);
 /* Handles a WatchProgressRequest. As in etcd, there is a response (with id -1) only if the stream has
- * watchers, all of them are synced, and none starts at a future revision. If the window is holding watchers
+ * watchers, all of them are synced, and none starts at a future revision. If the window or the disk is holding watchers
  * back, the response follows once they have caught up. */
 void watch_progress(struct watch_stream *stream);
 

@@ -27,11 +27,12 @@ struct slice {
 static int64_t choose_watchers(struct slice *slice)
 {
     struct watch_hub *hub = slice->hub;
-    int64_t compacted = mvcc_compact_revision(hub->store);
     int64_t from = 0, reach = (int64_t)slice->max_rows;
     struct watcher *watcher = TAILQ_FIRST(&hub->unsynced), *next;
     for (size_t looked_at = 0; watcher != NULL && looked_at < WATCH_CATCH_UP_WATCHERS;
          watcher = next, looked_at++) {
+        int64_t compacted =
+            watcher_is_spared(watcher) ? watch_oldest_revision(hub) : mvcc_compact_revision(hub->store);
         next = TAILQ_NEXT(watcher, queue_link);
         if (watcher->min_revision < compacted) {
             watcher_compacted(watcher);
@@ -58,7 +59,7 @@ static void feed_group(void *context, struct watch_group *group)
         enum watch_added added = WATCH_FILTERED;
         slice->error = watch_batch_add(watcher, &slice->event, &slice->batches, &added);
         if (slice->error != NULL) return;
-        if (added == WATCH_FULL) slice->receptive_count--;
+        if (watcher->left_out != 0) slice->receptive_count--;
     }
 }
 
@@ -108,6 +109,7 @@ static void finish_watcher(struct slice *slice, struct watcher *watcher)
         watcher_set_state(watcher, WATCHER_BLOCKED);
     else
         watcher_set_state(watcher, WATCHER_QUEUED);
+    if (watcher_is_spared(watcher)) watcher_spare(watcher);
 }
 
 static void plan_slice(struct watch_hub *hub, size_t max_rows)
@@ -146,6 +148,7 @@ struct error *watch_catch_up(struct watch_hub *hub, size_t max_rows)
     while ((watcher = TAILQ_FIRST(&plan->watchers)) != NULL) {
         TAILQ_REMOVE(&plan->watchers, watcher, queue_link);
         watcher->fetches = 0;
+        watcher->lacks_page = false;
         finish_watcher(&slice, watcher);
     }
     return error;
@@ -153,31 +156,44 @@ struct error *watch_catch_up(struct watch_hub *hub, size_t max_rows)
 
 /* ---- rows that are not in the page cache ---- */
 
-static void note_prev_kv(void *context, struct watch_group *group)
-{
-    *(bool *)context |= group->prev_kv_count > 0;
-}
-
-bool watch_hub_wants_previous(const struct watch_hub *hub, struct bytes key)
-{
-    bool is_wanted = false;
-    if (hub->prev_kv_count == 0 || key.size == 0) return hub->prev_kv_count > 0;
-    watch_index_match(&hub->index, key, note_prev_kv, &is_wanted);
-    return is_wanted;
-}
-
 struct dry_run {
     struct watch_hub *hub;
     size_t rows, max_rows;
     int64_t scanned_to;
     int64_t missed; /* the first revision that needs an uncached page; 0: none */
+
+    const struct mvcc_row *row;
+    enum { PREVIOUS_UNKNOWN, PREVIOUS_CACHED, PREVIOUS_UNCACHED } previous; /* of that row */
 };
 
-static void note_catching_prev_kv(void *context, struct watch_group *group)
+static bool wants_previous(const struct watcher *watcher, const struct mvcc_row *row)
 {
-    const struct watcher *watcher = group->prev_kv_count > 0 ? TAILQ_FIRST(&group->catching) : NULL;
-    while (watcher != NULL && !watcher->prev_kv) watcher = TAILQ_NEXT(watcher, group_link);
-    *(bool *)context |= watcher != NULL;
+    return watcher->prev_kv && row->revision.main >= watcher->min_revision &&
+           !watcher_filters_out(watcher, row->deleted);
+}
+
+static bool is_previous_uncached(struct watch_hub *hub, const struct mvcc_row *row)
+{
+    int64_t before = row->revision.main - 1;
+    struct mvcc_entry entry;
+    if (before < watch_oldest_revision(hub) || !mvcc_find(hub->store, row->key, before, &entry)) return false;
+    return !mvcc_want(hub->store, &entry);
+}
+
+static void dry_run_group(void *context, struct watch_group *group)
+{
+    struct dry_run *dry_run = context;
+    struct watcher *watcher;
+    if (group->prev_kv_count == 0) return;
+
+    TAILQ_FOREACH (watcher, &group->catching, group_link) {
+        if (!wants_previous(watcher, dry_run->row)) continue;
+        if (dry_run->previous == PREVIOUS_UNKNOWN)
+            dry_run->previous =
+                is_previous_uncached(dry_run->hub, dry_run->row) ? PREVIOUS_UNCACHED : PREVIOUS_CACHED;
+        if (dry_run->previous == PREVIOUS_CACHED) return;
+        watcher->lacks_page = true;
+    }
 }
 
 /* Checks that the previous value which feed_row would read for this row is cached. Never stops earlier than
@@ -191,25 +207,25 @@ static bool dry_run_row(void *context, const struct mvcc_row *row)
     dry_run->rows += mvcc_row_work(row);
     dry_run->scanned_to = row->revision.main;
 
-    bool is_wanted = false;
-    int64_t before = row->revision.main - 1;
-    struct mvcc_entry entry;
-    if (hub->prev_kv_count > 0 && before >= mvcc_compact_revision(hub->store))
-        watch_index_match(&hub->index, row->key, note_catching_prev_kv, &is_wanted);
-    if (is_wanted && mvcc_find(hub->store, row->key, before, &entry) && !mvcc_want(hub->store, &entry) &&
-        dry_run->missed == 0)
-        dry_run->missed = row->revision.main;
+    dry_run->row = row;
+    dry_run->previous = PREVIOUS_UNKNOWN;
+    if (hub->prev_kv_count > 0) watch_index_match(&hub->index, row->key, dry_run_group, dry_run);
+    if (dry_run->previous == PREVIOUS_UNCACHED && dry_run->missed == 0) dry_run->missed = row->revision.main;
     return true;
 }
 
-/* Returns the last revision of the plan that can be fed from the page cache. */
+/* Returns the last revision of the plan that can be fed from the page cache, and sets the watchers' lacks_page. */
 static int64_t last_cached_revision(struct watch_hub *hub, size_t max_rows)
 {
     const struct watch_plan *plan = &hub->next_slice;
     struct dry_run dry_run = {.hub = hub, .max_rows = max_rows, .scanned_to = plan->from};
     struct error *error =
         mvcc_scan(hub->store, (struct mvcc_revision){plan->from, 0}, plan->to, dry_run_row, &dry_run);
-    if (error_is(error, ERROR_WOULD_BLOCK) && dry_run.missed == 0) dry_run.missed = dry_run.scanned_to;
+    if (error_is(error, ERROR_WOULD_BLOCK) && dry_run.missed == 0) {
+        struct watcher *watcher;
+        dry_run.missed = dry_run.scanned_to;
+        TAILQ_FOREACH (watcher, &plan->watchers, queue_link) watcher->lacks_page = true;
+    }
     error_free(error); /* ignored here: the real scan will run into any other error again */
     return dry_run.missed == 0 ? plan->to : dry_run.missed - 1;
 }
@@ -223,21 +239,34 @@ enum watch_dry_run watch_hub_dry_run(struct watch_hub *hub, size_t max_rows, uns
     if (plan->to >= plan->from) return WATCH_SLICE_CACHED;
 
     struct watcher *watcher = TAILQ_FIRST(&plan->watchers);
-    if (fetches_max > 0 && watcher->fetches++ >= fetches_max) {
+    if (fetches_max > 0 && watcher->lacks_page && watcher->fetches++ >= fetches_max) {
         plan->to = plan->from;
         return WATCH_SLICE_UNCACHED;
     }
 
     for (plan->from = 0; (watcher = TAILQ_FIRST(&plan->watchers)) != NULL;) {
         TAILQ_REMOVE(&plan->watchers, watcher, queue_link);
-        watcher_set_state(watcher, WATCHER_FETCHING);
+        watcher_set_state(watcher, watcher->lacks_page ? WATCHER_FETCHING : WATCHER_QUEUED);
+        watcher->lacks_page = false;
     }
     return WATCH_NO_SLICE;
 }
 
-void watch_hub_fetched(struct watch_hub *hub)
+void watch_hub_await(struct watch_hub *hub, const void *fetch)
 {
-    while (!TAILQ_EMPTY(&hub->fetching)) watcher_set_state(TAILQ_FIRST(&hub->fetching), WATCHER_QUEUED);
+    assert(fetch != NULL);
+    struct watcher *watcher = TAILQ_LAST(&hub->fetching, watcher_list);
+    for (; watcher != NULL && watcher->fetch == NULL; watcher = TAILQ_PREV(watcher, watcher_list, queue_link))
+        watcher->fetch = fetch;
+}
+
+void watch_hub_fetched(struct watch_hub *hub, const void *fetch)
+{
+    struct watcher *next;
+    for (struct watcher *watcher = TAILQ_FIRST(&hub->fetching); watcher != NULL; watcher = next) {
+        next = TAILQ_NEXT(watcher, queue_link);
+        if (fetch == NULL || watcher->fetch == fetch) watcher_set_state(watcher, WATCHER_QUEUED);
+    }
 }
 
 void watch_hub_abort_fetching(struct watch_hub *hub)

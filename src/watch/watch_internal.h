@@ -2,6 +2,7 @@
  *
  *     watch.c           streams, requests, synced watchers, output
  *     watch_catch_up.c  unsynced watchers
+ *     watch_spared.c    the history that is kept for watchers that wait for the disk
  */
 #ifndef WATCH_WATCH_INTERNAL_H
 #define WATCH_WATCH_INTERNAL_H
@@ -65,6 +66,10 @@ struct watcher {
     int64_t start;             /* requested start; no progress is reported before it */
     int64_t began_at;          /* the start, or without one the store's revision at the creation */
     int64_t left_out;          /* first revision that did not fit into the batch; 0: none */
+    bool was_synced;           /* at any time, so it is not just reading history */
+    bool lacks_page;           /* the current dry run has missed a page that it needs */
+    struct heap_node spared;   /* hub->spared, keyed by the oldest revision whose state it needs */
+    const void *fetch;         /* that it awaits while it is set aside; NULL: not known yet */
     TAILQ_ENTRY(watcher)
     queue_link; /* hub->unsynced, stream->blocked, stream->compacted or the list of a slice */
     TAILQ_ENTRY(watcher) batch_link; /* list of watchers with a batch, while events are distributed */
@@ -86,8 +91,9 @@ struct watch_stream {
     struct watcher_list held; /* watchers whose batches wait for watch_delivered */
     uint64_t deliveries;      /* calls of watch_delivered */
     int64_t notified;         /* the last revision that one of its synced watchers got */
-    bool is_throttled;        /* the full window has held a watcher back, and not all are synced again */
-    bool owes_progress;       /* the client asked for progress while is_throttled was set */
+    int64_t read_at;          /* when the client last read something, or the window became full */
+    bool is_throttled;  /* the window or the disk has held a watcher back, and not all are synced again */
+    bool owes_progress; /* the client asked for progress while is_throttled was set */
 
     struct watcher_list compacted; /* oldest first */
     size_t compacted_count;
@@ -144,6 +150,10 @@ struct watch_hub {
     struct watch_plan next_slice; /* from watch_hub_dry_run */
     size_t prev_kv_count;         /* watchers with a group that want previous values */
     int64_t deferred_until;
+    int64_t now; /* of the last watch_hub_run */
+    struct heap spared;
+    int64_t pinned;      /* the revision that is pinned for the spared watchers; 0: none */
+    int64_t unpinned_at; /* when the pin was last seen to hold up no compaction */
     struct heap progress;
     size_t stream_count, watcher_count, slow_count;
     size_t queued_bytes, unsent_bytes, memory;
@@ -158,6 +168,7 @@ struct watch_event {
     int64_t revision;
     bool deleted;
     bool is_new; /* the put created the key, so there is no previous value */
+    bool is_previous_uncached;
     struct bytes key;
     struct bytes key_value;        /* as encoded in the event */
     struct mvcc_replaced replaced; /* zeroed if it is not known, as for a row of the history */
@@ -168,7 +179,8 @@ void watch_event_deinit(struct watch_event *event);
 enum watch_added {
     WATCH_ADDED,
     WATCH_FILTERED,
-    WATCH_FULL, /* the window is full; the watcher continues from watcher->left_out */
+    WATCH_FULL,     /* the window is full; the watcher continues from watcher->left_out */
+    WATCH_UNCACHED, /* the previous value is not in the page cache; likewise */
 };
 /* Adds the event to the watcher's batch. A new revision is only begun if the stream's window is not full. */
 struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event,
@@ -178,6 +190,10 @@ struct error *watch_batch_add(struct watcher *watcher, struct watch_event *event
  * `complete_to`, which becomes the revision in the header. */
 void watch_batch_send(struct watcher *watcher, int64_t complete_to);
 
+static inline bool watcher_filters_out(const struct watcher *watcher, bool is_deletion)
+{
+    return is_deletion ? watcher->no_delete : watcher->no_put;
+}
 static inline size_t watch_stream_watchers(const struct watch_stream *stream)
 {
     return HASH_COUNT(stream->watchers) + stream->forgotten.count;
@@ -197,5 +213,22 @@ void watcher_compacted(struct watcher *watcher);
 
 /* Feeds unsynced watchers for one slice. */
 struct error *watch_catch_up(struct watch_hub *hub, size_t max_rows) __attribute__((warn_unused_result));
+
+/* ---- watch_spared.c ---- */
+
+static inline bool watcher_is_spared(const struct watcher *watcher)
+{
+    return heap_contains(&watcher->spared);
+}
+/* Keeps the history from watcher->min_revision on, with its previous values. Call it again when that has advanced. */
+void watcher_spare(struct watcher *watcher);
+/* For a watcher that begins to wait for a page: spares it if it was synced once, and has lost nothing yet. */
+void watcher_spare_if_live(struct watcher *watcher);
+/* Does nothing unless the watcher is spared. */
+void watcher_stop_sparing(struct watcher *watcher);
+/* Stops sparing the watchers that have held up a compaction for too long. */
+void watch_limit_sparing(struct watch_hub *hub);
+/* The oldest revision whose state can be read: the compact revision, or an older one that is kept for watchers. */
+int64_t watch_oldest_revision(const struct watch_hub *hub);
 
 #endif

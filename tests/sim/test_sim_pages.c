@@ -1,5 +1,6 @@
 /* No request waits for another's page (src/node/page_fetch.c, src/node/prefetch.c). The simulated member fails if it
  * applies an entry or feeds a watcher with a page that it had not fetched. */
+#include "api/keys.h"
 #include "api/message.h"
 #include "base/crc32c.h"
 #include "node/page_fetch.h"
@@ -15,6 +16,7 @@ enum {
     KEYS = 24,
     VALUE_SIZE = 20000, /* so that a fetch brings few other rows along */
     LEASE = 7,
+    MORE_THAN_A_WINDOW = 100, /* events */
 };
 
 struct call {
@@ -28,6 +30,10 @@ struct watcher {
     struct watch_stream *stream;
     size_t events;
     uint32_t checksum;
+    bool is_compacted;
+    size_t events_at_progress; /* how many it had when progress was last reported */
+    bool reads_nothing;
+    size_t unread; /* bytes */
 };
 
 struct host {
@@ -35,6 +41,7 @@ struct host {
     struct sim_member *member;
     struct node *node;
     int64_t now;
+    void *connection; /* of the next requests */
 };
 
 /* ---- one member ---- */
@@ -63,7 +70,12 @@ static void on_watch(void *context, struct watch_message *message)
     watcher->events += message->part_count;
     for (size_t i = 0; i < message->part_count; i++)
         watcher->checksum = crc32c(watcher->checksum, message->parts[i]->data, message->parts[i]->size);
-    watch_delivered(watcher->stream, message->size);
+    watcher->is_compacted |= message->is_compacted;
+    if (message->kind == WATCH_PROGRESS) watcher->events_at_progress = watcher->events;
+    if (watcher->reads_nothing)
+        watcher->unread += message->size;
+    else
+        watch_delivered(watcher->stream, message->size);
     watch_message_free(message);
 }
 
@@ -87,6 +99,7 @@ static void submit(struct host *host, struct call *call, enum node_operation ope
     call->request =
         (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&call->raw)};
     call->request.identity.origin.client = is_of_client; /* only then is a dry run made before proposing */
+    call->request.identity.origin.connection = host->connection;
     sim_member_submit(host->member, &call->request);
 }
 
@@ -221,15 +234,12 @@ static Etcdserverpb__RangeRequest range_of(uint64_t from, uint64_t to)
 /* ---- who waits ---- */
 
 /* The request gets a slow page. Meanwhile a write is applied, and a get and a list get other pages. */
-static void expect_to_wait_alone(enum node_operation operation, const ProtobufCMessage *message,
-                                 bool is_watched)
+static void expect_to_wait_alone(enum node_operation operation, const ProtobufCMessage *message)
 {
     struct host host;
     struct call slow;
-    struct watcher watcher;
     const Etcdserverpb__RangeRequest get = range_of(10, 11), list = range_of(12, KEYS);
     start(&host);
-    if (is_watched) watch(&host, &watcher, 0, 2, 0);
     evict(&host);
     ask(&host, NODE_RANGE, &get.base); /* so that the branch pages are cached */
 
@@ -242,7 +252,6 @@ static void expect_to_wait_alone(enum node_operation operation, const ProtobufCM
 
     complete(&host, &slow);
     assert_int_equal(slow.request.error, API_OK);
-    if (is_watched) node_watch_close(host.node, watcher.stream);
     stop(&host);
 }
 
@@ -250,21 +259,17 @@ static void a_request_waits_for_its_page_alone(void **state)
 {
     (void)state;
     Etcdserverpb__RangeRequest range = range_of(0, 8);
-    expect_to_wait_alone(NODE_RANGE, &range.base, false);
+    expect_to_wait_alone(NODE_RANGE, &range.base);
 
     Etcdserverpb__PutRequest put = put_of(0, 1);
-    expect_to_wait_alone(NODE_PUT, &put.base, true);
     put.prev_kv = true;
-    expect_to_wait_alone(NODE_PUT, &put.base, false);
+    expect_to_wait_alone(NODE_PUT, &put.base);
 
     Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     deletion.key = key_of(0);
     deletion.range_end = key_of(4);
-    expect_to_wait_alone(NODE_DELETE_RANGE, &deletion.base, true);
-
-    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
-    revoke.id = LEASE;
-    expect_to_wait_alone(NODE_LEASE_REVOKE, &revoke.base, true);
+    deletion.prev_kv = true;
+    expect_to_wait_alone(NODE_DELETE_RANGE, &deletion.base);
 
     Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares[] = {&compare};
     Etcdserverpb__RequestOp operation = ETCDSERVERPB__REQUEST_OP__INIT, *operations[] = {&operation};
@@ -277,11 +282,11 @@ static void a_request_waits_for_its_page_alone(void **state)
     txn.compare = compares;
     txn.failure = operations;
     txn.n_compare = txn.n_failure = 1;
-    expect_to_wait_alone(NODE_TXN, &txn.base, false);
+    expect_to_wait_alone(NODE_TXN, &txn.base);
     operation.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     operation.request_put = &put;
     put = put_of(9, 1);
-    expect_to_wait_alone(NODE_TXN, &txn.base, false);
+    expect_to_wait_alone(NODE_TXN, &txn.base);
 }
 
 static void many_requests_for_one_slow_page_leave_fetches_for_others(void **state)
@@ -508,6 +513,7 @@ struct maker {
     struct arena *arena;
     int64_t revision;
     uint64_t next_key; /* a transaction may change each key only once */
+    bool is_blind;     /* the writes themselves read no row */
 };
 
 #define NEW(maker, type, init)                                                                               \
@@ -524,6 +530,7 @@ static Etcdserverpb__RangeRequest *some_range(struct maker *maker)
     uint64_t from = rng_below(&maker->rng, KEYS);
     *range = range_of(from, from + rng_below(&maker->rng, KEYS - from + 1));
     range->limit = (int64_t)rng_below(&maker->rng, 4);
+    range->count_only = maker->is_blind;
     range->keys_only = sometimes(maker);
     range->sort_order = (unsigned)rng_below(&maker->rng, 3);
     if (sometimes(maker)) range->sort_target = (unsigned)rng_below(&maker->rng, 5);
@@ -536,8 +543,8 @@ static Etcdserverpb__PutRequest *some_put(struct maker *maker)
 {
     Etcdserverpb__PutRequest *put = arena_alloc(maker->arena, sizeof(*put));
     *put = put_of(maker->next_key++, rng_next(&maker->rng));
-    put->prev_kv = sometimes(maker);
-    put->ignore_lease = rng_chance(&maker->rng, 1, 8);
+    put->prev_kv = !maker->is_blind && sometimes(maker);
+    put->ignore_lease = !maker->is_blind && rng_chance(&maker->rng, 1, 8);
     return put;
 }
 
@@ -547,7 +554,7 @@ static Etcdserverpb__DeleteRangeRequest *some_delete(struct maker *maker)
         NEW(maker, Etcdserverpb__DeleteRangeRequest, ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT);
     deletion->key = key_of(maker->next_key++);
     if (sometimes(maker) && maker->next_key + 2 <= KEYS) deletion->range_end = key_of(maker->next_key += 2);
-    deletion->prev_kv = sometimes(maker);
+    deletion->prev_kv = !maker->is_blind && sometimes(maker);
     return deletion;
 }
 
@@ -556,7 +563,7 @@ static Etcdserverpb__Compare *some_compare(struct maker *maker)
     Etcdserverpb__Compare *compare = NEW(maker, Etcdserverpb__Compare, ETCDSERVERPB__COMPARE__INIT);
     compare->key = key_of(rng_below(&maker->rng, KEYS));
     if (sometimes(maker)) compare->range_end = key_of(KEYS);
-    compare->target = (unsigned)rng_below(&maker->rng, 5);
+    compare->target = (unsigned)rng_below(&maker->rng, maker->is_blind ? 3 : 5);
     compare->result = (unsigned)rng_below(&maker->rng, 4);
     compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
     compare->value = value_of(rng_next(&maker->rng));
@@ -640,6 +647,319 @@ static void a_cold_member_answers_like_a_warm_one(void **state)
     node_watch_close(warm.node, expected.stream);
     stop(&warm);
     stop(&cold);
+    arena_free(maker.arena);
+}
+
+/* ---- random writes of all kinds ---- */
+
+struct write {
+    enum node_operation operation;
+    const void *message;
+};
+
+static struct write some_write(struct maker *maker)
+{
+    maker->next_key = rng_below(&maker->rng, KEYS - 4);
+    uint64_t kind = rng_below(&maker->rng, 12);
+    if (kind < 6) {
+        Etcdserverpb__PutRequest *put = some_put(maker);
+        if (!put->ignore_lease && sometimes(maker)) put->lease = LEASE;
+        return (struct write){NODE_PUT, put};
+    }
+    if (kind < 8) return (struct write){NODE_DELETE_RANGE, some_delete(maker)};
+    if (kind < 9) {
+        Etcdserverpb__LeaseRevokeRequest *revoke =
+            NEW(maker, Etcdserverpb__LeaseRevokeRequest, ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT);
+        revoke->id = LEASE;
+        return (struct write){NODE_LEASE_REVOKE, revoke};
+    }
+    const Etcdserverpb__TxnRequest *txn = some_txn(maker, true);
+    return kv_txn_is_read_only(txn) ? some_write(maker) : (struct write){NODE_TXN, txn};
+}
+
+/* ---- watchers that need uncached previous values ---- */
+
+static void compact_all(struct host *host)
+{
+    Etcdserverpb__CompactionRequest compact = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    compact.revision = mvcc_revision(host->node->store);
+    ask(host, NODE_COMPACT, &compact.base);
+}
+
+static bool is_compacting(const struct host *host)
+{
+    return mvcc_compact_finished(host->node->store) < mvcc_compact_revision(host->node->store);
+}
+
+static void expect_soon(struct host *host, struct write write, bool is_of_client, int64_t time)
+{
+    struct call call;
+    int64_t began = host->now;
+    submit(host, &call, write.operation, write.message, is_of_client);
+    complete(host, &call);
+    assert_true(host->now - began < time);
+}
+
+static void write_under_watchers(uint64_t seed)
+{
+    enum { ROUNDS = 40, WATCHERS = 3 };
+    const int64_t fetch_time = SECOND;
+    struct host warm, cold;
+    struct watcher expected[WATCHERS], watchers[WATCHERS];
+    struct maker maker = {.arena = arena_new(), .is_blind = true};
+    rng_init(&maker.rng, seed);
+    start(&warm);
+    start_with_disk(&cold, fetch_time);
+    for (size_t i = 0; i < WATCHERS; i++) {
+        uint64_t from = rng_below(&maker.rng, KEYS / 2), to = from + 1 + rng_below(&maker.rng, KEYS / 2);
+        watch(&warm, &expected[i], from, to, 0);
+        watch(&cold, &watchers[i], from, to, 0);
+    }
+
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        arena_reset(maker.arena);
+        maker.revision = mvcc_revision(warm.node->store);
+        struct write write = some_write(&maker);
+        if (sometimes(&maker)) evict(&cold);
+        expect_soon(&cold, write, sometimes(&maker), fetch_time / 4);
+        ask(&warm, write.operation, write.message);
+        grant_lease(&cold);
+        grant_lease(&warm);
+        if (rng_chance(&maker.rng, 1, 8)) {
+            compact_all(&cold);
+            compact_all(&warm);
+        }
+        if (sometimes(&maker)) run_until(&cold, cold.now + (int64_t)rng_below(&maker.rng, 3 * SECOND));
+    }
+
+    for (size_t i = 0; i < WATCHERS; i++) watch_progress(watchers[i].stream);
+    run_until(&cold, cold.now + 4 * MINUTE);
+    assert_false(is_compacting(&cold));
+    for (size_t i = 0; i < WATCHERS; i++) {
+        assert_false(watchers[i].is_compacted);
+        assert_int_equal(watchers[i].events_at_progress, expected[i].events);
+        expect_same_events(&cold, &watchers[i], &expected[i]);
+        node_watch_close(warm.node, expected[i].stream);
+    }
+    stop(&warm);
+    stop(&cold);
+    arena_free(maker.arena);
+}
+
+static void no_write_waits_for_a_watcher_and_no_compaction_overtakes_it(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 30; seed++) write_under_watchers(seed);
+}
+
+/* Overwrites an uncached key under a watcher, whose fetch then takes so long. */
+static void leave_behind(struct host *host, struct watcher *watcher, uint64_t key, int64_t fetch_time)
+{
+    const Etcdserverpb__PutRequest put = put_of(key, 0);
+    watch(host, watcher, key, key + 1, 0);
+    sim_member_stall_database(host->member, host->now + fetch_time);
+    expect_soon(host, (struct write){NODE_PUT, &put}, true, SECOND);
+    sim_member_stall_database(host->member, 0);
+    assert_int_equal(watcher->events, 0);
+}
+
+static void a_watcher_does_not_wait_for_the_previous_values_of_another(void **state)
+{
+    struct host host;
+    struct watcher slow, quick;
+    const Etcdserverpb__RangeRequest get = range_of(10, 11);
+    (void)state;
+    start(&host);
+    evict(&host);
+    ask(&host, NODE_RANGE, &get.base); /* so that the branch pages are cached */
+    leave_behind(&host, &slow, 0, 2 * SECOND);
+    leave_behind(&host, &quick, 20, SECOND / 10);
+
+    while (quick.events == 0) run_once(&host);
+    run_until(&host, host.now + SECOND / 2);
+    assert_int_equal(slow.events, 0);
+    while (slow.events == 0) run_once(&host);
+    node_watch_close(host.node, slow.stream);
+    node_watch_close(host.node, quick.stream);
+    stop(&host);
+}
+
+static void a_watcher_whose_window_was_full_for_a_moment_is_spared_too(void **state)
+{
+    struct host host;
+    struct watcher watcher;
+    (void)state;
+    start_with_disk(&host, SECOND);
+    watch(&host, &watcher, 0, KEYS, 0);
+    watcher.reads_nothing = true;
+    for (unsigned i = 0; i < MORE_THAN_A_WINDOW; i++) put_key(&host, 0, 0);
+    evict(&host);
+    watcher.reads_nothing = false;
+    watch_delivered(watcher.stream, watcher.unread);
+
+    put_key(&host, 1, 0);
+    compact_all(&host);
+    assert_true(watcher.events < MORE_THAN_A_WINDOW);
+    while (is_compacting(&host)) run_once(&host);
+    assert_int_equal(watcher.events, MORE_THAN_A_WINDOW + 1);
+    node_watch_close(host.node, watcher.stream);
+    stop(&host);
+}
+
+/* Returns for how long a watcher that has fallen behind holds up a compaction. */
+static int64_t compaction_delay(int64_t fetch_time, bool reads_nothing)
+{
+    struct host host;
+    struct watcher watcher;
+    start(&host);
+    evict(&host);
+    leave_behind(&host, &watcher, 0, fetch_time);
+    watcher.reads_nothing = reads_nothing;
+    for (unsigned i = 0; i < MORE_THAN_A_WINDOW; i++) put_key(&host, 0, 0);
+    compact_all(&host);
+
+    int64_t began = host.now;
+    while (is_compacting(&host) && host.now < began + HOUR) run_once(&host);
+    int64_t delay = host.now - began;
+    node_watch_close(host.node, watcher.stream);
+    stop(&host);
+    return delay;
+}
+
+static void a_watcher_holds_up_a_compaction_only_for_a_while(void **state)
+{
+    (void)state;
+    assert_in_range(compaction_delay(MINUTE, false), MINUTE / 2, MINUTE + 5 * SECOND);
+    assert_in_range(compaction_delay(HOUR, false), WATCH_SPARED_TIME - SECOND,
+                    WATCH_SPARED_TIME + 5 * SECOND);
+    assert_in_range(compaction_delay(2 * SECOND, true), WATCH_SPARED_UNREAD_TIME,
+                    2 * WATCH_SPARED_UNREAD_TIME);
+}
+
+/* ---- the order of a connection's writes ---- */
+
+/* A set of keys has a bit for each key's number. */
+static uint32_t set_of(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+{
+    uint32_t set = 0;
+    for (unsigned i = 0; i < KEYS; i++)
+        if (key_in_range(message_bytes(key_of(i)), message_bytes(key), message_bytes(range_end)))
+            set |= 1U << i;
+    return set;
+}
+
+static uint32_t set_of_txn(const Etcdserverpb__TxnRequest *txn)
+{
+    uint32_t set = 0;
+    for (size_t i = 0; i < txn->n_compare; i++)
+        set |= set_of(txn->compare[i]->key, txn->compare[i]->range_end);
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op =
+            i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
+            set |= set_of(op->request_range->key, op->request_range->range_end);
+        else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
+            set |= set_of(op->request_put->key, (ProtobufCBinaryData){0});
+        else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)
+            set |= set_of(op->request_delete_range->key, op->request_delete_range->range_end);
+        else
+            set |= set_of_txn(op->request_txn);
+    }
+    return set;
+}
+
+/* Returns the write's keys. *leased: those that have the lease or that earlier writes give it to. */
+static uint32_t set_of_write(struct write write, uint32_t *leased)
+{
+    const Etcdserverpb__PutRequest *put = write.message;
+    const Etcdserverpb__DeleteRangeRequest *deletion = write.message;
+    if (write.operation == NODE_LEASE_REVOKE) return *leased;
+    if (write.operation == NODE_TXN) return set_of_txn(write.message);
+    if (write.operation == NODE_DELETE_RANGE) return set_of(deletion->key, deletion->range_end);
+
+    uint32_t set = set_of(put->key, (ProtobufCBinaryData){0});
+    if (put->lease == LEASE) *leased |= set;
+    return set;
+}
+
+static bool revokes_lease_of(struct write revoke, struct write other)
+{
+    bool has_lease =
+        other.operation == NODE_PUT && ((const Etcdserverpb__PutRequest *)other.message)->lease == LEASE;
+    return revoke.operation == NODE_LEASE_REVOKE && (has_lease || other.operation == NODE_LEASE_REVOKE);
+}
+
+struct pipelined {
+    struct call call;
+    struct write write;
+    uint32_t keys;
+    bool was_proposed_at_once;
+};
+
+static bool must_keep_order(const struct pipelined *one, const struct pipelined *other)
+{
+    if (one->call.request.identity.origin.connection != other->call.request.identity.origin.connection)
+        return false;
+    return (one->keys & other->keys) != 0 || revokes_lease_of(one->write, other->write) ||
+           revokes_lease_of(other->write, one->write);
+}
+
+/* Checks the last write against the earlier ones: it passes none that it overlaps, and waits for no other. */
+static void check_order(const struct pipelined *writes, size_t last)
+{
+    const struct node_request *request = &writes[last].call.request;
+    bool has_cause = request->node.missed.fetches > 0 || request->error == API_ERROR_CANCELED;
+    for (size_t i = 0; i < last; i++) {
+        if (!must_keep_order(&writes[i], &writes[last])) continue;
+        has_cause |= !writes[i].was_proposed_at_once;
+        if (request->was_proposed) assert_true(writes[i].call.request.node.id < request->node.id);
+    }
+    assert_true(writes[last].was_proposed_at_once || has_cause);
+}
+
+static void send_without_waiting(struct host *host, struct maker *maker)
+{
+    enum { WRITES = 7 };
+    static char connections[2];
+    struct pipelined writes[WRITES];
+    uint32_t leased = 0;
+    for (unsigned i = 0; i < KEYS; i++)
+        if (lessor_lease_of(host->node->lessor, message_bytes(key_of(i))) == LEASE) leased |= 1U << i;
+
+    uint32_t leased_by[2] = {leased, leased};
+    for (size_t i = 0; i < WRITES; i++) {
+        struct pipelined *next = &writes[i];
+        size_t connection = rng_chance(&maker->rng, 1, 5);
+        maker->is_blind = sometimes(maker);
+        next->write = some_write(maker);
+        next->keys = set_of_write(next->write, &leased_by[connection]);
+        host->connection = &connections[connection];
+        submit(host, &next->call, next->write.operation, next->write.message, true);
+        next->was_proposed_at_once = next->call.request.was_proposed;
+        if (next->was_proposed_at_once) set_of_write(next->write, &leased_by[!connection]);
+    }
+
+    if (sometimes(maker)) node_cancel(host->node, &writes[rng_below(&maker->rng, WRITES)].call.request);
+    for (size_t i = 0; i < WRITES; i++) complete(host, &writes[i].call);
+    for (size_t i = 0; i < WRITES; i++) check_order(writes, i);
+}
+
+static void a_write_that_waits_for_a_page_is_passed_only_by_writes_that_do_not_concern_it(void **state)
+{
+    enum { ROUNDS = 600 };
+    struct host host;
+    struct maker maker = {.arena = arena_new()};
+    (void)state;
+    rng_init(&maker.rng, 1);
+    start_with_disk(&host, SECOND / 50);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        arena_reset(maker.arena);
+        maker.revision = mvcc_revision(host.node->store);
+        grant_lease(&host);
+        evict(&host);
+        send_without_waiting(&host, &maker);
+    }
+    stop(&host);
     arena_free(maker.arena);
 }
 
@@ -742,6 +1062,11 @@ int main(void)
         cmocka_unit_test(a_miss_of_maintenance_does_not_make_a_member_cold),
         cmocka_unit_test(a_cold_member_asks_again_sooner_which_pages_are_cached),
         cmocka_unit_test(a_cold_member_answers_like_a_warm_one),
+        cmocka_unit_test(no_write_waits_for_a_watcher_and_no_compaction_overtakes_it),
+        cmocka_unit_test(a_watcher_does_not_wait_for_the_previous_values_of_another),
+        cmocka_unit_test(a_watcher_whose_window_was_full_for_a_moment_is_spared_too),
+        cmocka_unit_test(a_watcher_holds_up_a_compaction_only_for_a_while),
+        cmocka_unit_test(a_write_that_waits_for_a_page_is_passed_only_by_writes_that_do_not_concern_it),
         cmocka_unit_test(a_refused_write_reads_no_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 #include "workload_internal.h"
 
 #include "base/duration.h"
+#include "node/write_keys.h"
 #include "tests/sim/answer.h"
 
 #include <assert.h>
@@ -141,6 +142,48 @@ static int64_t patience(const struct actor *actor)
     return actor->begun_at + SECOND + some_time(&rng, 3 * SECOND);
 }
 
+static bool write_waits_for_pages(const struct actor *actor)
+{
+    return actor->busy && actor->writes && !actor->request.node.answered && !actor->request.was_proposed &&
+           actor->request.node.wait == WAIT_PAGES;
+}
+
+static bool writes_overlap(const struct node_request *one, const struct node_request *other)
+{
+    struct write_keys ones = write_keys_of(one), others = write_keys_of(other);
+    write_keys_sort(&ones);
+    write_keys_sort(&others);
+    bool overlap = write_keys_overlap(&ones, &others);
+    write_keys_deinit(&ones);
+    write_keys_deinit(&others);
+    return overlap;
+}
+
+static bool is_blind_put(const struct node_request *request)
+{
+    const Etcdserverpb__PutRequest *put = request->message;
+    return request->operation == NODE_PUT && !put->prev_kv && !put->ignore_value && !put->ignore_lease;
+}
+
+/* Checks whether a request that was just submitted is right to wait for pages, or to pass the writes that do. */
+static void check_page_waits(const struct actor *actor)
+{
+    struct workload *workload = actor->workload;
+    const struct node_request *request = &actor->request;
+    if (is_blind_put(request) && request->node.missed.fetches > 0)
+        sim_checker_fail(workload->checker, "a put that reads nothing waits for a page");
+    if (!request->was_proposed) return;
+
+    for (const struct actor *other = workload->actors; other < workload->actors + ACTORS; other++) {
+        bool shares_connection =
+            other->member == actor->member &&
+            other->request.identity.origin.connection == request->identity.origin.connection;
+        if (shares_connection && write_waits_for_pages(other) && writes_overlap(&other->request, request))
+            sim_checker_fail(workload->checker,
+                             "a write overtakes one to the same keys that waits for a page");
+    }
+}
+
 void actor_submit(struct actor *actor, size_t member, enum node_operation operation,
                   const ProtobufCMessage *message, bool writes)
 {
@@ -156,9 +199,10 @@ void actor_submit(struct actor *actor, size_t member, enum node_operation operat
     message_pack(&actor->raw, message);
     actor->request =
         (struct node_request){.operation = operation, .message = message, .raw = buf_bytes(&actor->raw)};
-    if (workload->world->plan->seed >= PLAN_SEED_TURNS)
+    if (workload->world->plan->seed >= PLAN_SEED_TURNS) /* two programs, with two connections each */
         actor->request.identity.origin =
-            (struct node_origin){.connection = actor, .client = 1 + number_of(actor) % 2};
+            (struct node_origin){.connection = &workload->actors[number_of(actor) % 4],
+                                 .client = 1 + number_of(actor) % 2};
     if (workload->world->plan->tells) {
         buf_clear(&workload->text);
         describe(&workload->text, operation, message);
@@ -167,6 +211,7 @@ void actor_submit(struct actor *actor, size_t member, enum node_operation operat
     }
     sim_checker_begin(workload->checker, &actor->operation);
     sim_cluster_submit(workload->cluster, member, &actor->request);
+    check_page_waits(actor);
 }
 
 static void relies_on_lease(struct actor *actor)
