@@ -152,3 +152,13 @@ def test_the_colours_follow_the_background(etcdtop, variable, answer, green):
     seen = len(top.raw)
     top.send("\x0c").until("the screen is drawn anew", lambda: b"HEALTHY" in top.raw[seen:])
     assert green in top.raw[seen:]
+
+
+def test_marked_keys_are_exported(etcdtop, member, sandbox):
+    member.client.fill([(b"a", b"1"), (b"b", b"2"), (b"c", b"3")])
+    top, file = etcdtop(on=member.address), sandbox.path("marked.json")
+    top.send("3").wait("3 keys", like("▸ +a "))
+    top.send(" ", " ", "e").wait("edit: it takes one row")
+    top.send(":export", ENTER).wait("export 2 keys to file")
+    top.send(str(file), ENTER).wait("exported to")
+    assert [key for key in "abc" if f'"key":"{key}"' in file.read_text().replace(" ", "")] == ["a", "b"]

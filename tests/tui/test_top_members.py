@@ -75,6 +75,17 @@ def test_may_stop_agrees_with_the_command(etcdtop, cluster):
     assert "yes: you may stop m3" in cluster[0].ctl("member", "ok-to-stop", "m3").stdout
 
 
+def test_actions_take_the_marked_members(etcdtop, cluster):
+    cluster.move_leader(cluster[1])
+    top = show_members(etcdtop, cluster, width=140)
+    top.wait(like("m1 .* yes"), like("m2 .*leader"), like("m3 .* yes"))
+    top.send("g", " ", "x").wait("Remove member m1")
+    top.send("n").wait("not done")
+    top.send("g", " ", "j", " ", "k", "x").wait("remove: it takes one row")
+    top.send("e").wait(like(r"lead +\(off: it takes one row"), "defragment the selected member")
+    top.send("q", ":defrag", ENTER).wait(like(f"Defragment [^ ]*{cluster[0].address}, [^ ]*{cluster[2].address}\\?"))
+
+
 def test_grow_suggests_a_name_and_goes_on_with_a_learner_that_has_not_started(etcdtop, cluster):
     new = cluster.admit(learner=True)
     top = show_members(etcdtop, cluster)

@@ -93,5 +93,6 @@ def test_every_view_row_and_action(sandbox, furnished, release, user, width, hei
     if "WALK_VIEW" in os.environ:
         return
     assert rows["members"] == 4 and rows["keys"] > 0 and rows["leases"] == 4, text
+    assert {"members", "database", "leases"} <= set(re.findall(r"^marked 2 in (.+)$", text, re.M)), text
     if release is OURS and user == "root":
         assert "\nmissed " not in text and {name for name, count in rows.items() if count == 0} <= WITHOUT_ROWS, text

@@ -232,6 +232,7 @@ static bool has_expired(const struct place *row)
 /* ---- Each offered key acts, and each other key changes nothing ---- */
 
 static bool has_reached_edge;
+static struct buf named; /* the commands, copied texts and questions that an action has produced */
 
 static void note(void *context)
 {
@@ -247,7 +248,7 @@ static void note_flag(void *context, bool flag)
 
 static void note_text(struct bytes text)
 {
-    (void)text;
+    buf_append_bytes(&named, text);
     note(NULL);
 }
 
@@ -264,7 +265,8 @@ static void note_stop(void *context, const struct run *run)
 
 static void note_command(void *context, struct run *run, size_t columns)
 {
-    (void)run, (void)columns;
+    (void)columns;
+    buf_printf(&named, "%s %.*s\n", run->job.line, (int)run->job.input.size, run->job.input.data);
     note(context);
 }
 
@@ -460,6 +462,89 @@ static void check_footer(void)
             fault("the footer has %s, which cannot run", app->buttons[i].label);
 }
 
+/* ---- An action on marked rows does not depend on the cursor ---- */
+
+/* Runs the action, and writes all that it says about its objects to the descriptor. */
+static void tell_objects(const struct binding *binding, int descriptor)
+{
+    struct key_request request;
+    cut_edges();
+    buf_clear(&named);
+    while (app_next_request(app, &request)) continue;
+    app_run_binding(app, binding);
+    if (app->mode == MODE_PROMPT)
+        buf_printf(&named, "%s%s\n", app->prompt_label, buf_string(&app->prompt.text));
+    answer_prompt();
+    if (app->mode == MODE_QUESTION) buf_append_string(&named, app->question);
+    buf_append_string(&named, app->message);
+    if (write(descriptor, named.data, named.size) < 0) abort();
+}
+
+/* What the action says about its objects when the cursor is on this row. */
+static const char *objects_with_cursor_at(const struct binding *binding, long row, struct arena *arena)
+{
+    enum { TOLD_MAX = 4096 };
+    int ends[2], status = 0;
+    if (pipe(ends) != 0) abort();
+    pid_t child = fork();
+    if (child == 0) {
+        view()->type->move(view(), -CANVAS_SIZE_MAX * 100L);
+        view()->type->move(view(), row);
+        draw();
+        tell_objects(binding, ends[1]);
+        _exit(0);
+    }
+    close(ends[1]);
+    if (child < 0 || waitpid(child, &status, 0) != child) abort();
+    if (status != 0) fault("%s crashes on marked rows", binding->label);
+
+    char told[TOLD_MAX];
+    ssize_t size = read(ends[0], told, sizeof(told));
+    if (size < 0) abort();
+    close(ends[0]);
+    return arena_string(arena, bytes_of(told, (size_t)size));
+}
+
+/* Enter and the keys that only show something, such as a key's history, stay with the cursor. This does not ask the app
+ * which actions are about rows, because that is what is being checked. */
+static bool acts_on_objects(const struct binding *binding)
+{
+    if (binding->keys[0] == INPUT_ENTER || binding->run == NULL) return false;
+    bool suggests_from_cursor = binding->keys[0] == 'a'; /* such as the prefix for a new key */
+    return !suggests_from_cursor &&
+           (binding->flags & (BINDING_CHANGES | BINDING_ROW | BINDING_EDITS | BINDING_MARKS)) != 0;
+}
+
+/* An action that names the row under the cursor says something else when the cursor is elsewhere. */
+static void check_marked_actions(struct arena *arena)
+{
+    const struct binding *bindings[APP_BINDINGS_MAX];
+    for (size_t i = 0, count = app_bindings(app, bindings); i < count; i++) {
+        if (!acts_on_objects(bindings[i])) continue;
+        const char *on_mark = objects_with_cursor_at(bindings[i], 0, arena);
+        const char *elsewhere = objects_with_cursor_at(bindings[i], CANVAS_SIZE_MAX, arena);
+        if (strcmp(on_mark, elsewhere) != 0)
+            fault("%s ignores the marks: it says \"%s\" or \"%s\"", bindings[i]->label, on_mark, elsewhere);
+    }
+}
+
+/* Marks the first row, and then the second one too. */
+static void check_marks(struct arena *arena)
+{
+    if (view()->type->marked == NULL) return;
+    view()->type->move(view(), -CANVAS_SIZE_MAX * 100L);
+    for (size_t marks = 1; marks <= 2; marks++) {
+        press(' ');
+        draw();
+        if (view_count_marked(view()) != marks) break;
+        check_footer();
+        check_marked_actions(arena);
+        fprintf(report, "marked %zu in %s\n", marks, view()->type->name);
+    }
+    if (view_count_marked(view()) > 0) press(INPUT_ESCAPE);
+    if (view_count_marked(view()) > 0) fault("Esc does not clear the marks");
+}
+
 /* ---- The selected row on the screen ---- */
 
 /* The band of the first selected row; its height is 0 if there is none. */
@@ -643,6 +728,7 @@ static void walk_view(void)
         has_moved = !bytes_equal(app_place(app).id, before.id);
     }
     has_row_expired = false;
+    check_marks(arena);
     fprintf(report, "visited %s, %zu rows\n", view()->type->name, rows);
     fflush(report);
     arena_free(arena);
@@ -688,6 +774,7 @@ int hook_frontend_run(struct frontend *running)
     walk();
     if (fclose(report) != 0) abort();
     canvas_deinit(&screen);
+    buf_deinit(&named);
     loop_stop(running->loop);
     return real_frontend_run(running);
 }

@@ -171,7 +171,45 @@ bool app_is_cursor_binding(const struct binding *binding)
            binding->run == view_page_down || binding->run == view_first || binding->run == view_last;
 }
 
+/* ---- Marked rows ----
+ *
+ * While rows are marked, an action is never about the row under the cursor. One with BINDING_MARKS gets all marked rows.
+ * Any other action on a row gets the only marked row of a list, or says that it takes one. */
+
+/* A change counts unless it says that it needs no row, so that a new action is safe without a thought about marks. */
+static bool is_about_rows(const struct binding *binding)
+{
+    bool opens_the_row = binding->keys[0] == INPUT_ENTER;
+    if (opens_the_row || app_is_common(binding)) return false;
+    if ((binding->flags & (BINDING_ROW | BINDING_EDITS | BINDING_MARKS)) != 0) return true;
+    return (binding->flags & (BINDING_CHANGES | BINDING_ANYWHERE)) == BINDING_CHANGES;
+}
+
+size_t app_count_marked_for(const struct app *app, const struct binding *binding)
+{
+    return is_about_rows(binding) ? view_count_marked(app_current(app)) : 0;
+}
+
+static bool takes_several(const struct binding *binding)
+{
+    return (binding->flags & BINDING_MARKS) != 0 || binding->run == app_offer_edits;
+}
+
+static const char *why_not_marked(struct view *view, const struct binding *binding, size_t marked)
+{
+    /* A pane with the focus shows the row under the cursor, which therefore must stay where it is. */
+    bool can_select_it = marked == 1 && view->type->list != NULL && !is_in_pane(view);
+    if (!takes_several(binding) && !can_select_it) return "it takes one row; Esc clears the marks";
+    if (binding->why_not == NULL) return NULL;
+    return view->type->list != NULL ? list_why_not_marked(view, binding->why_not) : binding->why_not(view);
+}
+
 /* ---- Whether a binding can run ---- */
+
+static bool needs_list_row(const struct view *view, const struct binding *binding)
+{
+    return (binding->flags & BINDING_ROW) != 0 && view->type->list != NULL;
+}
 
 struct obstacle app_global_obstacle(const struct app *app, const struct binding *binding)
 {
@@ -190,11 +228,14 @@ struct obstacle app_global_obstacle(const struct app *app, const struct binding 
 
 struct obstacle app_obstacle(const struct app *app, const struct binding *binding)
 {
-    const struct view *view = app_current(app);
+    struct view *view = app_current(app);
     struct obstacle ban = app_global_obstacle(app, binding);
     if (ban.brief != NULL) return ban;
-    if ((binding->flags & BINDING_ROW) != 0 && list_selected(view) == NULL)
-        return (struct obstacle){.brief = "no row is selected"};
+
+    size_t marked = app_count_marked_for(app, binding);
+    bool needs_row = needs_list_row(view, binding) || (marked > 0 && view->type->list != NULL);
+    if (needs_row && list_selected(view) == NULL) return (struct obstacle){.brief = "no row is selected"};
+    if (marked > 0) return (struct obstacle){.brief = why_not_marked(view, binding, marked)};
     return (struct obstacle){.brief = binding->why_not != NULL ? binding->why_not(view) : NULL};
 }
 
@@ -228,6 +269,12 @@ void app_run_binding(struct app *app, const struct binding *binding)
     }
 
     struct view *view = app_current(app);
+    bool takes_the_marked_row = !takes_several(binding) && app_count_marked_for(app, binding) == 1;
+    if (takes_the_marked_row && app_can_run(app, binding)) {
+        list_select_marked(view);
+        app_layout(app);
+    }
+
     struct obstacle obstacle = app_obstacle(app, binding);
     if (obstacle.sentence != NULL) {
         app_message(app, obstacle.severity, "%s%s", binding->label, obstacle.sentence);
@@ -238,7 +285,7 @@ void app_run_binding(struct app *app, const struct binding *binding)
         return;
     }
 
-    if ((binding->flags & BINDING_ROW) != 0) list_hold_subject(view);
+    if (needs_list_row(view, binding)) list_hold_subject(view);
     if (binding->keys[0] == INPUT_F(5) && app->edges.reload != NULL) app->edges.reload(app->edges.context);
     binding->run(view, app);
 }

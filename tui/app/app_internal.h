@@ -26,7 +26,8 @@ struct menu_item {
     const struct binding *binding;
     const char *line;
     const char *name, *help;
-    int rank; /* items are sorted by rank, the lowest first */
+    int rank;    /* items are sorted by rank, the lowest first */
+    bool is_off; /* the action cannot run now, and `help` says why */
 };
 
 enum { MENU_ITEMS_MAX = 160, MENU_ROWS = 12 };
@@ -192,6 +193,9 @@ size_t app_bindings(const struct app *app, const struct binding *bindings[APP_BI
 /* The name of a key that runs the binding in the visible view; may be empty. */
 struct bytes app_shown_key(const struct app *app, const struct binding *binding);
 bool app_is_cursor_binding(const struct binding *binding);
+
+/* The number of marked rows in the visible view; 0 if the action is not about rows. */
+size_t app_count_marked_for(const struct app *app, const struct binding *binding);
 
 /* Why an action cannot run. */
 struct obstacle {

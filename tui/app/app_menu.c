@@ -1,5 +1,7 @@
 /* The app's two menus. The menu of the `:` prompt finds any view or action by a part of its name. The edit menu
- * lists the ways to change the selected row. Enter runs the highlighted item. */
+ * lists the ways to change the selected row. Enter runs the highlighted item.
+ *
+ * An action that cannot run on this row stays in its place, so that the same keys never choose another action. */
 #include "tui/app/app_internal.h"
 
 #include "tui/app/runner.h"
@@ -10,6 +12,7 @@
 
 /* How well an item matches what was typed. */
 enum rank {
+    RANK_FOR_MARKS, /* an action on the marked rows, which a command of the same name would ignore */
     RANK_VIEW_BEGINS,
     RANK_COMMAND,
     RANK_NAME, /* an action's name matches; actions of other views get the next rank */
@@ -18,7 +21,6 @@ enum rank {
     RANK_HELP,
     RANK_HELP_ELSEWHERE,
     RANK_TYPO,
-    RANK_CANNOT_RUN, /* an action that cannot run now; it is listed with the reason */
     RANK_INCOMPLETE, /* a command line that will fail */
     RANK_NONE,
 };
@@ -80,6 +82,15 @@ static void add_view(struct menu *menu, const struct view_type *type, const char
     add(menu, (struct menu_item){.view = type, .name = type->name, .help = type->help, .rank = rank});
 }
 
+/* Adds an action of the visible view. */
+static void add_own_action(struct app *app, struct menu_item item)
+{
+    const char *why_not = app_obstacle(app, item.binding).brief;
+    item.is_off = why_not != NULL;
+    if (item.is_off) item.help = arena_printf(app->menu.arena, "(off: %s)", why_not);
+    add(&app->menu, item);
+}
+
 /* Adds a binding of the view `type` to the menu if it matches. `type` is NULL for the common bindings. */
 static void add_action(struct app *app, const struct view_type *type, const struct binding *binding,
                        const char *typed)
@@ -89,7 +100,6 @@ static void add_action(struct app *app, const struct view_type *type, const stru
     if (binding->help == NULL || app_is_cursor_binding(binding) ||
         app_global_obstacle(app, binding).brief != NULL)
         return;
-    const char *why_not = is_here ? app_obstacle(app, binding).brief : NULL;
     /* Leave out the navigation keys of other views. */
     if (!is_here && (binding->flags == 0 || (binding->keys[0] != INPUT_NONE &&
                                              (binding->keys[0] < ' ' || binding->keys[0] >= INPUT_UP))))
@@ -99,12 +109,15 @@ static void add_action(struct app *app, const struct view_type *type, const stru
     enum rank rank = has_words(name, typed)                                                      ? RANK_NAME
                      : has_words(arena_printf(menu->arena, "%s %s", name, binding->help), typed) ? RANK_HELP
                                                                                                  : RANK_NONE;
-    if (why_not != NULL && rank == RANK_NAME && typed[0] != 0)
-        add(menu, (struct menu_item){type, binding, NULL, name,
-                                     arena_printf(menu->arena, "(off: %s)", why_not), RANK_CANNOT_RUN});
-    else if (why_not == NULL)
-        add(menu, (struct menu_item){type, binding, NULL, name, binding->help,
-                                     (int)rank + (rank != RANK_NONE && !is_here)});
+    if (rank == RANK_NONE) return;
+
+    struct menu_item item = {type, binding, NULL, name, binding->help, .rank = (int)rank + !is_here};
+    if (is_here && strcmp(binding->label, typed) == 0 && app_count_marked_for(app, binding) > 0)
+        item.rank = RANK_FOR_MARKS;
+    if (is_here)
+        add_own_action(app, item);
+    else
+        add(menu, item);
 }
 
 static void add_builtin_commands(struct menu *menu, const char *typed)
@@ -162,8 +175,9 @@ void app_offer_edits(struct view *view, struct app *app)
     clear(menu);
     for (size_t i = 0; i < view->type->binding_count; i++) {
         const struct binding *binding = &view->type->bindings[i];
-        if ((binding->flags & BINDING_EDITS) != 0 && app_can_run(app, binding))
-            add(menu, (struct menu_item){view->type, binding, .name = binding->label, .help = binding->help});
+        if ((binding->flags & BINDING_EDITS) != 0)
+            add_own_action(app, (struct menu_item){view->type, binding, .name = binding->label,
+                                                   .help = binding->help});
     }
     menu->has_selection = true;
     menu->row = arena_copy(menu->arena, app_place(app).id);
@@ -222,7 +236,7 @@ static void draw_item(struct canvas *canvas, struct panel row, const struct menu
                       : item->view != NULL  ? item->view->shown
                                             : NULL;
     if (key != NULL) canvas_put(canvas, row.x, row.y, KEY_WIDTH, STYLE_KEY, bytes_of(key, strcspn(key, " ")));
-    canvas_left(canvas, row.x + KEY_WIDTH, row.y, names, STYLE_NORMAL, item->name);
+    canvas_left(canvas, row.x + KEY_WIDTH, row.y, names, item->is_off ? STYLE_DIM : STYLE_NORMAL, item->name);
     int x = KEY_WIDTH + names + 2;
     canvas_left(canvas, row.x + x, row.y, row.width - x, STYLE_DIM, item->help);
 }

@@ -156,7 +156,10 @@ const void *list_item(const struct view *view);
 const struct row *list_visible(const struct view *view, size_t nth);
 /* Selects this row as soon as it is listed, and ends the filter. */
 void list_select(struct view *view, struct bytes id);
-/* Runs "COMMAND -- NAME" for each marked row or, if there is none, for the selected one. */
+/* The rows that an action with BINDING_MARKS is for: the marked ones that pass the filter or, if there is none, the
+ * selected one. Returns their number. The array is in app_scratch. */
+size_t list_chosen(const struct view *view, const struct row ***rows);
+/* Runs "COMMAND -- NAME" for each row of list_chosen. */
 void list_command(struct view *view, const char *command);
 
 /* ---- For a view_type ---- */
@@ -165,7 +168,8 @@ void list_command(struct view *view, const char *command);
 #define LIST(type)                                                                                           \
     .list = &(type), .layout = list_layout, .draw = list_draw, .click = list_click, .move = list_move,       \
     .page = list_page, .wheel_rows = 3, .find = list_find, .recall = list_recall, .where = list_where,       \
-    .go = list_go, .back = list_unmark, .completeness = list_completeness, VIEW_FILTER
+    .go = list_go, .back = list_unmark, .marked = list_marked, .completeness = list_completeness,            \
+    VIEW_FILTER
 
 void list_layout(struct view *view, const struct model *model, int width, int height);
 void list_draw(const struct view *view, const struct model *model, struct canvas *canvas);
@@ -177,6 +181,7 @@ void list_recall(struct view *view, struct settings *settings);
 struct place list_where(const struct view *view);
 void list_go(struct view *view, struct app *app, struct place place);
 bool list_unmark(struct view *view);
+size_t list_marked(const struct view *view, struct place *places, size_t most);
 struct completeness list_completeness(const struct view *view, const struct model *model);
 
 /* The first half of list_layout, for a view that draws its rows itself: fills, filters and sorts them. */
@@ -190,6 +195,10 @@ bool list_is_marked(const struct list *list, const struct row *row);
 
 /* The keys that all lists have. */
 const struct binding *list_bindings(size_t *count);
+/* Asks `why_not` about each marked row as if that were the selected one. Returns the first reason, or NULL. */
+const char *list_why_not_marked(struct view *view, const char *(*why_not)(const struct view *view));
+/* Selects the first marked row, and clears the marks. */
+void list_select_marked(struct view *view);
 /* Sets list.subject, before an action with BINDING_ROW runs. */
 void list_hold_subject(struct view *view);
 /* For a list that is opened anew: selects its top row, unless the user has chosen another. */

@@ -62,8 +62,42 @@ static void run_mark(struct view *view, struct app *app)
     list_move(view, 1);
 }
 
-/* The rows that an action is for: the marked ones that pass the filter or, if there is none, the selected one. */
-static size_t chosen_rows(const struct view *view, const struct row ***rows)
+size_t list_marked(const struct view *view, struct place *places, size_t most)
+{
+    const struct list *list = (const struct list *)view;
+    size_t count = 0;
+    for (size_t i = 0; list->marks != NULL && i < list->row_count; i++) {
+        if (!list_is_marked(list, &list->rows[i])) continue;
+        if (count < most)
+            places[count] = (struct place){view->type, buf_bytes(&list->scope), .id = list->rows[i].id};
+        count++;
+    }
+    return count;
+}
+
+const char *list_why_not_marked(struct view *view, const char *(*why_not)(const struct view *view))
+{
+    struct list *list = list_of(view);
+    const size_t selected = list->window.selected;
+    const char *reason = NULL;
+    for (size_t i = 0; i < list->row_count && reason == NULL; i++) {
+        list->window.selected = i;
+        if (list_is_marked(list, &list->rows[i])) reason = why_not(view);
+    }
+    list->window.selected = selected;
+    return reason;
+}
+
+void list_select_marked(struct view *view)
+{
+    const struct list *list = list_of(view);
+    const struct row **rows;
+    list_chosen(view, &rows);
+    list_move(view, rows[0] - &list->rows[list->window.selected]);
+    list_unmark(view);
+}
+
+size_t list_chosen(const struct view *view, const struct row ***rows)
 {
     const struct list *list = (const struct list *)view;
     size_t count = 0;
@@ -77,7 +111,7 @@ static size_t chosen_rows(const struct view *view, const struct row ***rows)
 static void run_copy(struct view *view, struct app *app)
 {
     const struct row **rows;
-    size_t count = chosen_rows(view, &rows);
+    size_t count = list_chosen(view, &rows);
     struct buf text = {0};
     for (size_t i = 0; i < count; i++) {
         buf_append_bytes(&text, rows[i]->name);
@@ -93,7 +127,7 @@ static void run_copy(struct view *view, struct app *app)
 void list_command(struct view *view, const char *command)
 {
     const struct row **rows;
-    size_t count = chosen_rows(view, &rows);
+    size_t count = list_chosen(view, &rows);
     struct buf line = {0};
     for (size_t i = 0; i < count; i++)
         buf_printf(&line, "%s%s %s%s", i > 0 ? "; " : "", command,
@@ -258,13 +292,13 @@ static const struct binding bindings[] = {
      "y",
      "copy",
      "copy the name of the selected row, or of the marked ones",
-     BINDING_BOTTOM | BINDING_ROW,
+     BINDING_BOTTOM | BINDING_ROW | BINDING_MARKS,
      .run = run_copy},
     {{' '},
      "Space",
      "mark",
-     "mark the row, to copy or delete several; Esc clears the marks",
-     BINDING_ROW,
+     "mark the row, to act on several at once; Esc clears the marks",
+     BINDING_ROW | BINDING_MARKS,
      .run = run_mark},
     {{'s'}, "s", "sort", "sort by the next column", 0, run_sort, .why_not = why_no_table},
     {{'S'}, "S", "reverse", "reverse the sort order", 0, run_reverse, .why_not = why_no_table},

@@ -65,6 +65,11 @@ const char *view_filter_text(const struct view *view)
     return view->filter;
 }
 
+size_t view_count_marked(const struct view *view)
+{
+    return view->type->marked != NULL ? view->type->marked(view, NULL, 0) : 0;
+}
+
 /* ---- Completeness ---- */
 
 struct completeness view_always_complete(const struct view *view, const struct model *model)

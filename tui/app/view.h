@@ -32,7 +32,8 @@ enum binding_flag {
     BINDING_ANYWHERE = 4, /* needs no selected row, so the : menu runs it from other views, too */
     BINDING_EDITS = 8,    /* is offered by app_offer_edits */
     BINDING_ROOT = 16,    /* needs the root role, so it is not offered to a limited user */
-    BINDING_ROW = 32,     /* needs a selected row of a list */
+    BINDING_ROW = 32,     /* is about one row; a list must have a selected one */
+    BINDING_MARKS = 64,   /* takes all marked rows; see app_actions.c for what marks do to other actions */
 };
 
 enum { BINDING_KEYS_MAX = 4 };
@@ -140,6 +141,8 @@ struct view_type {
      * neither. */
     struct place (*where)(const struct view *view);
     void (*go)(struct view *view, struct app *app, struct place place);
+    /* Returns the number of marked rows, and fills in the places of the first `most`. */
+    size_t (*marked)(const struct view *view, struct place *places, size_t most);
     /* Esc: closes what is open inside the view. Returns false if nothing is. */
     bool (*back)(struct view *view);
     /* Sets the filter's text; "" removes the filter. */
@@ -195,6 +198,8 @@ struct completeness view_always_complete(const struct view *view, const struct m
 /* The `completeness` of a view whose rows are the members. Each row shows by itself whether its member
  * answers. */
 struct completeness view_members_completeness(const struct view *view, const struct model *model);
+
+size_t view_count_marked(const struct view *view);
 
 /* Whether all members that answer are the original etcd. A view that needs cetcd's server then shows
  * VIEW_NEEDS_OURS. */

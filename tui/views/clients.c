@@ -195,8 +195,8 @@ static void run_revoke_leases(struct view *view, struct app *app)
 enum { CHANGES_CLIENT = BINDING_CHANGES | BINDING_ROOT | BINDING_ROW };
 
 static const struct binding bindings[] = {
-    LIST_DELETE("disconnect", "close (kill) the client's connections; asks first", CHANGES_CLIENT, run_kill,
-                .why_not = why_not_kill),
+    LIST_DELETE("disconnect", "close (kill) the client's connections; asks first",
+                CHANGES_CLIENT | BINDING_MARKS, run_kill, .why_not = why_not_kill),
     {{'Q'},
      "Q",
      "limit",

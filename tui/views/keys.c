@@ -434,7 +434,7 @@ static void run_fold(struct view *view, struct app *app)
     app_message(app, MODEL_NOTE, "managed fields are %s", *shows ? "shown" : "folded");
 }
 
-/* Closes the history first, then the value pane, then a prefix that is looked at alone. */
+/* Closes the history first, then the value pane, then the marks, then a prefix that is looked at alone. */
 static bool keys_back(struct view *view)
 {
     struct keys_view *keys = keys_of(view);
@@ -443,6 +443,10 @@ static bool keys_back(struct view *view)
         key_detail_want_history(&keys->detail, keys->with_history = false);
     else
         keys->focus_value = false;
+    if (!was_open && view_count_marked(view) > 0) {
+        keyspace_unmark_all(keys->keyspace);
+        return true;
+    }
     if (was_open || keyspace_filter(keys->keyspace)[0] != 0) return was_open;
     if (keys->is_prefix_given || keyspace_root(keys->keyspace)->path_size == 0) return false;
     keys_open_prefix(keys, BYTES_EMPTY);
@@ -591,9 +595,20 @@ static const struct binding bindings[] = {
     LIST_ADD("create a new key with a value (put)", BINDING_CHANGES, keys_add),
     LIST_EDIT("edit the value in $EDITOR; shows the diff and asks first", BINDING_CHANGES, keys_edit,
               .why_not = keys_why_not_edit),
-    LIST_DELETE("delete", "delete the key, the whole prefix, or the marked keys; asks first", BINDING_CHANGES,
-                keys_delete, .why_not = keys_why_not_delete),
-    LIST_COPY("copy the value to the terminal's clipboard", run_copy, .why_not = why_not_copy),
+    LIST_DELETE("delete", "delete the key, the whole prefix, or the marked keys; asks first",
+                BINDING_CHANGES | BINDING_MARKS, keys_delete, .why_not = keys_why_not_delete),
+    {{'y'},
+     "y",
+     "copy",
+     "copy the value to the terminal's clipboard",
+     BINDING_BOTTOM | BINDING_ROW,
+     run_copy,
+     .why_not = why_not_copy},
+    {.label = "export",
+     .help = "save the key, the prefix or the marked keys to a file, which import reads",
+     .flags = BINDING_MARKS,
+     .run = keys_export,
+     .why_not = keys_why_not_export},
     {.label = "rename",
      .help = "move the key or the prefix to a new name",
      .flags = BINDING_CHANGES,
@@ -637,12 +652,12 @@ static const struct binding bindings[] = {
      "w",
      "watch",
      "watch changes to the key, or to all keys with the prefix",
-     BINDING_BOTTOM,
+     BINDING_BOTTOM | BINDING_ROW,
      .run = run_watch},
     {{' ', INPUT_INSERT},
      "Space",
      "mark",
-     "mark it, for x and T",
+     "mark it, to act on several at once; Esc clears the marks",
      BINDING_BOTTOM,
      .run = run_mark,
      .why_not = keys_why_no_row},
@@ -685,7 +700,13 @@ static const struct binding bindings[] = {
      0,
      .run = run_fold,
      .why_not = why_not_fold},
-    {{'Y'}, "Y", "copy key", "copy the key itself", 0, .run = run_copy_key, .why_not = keys_why_no_row},
+    {{'Y'},
+     "Y",
+     "copy key",
+     "copy the key itself",
+     BINDING_ROW,
+     .run = run_copy_key,
+     .why_not = keys_why_no_row},
     {{INPUT_RIGHT},
      "Right",
      "open",
@@ -718,12 +739,11 @@ void view_keys_press(struct view *view, struct app *app, struct bytes key, uint3
     app_press(app, pressed);
 }
 
-size_t view_keys_marked(struct view *view, struct place *places, size_t most)
+static size_t keys_marked(const struct view *view, struct place *places, size_t most)
 {
     const struct key_node *marked[KEYS_MARKED_MAX];
-    size_t count =
-        MIN(keyspace_marked(keys_of(view)->keyspace, marked, KEYS_MARKED_MAX), MIN(most, KEYS_MARKED_MAX));
-    for (size_t i = 0; i < count; i++)
+    size_t count = keyspace_marked(((const struct keys_view *)view)->keyspace, marked, KEYS_MARKED_MAX);
+    for (size_t i = 0; i < MIN(count, MIN(most, KEYS_MARKED_MAX)); i++)
         places[i] =
             (struct place){&view_keys, .id = key_node_path(marked[i]), .is_prefix = marked[i]->is_directory};
     return count;
@@ -871,6 +891,7 @@ static void keys_deinit(struct view *view)
     buf_deinit(&keys->prefix);
     buf_deinit(&keys->wanted.path);
     buf_deinit(&keys->change_key);
+    buf_deinit(&keys->export_operands);
     buf_deinit(&keys->unsaved_edit);
     buf_deinit(&keys->unsaved[0]);
     buf_deinit(&keys->unsaved[1]);
@@ -902,6 +923,7 @@ const struct view_type view_keys = {
     .wheel_rows = 3,
     .where = keys_where,
     .go = keys_go,
+    .marked = keys_marked,
     .back = keys_back,
     .filter = keys_filter,
     .filter_text = keys_filter_text,

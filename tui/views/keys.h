@@ -8,8 +8,6 @@
 /* If the etcd key `key` is selected, acts as if the keyboard key `pressed` was pressed for that key alone.
  * Otherwise selects `key`. */
 void view_keys_press(struct view *view, struct app *app, struct bytes key, uint32_t pressed);
-/* Fills in the places of the marked keys and prefixes, and returns their number. */
-size_t view_keys_marked(struct view *view, struct place *places, size_t most);
 /* Shows or masks this key's Secret, if the key is selected. */
 void view_keys_reveal(struct view *view, struct bytes key, bool is_revealed);
 

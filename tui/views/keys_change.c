@@ -303,6 +303,52 @@ void keys_duplicate(struct view *view, struct app *app)
     ask_for_name(keys_of(view), app, "name of the duplicate", copy_to_name);
 }
 
+/* ---- Exporting ---- */
+
+const char *keys_why_not_export(const struct view *view)
+{
+    const struct key_node *nodes[KEYS_MARKED_MAX];
+    size_t marked = keyspace_marked(((const struct keys_view *)view)->keyspace, nodes, KEYS_MARKED_MAX);
+    if (marked > KEYS_MARKED_MAX) return "too many rows are marked; export their prefix";
+    for (size_t i = 0; marked > 1 && i < marked; i++)
+        if (nodes[i]->is_directory) return "it takes one prefix, or several keys";
+    return marked > 0 ? NULL : keys_why_no_row(view);
+}
+
+static void export_to_file(struct view *view, struct app *app, const char *const *answers)
+{
+    struct keys_view *keys = keys_of(view);
+    if (app_file_exists(app, answers[0])) {
+        app_message(app, MODEL_WARNING, "not done: %s already exists", answers[0]);
+        return;
+    }
+
+    const char *line = app_format(app, "export --output %s %s", field_word(app, answers[0]),
+                                  buf_string(&keys->export_operands));
+    if (app_run(app, &(struct app_job){.line = line, .done = app_format(app, "exported to %s", answers[0])}))
+        keyspace_unmark_all(keys->keyspace);
+}
+
+void keys_export(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    const struct key_node *nodes[KEYS_MARKED_MAX];
+    size_t count = keyspace_marked(keys->keyspace, nodes, KEYS_MARKED_MAX);
+    if (count == 0) nodes[count++] = keys_selected_node(keys);
+
+    buf_clear(&keys->export_operands);
+    buf_append_string(&keys->export_operands, nodes[0]->is_directory ? "--prefix --" : "--exact --");
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&keys->export_operands, " %s", field_quoted(app, key_node_path(nodes[i])));
+
+    const char *what = count > 1 ? app_format(app, "%zu keys", count)
+                                 : value_line_text(key_node_path(nodes[0]), app_scratch(app));
+    app_prompt(app,
+               &(struct app_field){.label = app_format(app, "export %.*s to file", SHOWN_KEY_BYTES_MAX, what),
+                                   .text = BYTES_LITERAL("keys.json")},
+               1, export_to_file);
+}
+
 /* ---- Deleting ---- */
 
 static void delete_key(struct view *view, struct app *app)

@@ -53,6 +53,7 @@ struct keys_view {
     bool changes_prefix;
     struct deletion deletion;
     bool deletes_marked;
+    struct buf export_operands; /* what `export` is to save, while the user types the name of the file */
 
     /* The prefix that the user has opened. Searches cover this whole prefix, even if the tree's root is a
      * longer one. */
@@ -116,6 +117,8 @@ void keys_add(struct view *view, struct app *app);
 void keys_edit(struct view *view, struct app *app);
 void keys_revert(struct view *view, struct app *app);
 void keys_delete(struct view *view, struct app *app);
+void keys_export(struct view *view, struct app *app);
+const char *keys_why_not_export(const struct view *view);
 void keys_rename(struct view *view, struct app *app);
 void keys_duplicate(struct view *view, struct app *app);
 /* Handles the count of one range of keys->deletion. After the last one, asks the user to confirm. */

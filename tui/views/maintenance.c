@@ -4,6 +4,7 @@
 #include "tui/data/fetch_status.h"
 #include "tui/data/hash_verdict.h"
 #include "tui/views/field.h"
+#include "tui/views/member_actions.h"
 #include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 
@@ -202,18 +203,6 @@ static const char *why_not_at_cluster(const struct view *view)
     return app_model(view->app)->members_up == 0 ? "no member answers" : NULL;
 }
 
-static const char *why_not_at_member(const struct view *view)
-{
-    if (member_rows_why_not(view) != NULL) return member_rows_why_not(view);
-    return member_rows_selected(view)->is_up ? NULL : "this member does not answer";
-}
-
-/* Commands that lose data or stop a member ask for confirmation themselves. */
-static void run_defragment(struct view *view, struct app *app)
-{
-    app_command(app, app_format(app, "--endpoints=%s defrag", member_rows_selected(view)->endpoint));
-}
-
 static void compare_hashes(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     struct buf verdict = {0};
@@ -286,13 +275,7 @@ static void run_save(struct view *view, struct app *app)
 }
 
 static const struct binding bindings[] = {
-    {{'D'},
-     "D",
-     "defrag",
-     "defragment the selected member",
-     BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT,
-     run_defragment,
-     .why_not = why_not_at_member},
+    MEMBER_DEFRAGMENT(BINDING_BOTTOM),
     {{'H'},
      "H",
      "hash",
@@ -313,12 +296,12 @@ static const struct binding bindings[] = {
      "save a backup of the selected member to a file",
      BINDING_BOTTOM | BINDING_ROOT | BINDING_ROW,
      run_save,
-     .why_not = why_not_at_member},
+     .why_not = member_why_no_answer},
     {{'x'},
      "x",
      "disarm",
      "disarm all alarms",
-     BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT,
+     BINDING_BOTTOM | BINDING_ANYWHERE | BINDING_CHANGES | BINDING_ROOT,
      run_disarm,
      .why_not = why_not_disarm},
 };

@@ -6,6 +6,7 @@
 #include "tui/views/field.h"
 #include "tui/views/member_rows.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -184,13 +185,14 @@ static void run_grow(struct view *view, struct app *app)
 
 /* ---- Replacing and moving ---- */
 
-/* Returns the member to replace: the selected one if it seems lost. Otherwise, in the list of members, the
- * first member that seems lost. NULL if there is none. */
+/* Returns the member to replace: the selected one if it seems lost. Otherwise, in a list of members without
+ * marks, the first member that seems lost. NULL if there is none. */
 static const struct model_member *member_to_replace(const struct view *view)
 {
     const struct model_member *member = member_rows_selected(view);
     if (member != NULL && member_seems_lost(member)) return member;
-    return view->type == &view_member ? NULL : find_first_member(app_model(view->app), member_seems_lost);
+    bool is_chosen = view->type == &view_member || view_count_marked(view) > 0;
+    return is_chosen ? NULL : find_first_member(app_model(view->app), member_seems_lost);
 }
 
 static const char *why_not_replace(const struct view *view)
@@ -334,17 +336,45 @@ static void run_update(struct view *view, struct app *app)
                1, update);
 }
 
-/* ---- checking whether members may be stopped ---- */
+/* ---- Actions on several members ---- */
+
+/* Fills in the marked members or, if there is none, the selected one. Returns their number. */
+static size_t chosen_members(const struct view *view, const struct model_member *members[MODEL_MEMBERS_MAX])
+{
+    members[0] = member_rows_selected(view);
+    if (view_count_marked(view) == 0) return 1;
+
+    const struct row **rows;
+    size_t count = list_chosen(view, &rows);
+    assert(count <= MODEL_MEMBERS_MAX);
+    for (size_t i = 0; i < count; i++) members[i] = rows[i]->item;
+    return count;
+}
 
 static void run_ok_to_stop(struct view *view, struct app *app)
 {
-    const struct list *list = (const struct list *)view;
-    const char *members = "";
-    for (size_t i = 0; i < list->row_count; i++)
-        if (list_is_marked(list, &list->rows[i]))
-            members = app_format(app, "%s %s", members, member_argument(app, list->rows[i].item));
-    if (members[0] == 0) members = app_format(app, " %s", member_argument(app, member_rows_selected(view)));
-    app_command(app, app_format(app, "member ok-to-stop --reserve=false%s", members));
+    const struct model_member *members[MODEL_MEMBERS_MAX];
+    const char *line = "member ok-to-stop --reserve=false";
+    for (size_t i = 0, count = chosen_members(view, members); i < count; i++)
+        line = app_format(app, "%s %s", line, member_argument(app, members[i]));
+    app_command(app, line);
+}
+
+const char *member_why_no_answer(const struct view *view)
+{
+    if (member_rows_why_not(view) != NULL) return member_rows_why_not(view);
+    return member_rows_selected(view)->is_up ? NULL : "this member does not answer";
+}
+
+/* `defrag` asks for confirmation itself. */
+void member_defragment(struct view *view, struct app *app)
+{
+    const struct model_member *members[MODEL_MEMBERS_MAX];
+    const char *endpoints = "";
+    for (size_t i = 0, count = chosen_members(view, members); i < count; i++)
+        endpoints = app_format(app, "%s%s%s", endpoints, i > 0 ? "," : "", members[i]->endpoint);
+    app_command(app, app_format(app, "--endpoints=%s defrag", endpoints));
+    list_unmark(view);
 }
 
 #define CHANGES (BINDING_CHANGES | BINDING_ROOT)
@@ -394,9 +424,10 @@ const struct binding member_actions[MEMBER_ACTIONS] = {
      .flags = CHANGES | BINDING_EDITS,
      .run = run_move,
      .why_not = why_not_move},
+    MEMBER_DEFRAGMENT(BINDING_EDITS),
     {.label = "ok-to-stop",
      .help = "ask whether the selected member, or the marked ones together, may be stopped or restarted",
-     .flags = BINDING_EDITS,
+     .flags = BINDING_EDITS | BINDING_MARKS,
      .run = run_ok_to_stop,
      .why_not = member_rows_why_not},
 };

@@ -5,7 +5,6 @@
 #include "shell/txn/preview.h"
 #include "tui/app/app.h"
 #include "tui/app/frame.h"
-#include "tui/views/keys.h"
 #include "tui/views/text_box.h"
 
 #include <stdio.h>
@@ -152,12 +151,15 @@ static size_t find_subjects(struct view *from, struct place subjects[PREFILL_KEY
 {
     const struct pane_line *line = from->pane != NULL ? pane_current(from->pane) : NULL;
     struct place here = app_place(from->app);
-    if (line != NULL && is_subject(line->target) && (from->pane->at.has_focus || !is_subject(here))) {
+    bool has_link = line != NULL && is_subject(line->target);
+    if (view_count_marked(from) > 0 && !(has_link && from->pane->at.has_focus)) {
+        size_t marked = from->type->marked(from, subjects, PREFILL_KEYS_MAX);
+        return is_subject(subjects[0]) ? MIN(marked, (size_t)PREFILL_KEYS_MAX) : 0;
+    }
+    if (has_link && (from->pane->at.has_focus || !is_subject(here))) {
         subjects[0] = line->target;
         return 1;
     }
-    size_t marked = from->type == &view_keys ? view_keys_marked(from, subjects, PREFILL_KEYS_MAX) : 0;
-    if (marked > 0) return marked;
     subjects[0] = here;
     return is_subject(here);
 }

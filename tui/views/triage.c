@@ -178,6 +178,7 @@ static void run_replace(struct view *view, struct app *app)
 {
     app_follow(app, member_rows_place(&view_members, selected_member(view), app_scratch(app)));
     list_arrange((struct list *)app_view(app, &view_members), app_model(app));
+    list_unmark(app_view(app, &view_members));
     app_press(app, '%');
 }
 
