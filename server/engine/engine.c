@@ -88,12 +88,14 @@ struct stand_in {
     struct worker worker;
     /* held during a run of the node, except while the node lets the stand-in use raft */
     pthread_mutex_t lock;
-    atomic_size_t run;        /* counts the beginnings and ends of the node's runs, so it is odd during one */
-    atomic_size_t long_run;   /* the value of `run` during the latest run that took long */
-    _Atomic int64_t began;    /* when the latest run began */
-    struct alarm_clock alarm; /* wakes the stand-in to check whether the current run takes long */
-    int64_t alarm_at;         /* the time for which `alarm` is set; guarded by `lock` */
-    struct mail *held, **end; /* tasks that wait for the next run, oldest first; under `lock` */
+    atomic_size_t run;      /* counts the beginnings and ends of the node's runs, so it is odd during one */
+    atomic_size_t long_run; /* the value of `run` during the latest run that took long */
+    _Atomic int64_t began;  /* when the latest run began */
+    pthread_t runner;       /* the thread of the latest run; guarded by `lock` */
+    struct timespec runner_time; /* its processor time at the stand-in's last step */
+    struct alarm_clock alarm;    /* wakes the stand-in to check whether the current run takes long */
+    int64_t alarm_at;            /* the time for which `alarm` is set; guarded by `lock` */
+    struct mail *held, **end;    /* tasks that wait for the next run, oldest first; under `lock` */
     atomic_size_t held_count;
 };
 
@@ -492,6 +494,7 @@ static void run_once(struct engine *engine, struct error *(*run)(struct node *no
     struct mail *tasks = mailbox_take(&engine->node_worker.mailbox);
     int64_t now = clock_monotonic(); /* no task is newer than this, even if the process pauses */
     atomic_store_explicit(&stand_in->began, now, memory_order_relaxed);
+    stand_in->runner = pthread_self();
     mark_run_boundary(stand_in);
     node_tick(node, now, wall_ms());
     run_tasks(engine, stand_in->held);
@@ -623,12 +626,23 @@ static void hold_task(struct stand_in *stand_in, struct mail *mail)
     atomic_fetch_add_explicit(&stand_in->held_count, 1, memory_order_relaxed);
 }
 
+/* Whether the long run has got further since the last call. A run waits for the disk only in page faults, where its
+ * thread sleeps until the read is complete. So it has got further if and only if it has used the processor. */
+static bool run_has_progressed(struct stand_in *stand_in)
+{
+    struct timespec before = stand_in->runner_time, *now = &stand_in->runner_time;
+    clockid_t clock;
+    if (pthread_getcpuclockid(stand_in->runner, &clock) != 0 || clock_gettime(clock, now) != 0) return false;
+    return now->tv_nsec != before.tv_nsec || now->tv_sec != before.tv_sec;
+}
+
 /* Runs one step of raft, with the tasks that the stand-in may run, and holds back the other tasks. Returns
  * when the next step is due. */
 static int64_t step_stand_in(struct engine *engine)
 {
     struct node_ready ready;
     node_stand_in_begin(engine->node, clock_monotonic());
+    if (run_has_progressed(&engine->stand_in)) node_stand_in_saw_progress(engine->node);
     for (struct mail *mail = mailbox_take(&engine->node_worker.mailbox); mail != NULL;) {
         struct engine_task *task = (struct engine_task *)mail;
         mail = mail->next;

@@ -38,7 +38,7 @@ static bool is_excluded(struct http_exchange *exchange, const char *name)
 }
 
 /* Returns the result of a check that reads, "" for success, or NULL if the node is to be asked. An unfit member is alive
- * unless its disk hangs and the quorum can spare it. A restart would only make a repair begin again. */
+ * unless its disk is frozen and the quorum can spare it. A restart would only make a repair begin again. */
 static const char *result_if_unfit(const struct http_exchange *exchange, bool is_liveness)
 {
     struct node_metrics *node = node_of(exchange);

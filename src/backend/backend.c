@@ -722,10 +722,11 @@ struct error *backend_batch_write(struct bolt_tx *tx, const struct backend_batch
     return NULL;
 }
 
-static struct error *write_and_commit(struct bolt *bolt, const struct backend_batch *batch)
+static struct error *write_and_commit(struct backend *backend, const struct backend_batch *batch)
 {
     struct bolt_tx *tx;
-    TRY(bolt_begin_write(bolt, &tx));
+    TRY(bolt_begin_write(backend->file->bolt, &tx));
+    bolt_report_progress(tx, &backend->commit_progress);
     struct error *error = backend_batch_write(tx, batch);
     if (error == NULL) return bolt_commit(tx);
     bolt_rollback(tx);
@@ -741,7 +742,7 @@ struct error *backend_commit(struct backend *backend, struct backend_batch *batc
     pthread_mutex_lock(&backend->write_lock);
     struct bolt *bolt = backend->file->bolt; /* defragmentation may have replaced it */
     bolt_measure(bolt, backend->now, backend->now_context);
-    struct error *error = bolt_note_damage(bolt, write_and_commit(bolt, batch));
+    struct error *error = bolt_note_damage(bolt, write_and_commit(backend, batch));
     struct bolt_commit_times times = bolt_commit_times(bolt);
     batch->met_damage = error_is(error, ERROR_CORRUPT);
     if (batch->met_damage) bolt_tolerate_damage(bolt, false);
@@ -759,6 +760,11 @@ struct error *backend_commit(struct backend *backend, struct backend_batch *batc
     metric_observe(&backend->metrics.spill, times.spill);
     metric_observe(&backend->metrics.write, times.write);
     return NULL;
+}
+
+uint64_t backend_commit_progress(const struct backend *backend)
+{
+    return backend->commit_progress;
 }
 
 struct error *backend_committed(struct backend *backend, struct backend_batch *batch)
@@ -827,6 +833,7 @@ struct error *backend_fetch(struct backend *backend, struct backend_fetch *fetch
 {
     struct backend_reader reader;
     TRY(begin_reader(backend, &reader));
+    bolt_report_progress(reader.tx, &fetch->progress);
     bolt_give_back(reader.tx, &fetch->borrowed, fetch->kept);
     bolt_fetch(reader.tx, &fetch->extents, fetch->is_passing ? &fetch->borrowed : NULL);
     backend_read_end(&reader);

@@ -245,10 +245,14 @@ struct backend_fetch {
     bool is_passing;
     struct bolt_extents borrowed; /* the blocks that are yet to be evicted */
     uint64_t kept; /* how many bytes of the newest borrowed blocks this fetch leaves in the cache */
+    _Atomic uint64_t progress; /* rises while the disk returns blocks; any thread may read it */
 };
 /* Reads fetch->extents into the page cache, and waits for the disk. */
 struct error *backend_fetch(struct backend *backend, struct backend_fetch *fetch)
     __attribute__((warn_unused_result));
+
+/* A number that rises while backend_commit reads and writes pages. Any thread may call this. */
+uint64_t backend_commit_progress(const struct backend *backend);
 
 /* A read transaction on the last committed state, for long tasks such as snapshots and checks. It stays valid
  * while the file changes, and even when defragmentation replaces the file. Until it ends, the pages that it

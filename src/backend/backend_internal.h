@@ -86,6 +86,7 @@ struct backend {
     atomic_uint open_files;        /* counts `file`, and the replaced files with or without readers */
     pthread_mutex_t write_lock;    /* held while writing to `file` */
     pthread_mutex_t defragment_lock;
+    _Atomic uint64_t commit_progress;
     atomic_bool is_ending; /* defragmentations fail from now on (backend_stop_defragmenting) */
     uint64_t generation;   /* number of files installed so far; under write_lock */
     uint64_t defragment_memory_min;

@@ -174,7 +174,7 @@ static int by_page(const void *a, const void *b)
 
 /* Writes whole pages. Adjacent ones are gathered in db->staging. */
 struct page_writer {
-    struct bolt *db;
+    const struct bolt_tx *tx;
     uint64_t offset; /* in the file, of what is gathered */
     uint64_t unsynced, portion;
 };
@@ -195,20 +195,21 @@ static uint64_t portion_of(const struct bolt_tx *tx)
 static struct error *write_run(struct page_writer *writer, struct bytes pages)
 {
     if (pages.size == 0) return NULL;
-    uint32_t page_size = writer->db->page_size;
-    page_checksums_set(writer->db->checksums, writer->offset / page_size, pages, page_size);
-    TRY(fs_file_pwrite(writer->db->file, pages.data, pages.size, writer->offset));
+    uint32_t page_size = writer->tx->db->page_size;
+    page_checksums_set(writer->tx->db->checksums, writer->offset / page_size, pages, page_size);
+    TRY(fs_file_pwrite(writer->tx->db->file, pages.data, pages.size, writer->offset));
+    bolt_note_progress(writer->tx);
     writer->offset += pages.size;
     writer->unsynced += pages.size;
     if (writer->unsynced < writer->portion) return NULL;
     writer->unsynced = 0;
-    return fail_for_good(writer->db, sync_file(writer->db));
+    return fail_for_good(writer->tx->db, sync_file(writer->tx->db));
 }
 
 static struct error *flush(struct page_writer *writer)
 {
-    TRY(write_run(writer, buf_bytes(&writer->db->staging)));
-    buf_clear(&writer->db->staging);
+    TRY(write_run(writer, buf_bytes(&writer->tx->db->staging)));
+    buf_clear(&writer->tx->db->staging);
     return NULL;
 }
 
@@ -220,7 +221,7 @@ static size_t rest_of_page(const struct bolt *db)
 /* The pages that a large value fills on its own are written from where it lies. */
 static struct error *add_value(struct page_writer *writer, struct bytes value)
 {
-    struct bolt *db = writer->db;
+    struct bolt *db = writer->tx->db;
     if (value.size >= LARGE_VALUE) {
         size_t before = rest_of_page(db), whole = (value.size - before) / db->page_size * db->page_size;
         buf_append(&db->staging, value.data, before);
@@ -234,7 +235,7 @@ static struct error *add_value(struct page_writer *writer, struct bytes value)
 
 static struct error *add_node(struct page_writer *writer, const struct dirty_node *dirty)
 {
-    struct buf *staging = &writer->db->staging;
+    struct buf *staging = &writer->tx->db->staging;
     const struct tree_node *node = dirty->node;
     uint8_t *head = buf_reserve(staging, PAGE_HEADER_SIZE + (size_t)node->count * PAGE_ELEMENT_SIZE);
     staging->size += tree_node_encode_head(node, dirty->page, (uint32_t)(dirty->pages - 1), head);
@@ -243,10 +244,10 @@ static struct error *add_node(struct page_writer *writer, const struct dirty_nod
         TRY(add_value(writer, bytes_of(node->items[i].value, node->items[i].value_size)));
     }
 
-    size_t padding = rest_of_page(writer->db);
+    size_t padding = rest_of_page(writer->tx->db);
     memset(buf_reserve(staging, padding), 0, padding);
     staging->size += padding;
-    assert(writer->offset + staging->size == (dirty->page + dirty->pages) * writer->db->page_size);
+    assert(writer->offset + staging->size == (dirty->page + dirty->pages) * writer->tx->db->page_size);
     return NULL;
 }
 
@@ -254,7 +255,7 @@ static struct error *add_node(struct page_writer *writer, const struct dirty_nod
 static struct error *write_pages(struct bolt_tx *tx)
 {
     struct bolt *db = tx->db;
-    struct page_writer writer = {.db = db, .portion = portion_of(tx)};
+    struct page_writer writer = {.tx = tx, .portion = portion_of(tx)};
     if (tx->dirty_count > 1) qsort(tx->dirty, tx->dirty_count, sizeof(*tx->dirty), by_page);
     buf_clear(&db->staging);
     for (size_t i = 0; i < tx->dirty_count; i++) {
@@ -273,8 +274,10 @@ static struct error *write_pages(struct bolt_tx *tx)
 static struct error *check_sources(const struct bolt_tx *tx)
 {
     const struct spans *freed = &tx->db->freelist.current;
-    for (size_t i = 0; i < freed->count; i++)
+    for (size_t i = 0; i < freed->count; i++) {
         TRY(bolt_check_mapped(tx, freed->items[i].page, freed->items[i].count));
+        bolt_note_progress(tx);
+    }
     return NULL;
 }
 

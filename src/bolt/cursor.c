@@ -18,6 +18,7 @@ static struct error *open_page(const struct bolt_tx *tx, uint64_t id, bool is_un
         error = page_open(page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id);
     }
     if (error != NULL) return bolt_note_damage(tx->db, error);
+    bolt_note_progress(tx);
     if (tx->residency != NULL && page->overflow > 0) TRY(bolt_require_cached(tx, id + 1, page->overflow));
     if (tx->db->limits_resident) bolt_displace_windows(tx->db, tx->map, page);
     return is_unchecked ? NULL : bolt_check_mapped(tx, id, (uint64_t)page->overflow + 1);

@@ -11,6 +11,7 @@
 #include "bolt/tree.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 struct page_checksums;
 
@@ -34,6 +35,7 @@ struct bolt_tx {
     struct bolt_map *map;
     bool writable;
     struct bolt_residency *residency; /* NULL: the kernel reads what is missing */
+    _Atomic uint64_t *progress;       /* see bolt_report_progress; NULL: nobody looks */
     TAILQ_ENTRY(bolt_tx) link;        /* list of readers, oldest first */
 
     /* For reading its image */
@@ -55,6 +57,13 @@ struct bolt_tx {
 };
 
 TAILQ_HEAD(bolt_readers, bolt_tx);
+
+static inline void bolt_note_progress(const struct bolt_tx *tx)
+{
+    if (tx->progress == NULL) return;
+    uint64_t steps = atomic_load_explicit(tx->progress, memory_order_relaxed);
+    atomic_store_explicit(tx->progress, steps + 1, memory_order_relaxed);
+}
 
 /* One page fault maps at most a window, which is a huge page. */
 enum { BOLT_WINDOW = 2 << 20, BOLT_WINDOWS = 64 };

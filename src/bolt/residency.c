@@ -262,6 +262,11 @@ struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_
 
 /* ---- fetching ---- */
 
+void bolt_report_progress(struct bolt_tx *tx, _Atomic uint64_t *progress)
+{
+    tx->progress = progress;
+}
+
 static void append_block(struct bolt_extents *extents, size_t own_from, uint64_t block)
 {
     if (extents->count > own_from && end_of(extents->items[extents->count - 1]) == block)
@@ -307,7 +312,10 @@ static void complete_page(const struct bolt_tx *tx, struct bolt_extent *extent, 
 static void touch(const struct bolt_tx *tx, struct bolt_extent extent)
 {
     struct bytes part = mapped(tx, extent);
-    for (size_t at = 0; at < part.size; at += FS_BLOCK) (void)((const volatile uint8_t *)part.data)[at];
+    for (size_t at = 0; at < part.size; at += FS_BLOCK) {
+        (void)((const volatile uint8_t *)part.data)[at];
+        bolt_note_progress(tx);
+    }
 }
 
 void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct bolt_extents *borrowed)
@@ -316,7 +324,10 @@ void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct b
     for (size_t from = 0; from < extents->count; from += AT_A_TIME) {
         size_t to = MIN(from + AT_A_TIME, extents->count);
         for (size_t i = from; i < to; i++) bolt_begin_fetch(tx, extents->items[i], borrowed);
-        for (size_t i = from; i < to; i++) complete_page(tx, &extents->items[i], borrowed);
+        for (size_t i = from; i < to; i++) {
+            complete_page(tx, &extents->items[i], borrowed);
+            bolt_note_progress(tx);
+        }
         for (size_t i = from; i < to; i++) touch(tx, extents->items[i]);
     }
 }

@@ -74,6 +74,10 @@ void bolt_residency_expire(struct bolt_residency *residency);
 /* Frees its memory, and leaves it zeroed. */
 void bolt_residency_clear(struct bolt_residency *residency);
 
+/* Makes the transaction raise *progress whenever it has read or written a page, so that another thread can tell a slow
+ * disk from one that hangs. Only one transaction at a time may use a counter. */
+void bolt_report_progress(struct bolt_tx *tx, _Atomic uint64_t *progress);
+
 /* Reads the extents into the page cache, many at a time, and waits for them. If an extent begins with a page
  * that is longer than it, the extent grows to hold that page. Parts beyond the transaction's last page are
  * ignored. If `borrowed` is not NULL, the blocks that were not cached before are appended to it, as far as

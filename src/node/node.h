@@ -626,6 +626,8 @@ void node_collect(struct node *node, struct node_ready *ready);
  * node_needs_peer_view, node_learn_peer_view, node_log_persisted and node_stand_in_refers may be called. Other inputs wait
  * for the next node_tick. */
 void node_stand_in_begin(struct node *node, int64_t now);
+/* Within a step: the long run has got further since the last step, so it does not wait for a disk that hangs. */
+void node_stand_in_saw_progress(struct node *node);
 /* Returns true if the request is answered: with for_leader if it renews a lease, because the leader may not have this long
  * work and would let the lease expire; with API_ERROR_UNFIT once the work counts as hung. Otherwise it is unchanged. */
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now);
@@ -711,7 +713,8 @@ struct node_metrics {
     metric_gauge log_waits;
     metric_gauge stored_index;  /* of the last committed entry that is durable here */
     metric_gauge disk_hangs;    /* writes would time out on it, even if no other member does better */
-    metric_gauge needs_restart; /* its disk hangs, and the cluster can do without it */
+    metric_gauge needs_restart; /* its disk makes no progress, and the cluster can do without it */
+    metric_gauge watches_hang;  /* no event can come until the disk moves again, and another member serves */
     metric_gauge auth_enabled, auth_revision;
     metric_gauge applied_term;                     /* for the headers of responses */
     metric_gauge cluster_version, storage_version; /* 1000 * major + minor; 0: undecided or unknown */

@@ -46,6 +46,7 @@ struct slot {
     uint64_t first_block, extent_count; /* identify the extents that the fetch began with */
     uint64_t ticks;                     /* ticks since the fetch began or ended */
     uint64_t awaited_ticks;             /* ticks since a client began to wait for the fetch; 0: none has */
+    uint64_t progress;                  /* fetch.pages.progress at the last tick */
 };
 
 /* Which pages are in the page cache, and which work waits for missing pages. */
@@ -57,6 +58,7 @@ struct node_cache {
     int64_t clients_read_until; /* see node_clients_read_disk */
     uint64_t unforeseen_pages;
     uint64_t last_scan_bytes; /* how much FULL_SCAN_FETCH has brought the last time */
+    uint64_t idle_ticks;      /* see node_fetch_times.idle */
     struct slot slots[NODE_FETCHES];
     struct node_miss scans[NODE_SCANS];
     struct node_outbox begun;
@@ -104,6 +106,7 @@ static void start_fetch(struct node *node, struct slot *slot)
                           .is_running = true,
                           .first_block = extents->count > 0 ? extents->items[0].first : 0,
                           .extent_count = extents->count};
+    slot->fetch.pages.progress = 0;
     node_outbox_put(&node->cache->begun, &slot->fetch.mail);
 }
 
@@ -372,11 +375,22 @@ struct mail *node_take_fetches(struct node *node)
     return node->stopped ? NULL : fetches;
 }
 
+/* If the fetch has got a block since the last look, the waits for it begin anew. */
+static void note_progress(struct node_cache *cache, struct slot *slot)
+{
+    uint64_t progress = slot->fetch.pages.progress;
+    if (progress == slot->progress) return;
+    slot->progress = progress;
+    slot->awaited_ticks = MIN(slot->awaited_ticks, 1);
+    cache->idle_ticks = 0;
+}
+
 void node_fetched(struct node *node, struct node_fetch *fetch)
 {
     struct slot *slot = CONTAINER(fetch, struct slot, fetch);
     struct bolt_extents *extents = &fetch->pages.extents;
     assert(slot->is_running);
+    note_progress(node->cache, slot);
     if (fetch->pages.is_passing) end_give_back(node->cache, &fetch->pages);
     expire_residency(node);
     for (size_t i = 0; i < extents->count; i++)
@@ -406,9 +420,13 @@ struct node_fetch_times node_time_fetches(struct node *node)
     for (struct slot *slot = cache->slots; slot < cache->slots + NODE_FETCHES; slot++) {
         slot->ticks++;
         slot->awaited_ticks += slot->awaited_ticks > 0;
-        if (slot->is_running) times.longest = MAX(times.longest, slot->ticks);
+        if (!slot->is_running) continue;
+        note_progress(cache, slot);
+        times.longest = MAX(times.longest, slot->ticks);
         times.awaited = MAX(times.awaited, slot->awaited_ticks);
     }
+    cache->idle_ticks = times.longest > 0 ? cache->idle_ticks + 1 : 0;
+    times.idle = cache->idle_ticks;
 
     const struct node_request *request;
     TAILQ_FOREACH (request, &node->queues[QUEUE_PAGES_FETCHING], node.link)

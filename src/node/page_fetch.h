@@ -66,7 +66,8 @@ struct mail *node_take_fetches(struct node *node);
 /* The longest current waits for fetches, in ticks; 0: there is no such fetch. */
 struct node_fetch_times {
     uint64_t longest; /* how long the oldest running fetch has taken so far */
-    uint64_t awaited; /* the longest time that a client has been waiting for a fetch */
+    uint64_t awaited; /* the longest time that a client has been waiting for a fetch that gets no block */
+    uint64_t idle;    /* how long fetches have been running without any of them getting a block */
 };
 /* Advances the fetches' timers, and returns the longest waits. Call it for each tick of raft. */
 struct node_fetch_times node_time_fetches(struct node *node);

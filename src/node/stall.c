@@ -1,5 +1,6 @@
 #include "node/stall.h"
 
+#include "api/method.h"
 #include "node/gossip.h"
 #include "node/healing.h"
 #include "node/lost_files.h"
@@ -29,10 +30,15 @@ struct node_stall {
     struct standstill log, commit, fetch; /* log writes, database commits and page fetches */
     uint64_t stand_in_ticks;              /* ticks that the node's current long run has lasted */
 
+    struct {
+        uint64_t commit, fetch, run;
+    } idle;                   /* ticks since the commit, any fetch and the long run last got further */
+    uint64_t commit_progress; /* backend_commit_progress at the last tick */
+
     struct standstill
         apply;            /* the next entry waits for a disk, and with it all writes and linearizable reads */
     uint64_t write_ticks; /* ticks of the current commit since a write was first held back for it */
-    uint64_t read_ticks;  /* ticks since a client began to wait for a fetch that is still running */
+    uint64_t read_ticks;  /* ticks since a client began to wait for a fetch, or since that last got a block */
     /* remaining ticks for which a call's timeout still counts as a sign of a hang */
     uint64_t timed_out_ticks;
     uint64_t held_back_ticks; /* remaining ticks for which node_holds_writes_back is true */
@@ -79,6 +85,13 @@ static uint64_t long_commit_ticks(const struct node *node)
 static uint64_t hang_ticks(const struct node *node)
 {
     return MAX(timeout_ticks(node), stall_ticks(node) + node->config.election_ticks);
+}
+
+static bool disk_is_frozen(const struct node *node)
+{
+    const struct node_stall *stall = node->stall;
+    uint64_t database = MAX(stall->idle.commit, MAX(stall->idle.fetch, stall->idle.run));
+    return MAX(stall->log.ticks, database) >= hang_ticks(node);
 }
 
 /* ---- the other members ---- */
@@ -168,6 +181,11 @@ static void time_disks(struct node *node)
     count_tick(&stall->log, node_log_waits(node) >= node->config.tick);
     count_tick(&stall->commit, is_committing && stall->batches == node->batches_committed);
     stall->batches = node->batches_committed;
+
+    uint64_t progress = backend_commit_progress(node->backend);
+    bool is_idle = stall->commit.ticks > 0 && progress == stall->commit_progress;
+    stall->idle.commit = is_idle ? stall->idle.commit + 1 : 0;
+    stall->commit_progress = progress;
 }
 
 /* Of several fetches, the slowest counts. */
@@ -178,6 +196,7 @@ static void time_fetches(struct node *node)
     if (times.longest <= stall->fetch.ticks) stall->fetch.previous = stall->fetch.ticks;
     stall->fetch.ticks = times.longest;
     stall->read_ticks = times.awaited;
+    stall->idle.fetch = times.idle;
     node_expire_writes_without_pages(node);
 }
 
@@ -267,9 +286,12 @@ static void judge(struct node *node, uint64_t ticks, const char *evidence)
     enum fitness_state state = next_state(node, node->stall->timed_out_ticks > 0 ? hang_ticks(node) : ticks);
     bool disk_hangs = node->config.repairs && MAX(ticks, node->stall->log.ticks) >= hang_ticks(node);
     metric_set(&node->metrics.disk_hangs, disk_hangs);
-    metric_set(&node->metrics.needs_restart,
-               disk_hangs && state == FITNESS_DISK_HUNG && node_majority_serves(node));
     fitness_enter(&node->fitness, state);
+
+    bool is_frozen = disk_hangs && state == FITNESS_DISK_HUNG && disk_is_frozen(node);
+    bool applies_nothing = node_stall_blocks_writes(node) || node_stall_blocks_node(node);
+    metric_set(&node->metrics.needs_restart, is_frozen && node_majority_serves(node));
+    metric_set(&node->metrics.watches_hang, is_frozen && applies_nothing);
     if (node_is(node, FITNESS_DISK_HUNG) && !was_hung) {
         node->stall->hung_since = node->now;
         node_log_unfit(node, evidence);
@@ -313,9 +335,20 @@ static void turn_away_held_back(struct node *node)
     }
 }
 
+static void turn_away_snapshots(struct node *node)
+{
+    struct node_request *request, *next;
+    for (request = TAILQ_FIRST(&node->queues[QUEUE_SETTLING]); request != NULL; request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        if (request->identity.origin.method == API_METHOD_SNAPSHOT)
+            node_abandon(node, request, API_ERROR_UNFIT);
+    }
+}
+
 void node_stall_turn_away(struct node *node)
 {
     const struct node_stall *stall = node->stall;
+    if (calls_would_time_out(node, stall->idle.commit)) turn_away_snapshots(node);
     if (calls_would_time_out(node, stall->write_ticks)) turn_away_held_back(node);
     if (node_stall_blocks_writes(node)) {
         turn_away_from(node, QUEUE_FAIR_WRITES);
@@ -336,8 +369,8 @@ void node_stall_turn_away(struct node *node)
  * a page from one that has no events. */
 static void turn_away_watchers(struct node *node)
 {
-    if (node_is_left_behind(node) ||
-        (node_stall_blocks_writes(node) && node_scan_waits(node, NODE_SCAN_ENTRY)))
+    bool entry_waits = node_stall_blocks_writes(node) && node_scan_waits(node, NODE_SCAN_ENTRY);
+    if (node_is_left_behind(node) || (entry_waits && node->stall->idle.fetch >= hang_ticks(node)))
         watch_hub_abort_streams(node->watches);
     else if (calls_would_time_out(node, node->stall->read_ticks))
         watch_hub_abort_fetching(node->watches);
@@ -367,9 +400,11 @@ void node_stall_tick(struct node *node)
 void node_stall_stand_in_tick(struct node *node)
 {
     uint64_t ticks = ++node->stall->stand_in_ticks;
-    if (!node->config.repairs || ticks < stall_ticks(node) || ticks % node->config.election_ticks != 0)
-        return;
+    node->stall->idle.run++;
+    if (!node->config.repairs || ticks < stall_ticks(node)) return;
     judge(node, ticks, "it does not finish an entry or a read, while other members go on");
+
+    if (ticks % node->config.election_ticks != 0) return;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {
         struct raft_status status = raft_status(node->raft);
         if (status.soft_state.role == RAFT_LEADER && status.lead_transferee == RAFT_NONE &&
@@ -378,9 +413,14 @@ void node_stall_stand_in_tick(struct node *node)
     }
 }
 
+void node_stand_in_saw_progress(struct node *node)
+{
+    node->stall->idle.run = 0;
+}
+
 void node_stall_end_long_run(struct node *node)
 {
     if (node->stall->stand_in_ticks == 0) return;
-    node->stall->stand_in_ticks = 0;
+    node->stall->stand_in_ticks = node->stall->idle.run = 0;
     node_stall_tick(node);
 }

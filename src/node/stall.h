@@ -7,6 +7,10 @@
  *
  * A hung member keeps its clients, since many have no other endpoint. It answers what it can, and turns away the calls
  * that would only time out. Those calls have had no effect, so a client may repeat them anywhere.
+ *
+ * Calls also time out on a disk that is only slow. But a restart would not help then, and watchers get their events in
+ * the end. So /livez fails, and watches are sent away, only if the disk is frozen: some work has not got a single page
+ * or sync further for as long as it takes to count as hung.
  */
 #ifndef NODE_STALL_H
 #define NODE_STALL_H

@@ -56,6 +56,7 @@ struct sim_member {
         int64_t done;
     } fetches[NODE_FETCHES];
     int64_t stalled_until;
+    bool crawls; /* see sim_member_slow_down_database */
 
     const struct node_rebuild *part; /* entries that are being applied to `rebuild` */
     struct member_rebuild rebuild;
@@ -398,6 +399,7 @@ static struct error *end_fetches(struct sim_member *member)
 {
     for (size_t i = 0; i < NODE_FETCHES; i++) {
         struct node_fetch *fetch = member->fetches[i].fetch;
+        if (fetch != NULL && member->crawls) fetch->pages.progress++;
         if (fetch == NULL || member->fetches[i].done > member->now) continue;
         member->fetches[i].fetch = NULL;
         TRY(backend_fetch(member->member.backend, &fetch->pages));
@@ -866,6 +868,13 @@ void sim_member_set_write_time(struct sim_member *member, int64_t write_time)
 void sim_member_stall_database(struct sim_member *member, int64_t until)
 {
     member->stalled_until = until;
+    member->crawls = false;
+}
+
+void sim_member_slow_down_database(struct sim_member *member, int64_t until)
+{
+    member->stalled_until = until;
+    member->crawls = true;
 }
 
 void sim_member_set_plain(struct sim_member *member, uint64_t one_in)

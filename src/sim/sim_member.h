@@ -140,6 +140,8 @@ void sim_member_set_safeguards(struct sim_member *member, bool pre_vote, bool ch
 void sim_member_set_write_time(struct sim_member *member, int64_t write_time);
 /* No commit or fetch that begins from now on ends before this time, unless the member is restarted. */
 void sim_member_stall_database(struct sim_member *member, int64_t until);
+/* The same, but the fetches keep getting blocks meanwhile. */
+void sim_member_slow_down_database(struct sim_member *member, int64_t until);
 /* Changes sim_member_options.plain_one_in. */
 void sim_member_set_plain(struct sim_member *member, uint64_t one_in);
 

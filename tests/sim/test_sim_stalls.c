@@ -284,6 +284,22 @@ static struct story *begin_with_hung_reads(bool is_leader, size_t *victim)
     return story;
 }
 
+/* A put that needs the present value, at another member. */
+static void touch_cold_key(struct story *story, size_t member)
+{
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = message_binary(BYTES_LITERAL("cold9"));
+    put.ignore_value = true;
+    assert_non_null(story_ask(story, member, NODE_PUT, &put.base));
+}
+
+static void assert_frozen(struct story *story, size_t member, bool is_frozen)
+{
+    struct node_metrics *metrics = node_metrics(story_node(story, member));
+    assert_int_equal(metric_gauge_read(&metrics->needs_restart), is_frozen);
+    assert_int_equal(metric_gauge_read(&metrics->watches_hang), is_frozen);
+}
+
 static void a_member_whose_next_entry_waits_for_a_page_gives_up_its_clients(void **state)
 {
     (void)state;
@@ -294,16 +310,14 @@ static void a_member_whose_next_entry_waits_for_a_page_gives_up_its_clients(void
         size_t sound = (victim + 1) % MEMBERS;
         story_watch(story, &watch, victim, 0);
 
-        Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-        put.key = message_binary(BYTES_LITERAL("cold9"));
-        put.ignore_value = true;
-        assert_non_null(story_ask(story, sound, NODE_PUT, &put.base));
+        touch_cold_key(story, sound);
         story_run(story, SECOND);
         assert_string_equal(story_get(story, victim, "old", true), "value");
         assert_false(watch.is_aborted);
 
         story_run(story, 10 * SECOND);
         check_hung_member(story, victim, sound);
+        assert_frozen(story, victim, true);
         assert_true(watch.is_aborted);
         node_watch_close(story_node(story, victim), watch.stream);
 
@@ -333,6 +347,38 @@ static void a_watcher_whose_page_does_not_come_is_sent_away(void **state)
     story_free(story);
 }
 
+static void a_slow_disk_sends_calls_on_but_keeps_watches_and_liveness_until_it_stops(void **state)
+{
+    (void)state;
+    for (int is_leader = 0; is_leader < 2; is_leader++) {
+        static struct story_watch behind, synced;
+        size_t victim;
+        struct story *story = begin_with_hung_reads(is_leader, &victim);
+        struct sim_member *member = sim_cluster_member(story->cluster, victim);
+        size_t sound = (victim + 1) % MEMBERS;
+        int64_t until = sim_cluster_clock(story->cluster, victim) + 2 * HANG;
+        sim_member_slow_down_database(member, until);
+        story_watch(story, &synced, victim, 0);
+        story_watch(story, &behind, victim, 10);
+        story_run(story, 10 * SECOND);
+        assert_true(serves(story, victim));
+
+        touch_cold_key(story, sound);
+        story_run(story, 20 * SECOND);
+        check_hung_member(story, victim, sound);
+        assert_frozen(story, victim, false);
+        assert_false(synced.is_aborted || behind.is_aborted);
+
+        sim_member_stall_database(member, until);
+        story_run(story, 8 * SECOND);
+        assert_frozen(story, victim, true);
+        assert_true(synced.is_aborted && behind.is_aborted);
+        node_watch_close(story_node(story, victim), behind.stream);
+        node_watch_close(story_node(story, victim), synced.stream);
+        story_free(story);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -344,6 +390,7 @@ int main(void)
         cmocka_unit_test(renewals_that_time_out_keep_the_lease),
         cmocka_unit_test(a_member_whose_next_entry_waits_for_a_page_gives_up_its_clients),
         cmocka_unit_test(a_watcher_whose_page_does_not_come_is_sent_away),
+        cmocka_unit_test(a_slow_disk_sends_calls_on_but_keeps_watches_and_liveness_until_it_stops),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
