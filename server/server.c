@@ -25,6 +25,7 @@
 #include "server/rules/rules.h"
 #include "server/sampler.h"
 #include "server/services/refusal_pace.h"
+#include "server/services/turn_away.h"
 #include "server/settings/overrides.h"
 #include "server/startup.h"
 
@@ -255,6 +256,7 @@ static void make_io(struct server *server)
         .intercept = service_intercept,
         .observe = service_observe,
         .pace = refusal_pace,
+        .greeting_delay = turn_away_greeting_delay,
         .answer_time = SERVER_ANSWER_TIME,
         .receive_limit = receive_limit(options),
         .max_concurrent_streams =

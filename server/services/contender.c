@@ -5,6 +5,7 @@
 #include "api/txn.h"
 #include "base/memory.h"
 #include "server/services/service.h"
+#include "server/services/turn_away.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -82,9 +83,12 @@ void contender_on_close(struct grpc_call *call)
 void contender_fail(struct contender *contender, struct bytes text)
 {
     enum api_error error = api_error_by_text(text);
+    bool only_observes = service_method_of(contender->call)->id == API_METHOD_OBSERVE;
     /* If this member is unfit or stopping, pass that error on, so that the client retries at another member.
      * A waiter's key stays for that retry, as after a crash. */
-    if (error == API_ERROR_UNFIT || error == API_ERROR_STOPPED)
+    if (error == API_ERROR_UNFIT && only_observes)
+        turn_away(contender->call);
+    else if (error == API_ERROR_UNFIT || error == API_ERROR_STOPPED)
         service_refuse(contender->call, error);
     else if (api_error_is_of_rule(error))
         grpc_call_finish(contender->call, api_error_code(error), text);

@@ -29,7 +29,7 @@ struct pace {
     size_t delayed; /* calls delayed in that second */
 };
 
-static uint32_t kind_of(const struct grpc_call *call, enum grpc_code code)
+uint32_t refusal_kind(const struct grpc_call *call, enum grpc_code code)
 {
     const char *peer = grpc_call_peer(call), *port = strrchr(peer, ':');
     struct bytes token = BYTES_EMPTY, agent = grpc_call_agent(call);
@@ -47,7 +47,7 @@ static int64_t pace_read(struct pace *pace, const struct grpc_call *call, enum g
 {
     enum { SHARE_OF_TIME_LEFT = 20 };
     int64_t deadline = grpc_call_deadline(call), rough_deadline = deadline / (100 * MILLISECOND);
-    uint32_t kind = crc32c(kind_of(call, code), &rough_deadline, sizeof(rough_deadline));
+    uint32_t kind = crc32c(refusal_kind(call, code), &rough_deadline, sizeof(rough_deadline));
     struct read *read = &pace->reads[kind % ROWS];
     *read = (struct read){kind, read->kind == kind ? read->attempts + 1 : 1};
     if (read->attempts <= FREE_ATTEMPTS) return 0;
@@ -69,7 +69,7 @@ int64_t refusal_pace(struct grpc_call *call, enum grpc_code code, struct bytes t
     /* Do not delay these codes: the client goes to another member, or has waited already. */
     if (code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_CANCELED) return 0;
 
-    uint32_t kind = kind_of(call, code);
+    uint32_t kind = refusal_kind(call, code);
     struct row *row = &pace->rows[kind % ROWS];
     int64_t now = clock_monotonic();
     /* the row is in use for another repeated refusal */

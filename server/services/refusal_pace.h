@@ -13,6 +13,9 @@
 
 #include "grpc/grpc_server.h"
 
+/* Returns a hash that is the same for refusals that count together. */
+uint32_t refusal_kind(const struct grpc_call *call, enum grpc_code code);
+
 /* Returns how long to delay the status of a refused call. Implements grpc_server_config.pace. */
 int64_t refusal_pace(struct grpc_call *call, enum grpc_code code, struct bytes text);
 

@@ -8,12 +8,14 @@
 #include "server/services/service.h"
 
 #include "base/container.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/wire.h"
 #include "mvcc/kv_check.h"
 #include "mvcc/store.h"
 #include "server/engine/rpc.h"
 #include "server/rules/rate_limit.h"
+#include "server/services/turn_away.h"
 
 #include <stdlib.h>
 
@@ -32,11 +34,15 @@ enum {
     HEADER_REVISION_TAG = 3,
 };
 
+#define RETRY_PAUSE (250 * MILLISECOND)
+
 struct stream {
     struct grpc_call *call; /* the stream holds a reference to it */
     struct rpc rpc;
     struct rate_limit rate_limit;
     struct loop_timer delay; /* set while the response waits for the client's allowance */
+    struct loop_timer retry; /* set while the stream waits for an unfit member to recover */
+    bool has_no_choice;      /* its client has no other endpoint */
     bool asking;             /* the node has the request */
     bool answering;          /* its response is being sent */
     bool is_waiting;         /* the connection is full; on_writable continues */
@@ -186,6 +192,21 @@ static bool send_current_part(struct stream *stream)
     return !is_last && !stream->is_waiting;
 }
 
+/* Whether the node has refused a stream that its client can neither repeat nor take elsewhere. */
+static bool should_outwait_refusal(struct stream *stream)
+{
+    const struct node_request *answer = &stream->rpc.request;
+    if (answer->error != API_ERROR_UNFIT || answer->error_text != NULL || stream->closed) return false;
+    stream->has_no_choice = stream->has_no_choice || turn_away_stream_is_back(stream->call);
+    return stream->has_no_choice;
+}
+
+static void on_retry(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    ask(CONTAINER(timer, struct stream, retry));
+}
+
 static void on_answer(struct rpc *rpc)
 {
     struct stream *stream = rpc->context;
@@ -203,7 +224,9 @@ static void on_answer(struct rpc *rpc)
         return;
     }
     stream->answering = true;
-    if (has_failed) {
+    if (should_outwait_refusal(stream)) {
+        loop_timer_set(rpc->loop, &stream->retry, clock_monotonic() + RETRY_PAUSE);
+    } else if (has_failed) {
         rate_limit_count_refusal(&stream->rate_limit, answer->error);
         service_fail(stream->call, answer);
     } else if (stream->closed || !grpc_call_has_room(stream->call, node_response_size(answer))) {
@@ -269,6 +292,7 @@ static void stream_on_message(struct grpc_call *call, struct bytes message)
     stream->rpc.done = on_answer;
     stream->rpc.context = stream;
     stream->delay.run = on_delay_over;
+    stream->retry.run = on_retry;
     grpc_call_set_context(call, stream);
     ask(stream);
 }
@@ -292,6 +316,7 @@ static void stream_on_close(struct grpc_call *call)
     struct stream *stream = grpc_call_context(call);
     if (stream == NULL) return;
     stream->closed = true;
+    loop_timer_clear(stream->rpc.loop, &stream->retry);
     if (!loop_timer_is_set(&stream->delay)) {
         free_when_over(stream);
         return;

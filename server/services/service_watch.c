@@ -18,6 +18,9 @@
  *
  * While a rule throttles a client's watches, its next requests wait, but not the events of its other watchers.
  *
+ * While the member's disk hangs, a new watch ends its stream, so that the client turns to another member. Other streams
+ * stay, unless their client has said that it has other endpoints.
+ *
  * A session outlives its call. It is freed once the node has closed the stream and no more messages can
  * arrive.
  */
@@ -29,6 +32,7 @@
 #include "server/login/identity.h"
 #include "server/rules/rate_limit.h"
 #include "server/services/message_budget.h"
+#include "server/services/turn_away.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -80,6 +84,10 @@ struct session {
 
     struct rate_limit rate_limit;
     struct loop_timer delay; /* loop thread; armed while the first message of `taken` waits for a throttle */
+
+    /* loop thread; armed if the client has other endpoints, to look whether it should go there */
+    struct loop_timer hang_check;
+    bool has_no_choice; /* loop thread; the client has come back to the hung member again and again */
 
     struct engine_task open, delivered, close;
     struct loop_task wake, reported, closed;
@@ -378,6 +386,50 @@ static void closed(struct loop *loop, struct loop_task *task)
     free(session);
 }
 
+static bool watches_hang(const struct session *session)
+{
+    return metric_gauge_read(&engine_node_metrics(session->engine)->watches_hang) != 0;
+}
+
+/* Only our own client says so, and with it the proxy. */
+static bool has_other_endpoints(const struct grpc_call *call)
+{
+    struct bytes value;
+    return !grpc_call_is_for_another(call) && grpc_call_metadata(call, "has-other-endpoints", &value);
+}
+
+static void check_for_hang_later(struct session *session)
+{
+    const struct service_context *context = grpc_call_server_context(session->call);
+    loop_timer_set(session->loop, &session->hang_check, clock_monotonic() + context->election_timeout);
+}
+
+static void on_hang_check(struct loop *loop, struct loop_timer *timer)
+{
+    struct session *session = CONTAINER(timer, struct session, hang_check);
+    (void)loop;
+    if (watches_hang(session))
+        turn_away(session->call);
+    else
+        check_for_hang_later(session);
+}
+
+/* Whether a request for a new watch should end the stream. That must not cost a client its earlier watches, nor shut
+ * out one with no other endpoint. The watch of a Lock or Campaign call stays, because that call has written its key. */
+static bool refuses_new_watch(struct session *session)
+{
+    const struct grpc_call *call = session->call;
+    if (!watches_hang(session) || grpc_call_is_for_another(call)) {
+        session->has_no_choice = false;
+        return false;
+    }
+    if (has_other_endpoints(call)) return true;
+    if (session->requests > 0) return turn_away_resumes_watches(call) && !session->has_no_choice;
+
+    session->has_no_choice = turn_away_watch_keeps_coming(call);
+    return !session->has_no_choice;
+}
+
 static void on_open(struct grpc_call *call)
 {
     const struct service_context *context = grpc_call_server_context(call);
@@ -396,6 +448,8 @@ static void on_open(struct grpc_call *call)
     session->delay.run = on_delay_over;
     session->pace.run = on_pace_over;
     session->report_timer.run = on_report_time;
+    session->hang_check.run = on_hang_check;
+    if (has_other_endpoints(call)) check_for_hang_later(session);
     accounting_stream_init(&session->account, context->accounting, call);
     rate_limit_open_stream(&session->rate_limit, context->rules, call);
     grpc_call_set_context(call, session);
@@ -417,11 +471,19 @@ static void on_message(struct grpc_call *call, struct bytes message)
     struct session *session = grpc_call_context(call);
     struct arena *arena = arena_new_sized(REQUEST_ARENA_BYTES);
     struct bytes copy = arena_copy(arena, message);
-    void *decoded = service_decode_into(call, arena, &etcdserverpb__watch_request__descriptor, copy);
+    const Etcdserverpb__WatchRequest *decoded =
+        service_decode_into(call, arena, &etcdserverpb__watch_request__descriptor, copy);
     if (decoded == NULL) {
         arena_free(arena);
         return;
     }
+    bool creates = decoded->request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    if (creates && refuses_new_watch(session)) {
+        arena_free(arena);
+        turn_away(call);
+        return;
+    }
+
     struct request_task *request = arena_zalloc(arena, sizeof(*request));
     request->task.run = run_request;
     request->session = session;
@@ -447,6 +509,7 @@ static void on_close(struct grpc_call *call)
 {
     struct session *session = grpc_call_context(call);
     session->call = NULL;
+    loop_timer_clear(session->loop, &session->hang_check);
     rate_limit_close_stream(&session->rate_limit);
     engine_post_from(session->engine, session->loop, &session->close);
 }

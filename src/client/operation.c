@@ -175,6 +175,11 @@ static void retry_after(struct operation *operation, int64_t pause)
     loop_timer_set(operation->client->loop, &operation->retry_timer, client_now() + pause);
 }
 
+static bool has_other_endpoints(const struct operation *operation)
+{
+    return operation->pinned == NULL && operation->client->connection_count > 1;
+}
+
 static bool may_repeat(const struct operation *operation, const struct client_error *error, bool unprocessed)
 {
     if (operation->got_message || operation->attempts >= CLIENT_ATTEMPTS_MAX) return false;
@@ -184,7 +189,7 @@ static bool may_repeat(const struct operation *operation, const struct client_er
     bool has_token = operation->token != NULL || operation->client->token != NULL;
     if (error->known == API_ERROR_AUTH_OLD_REVISION && !has_token) return true;
     if (error->known == API_ERROR_NOT_SUPPORTED_FOR_LEARNER || error->known == API_ERROR_UNFIT)
-        return operation->pinned == NULL && operation->client->connection_count > 1;
+        return has_other_endpoints(operation);
     if (operation->is_probe && error->known == API_OK) return false;
     return operation->repeat == API_REPEAT_ANY_TIME && error->code == GRPC_UNAVAILABLE;
 }
@@ -240,12 +245,16 @@ static const struct grpc_client_handler call_handler = {.on_message = on_message
 static void send_on(struct operation *operation, struct connection *connection)
 {
     struct client *client = operation->client;
-    struct grpc_metadata metadata[3];
+    struct grpc_metadata metadata[4];
     size_t count = 0;
     metadata[count++] = (struct grpc_metadata){BYTES_LITERAL("client-api-version"),
                                                bytes_from_string(release_from_environment()->api_level)};
     if (operation->require_leader)
         metadata[count++] = (struct grpc_metadata){BYTES_LITERAL("hasleader"), BYTES_LITERAL("true")};
+    /* A member of ours then ends the stream if its disk hangs, instead of falling silent. */
+    if (operation->method == client_method(CLIENT_WATCH) && has_other_endpoints(operation))
+        metadata[count++] =
+            (struct grpc_metadata){BYTES_LITERAL("has-other-endpoints"), BYTES_LITERAL("true")};
     operation->token_generation = client->token_generation;
     const char *token = operation->token != NULL ? operation->token : client->token;
     if (token != NULL && !operation->without_token)

@@ -459,6 +459,16 @@ void grpc_call_finish(struct grpc_call *call, enum grpc_code code, struct bytes 
     loop_timer_set(call->server->loop, &call->timer, clock_monotonic() + delay);
 }
 
+bool grpc_call_send_back(struct grpc_call *call, enum grpc_code code, struct bytes text)
+{
+    if (!grpc_call_is_live(call) || call->local != NULL || call->response_started) return false;
+    decide(call, code, text);
+    /* GOAWAY goes first, so that the client has given up this connection when it repeats the call. */
+    connection_shut_down(call->connection);
+    connection_reset_stream(call->connection, call->stream_id, NGHTTP2_REFUSED_STREAM);
+    return true;
+}
+
 void grpc_call_fail(struct grpc_call *call, enum grpc_code code, const char *format, ...)
 {
     struct buf text = {0};

@@ -129,6 +129,7 @@ struct grpc_connection {
     TAILQ_HEAD(work_list, grpc_call)
     work; /* calls that are writable again or have been resumed */
     struct loop_deferred flush;
+    struct loop_timer greeting; /* set during config.greeting_delay */
     struct loop_timer keepalive;
     struct loop_timer
         goaway; /* limits the wait for the client: between the two GOAWAY frames, and after them */

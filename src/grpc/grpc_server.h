@@ -97,6 +97,9 @@ struct grpc_server_config {
     /* Optional. Runs when a call is finished with an error before its first message. Returns the nanoseconds
      * by which sending the status is delayed. For its handler, the call is finished at once. */
     int64_t (*pace)(struct grpc_call *call, enum grpc_code code, struct bytes text);
+    /* Optional. Returns the nanoseconds for which a new connection gets no output. Its client waits for our SETTINGS,
+     * and meanwhile uses its other connections. */
+    int64_t (*greeting_delay)(void);
     struct inflight_budget *budget;  /* borrowed; NULL: requests never wait for memory */
     size_t receive_limit;            /* 0: GRPC_DEFAULT_RECEIVE_LIMIT */
     size_t send_limit;               /* 0: GRPC_DEFAULT_SEND_LIMIT */
@@ -230,6 +233,10 @@ bool grpc_call_reserve_room(struct grpc_call *call, size_t size) __attribute__((
 /* Ends the call with a status; the text is copied. on_close follows before this function returns, or when the
  * last byte has been sent. */
 void grpc_call_finish(struct grpc_call *call, enum grpc_code code, struct bytes text);
+/* Like grpc_call_finish, but drains the connection and resets the stream as refused. gRPC's clients then repeat the
+ * call by themselves, once, on another connection. The status is only recorded. Returns false and does nothing if the
+ * call is local, or its response has begun. */
+bool grpc_call_send_back(struct grpc_call *call, enum grpc_code code, struct bytes text);
 /* Like grpc_call_finish, with a formatted text. */
 void grpc_call_fail(struct grpc_call *call, enum grpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -326,6 +326,7 @@ static void connection_write(struct loop *loop, struct loop_deferred *deferred)
 {
     struct grpc_connection *connection = CONTAINER(deferred, struct grpc_connection, flush);
     struct transport *transport = connection->transport;
+    if (loop_timer_is_set(&connection->greeting)) return;
     if (!may_write_now(connection)) {
         loop_defer_to_next_turn(loop, deferred);
         return;
@@ -351,6 +352,12 @@ static void connection_write(struct loop *loop, struct loop_deferred *deferred)
     }
     connection->output_full = connection->output_full || transport_pending(transport) >= OUTPUT_HIGH;
     update_input_pause(connection);
+}
+
+static void on_greeting_time(struct loop *loop, struct loop_timer *timer)
+{
+    loop_timer_clear(loop, timer);
+    connection_flush_later(CONTAINER(timer, struct grpc_connection, greeting));
 }
 
 static void on_drain(void *context)
@@ -500,6 +507,7 @@ static void on_transport_close(void *context, const struct error *error)
     if (TAILQ_EMPTY(&server->backlogged)) loop_defer_cancel(server->loop, &server->read_backlogs);
     chain_deinit(&connection->backlog);
     loop_defer_cancel(server->loop, &connection->flush);
+    loop_timer_clear(server->loop, &connection->greeting);
     loop_timer_clear(server->loop, &connection->keepalive);
     loop_timer_clear(server->loop, &connection->goaway);
     loop_timer_clear(server->loop, &connection->ping_ack);
@@ -871,6 +879,7 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
     connection->input = http2_input_begin();
     connection->router = router;
     connection->flush.run = connection_write;
+    connection->greeting.run = on_greeting_time;
     connection->keepalive.run = on_keepalive;
     connection->goaway.run = on_goaway_time;
     connection->ping_ack.run = send_ping_ack;
@@ -896,6 +905,8 @@ void connection_new(struct grpc_server *server, struct transport *transport, str
     connection->opened_at = connection->last_read;
     connection->preface_deadline = connection->last_read + server->config.preface_timeout;
     loop_timer_set(server->loop, &connection->keepalive, next_keepalive_check(connection));
+    int64_t delay = server->config.greeting_delay != NULL ? server->config.greeting_delay() : 0;
+    if (delay > 0) loop_timer_set(server->loop, &connection->greeting, clock_monotonic() + delay);
     transport_set_handler(transport, &connection_transport_handler, connection);
     if (transport->state == TRANSPORT_NEW) transport_start(transport);
     connection_flush_later(connection);

@@ -4,6 +4,7 @@ import contextlib
 import json
 import queue
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.client import grpc, refusal, rpc
@@ -107,6 +108,58 @@ def test_a_go_client_with_one_endpoint_loses_neither_a_watch_nor_a_patient_read(
     assert "from before" not in watcher.log() and watcher.process.poll() is None
 
 
+def channel_like_go(sandbox, *members):
+    """Stands in for etcd's Go client, which streams lists only since 3.7."""
+    channel = grpc.insecure_channel("ipv4:" + ",".join(member.address for member in members), [
+        ("grpc.primary_user_agent", "grpc-go/1"), ("grpc.lb_policy_name", "round_robin"), ("grpc.use_local_subchannel_pool", 1)])
+    sandbox.defer(channel.close)
+    return channel
+
+
+def stream_list(channel):
+    """Repeats the stream once if it was reset as refused, as grpc-go does."""
+    method = channel.unary_stream("/etcdserverpb.KV/RangeStream", rpc.RangeRequest.SerializeToString)
+    request, deadline = rpc.RangeRequest(key=b"meanwhile"), time.monotonic() + 60
+    try:
+        return list(method(request, deadline - time.monotonic(), wait_for_ready=True))
+    except grpc.RpcError as error:
+        if "RST_STREAM with error code 7" not in error.details():
+            raise
+    return list(method(request, deadline - time.monotonic(), wait_for_ready=True))
+
+
+def test_streams_leave_a_hung_member_if_they_can_and_otherwise_wait_for_it(sandbox):
+    cluster = with_slow_disks(sandbox, sandbox.cluster(3))
+    victim, leader = cluster.followers()[0], cluster.leader()
+    endpoints = [victim.endpoint, leader.endpoint]
+    create = rpc.WatchCreateRequest(key=b"flag")
+
+    def watchers_at_victim():
+        return victim.metric("etcd_debugging_mvcc_watcher_total")
+    proxied = []
+    while not watchers_at_victim():  # a proxy begins at either endpoint
+        proxied.append(sandbox.proxy(endpoints).start().client.watch([rpc.WatchRequest(create_request=create)], 120))
+        assert next(proxied[-1]).created
+    hang_until_unfit(cluster, victim)
+    wait_for("the proxy has left", lambda: not watchers_at_victim())
+
+    assert is_turned_away(lambda: next(victim.client.watch_once(create)))
+    alone = sandbox.spawn(*victim.ctl_command("watch", "flag", release=ETCD35))
+    wait_for("the client without a choice is let in", watchers_at_victim)
+    choosers = [sandbox.spawn(ETCD35.etcdctl, f"--endpoints={','.join(endpoints)}", "watch", "flag") for _ in range(6)]
+    wait_for("they watch elsewhere", lambda: leader.metric("etcd_debugging_mvcc_watcher_total") == len(proxied) + len(choosers))
+    leader.client.put(b"flag")
+    assert all(next(watch).events for watch in proxied)
+
+    with ThreadPoolExecutor(2) as threads:
+        patient = threads.submit(stream_list, channel_like_go(sandbox, victim))
+        channel = channel_like_go(sandbox, victim, leader)
+        holds_for("lists succeed", lambda: stream_list(channel) and not patient.done(), 1.5)
+        delay_syncs(victim, 0, 0)
+        assert patient.result()
+    wait_for("the event from during the hang", lambda: "PUT" in alone.log())
+
+
 def test_a_connection_that_the_member_has_drained_does_not_count_toward_a_cap(sandbox):
     cluster = with_slow_disks(sandbox, sandbox.cluster(3))
     victim = cluster.followers()[0]
@@ -158,6 +211,7 @@ def test_large_writes_that_wait_for_a_hung_database_make_it_unfit(sandbox, anoth
     victim.wait_for_log(UNFIT)
     assert probes(victim) == [503, 503, 200 if another_is_down else 503]
     assert is_turned_away(victim.client.put, b"key", bytes(1 << 20))
+    assert is_turned_away(lambda: next(victim.client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", 60)))
     assert victim.client.get(b"key").kvs and sound.client.put(b"key", bytes(1 << 20))
 
 
