@@ -50,7 +50,7 @@ def measure(top: Terminal, job: str, keys: Sequence[str]) -> None:
 
 def do_jobs(top: Terminal, keys: int) -> None:
     print(f"{'':34}{'median':>8}{'max, ms':>9}{'MB':>7}")
-    top.send("K").wait("load000000000000")
+    top.send("3").wait("load000000000000")
     measure(top, "scroll the tree", [DOWN, PAGE_DOWN, END] * 20)
     top.send(f"/^load0*{keys - 1}$", ENTER)
     measure(top, "search all names", [DOWN] * 40)
@@ -85,7 +85,7 @@ def main() -> None:
             top.wait("leader")
             do_jobs(top, keys)
 
-            top.send("O").pump(3)
+            top.send("1").pump(3)
             seen, seconds = len(top.raw), 20
             top.pump(seconds)
             print(f"the overview writes {(len(top.raw) - seen) / seconds:.0f} bytes a second to the terminal")

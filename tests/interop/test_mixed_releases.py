@@ -200,7 +200,7 @@ def test_the_tools_ask_etcd_3_5_nothing_that_harms_etcd_3_4(sandbox):
     wait_for_version(cluster, 5)
     top = sandbox.terminal(OURS.etcdtop, f"--endpoints={newer.endpoint}")
     top.wait(newer.name)
-    top.send("u")
+    top.send("8")
     top.wait("authentication is disabled")
 
 

@@ -114,7 +114,7 @@ def test_the_tools_tell_a_plain_user_what_fails_and_what_they_cannot_see(scene, 
     assert "https://***@store.example/ refuses *** and ***: 503" in root and NOTE not in root
     top = terminal(OURS.etcdtop, "--endpoints", scene.member.address, "--user=guest:guestpw", width=120, height=60)
     top.wait("findings")
-    top.send("t").wait(NOTE)
+    top.send("2").wait(NOTE)
 
 
 def test_no_file_has_the_secrets_of_a_ship_command(scene, sandbox):

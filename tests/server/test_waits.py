@@ -92,7 +92,7 @@ def test_etcdtop_charts_the_waits_and_names_the_lock(member, terminal):
     waiting = lock(member, "/jobs/a", 8)
     screen = terminal(OURS.etcdtop, "--endpoints", member.address, width=120, height=36)
     screen.wait("where the time goes", "lock holder")
-    screen.send("W").wait("lock /jobs/a: 1 waiting")
+    screen.send("5").wait("lock /jobs/a: 1 waiting")
     waiting.cancel()
 
 

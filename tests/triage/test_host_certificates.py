@@ -346,7 +346,7 @@ def test_etcdtop_and_the_bundle_have_the_table(sandbox):
 
     top = sandbox.terminal(OURS.etcdtop, "--local", height=50, **site.host.env)
     top.wait("client certificate expired")
-    top.send("t")
+    top.send("2")
     top.wait(row)
 
 

@@ -671,10 +671,10 @@ def test_a_member_that_was_started_by_hand_is_remembered_when_it_dies(host, term
     host.write(f"{victim.data}/member/wal/0-0.wal", "x")
     top = terminal(OURS.etcdtop, "--endpoints", cluster.leader().address, **host.env)
     top.settle_limit = 0.3
-    top.send("J").wait(f"{victim.name} became follower")
+    top.send(":log\r").wait(f"{victim.name} became follower")
     shutil.rmtree(host.path("/proc/812"))
     victim.kill()
-    top.send("t").wait(f"{victim.name} is down on this host: it died without logging an error")
+    top.send("2").wait(f"{victim.name} is down on this host: it died without logging an error")
 
 
 def test_a_member_is_not_taken_for_another_that_advertises_the_same_url(sandbox, host):
@@ -699,7 +699,7 @@ def test_the_dashboard_shows_the_log_and_records_the_explanation(sandbox, host, 
     host.journal("\n".join([record("info", "Running: "), *slow, record("fatal", "stop \x1b[31m", error="no space left on device"), ""]))
     top = terminal(OURS.etcdtop, "--local", "--record", recording, width=100, **host.env)
     top.wait("local member node-1 at", "node-1 is down on this host: its disk is full")
-    top.send("J").wait("journalctl -u etcd.service", like("warn +30x +apply request took too long +took=29ms"), "stop ·[31m")
+    top.send(":log\r").wait("journalctl -u etcd.service", like("warn +30x +apply request took too long +took=29ms"), "stop ·[31m")
     top.send(UP).wait("the last of 30 since", "paused")
     top.send("/", "took=7ms", ENTER).wait(like("warn +apply request took too long +took=7ms"), absent="Running")
     top.send(ESCAPE).wait("Running")
@@ -710,7 +710,7 @@ def test_the_dashboard_shows_the_log_and_records_the_explanation(sandbox, host, 
     assert top.send("q", "q").ended() == 0
     replay = terminal(OURS.etcdtop, "--replay", recording)
     replay.send(">").wait("its disk is full")
-    replay.send("J").wait("a recording has no logs")
+    replay.send(":log\r").wait("a recording has no logs")
 
 
 def test_data_inside_a_container_that_has_ended_are_not_called_lost(sandbox, host, terminal):
@@ -743,7 +743,7 @@ def test_lines_about_different_peers_are_not_folded(sandbox, host, terminal):
     dialled = [record("warn", "no answer", error=f"dial 192.0.2.{i % 2}:2380 after {i}.5s") for i in range(7)]
     host.journal("\n".join([*lost, *dialled, ""]))
     top = terminal(OURS.etcdtop, "--local", width=100, **host.env)
-    top.send("J").wait(like("2x +lost a peer +remote-peer-id=a1"), "remote-peer-id=a2", like(r"4x .*192\.0\.2\.0"), like(r"3x .*192\.0\.2\.1"))
+    top.send(":log\r").wait(like("2x +lost a peer +remote-peer-id=a1"), "remote-peer-id=a2", like(r"4x .*192\.0\.2\.0"), like(r"3x .*192\.0\.2\.1"))
 
 
 # ---- Contexts ----

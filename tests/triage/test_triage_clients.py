@@ -81,4 +81,4 @@ def test_a_recording_has_the_clients_but_not_their_prefixes(member, terminal):
     assert b"SECRET" not in path.read_bytes()
     top = terminal(OURS.etcdtop, f"--replay={path}")
     top.wait("quit")
-    top.send(">", "W").wait("(curl/8)")
+    top.send(">", "5").wait("(curl/8)")

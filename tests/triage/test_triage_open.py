@@ -87,7 +87,7 @@ class Watcher:
         self.env = {"HOST_ROOT": str(sandbox.path("no host"))}  # only the open one has seen the processes that have ended
         self.top = sandbox.terminal(OURS.etcdtop, *self.flags, XDG_CONFIG_HOME=sandbox.folder, **self.env)
         self.top.wait("HEALTHY")
-        self.top.send("t").wait("triage")
+        self.top.send("2").wait("triage")
         self.reports = "", ""
 
     def agrees(self):

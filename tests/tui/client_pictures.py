@@ -14,7 +14,7 @@ def take_client_pictures(sandbox, folder):
     top = sandbox.terminal(OURS.etcdtop, "--theme=dark", "--endpoints", cluster[0].address, width=120, height=22)
     top.wait("★ leader")
     crowd.misbehave()
-    top.send("W").wait("Watch /events/", "LeaseGrant")
+    top.send("5").wait("Watch /events/", "LeaseGrant")
     top.pump(5)
     take("clients")
     top.resize(120, 14)

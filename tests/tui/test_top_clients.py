@@ -23,7 +23,7 @@ def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster)
     top = etcdtop(on=cluster[0].address, width=120, height=40)
     top.settle_limit = 0.3  # these members never rest, and a message would be gone after the usual wait for that
     top.wait("★ leader")
-    top.send("W")
+    top.send("5")
     top.wait("(app-")
     crowd.misbehave()
     top.until("they are on top", lambda: all(re.search(pattern, first_rows(top, 4)) for pattern in (
@@ -38,7 +38,7 @@ def test_among_200_clients_the_three_that_misbehave_are_on_top(etcdtop, cluster)
         pass
     top.send(":requests\r")
     top.wait("Range /config/…", "Put /events/…")
-    top.send("\t")
+    top.send("]")
     top.wait("slow requests", "steps", "TOOK")
 
 
@@ -48,7 +48,7 @@ def test_connections_of_one_name_that_stand_out_get_rows_of_their_own(etcdtop, m
     top = etcdtop(on=member.address)
     top.settle_limit = 0.3
     top.wait("★ leader")
-    top.send("W")
+    top.send("5")
     crowd.misbehave()
     top.until("they are on top", lambda: all(caller.address in first_rows(top, 5) for caller in (crowd.reader, crowd.watcher, crowd.leaser)))
 
@@ -56,7 +56,7 @@ def test_connections_of_one_name_that_stand_out_get_rows_of_their_own(etcdtop, m
 def test_its_own_polling_is_no_request_and_not_slow_but_others_see_it(etcdtop, member):
     top = etcdtop(on=member.address, width=140, height=40)
     top.wait("★ leader")
-    top.send("W").wait("grpc-python", "is hidden", absent="(etcdtop/")
+    top.send("5").wait("grpc-python", "is hidden", absent="(etcdtop/")
     top.send("/etcdtop\r").wait("(etcdtop/")
     member.ctl("user", "add", "alice:slow-to-hash")
 
@@ -65,8 +65,8 @@ def test_its_own_polling_is_no_request_and_not_slow_but_others_see_it(etcdtop, m
             top.pump(1.2)
         return "(etcdtop/" in member.ctl("slowlog").stdout
     wait_for("a poll was slow", polling_was_slow, limit=90)
-    top.send("\t").wait("UserAdd", absent=["ClientList", "Conditions"])
-    top.send("\t").wait("TOOK", "UserAdd", absent="etcdtop/")
+    top.send("]").wait("UserAdd", absent=["ClientList", "Conditions"])
+    top.send("]").wait("TOOK", "UserAdd", absent="etcdtop/")
     assert "Conditions" in member.ctl("client", "requests").stdout
 
 
@@ -78,7 +78,7 @@ def test_sorting_and_read_only(etcdtop, member):
             caller.watch(b"/w/")
     top = etcdtop("--read-only", on=member.address, width=160)
     top.wait("★ leader")
-    top.send("W")
+    top.send("5")
     top.wait("(few)")
     top.send("s" * 7)
     top.until("the most watchers are first", lambda: "(many)" in first_rows(top, 1))
@@ -95,7 +95,7 @@ def test_the_view_says_what_it_cannot_show(etcdtop, sandbox, kind):
         users.enable(member).add_user("alice", "pw")
         top, text = etcdtop("--user=alice:pw", on=member.address), "only a user with the root role"
     top.wait("q quit")
-    top.send("W")
+    top.send("5")
     top.wait(text)
 
 
@@ -121,7 +121,7 @@ def test_a_rule_is_made_for_a_client_or_a_prefix_and_removed(etcdtop, member):
     Outsider(member, "127.0.0.77").put("/reports/1")
     top = etcdtop(on=member.address, width=120)
     top.wait("★ leader")
-    top.send("W").wait("127.0.0.77", "limit")
+    top.send("5").wait("127.0.0.77", "limit")
     top.send("/0.77\r", "Q").wait("rule throttle address:127.0.0.77")
     top.send("\r").wait("Set it?")
     top.send("y")
@@ -130,7 +130,7 @@ def test_a_rule_is_made_for_a_client_or_a_prefix_and_removed(etcdtop, member):
     top.send(":rules\r").wait("throttle address:127.0.0.77", "0 refused")
     top.send("x").wait("rule remove throttle-")
     top.send("\r").wait("no rules")
-    top.send("\t").wait("Put /reports/")
+    top.send("]").wait("Put /reports/")
     top.send("/reports\r", "Q").wait("rule throttle prefix:/reports/ --requests=1")
 
 
@@ -141,5 +141,5 @@ def test_long_names_are_cut_so_that_they_still_differ(etcdtop, member):
         caller.watch(b"/w/")
     top = etcdtop(on=member.address)
     top.wait("★ leader")
-    top.send("W")
+    top.send("5")
     top.until("the rows differ", lambda: all(part in first_rows(top, 3) for part in ("-eu-", "-us-")))

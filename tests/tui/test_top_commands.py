@@ -90,7 +90,7 @@ def test_the_password_given_at_the_start_holds_for_all(etcdtop, member):
 
 @pytest.mark.quick
 def test_the_shell_comes_connected_and_leads_back(top, server):
-    top.send("r").wait("raft  term")
+    top.send("7").wait("raft  term")
     top.send("!").wait(SHELL_PROMPT)
     top.send("put from/shell yes", ENTER).wait("OK", SHELL_PROMPT)
     top.send("\x03").wait(like(r"\^C\n.*>\Z"))  # the shell handles it
@@ -186,7 +186,7 @@ def test_a_transaction_is_one_line_of_the_history(top, server):
 
 def test_a_transaction_is_filled_from_marked_keys(top, server):
     server.client.fill((key, b"of " + key) for key in (b"a", b"b", b"c"))
-    top.send("K").wait("3 keys", like("▸ +a "))
+    top.send("3").wait("3 keys", like("▸ +a "))
     top.send(" ", " ").wait("✓a", "✓b")
     top.send("T").wait(like(r'mod\("a"\) = "\d+"'), like(r'mod\("b"\) = "\d+"'), 'put a "of a"', 'put b "of b"', "get a",
                        "can be sent", absent="of c")

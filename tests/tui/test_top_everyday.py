@@ -21,7 +21,7 @@ def test_any_key_is_added_and_deleted_and_each_change_is_undone(top, server, see
     chance = random.Random(seed)
     pieces = [b"a", b"-", b"--prefix", b" ", b'"', b"'", b"\\", b"\n", b"\x00", b"\xff", "名".encode(), b"$x", b")", b",", b"#"]
     server.client.put(b"~other", b"stays")
-    top.send("K").wait("1 key")
+    top.send("3").wait("1 key")
     for _ in range(scale(4, in_soak=40)):
         name, value = (b"".join(chance.choices(pieces, k=chance.randint(least, 3))) for least in (1, 0))
         is_prefix = chance.random() < 0.5
@@ -39,7 +39,7 @@ def test_any_key_is_added_and_deleted_and_each_change_is_undone(top, server, see
 
 def test_adding_overwrites_nothing(top, server):
     server.client.put(b"/app/a", b"old")
-    top.send("K").wait("1 key with this prefix")
+    top.send("3").wait("1 key with this prefix")
     top.send("a", "a", ENTER, "new", ENTER).wait("/app/a already exists", "│ old")
     top.send("a", "/b", ENTER, "new", ENTER).wait("added /b")
     assert stored(server) == {b"/app/a": b"old", b"/b": b"new"}
@@ -50,7 +50,7 @@ def test_an_earlier_value_is_restored(top, server):
     first = server.client.put(b"k", b"first").header.revision
     for value in b"second", b"third":
         server.client.put(b"k", value)
-    top.send("K").wait("version 3")
+    top.send("3").wait("version 3")
     top.send("h").wait("first")
     for typed, value in ("", b"second"), (f"{first:,}", b"first"):
         top.send(":rest", ENTER, typed, ENTER).wait("[y/N]")
@@ -60,7 +60,7 @@ def test_an_earlier_value_is_restored(top, server):
 
 def test_values_are_searched(top, server):
     server.client.fill((b"/orders/%03d" % i, b"of Cust%d." % i) for i in range(250))
-    top.send("K").wait("250 keys")
+    top.send("3").wait("250 keys")
     top.send("/", "cust212", ENTER).wait("= searches values")
     top.send("=", ENTER).wait("╭ /orders/212", "values of 250 keys", absent="/orders/211")
     top.send(ESCAPE).wait(like(r"211 +22B.*\n│▸ +212 "))
@@ -68,7 +68,7 @@ def test_values_are_searched(top, server):
 
 def test_json_that_is_broken_in_the_line_is_not_put_by_enter(top, server):
     server.client.put(b"k", b"{}")
-    top.send("K").wait("version 1")
+    top.send("3").wait("version 1")
     top.send("e", "}", ENTER).wait("no longer valid JSON", "[y/N]")
     top.send(ENTER).wait("not done")
     assert stored(server) == {b"k": b"{}"}
@@ -77,7 +77,7 @@ def test_json_that_is_broken_in_the_line_is_not_put_by_enter(top, server):
 def test_the_editor_is_followed_by_a_warning_and_the_difference(etcdtop, server):
     server.client.put(b"limits", b'{"rps":500}')
     top = etcdtop(EDITOR="sed -i -e 's/800,/800/;t' -e s/500/800,/")  # the second time, it fixes its mistake
-    top.send("K").wait('"rps": 500')
+    top.send("3").wait('"rps": 500')
     top.send("e").wait("no longer valid JSON", "[y/N]")
     top.send("n").wait("Put the new value?", "500", "800", absent="no longer valid")
     assert stored(server) == {b"limits": b'{"rps":500}'}
@@ -86,13 +86,13 @@ def test_the_editor_is_followed_by_a_warning_and_the_difference(etcdtop, server)
 
 def test_the_end_of_a_long_changed_line_can_be_read(top, server):
     server.client.put(b"k", b"x" * 200)
-    top.send("K").wait("version 1")
+    top.send("3").wait("version 1")
     top.send("e", " the-end", ENTER).wait("Put the new value?", "the-end")
 
 
 def test_a_key_is_renamed_from_the_menu_and_the_keys_of_others_appear(top, server):
     server.client.put(b"old", b"v")
-    top.send("K").wait("version 1")
+    top.send("3").wait("version 1")
     top.send(":rena", ENTER, CLEAR, "new", ENTER).wait("╭ new")
     server.client.put(b"theirs", b"v")
     top.wait("theirs")
@@ -124,7 +124,7 @@ def test_a_typed_prefix_is_watched_and_can_be_changed(top, server):
 def test_a_snapshot_is_saved_but_replaces_no_file(etcdtop, sandbox):
     top = etcdtop("--read-only")
     top.wait("HEALTHY")
-    top.send("d", "f", str(sandbox.path("a b.db")), ENTER).wait("saved a snapshot of m1")
+    top.send(":database\r", "f", str(sandbox.path("a b.db")), ENTER).wait("saved a snapshot of m1")
     assert sandbox.path("a b.db").stat().st_size > 0
     top.send("f", str(sandbox.path("a b.db")), ENTER).wait("already exists")
     assert top.send(":q", ENTER).ended() == 0
@@ -135,7 +135,7 @@ def test_browsing_is_not_shown_as_load(etcdtop, sandbox):
     member.client.fill((b"/%d/k" % i, b"v") for i in range(10))
     top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
     top.wait("HEALTHY")
-    top.send("K").wait("10 keys")
+    top.send("3").wait("10 keys")
     top.send(ENTER, "j").wait("version 1")
     top.pump(1)
     top.send(ESCAPE).wait(like("requests/s ─+ 0.10 "), like(r"get \.*▁+ +0 "), "watch 0", absent="(etcdtop/")

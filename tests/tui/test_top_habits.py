@@ -28,7 +28,7 @@ def test_arrow_keys_work_in_both_modes_and_in_pieces(etcdtop, server, pieces):
         """If the machine stretches the pauses beyond what etcdtop waits, the pieces rightly count as separate keys."""
         top = etcdtop()
         top.wait("● HEALTHY")
-        top.send("K").wait("3 keys", like("^│▸ +a"))
+        top.send("3").wait("3 keys", like("^│▸ +a"))
         top.send("\x1b[B").wait(like("^│▸ +b"))
         top.send("\x1bOB").wait(like("^│▸ +c"))
         begun = time.monotonic()
@@ -46,7 +46,7 @@ def test_arrow_keys_work_in_both_modes_and_in_pieces(etcdtop, server, pieces):
 
 def test_a_search_of_keys_goes_on_with_n(top, server):
     server.client.fill((key, b"x") for key in (b"/a/pear", b"/b/c/pear", b"/b/plum", b"/z"))
-    top.send("K").wait("4 keys")
+    top.send("3").wait("4 keys")
     top.send("/", "pear", ENTER).wait("found in 4 keys", "/a/pear", "/b/c/pear", absent="plum")
     top.send("n").wait(like("^│▸ +/b/c/pear"))
     top.send("N").wait(like("^│▸ +/a/pear"))
@@ -55,13 +55,13 @@ def test_a_search_of_keys_goes_on_with_n(top, server):
 
 def test_a_search_of_keys_goes_on_at_the_other_end(top, server):
     server.client.fill((key, b"x") for key in (b"a/needle", b"b/needle"))
-    top.send("K", "/needle", ENTER).wait("╭ a/needle", "b/needle")
+    top.send("3", "/needle", ENTER).wait("╭ a/needle", "b/needle")
     top.send("N").wait("╭ b/needle")
     top.send("n").wait("╭ a/needle")
 
 
 def test_a_search_of_a_table_goes_on_with_n(top):
-    top.send("v").wait("etcd_cluster_version")
+    top.send(":metrics\r").wait("etcd_cluster_version")
     top.send("/", "put_total", ENTER).wait("/put_total")
     top.send(ESCAPE).wait(absent="/put_total")
     top.send("g").wait("etcd_cluster_version")
@@ -69,17 +69,17 @@ def test_a_search_of_a_table_goes_on_with_n(top):
 
 
 def test_tables_are_sorted_and_keep_their_columns(top, etcdtop):
-    for view, first, other in ("m", "NAME", "ROLE"), ("d", "MEMBER", "IN-USE"):
+    for view, first, other in ("6", "NAME", "ROLE"), ("6]", "MEMBER", "IN-USE"):
         top.send(view, "s").wait(f"{first}▴", other)
         top.send("C", CLEAR, first, ENTER).wait(f"{first}▴", absent=other)
-    top.send("r", "s", "s", "s").wait("sorted by TERM down")
+    top.send("7", "s", "s", "s").wait("sorted by TERM down")
     top.send("S").wait("sorted by TERM", "▴TERM", absent="down")
     top.send("C", CLEAR, "member, nonsense", ENTER).wait("there is no column nonsense; choose from MEMBER, LOG")
     top.send("C", CLEAR, "member, term", ENTER).wait("TERM", absent=("APPLIED", "LAG"))
     assert top.send("q", "q").ended() == 0
     again = etcdtop()
     again.wait("● HEALTHY")
-    again.send("r").wait("▴TERM", absent=("APPLIED", "LAG"))
+    again.send("7").wait("▴TERM", absent=("APPLIED", "LAG"))
 
 
 def test_settings_may_have_a_byte_order_mark(etcdtop, sandbox):
@@ -87,7 +87,7 @@ def test_settings_may_have_a_byte_order_mark(etcdtop, sandbox):
     sandbox.path("etcdtop/settings").write_text("members.sort = NAME \r\n", encoding="utf-8-sig")
     top = etcdtop()
     top.wait("q quit")
-    top.send("m").wait("NAME▴")
+    top.send("6").wait("NAME▴")
 
 
 def test_a_pause_holds_the_picture(etcdtop, server):
@@ -130,8 +130,8 @@ def test_a_recording_is_gone_through_without_the_cluster(etcdtop, member, sandbo
     replay.wait("★ leader", "z play", member.address)
     replay.send(">", ">").wait("✖ CRITICAL", "quorum lost")
     wait_for("steps back lead to before the failure", lambda: "● HEALTHY" in replay.send(",").text())
-    replay.send("r").wait("raft  term", "leader m1")
-    replay.send("K").wait("this is a recording")
+    replay.send("7").wait("raft  term", "leader m1")
+    replay.send("3").wait("this is a recording")
     replay.send("q", "z\x0c").expect("z pause")  # it is shown only until the end, so Ctrl-L puts it into the output whole
     replay.wait("✖ CRITICAL")
     assert replay.send("q").ended() == 0

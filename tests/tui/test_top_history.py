@@ -67,7 +67,7 @@ def test_deleted_keys_are_denied_only_after_reading(etcdtop, sandbox, release):
     member.client.put(b"/quiet/key", b"x")
     member.client.put(b"/z", b"x")
     top = open_top(etcdtop, member)
-    top.send("K", "o", "/app/", ENTER, "X").wait("/app/precious", "1 of 1", "last words")
+    top.send("3", "o", "/app/", ENTER, "X").wait("/app/precious", "1 of 1", "last words")
     assert b"no deleted" not in top.raw
 
     top.send(ENTER).wait("last words", "version 2, deleted later")
@@ -77,7 +77,7 @@ def test_deleted_keys_are_denied_only_after_reading(etcdtop, sandbox, release):
     top.send("y").wait("1 created")
     assert member.client.get(b"/app/precious").kvs[0].value == b"old"
     for prefix in "/quiet/", "/never/":
-        top.send("K", "o", prefix, ENTER, "X").wait(f"deleted keys under {prefix}", "no deleted keys")
+        top.send("3", "o", prefix, ENTER, "X").wait(f"deleted keys under {prefix}", "no deleted keys")
 
 
 def test_the_pane_has_the_start_of_a_deleted_value_but_no_secret(etcdtop, member):
@@ -87,7 +87,7 @@ def test_the_pane_has_the_start_of_a_deleted_value_but_no_secret(etcdtop, member
         member.client.put(key, value)
         member.client.delete(key)
     top = open_top(etcdtop, member)
-    top.send("K", "X").wait("▸/long", "line 0", "line 5 …", absent="line 6")
+    top.send("3", "X").wait("▸/long", "line 0", "line 5 …", absent="line 6")
     top.send("j").wait("apiVersion", "data", absent="line 0")
     assert b"aHVudGVy" not in top.raw and b"hunter" not in top.raw
 
@@ -96,7 +96,7 @@ def test_a_new_deletion_does_not_take_the_selection(etcdtop, member):
     member.client.fill([(b"/mine", b"v"), (b"/other", b"v")])
     member.client.delete(b"/mine")
     top = open_top(etcdtop, member)
-    top.send("K", "X").wait("▸/mine")
+    top.send("3", "X").wait("▸/mine")
     member.client.delete(b"/other")
     top.wait("/other", "▸/mine")
     top.send("b").wait("[y/N]")
@@ -110,14 +110,14 @@ def test_a_filter_searches_more_deleted_keys_than_the_list_holds(etcdtop, member
     flood(member.client, 20100)
     member.ctl("del", "--prefix", "/app/")
     top = open_top(etcdtop, member)
-    top.send("K", "X").wait("stopped: there are more than fit into the list; / searches")
+    top.send("3", "X").wait("stopped: there are more than fit into the list; / searches")
     top.send("/!busy", ENTER).wait("/app/precious", absent="stopped")
 
 
 def test_a_search_covers_all_keys_after_a_visit_to_one_far_down(etcdtop, member):
     flood(member.client, 8000)
     top = open_top(etcdtop, member)
-    top.send("K", "/07999", ENTER).wait("busy07999")
+    top.send("3", "/07999", ENTER).wait("busy07999")
     top.send(ESCAPE).wait("all keys", "stopped: after")
     top.send("a", "/app/zebra", ENTER, "x", ENTER).wait("╭ /app/zebra")
     top.send("/00007", ENTER).wait("busy00007", "all keys")
@@ -128,7 +128,7 @@ def test_no_list_of_keys_is_empty_while_the_member_is_silent(etcdtop, member):
     member.client.delete(b"/app/gone")
     top = open_top(etcdtop, member)
     member.freeze()
-    for keys, title in ("K", " keys "), ("X", " keys › deleted "), (":watch --prefix /app/ --rev=1\r", " events "):
+    for keys, title in ("3", " keys "), ("X", " keys › deleted "), (":watch --prefix /app/ --rev=1\r", " events "):
         shown = top.send(keys).wait(like(rf"\A.*{title}"), like("reading|stopped"))
         assert not re.search("no (keys|deleted|changes)", shown)
     member.thaw()
@@ -140,8 +140,8 @@ def test_no_list_of_replicated_things_is_empty_without_a_quorum(etcdtop, sandbox
     top = open_top(etcdtop, member, height=40)
     other.kill()
     top.wait("read NO")
-    for key, title, denial in (("K", "keys", "no keys"), ("X", "keys › deleted", "no deleted"), ("l", "leases", "no leases"),
-                               ("d", "database", "● none")):
+    for key, title, denial in (("3", "keys", "no keys"), ("X", "keys › deleted", "no deleted"), ("9", "leases", "no leases"),
+                               ("6]", "database", "● none")):
         top.send(key).wait(like(f"^ {title}"), like("stale|stopped"), absent=denial)
 
 
@@ -150,7 +150,7 @@ def test_the_viewer_searches_wraps_and_steps_through_versions(etcdtop, member):
     for timeout in 7001, 7002, 7003:
         member.client.put(b"config", json.dumps(config | {"timeout": timeout}).encode())
     top = open_top(etcdtop, member)
-    top.send("K").wait("field00")
+    top.send("3").wait("field00")
     top.send(ENTER).wait("< rev 4, version 3 of 3", "lines 1-18 of 66")
 
     top.send("/field[25]9", ENTER).wait('"field29"', "1 of 2")
@@ -182,7 +182,7 @@ def test_values_are_searched_as_they_are_shown_and_secrets_stay_masked(etcdtop, 
     put_in_order(member.client, [(b"/registry/deployments/shop/web", deployment(7)), (b"/registry/deployments/shop/other", deployment(3)),
                                  (b"/registry/secrets/shop/db", secret()), (b"/registry/secrets/shop/db", secret("another"))])
     top = open_top(etcdtop, member)
-    top.send("K", "=", "replicas: 7", ENTER).wait(like("^│▸ .*shop/web"), absent="other")
+    top.send("3", "=", "replicas: 7", ENTER).wait(like("^│▸ .*shop/web"), absent="other")
     top.send(ENTER).wait("  replicas: 7", "/replicas: 7  1 of")
     top.send("q", "/secrets !web", ENTER).wait(like("^│▸ .*shop/db"))
     top.send(ENTER, "<").wait("version 1 of 2", "(masked, 15 bytes)")
@@ -214,7 +214,7 @@ def test_a_version_from_before_the_compaction_is_restored_while_it_is_retained(e
     put_in_order(member.client, [(b"k", b"good"), (b"z", b""), (b"z", b"")])
     member.client.compact(4)
     top = open_top(etcdtop, member)
-    top.send("K").wait("good")
+    top.send("3").wait("good")
     top.send(ENTER).wait("version 1 of 1")
     member.client.put(b"k", b"bad")
     top.wait("version 1 of 2")

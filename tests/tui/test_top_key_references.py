@@ -12,7 +12,7 @@ def selected(name):
 def open_keys(etcdtop, member, *arguments, **settings):
     top = etcdtop(*arguments, on=member.address, **settings)
     top.wait("HEALTHY")
-    return top.send("K")
+    return top.send("3")
 
 
 def table(top):

@@ -16,7 +16,7 @@ def browse(etcdtop, server):
         server.client.fill([*KEYS.items(), *((key, b"x") for key in more)])
         top = etcdtop(*arguments, **settings)
         top.wait("HEALTHY")
-        top.send("K").wait("all keys", f" {len(KEYS) + len(more)} keys", "▸ /app/", "/bin")
+        top.send("3").wait("all keys", f" {len(KEYS) + len(more)} keys", "▸ /app/", "/bin")
         return top
     return start
 
@@ -137,7 +137,7 @@ def test_deleting_a_prefix_asks_for_the_number_of_its_keys(browse, server):
 
 def test_marked_keys_are_deleted_by_their_number(top, server):
     server.client.fill((key, b"x") for key in (b"a", b"b", b"c", b"d/1", b"d/2"))
-    top.send("K").wait("5 keys", like("d/ .* 2 "))
+    top.send("3").wait("5 keys", like("d/ .* 2 "))
     top.send(" ", "G", " ", "x").wait("delete the 2 marked, 3 keys? Type 3 to confirm:")
     top.send("2", ENTER).wait("not done")
     assert len(stored(server)) == 5
@@ -149,7 +149,7 @@ def test_marked_keys_are_deleted_by_their_number(top, server):
 
 def test_no_more_keys_are_deleted_than_were_confirmed(top, server):
     server.client.fill([(b"a/1", b"x"), (b"b", b"x")])
-    top.send("K").wait("1 key with this prefix")
+    top.send("3").wait("1 key with this prefix")
     server.client.put(b"a/2", b"x")
     top.send("x").wait("delete ALL 2 keys")
     server.client.put(b"a/3", b"x")
@@ -158,7 +158,7 @@ def test_no_more_keys_are_deleted_than_were_confirmed(top, server):
 
 def test_a_long_question_leaves_room_for_the_answer(top, server):
     server.client.fill((key, b"x") for key in (b"a" * 90 + b"end/1", b"a" * 90 + b"end/2", b"b"))
-    top.send("K").wait("2 keys with this prefix")
+    top.send("3").wait("2 keys with this prefix")
     top.send("x").wait("delete ALL 2 keys", "end/?")
     top.send("2").wait("Type 2 to confirm: 2")
     top.send(ENTER).wait("deleted 2 keys")

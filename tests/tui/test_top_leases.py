@@ -47,7 +47,7 @@ def test_a_lock_has_its_holder_and_its_waiters_in_the_order_of_their_keys_age(et
     member.client.put(b"/services/web", lease=member.client.grant(600).ID)
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("99").wait(like("/elect +election +0"), like("/locks/billing +lock +2"), like("value +node-7"), absent="/services")
+    top.send("9]").wait(like("/elect +election +0"), like("/locks/billing +lock +2"), like("value +node-7"), absent="/services")
     top.send(DOWN).wait(like("held by +→ lease 0+c"), like(r"1\. lease 0+a(.*\n){1,2}.*2\. lease 0+b"),
                         "grpc-python" if release is OURS else "the original etcd does not track clients")
 
@@ -81,7 +81,7 @@ def test_a_limited_user_sees_the_locks_among_the_keys_that_it_may_read(etcdtop, 
     root.add_user("alice", "pw", "app")
     top = etcdtop(FAST, "--user=alice:pw", on=member.address)
     top.wait("alice")
-    top.send("99").wait(like("/app/lock +lock +1"), "among the keys that this user may read", absent="/secret")
+    top.send("9]").wait(like("/app/lock +lock +1"), "among the keys that this user may read", absent="/secret")
     top.send(ENTER).wait(like("holds +→ the lock /app/lock; 1 is waiting"), "only root may see clients")
 
 
@@ -91,7 +91,7 @@ def test_a_lease_leads_to_its_client_at_any_member_and_back(etcdtop, cluster):
     follower.client.put(b"/jobs/first")
     top = etcdtop(FAST, on=cluster[0].address)
     top.wait("★ leader")
-    top.send("l").wait(like(r"client +→ 127.0.0.1 \(billing-worker\)"), "never; granted")
+    top.send("9").wait(like(r"client +→ 127.0.0.1 \(billing-worker\)"), "never; granted")
     top.send(ENTER).wait(like("agent +billing-worker"), like(f"connections +→ .* to {follower.name}"))
     follow(top, "watchers").wait("first")
     top.send("q")
@@ -102,9 +102,9 @@ def test_a_lease_that_is_newer_than_the_list_is_found_and_offers_nothing_once_it
     member.client.grant(600, 1)
     top = etcdtop(FAST, on=member.address, width=120)
     top.wait("★ leader")
-    top.send("l").wait("1 in total, fetched 0s ago", limit=30)
+    top.send("9").wait("1 in total, fetched 0s ago", limit=30)
     grant_as(member, "newcomer", 0x99)
-    top.send("W").wait("(newcomer)")
+    top.send("5").wait("(newcomer)")
     top.send("/newcomer", ENTER, ENTER)
     follow(top, "0000000000000099").wait(like("▸0+99 +9m"), "1 in total", "x revoke")
     member.client.revoke(0x99)
@@ -118,7 +118,7 @@ def test_renewals_are_told_from_the_time_that_is_left(etcdtop, sandbox, release)
     member.client.grant(600, 5)
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("l").wait(like("(granted|began) ([3-9]|[1-5][0-9])s ago"))
+    top.send("9").wait(like("(granted|began) ([3-9]|[1-5][0-9])s ago"))
     top.send("R").wait(like(r"renewed +([3-9]|\d\d)s ago"), absent=["before that"])
     top.send("R").wait(like(r"renewed +[012]s ago, and ([2-9]|\d\d)s before that"))
 
@@ -128,7 +128,7 @@ def test_a_new_leader_does_not_pass_for_a_renewal(etcdtop, sandbox, release):
     member = sandbox.member(release=release).start()
     member.client.grant(600, 5)
     top = etcdtop(FAST, on=member.address)
-    top.send("l").wait(like("(granted|began) ([3-9]|[1-5][0-9])s ago"))
+    top.send("9").wait(like("(granted|began) ([3-9]|[1-5][0-9])s ago"))
     member.stop()
     member.start()
     top.wait(like("renewed +not seen; its time began [012]s ago"))
@@ -137,7 +137,7 @@ def test_a_new_leader_does_not_pass_for_a_renewal(etcdtop, sandbox, release):
 def test_no_undo_is_promised_for_a_revoked_lease(etcdtop, member):
     queue_up(member, b"/lock", 5)
     top = etcdtop(FAST, on=member.address)
-    top.send("l").wait("x revoke", "/lock")
+    top.send("9").wait("x revoke", "/lock")
     top.send("x").wait("[y/N]")
     top.send("y").wait("0000000000000005 revoked", absent=["Z undoes it"])
 
@@ -145,7 +145,7 @@ def test_no_undo_is_promised_for_a_revoked_lease(etcdtop, member):
 def test_a_lease_is_kept_alive_beyond_its_ttl(etcdtop, member):
     top = etcdtop(FAST, on=member.address, width=120)
     top.wait("★ leader")
-    top.send("l", "a", "4", ENTER).wait("& keep alive", "renewed")
+    top.send("9", "a", "4", ENTER).wait("& keep alive", "renewed")
     top.send("&").pump(6)
     assert len(member.client.leases()) == 1
 
@@ -157,7 +157,7 @@ def test_a_key_is_detached_only_from_its_own_lease(etcdtop, sandbox, release):
         member.client.put(key, b"kept", lease=member.client.grant(10 * lease, lease).ID)
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("l", "/mine", ENTER).wait(like("key +→ mine"), absent="theirs")
+    top.send("9", "/mine", ENTER).wait(like("key +→ mine"), absent="theirs")
     top.send("-", CLEAR, "theirs", ENTER).wait("not attached to this lease")
     top.send("-", ENTER).wait("no longer expires")
     assert [(kv.key, kv.value, kv.lease) for kv in member.client.everything().kvs] == [(b"mine", b"kept", 0), (b"theirs", b"kept", 0xb2)]
@@ -170,7 +170,7 @@ def test_a_kind_of_request_leads_to_its_prefix_and_its_senders(etcdtop, member):
     caller.watch(b"/orders/open/")
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("W", TAB, "/Watch orders", ENTER).wait(like("prefix +→ /orders/open/"))
+    top.send("5]", "/Watch orders", ENTER).wait(like("prefix +→ /orders/open/"))
     top.send(ENTER).wait("17", absent="CALLS/s")
     top.send("q", BACK_TAB)
     follow(top, "(shop)").wait(like("agent +shop"))
@@ -180,7 +180,7 @@ def test_a_finding_says_what_to_do_on_a_small_screen_and_leads_to_its_member(etc
     top = etcdtop(on=cluster[0].address)
     top.wait("● HEALTHY")
     cluster[2].kill()
-    top.send("t").wait(like("what +m3 is down"), like(r"do +(.*\n)?.*start it"), like("member +→ m3"))
+    top.send("2").wait(like("what +m3 is down"), like(r"do +(.*\n)?.*start it"), like("member +→ m3"))
     top.send(TAB)
     follow(top, "member  ").wait(cluster[2].peer_url)
 
@@ -193,7 +193,7 @@ def test_the_key_tree_shows_the_time_of_each_lease(etcdtop, sandbox, release):
     member.client.put(b"c", b"1")
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("K").wait(like(r"\ba .*\n.*\bb .*\b[89]m.*\n.*\bc "))
+    top.send("3").wait(like(r"\ba .*\n.*\bb .*\b[89]m.*\n.*\bc "))
 
 
 def test_the_keys_of_a_lease_are_sorted(etcdtop, sandbox):
@@ -203,7 +203,7 @@ def test_the_keys_of_a_lease_are_sorted(etcdtop, sandbox):
         member.client.put(b"/k%03d" % number, lease=5)
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("l").wait(like("300 +/k000"), like(r"/k000.*\n.*/k001.*\n.*/k002"))
+    top.send("9").wait(like("300 +/k000"), like(r"/k000.*\n.*/k001.*\n.*/k002"))
 
 
 def test_leases_keep_their_order_whatever_order_a_member_lists_them_in(etcdtop, sandbox):
@@ -212,7 +212,7 @@ def test_leases_keep_their_order_whatever_order_a_member_lists_them_in(etcdtop, 
         follower.client.grant(700 - lease, lease)
     top = etcdtop(FAST, on=follower.address)
     top.wait("★ leader")
-    top.send("l").wait(like(r".*\n.*".join(f"{lease:016x}" for lease in range(1, 7))))
+    top.send("9").wait(like(r".*\n.*".join(f"{lease:016x}" for lease in range(1, 7))))
 
 
 def test_a_lease_without_keys_says_why_enter_does_nothing(etcdtop, sandbox):
@@ -220,5 +220,5 @@ def test_a_lease_without_keys_says_why_enter_does_nothing(etcdtop, sandbox):
     member.client.grant(600, 5)
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("l").wait(like("keys +none"))
+    top.send("9").wait(like("keys +none"))
     top.send(ENTER).wait("the details have no link to another view")

@@ -65,13 +65,13 @@ def test_refusals_are_not_repeated_and_count_against_nobody(etcdtop, guarded):
     tops = [etcdtop(FAST, *login, on=guarded.address) for login in logins]
     for top, shown in zip(tops, ("leader", "leader", "login", "login", "leader"), strict=True):
         top.wait(shown)
-        top.send("W")
+        top.send("5")
     falls_silent(guarded, tops)
     assert refusals(guarded, grpc_method="Authenticate") <= 2
     assert client_findings(guarded) == []
 
     guarded.root.must("Auth/UserChangePassword", {1: "alice", 2: "new"})
-    tops[0].send("l").wait("the login of alice was refused")
+    tops[0].send("9").wait("the login of alice was refused")
     falls_silent(guarded, tops)
 
 
@@ -108,7 +108,7 @@ def test_a_client_that_is_refused_again_and_again_is_still_found(guarded):
 def test_the_views_show_what_the_user_may_see_and_follow_grants(etcdtop, guarded):
     top = etcdtop(FAST, "--user=alice:pw", on=guarded.address)
     top.wait("leader")
-    top.send("u").wait(like(r"alice +app"), 'prefix "/app/"', "may see the other users", absent=["bob", "add role", "denied"])
+    top.send("8").wait(like(r"alice +app"), 'prefix "/app/"', "may see the other users", absent=["bob", "add role", "denied"])
     top.send("a").wait("add needs a user with the root role")
     top.send(":get /\t").wait(":get /app/")
     top.send(ESCAPE).wait(absent=[":get"])
@@ -128,7 +128,7 @@ def test_scrolling_and_searching_the_leases_of_others_is_no_storm_of_refusals(et
         member.client.put(b"/secret/%d" % lease, lease=member.client.grant(600, lease).ID)
     users.enable(member, "pw").add_user("bob", "pw")
     top = etcdtop(FAST, "--user=bob:pw", on=member.address)
-    top.send("l").wait("select one to try it")
+    top.send("9").wait("select one to try it")
     top.send(*[PAGE_DOWN] * 10, "/secret\r").wait("refused", absent="nothing here")
     falls_silent(member, [top])
     assert refusals(member, grpc_method="LeaseTimeToLive") < 100
@@ -140,7 +140,7 @@ def test_a_filter_finds_a_lease_that_was_never_on_the_screen(etcdtop, member):
     member.client.put(b"/far/down", lease=70)
     top = etcdtop(FAST, on=member.address)
     top.wait("leader")
-    top.send("l").wait("100 in total", absent=["/far/down"])
+    top.send("9").wait("100 in total", absent=["/far/down"])
     top.send("/down\r").wait(like(r"0000000000000046 .*/far/down"))
 
     member.kill()
@@ -155,7 +155,7 @@ def test_a_refused_list_is_read_again_after_f5(etcdtop, sandbox):
     root.add_user("bob", "pw")
     top = etcdtop(FAST, "--user=bob:pw", on=member.address)
     top.wait("leader")
-    top.send("l").wait("may not read; F5 tries again", absent=["no leases"])
+    top.send("9").wait("may not read; F5 tries again", absent=["no leases"])
 
     root.must("Lease/LeaseRevoke", {1: 7})
     top.send(F5).wait("no leases")

@@ -10,7 +10,7 @@ from harness.terminal import ENTER, TAB, like
 def show_members(etcdtop, cluster, **settings):
     top = etcdtop("-d", "300ms", on=cluster.endpoints, **settings)
     top.wait("m3")
-    top.send("m").wait("MAY STOP")
+    top.send("6").wait("MAY STOP")
     return top
 
 
@@ -47,7 +47,7 @@ def test_the_finding_about_a_dead_member_leads_to_its_replacement(etcdtop, clust
     cluster.move_leader(cluster[0])
     top = show_members(etcdtop, cluster)
     top.wait(like("m3 +follower +ok"))
-    top.send("t").wait("F checks", absent="% replace")
+    top.send("2").wait("F checks", absent="% replace")
     cluster[2].kill()
     top.wait(like("if it is lost +press % to replace it"), "% replace")
     top.send("%").wait("› members", like("▸m3 "), "peer URL of the new m3")
@@ -57,7 +57,7 @@ def test_the_endpoint_of_a_removed_member_says_so(etcdtop, cluster):
     lost, kept = cluster.followers()[0], cluster.leader()
     top = etcdtop(on=",".join(member.address for member in cluster))
     top.wait("HEALTHY")
-    top.send("m").wait("MAY STOP")
+    top.send("6").wait("MAY STOP")
     listed = kept.ctl("member", "list").stdout
     lost.kill()
     kept.ctl("member", "remove", re.search(rf"^(\w+), started, {lost.name},", listed, re.MULTILINE)[1])
@@ -90,9 +90,8 @@ def test_grow_suggests_a_name_and_goes_on_with_a_learner_that_has_not_started(et
     new = cluster.admit(learner=True)
     top = show_members(etcdtop, cluster)
     top.wait(like("learner +not started"))
-    top.send("G").wait("+ shows its settings", like("may stop +it has not started"), absent="--endpoints")
-    top.send("p").wait("this learner has not started")
-    top.send("O", ":grow").wait("members: grow")
+    top.send("G").wait("a shows its settings", like("may stop +it has not started"), absent="--endpoints")
+    top.send("1", ":grow").wait("members: add")
     top.send(ENTER).wait(like("name of the new member.* m4"))
     top.send(ENTER).wait(new.peer_url, "has not started yet")
     top.send(ENTER)
@@ -100,7 +99,7 @@ def test_grow_suggests_a_name_and_goes_on_with_a_learner_that_has_not_started(et
     top.until("it votes", lambda: roles(cluster[0]).get("m4") is False)
 
 
-def test_the_menu_finds_each_command_and_the_page_has_the_actions(etcdtop, cluster, dead):
+def test_the_menu_finds_each_command_and_the_page_has_the_actions(etcdtop, cluster):
     cluster.move_leader(cluster[0])
     top = show_members(etcdtop, cluster, width=120, height=36)
     top.send("j", ENTER).wait("members › m2 › member", like("follows +→ m1"), "read latency ─")
@@ -109,10 +108,8 @@ def test_the_menu_finds_each_command_and_the_page_has_the_actions(etcdtop, clust
     top.send("y").wait(like("role +→ leader"))
     assert cluster.leader() is cluster[1]
 
-    top.send("q", ":move", ENTER).wait("peer URL of m2 on its new host")
-    top.send(f"http://{dead}", ENTER).wait(like("Add a new member, and then remove m2"))
-    top.send("n")
-    for command in "add", "remove", "promote", "update", "replace", "ok-to-stop":
+    top.send("q")
+    for command in "add", "remove", "replace", "defrag", "ok-to-stop":
         top.send(":", command).wait(f"members: {command}")
         top.send("\x03")
 
@@ -120,7 +117,7 @@ def test_the_menu_finds_each_command_and_the_page_has_the_actions(etcdtop, clust
 def test_a_flat_series_takes_one_line(etcdtop, member):
     top = etcdtop("-d", "200ms", on=member.address, width=120, height=50)
     top.wait("HEALTHY")
-    top.send("r").wait(like("│ entries behind the leader +0 "), absent="╭ entries behind")
+    top.send("7").wait(like("│ entries behind the leader +0 "), absent="╭ entries behind")
     member.client.fill([(b"k", b"v")] * 50)
     top.wait("╭ proposals/s")
 

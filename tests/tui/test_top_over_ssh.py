@@ -41,7 +41,7 @@ class Visit:
     def key(self, name):
         """etcdtop, with this key of /app/ selected."""
         top = self.top()
-        top.send("K").wait("app/")
+        top.send("3").wait("app/")
         top.send("/", name, ENTER).wait(like(f"[╭.] /app/{name}"), "version ")
         return top
 
@@ -79,13 +79,13 @@ def log_in(visit):
 
 def browse_the_tree(visit):
     top = visit.top()
-    top.send("K").wait("app/", "6 keys" if visit.account == "root" else "5 keys", absent="denied")
+    top.send("3").wait("app/", "6 keys" if visit.account == "root" else "5 keys", absent="denied")
     assert ("secret" in top.text()) == (visit.account == "root")
 
 
 def search_the_values(visit):
     top = visit.top()
-    top.send("K").wait("app/")
+    top.send("3").wait("app/")
     top.send("=", "genève", ENTER).wait(like("[╭.] /app/city"), "Genève", absent="motd")
 
 
@@ -144,7 +144,7 @@ def delete_and_undo(visit):
 def bring_back_a_deleted_key(visit):
     visit.client.delete(b"/app/motd")
     top = visit.top()
-    top.send("K").wait("app/")
+    top.send("3").wait("app/")
     top.send("X").wait("AT REVISION", "/app/motd")
     confirm(top.send("b"), "1 created")
 

@@ -8,7 +8,7 @@ import termios
 import pytest
 from harness.outsider import Outsider
 from harness.programs import ETCD35, OURS
-from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, PAGE_DOWN, RIGHT, TAB, UP, like
+from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, RIGHT, TAB, UP, like
 from harness.waiting import wait_for
 
 LEAVES_THE_SCREEN = b"\x1b[?1049l"
@@ -82,12 +82,13 @@ def test_a_filter_hides_members_until_escape(degraded, dead):
 
 def test_help_lists_the_keys_of_the_view(top):
     for key in "?", F1:
-        top.send(key).wait("Keys of this view (overview)", "browse the keys")
-        top.send(PAGE_DOWN, PAGE_DOWN).wait(like("LAG +the entries by which"))
+        top.send(key).wait("Keys of this view (overview)", "1-9 open a tab", "? again explains", absent="(off: ")
+        top.send(key).wait(like("LAG +the entries by which"), "(off: ")
         top.send("/find a view", ENTER).wait("find a view or an action")
         top.send(ESCAPE).wait("findings")
-    top.send("K").wait("all keys")
-    top.send("?").wait("Keys of this view (keys)", "show the key's earlier values")
+    top.send("3").wait("all keys")
+    top.send("?").wait("Keys of this view (keys)", "? again explains")
+    top.send("?").wait("show the key's earlier values")
     top.send("q").wait("all keys")
 
 
@@ -101,7 +102,7 @@ def test_control_l_draws_the_screen_anew(top):
     top.send("\x0c").wait("HEALTHY", "findings")
 
 
-@pytest.mark.parametrize("keys", [["q"], [F10], ["\x03"], ["K", "q", "q"]], ids=["q", "F10", "control-c", "from-a-view"])
+@pytest.mark.parametrize("keys", [["q"], [F10], ["\x03"], ["3", "q", "q"]], ids=["q", "F10", "control-c", "from-a-view"])
 def test_quitting_gives_the_terminal_back(top, sandbox, keys):
     descriptor = os.dup(top.child.child_fd)
     sandbox.defer(os.close, descriptor)
@@ -136,7 +137,7 @@ def test_it_uses_no_more_colours_than_it_may(etcdtop, variables, colours):
 
 @pytest.mark.quick
 def test_a_finding_is_explained_and_its_next_command_runs(degraded):
-    degraded.send("t").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "maybe", "who reaches whom",
+    degraded.send("2").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "maybe", "who reaches whom",
                             like("next +→ etcdctl member list -w table"), "DEGRADED")
     degraded.wait(like(r"^│ maybe [\s\S]*^│ do [\s\S]*^│ next [\s\S]*^│ evidence "))
     degraded.send(TAB, "G").wait("from here down")
@@ -154,7 +155,7 @@ def test_a_next_command_that_changes_the_cluster_waits_for_a_second_enter(etcdto
     assert not clients[0].put("/app/key")
     top = etcdtop(on=member.address, width=120)
     top.wait("DEGRADED")
-    top.send("t").wait("etcdctl rule remove wide")
+    top.send("2").wait("etcdctl rule remove wide")
     top.send(ENTER, " --").wait(":rule remove wide --")
     assert not clients[0].put("/app/key")
     top.send(ENTER).until("the rule is gone", lambda: clients[0].put("/app/key"))
@@ -164,7 +165,7 @@ def test_triage_says_that_nothing_is_wrong(etcdtop, member):
     """On a new member, since one remembers for minutes that a busy machine has stalled it."""
     top = etcdtop(on=member.address)
     top.wait("● HEALTHY", "all is well")
-    top.send("t").wait("triage  0 findings", "nothing is wrong that can be seen from here")
+    top.send("2").wait("triage  0 findings", "nothing is wrong that can be seen from here")
     top.wait("no link is lost", absent=("its peers", "new leases/s"))
     top.send("F").wait("its peers", "new leases/s", absent="no link is lost")
 
@@ -204,7 +205,7 @@ def test_a_member_goes_away_and_comes_back(etcdtop, member):
     member.kill()
     text = top.wait("CRITICAL", "✖ down", "quorum lost", "what to do first", like(r"✖ down \d+s +\? "), absent=f"{member.address} ★")
     top.wait(like(r"✖ down \d+s"), absent=re.search(r"✖ down \d+s", text)[0])  # the age of what it knows keeps growing
-    top.send("K").wait("all keys")
+    top.send("3").wait("all keys")
     top.send("q")
     member.start()
     top.wait("HEALTHY", "★ leader", "m1 answers again", absent="✖ down")
@@ -246,7 +247,7 @@ def test_a_member_that_is_back_and_waits_for_a_quorum_is_not_called_down(etcdtop
     top.wait(like(row + "down"))
     cluster[1].spawn()
     top.wait(like(row + "(silent|waits)"))
-    top.send("t").wait(f"start etcd on {cluster[0].name}, {cluster[2].name}, once")
+    top.send("2").wait(f"start etcd on {cluster[0].name}, {cluster[2].name}, once")
 
 
 def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
@@ -261,15 +262,15 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     top = terminal(OURS.etcdtop, ETCDCTL_ENDPOINTS=f"{given.address},{server.address}", ETCDCTL_KEEPALIVE_TIME="1h")
     top.settle_limit = 0.3  # four members seldom rest at the same moment, and each step below waits for its effect
     top.wait("foreign", "tolerates 1 failure")
-    top.send("m").wait("MAY STOP", "foreign", absent="down")
-    top.send("d").wait(" database ")
+    top.send("6").wait("MAY STOP", "foreign", absent="down")
+    top.send(":database\r").wait(" database ")
     top.send("G", "D").wait("defrag: this member belongs to another cluster")
     top.send(":watch --prefix key --rev=1", ENTER).wait("events  revision")
     for key in "key1", "key2", "key3":
         if key == "key3":
             given.freeze()
             # Commands avoid it once its status has failed. The verdict has other causes, too.
-            top.send("t").wait(like(f"{given.name} (hangs|is fine for its peers, but cannot be reached)"))
+            top.send("2").wait(like(f"{given.name} (hangs|is fine for its peers, but cannot be reached)"))
             top.send("w", ENTER).wait("events  revision")
         top.send(f":put {key} v", ENTER).wait("OK")
         top.wait(like(f"new +{key}"))

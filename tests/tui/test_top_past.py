@@ -23,17 +23,17 @@ def test_it_opens_with_full_charts_and_one_key_goes_back(etcdtop, member):
 
     top = etcdtop(on=member.address, width=120, height=40, TZ="UTC")
     top.wait("rev 3")
-    top.send("l").wait(like("leases ─+ 0–40"))
-    top.send("O", "@", "noon", ENTER).wait("noon", absent=("PAST", "go back to"))
+    top.send("9").wait(like("leases ─+ 0–40"))
+    top.send("1", "@", "noon", ENTER).wait("noon", absent=("PAST", "go back to"))
     top.send("@", clock(then), ENTER).wait(like(f"PAST .*{clock(then)}"), "rev 2", "leases 35", "z now")
     top.send(",").wait(like(f"PAST .*{clock(then - 1)}"))
 
     top.send(":put k third", ENTER).wait("a command is not available in the past")
-    top.send("K").wait("that view is not available in the past")
-    top.send("m", "a").wait("add is not available in the past")
+    top.send("3").wait("that view is not available in the past")
+    top.send("6", "a").wait("add is not available in the past")
     top.send("@", "3d", ENTER).wait("the records begin only at")
-    top.send("O", "z").wait("rev 3", absent=("PAST",))
-    top.send("K").wait("second")
+    top.send("1", "z").wait("rev 3", absent=("PAST",))
+    top.send("3").wait("second")
 
 
 def test_it_says_why_there_is_no_past(sandbox, etcdtop):
@@ -52,7 +52,7 @@ def test_a_dead_member_is_shown_from_its_directory_and_from_a_bundle(sandbox, te
     for path in member.data, sandbox.path("bundle.tar.gz"):
         top = terminal(OURS.etcdtop, path, width=120)
         top.wait("PAST")
-        top.send("O").wait("rev 2", "leader m1")
+        top.send("1").wait("rev 2", "leader m1")
         top.send(":get k", ENTER).wait("a command needs a running cluster")
         assert top.send("q").ended() == 0
 
@@ -60,10 +60,10 @@ def test_a_dead_member_is_shown_from_its_directory_and_from_a_bundle(sandbox, te
 def test_each_view_shows_a_past_fault(terminal):
     top = terminal(OURS.etcdtop, SOURCE / "tests/triage/recorded/format-1.flight", width=140, height=40)
     top.wait("PAST")
-    top.send("O").wait("the disk of m2 hangs", "witness/")
-    for key, text in ("t", "dmesg"), ("W", "grpc-python"), ("r", "APPLIED"), ("w", "watchers"), ("l", "leases granted/s"), ("d", "database in use"):
+    top.send("1").wait("the disk of m2 hangs", "witness/")
+    for key, text in ("2", "dmesg"), ("5", "grpc-python"), ("7", "APPLIED"), (":watchers\r", "watchers"), ("9", "leases granted/s"), ("6]", "database in use"):
         top.send(key).wait("PAST", text)
-    top.send("O", "@", "9s", ENTER).wait("HEALTHY", absent=("hangs",))
+    top.send("1", "@", "9s", ENTER).wait("HEALTHY", absent=("hangs",))
     top.send("z").wait("the disk of m2 hangs")
     top.send("i", "1m", ENTER).wait("step 60s")
 
@@ -72,7 +72,7 @@ def test_a_log_opens_without_a_recorder_but_other_files_do_not(sandbox, terminal
     sandbox.path("log").write_text(server.log())
     top = terminal(OURS.etcdtop, sandbox.path("log"), width=120)
     top.wait("logs, without a flight recorder")
-    top.send("O", "t", "r", "m", "d", "W", ",").wait("no flight recorder was found")
+    top.send("1", "2", "7", "6", ":database\r", "5", ",").wait("no flight recorder was found")
 
     sandbox.path("other").write_bytes(bytes(range(256)))
     top = terminal(OURS.etcdtop, sandbox.path("other"), width=300)

@@ -20,7 +20,7 @@ def test_a_pasted_command_waits_for_enter(top, server):
 
 def test_a_value_of_several_lines_is_pasted_whole(top, server):
     value = 'hosts:\n  - "a\\b"\n\nname: 名\n'
-    top.send("K", "a", "/new.yaml", ENTER).wait("starts a new line")
+    top.send("3", "a", "/new.yaml", ENTER).wait("starts a new line")
     top.send("x", paste(value)).wait("Ctrl-U clears it")
     top.send(CLEAR, paste(value.replace("\n", "\r")), ENTER).wait("added /new.yaml")
     assert server.client.get(b"/new.yaml").kvs[0].value == value.encode()
@@ -29,7 +29,7 @@ def test_a_value_of_several_lines_is_pasted_whole(top, server):
 def test_a_pasted_value_is_stored_byte_for_byte(top, server):
     draw = random.Random(1)
     pieces = ["\t", "\t", " ", "\n", "\x01", "\x0c", "\x1b[31m", "\u00a0", "e\u0301", "名", "$HOME", "\\", '"', "'", "#", ";", "~"]
-    top.send("K")
+    top.send("3")
     for number in range(12):
         value = "<" + "".join(draw.choices(pieces, k=6)) + ">"
         if number % 2:
@@ -42,7 +42,7 @@ def test_a_pasted_value_is_stored_byte_for_byte(top, server):
 
 def test_a_paste_confirms_nothing(top, server):
     server.client.fill((key, b"x") for key in (b"a/1", b"a/2", b"b"))
-    top.send("K").wait("2 keys with this prefix")
+    top.send("3").wait("2 keys with this prefix")
     top.send("x").wait("Type 2 to confirm:")
     top.send(paste("2\r"), ENTER).wait("not done: the number was 2")
     top.send("G", "x").wait("delete b?", "[y/N]")

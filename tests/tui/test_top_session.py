@@ -57,7 +57,7 @@ def test_chains_variables_files_and_pipes(top, server, sandbox):
     assert sandbox.path("screen.svg").exists()
 
     # What a view writes is not the shell's language.
-    top.send("K").wait("text 3B")
+    top.send("3").wait("text 3B")
     top.send("e", "$v", ENTER).wait("[y/N]")
     top.send("y").wait("Z undoes it")
     assert stored(server)[b"a"] == b"one$v"
@@ -83,7 +83,7 @@ def test_read_only_holds_in_every_wrapping(etcdtop, server, sandbox):
     top.wait("HEALTHY")
     for line in ("get a; put k v", "x=$(put k v)", "c=put; $c k v", "\\i ~/script", "etcdctl PUT k v", "\\e k", "txn < ~/blocks", "lock k",
                  "get a && txn if mod(k) = 0 then put k v end", "get a | touch ~/ran", "watch k -- true &", "put k v --dry-run=false"):
-        top.send("O").wait(absent="disabled")
+        top.send("1").wait(absent="disabled")
         enter(top, line).wait("disabled by --read-only")
     assert server.client.revision() == revision and not sandbox.path("ran").exists()
 
@@ -113,7 +113,7 @@ def test_a_login_changes_the_user_of_everything(etcdtop, sandbox, release):
     enter(top, "login").wait("log in as: root")
     top.send(ENTER).wait(PASSWORD)
     top.send("hunter", ENTER).wait("as root", like(r"^ root .*\Z"))
-    top.send("K").wait("for-root", absent=":login")
+    top.send("3").wait("for-root", absent=":login")
     top.send("!").wait(SHELL_PROMPT)
     child = Path(f"/proc/{top.child.pid}/task/{top.child.pid}/children").read_text().split()[0]
     assert b"hunter" not in Path(f"/proc/{child}/cmdline").read_bytes()
@@ -135,12 +135,12 @@ def test_the_cluster_is_switched_in_place(etcdtop, server, member, sandbox, dead
     top = etcdtop("--record", sandbox.path("record"), width=120)
     top.wait("HEALTHY")
     enter(top, f"context set other --endpoints={member.address}; put here first").wait("Z undoes it")
-    top.send("K").wait("first")
+    top.send("3").wait("first")
     enter(top, f"\\connect {dead}; put lost 1").wait("The session stays")
 
     enter(top, "ctx").wait(like(r"\* +- \(as started\)"), member.address)
     top.send(ENTER).wait("connected to other", "record.2", like(r"^ @other .*\Z"))
-    top.send("K").wait("second", absent="first")
+    top.send("3").wait("second", absent="first")
     top.send("Z").wait("nothing to undo")
     enter(top, "put a 1; \\connect -; put b 2; get b").wait(like("^ *2$"), absent="@other")
     enter(top, "context use other").wait("@other")
@@ -168,7 +168,7 @@ def test_streams_end_with_a_switch_and_stored_data_stay_read_only(etcdtop, serve
 def test_an_edit_is_sent_against_what_was_opened(top, server, theirs):
     server.client.grant(600, lease=7)
     server.client.put(b"k", b"port=1", lease=7)
-    top.send("K").wait("text 6B")
+    top.send("3").wait("text 6B")
     top.send("e", "0").wait("value: port=10")
     if theirs == "deleted":
         server.client.delete(b"k")
@@ -191,7 +191,7 @@ def test_a_refused_edit_keeps_what_was_typed(etcdtop, sandbox):
     root.add_user("bob", "builder", "reader")
     top = etcdtop("--user=bob:builder", *PATIENT, on=member.address, TMPDIR=sandbox.folder, width=240)
     top.wait("q quit")
-    top.send("K").wait("text 3B")
+    top.send("3").wait("text 3B")
     top.send("e", "er", ENTER).wait("[y/N]")
     top.send("y").wait("permission denied", "root can allow it: role grant-permission reader write k")
     assert Path(re.search(r"saved in (\S+)", top.wait("saved in", absent=["your value"]))[1]).read_text() == "older"
@@ -203,10 +203,10 @@ def test_a_user_is_picked_from_the_list_and_a_refused_new_key_keeps_its_text(etc
                  "role grant-permission app write /drop", "user grant-role ann app", "auth enable"):
         member.ctl(*line.split())
     top = etcdtop("--user=root:made-up", on=member.address)
-    top.send("u").wait(like("▸ann"), "enabled")
+    top.send("8").wait(like("▸ann"), "enabled")
     top.send("~").wait("Password")
     top.send("made-up", ENTER).wait(like("^ ann"))
-    top.send("K").wait("ann may read /app/")
+    top.send("3").wait("ann may read /app/")
     top.send("a", "/elsewhere", ENTER, "typed once", ENTER).wait("Write it anyway?")
     top.send("y").wait("denied")
     top.send("a", "/app/k", ENTER, ENTER).wait("added /app/k", "typed once")
@@ -241,7 +241,7 @@ def test_a_dry_run_keeps_an_edit_and_the_shell_closed(top, server):
     server.client.put(b"k", b"old")
     enter(top, "\\dry-run on").wait("[dry run]")
     top.send("!").wait("would make real changes")
-    top.send("K").wait("text 3B")
+    top.send("3").wait("text 3B")
     top.send("e", "er", ENTER).wait("nothing is changed", "your text")
     top.send("e").wait("value: older")
 

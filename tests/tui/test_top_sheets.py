@@ -4,10 +4,10 @@ import re
 import pytest
 from harness import users
 from harness.client import rpc
-from harness.terminal import CLEAR, ENTER, ESCAPE, F5, like
+from harness.terminal import ENTER, ESCAPE, F5, like
 
-TITLES = {"r": " raft  term", "w": " streams  ", "l": " leases  ", "m": " members  ", "d": " database   ",
-          "v": " metrics of m1", "u": " users  authentication is disabled"}
+TITLES = {"7": " raft  term", ":watchers\r": " watchers  ", "9": " leases  ", "6": " members  ", "6]": " database   ",
+          "7[": " metrics of m1", "8": " users  authentication is disabled"}
 
 
 @pytest.fixture
@@ -19,7 +19,7 @@ def own(etcdtop, member):
 
 
 def test_every_view_leads_to_every_other_and_back(top):
-    top.wait("1 overview 2 triage 3 keys 4 watch 5 clients 6 members 7 raft 8 users 9 leases", "q quit")
+    top.wait("1 overview│2 triage│3 keys│4 watch│5 clients│6 members│7 raft│8 users│9 leases", "q quit")
     for first in TITLES:
         top.send(first).wait(TITLES[first], "q back")
         for second in TITLES:
@@ -27,12 +27,12 @@ def test_every_view_leads_to_every_other_and_back(top):
         top.send("q").wait("findings")
 
 
-def test_a_digit_goes_through_the_views_of_its_tab_and_a_name_opens_one(top):
-    for keys, title in (("5", "clients"), ("5", "requests"), ("5", "slow"), ("5", "rules"), ("6", "members"),
+def test_a_digit_opens_a_tab_and_brackets_and_names_open_its_views(top):
+    for keys, title in (("5", "clients"), ("]", "requests"), ("]", "slow"), ("5", "clients"), ("6", "members"),
                         (":du\r", "du"), (":rules\r", "rules"), (":config\r", "config")):
         top.send(keys).wait(like(rf"\A {title} "))
     top.mouse(0, 66, 1)
-    top.wait(TITLES["u"])
+    top.wait(TITLES["8"])
 
 
 def test_the_members_urls_are_never_cut(etcdtop, sandbox):
@@ -41,7 +41,7 @@ def test_the_members_urls_are_never_cut(etcdtop, sandbox):
     member.ctl("member", "add", "far", "--learner", "--peer-urls", url)
     top = etcdtop(on=member.address, width=90)
     top.wait("leader")
-    top.send("m").wait("not started", member.endpoint, member.peer_url, "version")
+    top.send("6").wait("not started", member.endpoint, member.peer_url, "version")
     top.send("j").wait(url)
     top.resize(240, 36)
     top.send("k").wait("PEER", url, member.endpoint)
@@ -64,8 +64,8 @@ def test_waits_are_hatched_only_without_colours(etcdtop, server, settings, sign)
 def test_every_view_has_help_and_survives_every_size(top):
     for key, title in TITLES.items():
         top.send(key).wait(title)
-        top.send("?").wait("Keys of this view (")
-        top.send("G").wait("Reading the screen")
+        top.send("?").wait("Keys of this view (", "? again explains")
+        top.send("?", "G").wait("Reading the screen")
         top.send("q").wait(title)
         for size in (40, 10), (20, 3), (200, 60), (80, 24):
             top.resize(*size)
@@ -74,7 +74,7 @@ def test_every_view_has_help_and_survives_every_size(top):
 
 
 def test_raft_shows_how_far_members_are(top, server):
-    top.send("r").wait("raft  term", "leader m1", like(r"m1 ★ +█+▒* +\d"), like(r"committed \d+ "), "terms and their leaders",
+    top.send("7").wait("raft  term", "leader m1", like(r"m1 ★ +█+▒* +\d"), like(r"committed \d+ "), "terms and their leaders",
                        like("^│ ┴─+ now │$"), "according to the leader: m1")
     before = server.status().raftIndex
     server.client.fill([(b"k", b"v")] * 5)
@@ -87,7 +87,7 @@ def test_watches_are_counted(top, server, sandbox):
     top.send("w").wait("0 watchers", "none is behind")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
     top.send(":watchers", ENTER).wait("1 watcher,", like("m1 +1 +1 +0 +0"))
-    top.send("t", "F").wait("sent, 1 watcher,")
+    top.send("2", "F").wait("sent, 1 watcher,")
     top.send("w")
     watcher.kill()
     top.wait("0 watchers")
@@ -98,7 +98,7 @@ def test_leases_show_time_and_keys_and_can_be_revoked(etcdtop, server):
     server.client.put(b"with/lease", b"v", lease=int(lease, 16))
     top = etcdtop()  # only now: it asks for the list of leases seldom
     top.wait("HEALTHY")
-    top.send("l").wait("2 in total", like(rf"{lease} +1[56]m \S+ +16m +1 +with/lease"), like(rf"{other} +3\dm \S+ +33m +0"))
+    top.send("9").wait("2 in total", like(rf"{lease} +1[56]m \S+ +16m +1 +with/lease"), like(rf"{other} +3\dm \S+ +33m +0"))
     top.send("/", lease, ENTER).wait(like("key +→ with/lease"), absent=other)
     top.send("R").wait(f"lease {lease} keepalived with TTL(1000)")
     for answer, outcome, keys_left in ("n", "not done", 1), ("y", f"lease {lease} revoked", 0):
@@ -114,32 +114,31 @@ def test_views_fill_a_large_terminal(etcdtop, member):
         member.ctl(*words)
     top = etcdtop("-d", "200ms", on=member.address, width=200, height=60)
     top.wait("HEALTHY", like(r"··· +0%"))
-    for key, wanted in {"t": "read latency", ":watchers\r": "events/s to watchers", "l": "→ leased", "d": like("2.0G +0% ········"),
-                        "r": "entries behind the leader", "u": 'read  → "k"', "v": "╭ etcd_"}.items():
+    for key, wanted in {"2": "read latency", ":watchers\r": "events/s to watchers", "9": "→ leased", "6]": like("2.0G +0% ········"),
+                        "7": "entries behind the leader", "8": 'read  → "k"', "7[": "╭ etcd_"}.items():
         top.send(key).wait(wanted, like(r"╯\n.*q back\Z"))
-    top.send("W").wait("MOSTLY", like("│ requests "))
-    top.send("K").wait("most written keys")
+    top.send("5").wait("MOSTLY", like("│ requests "))
+    top.send("3").wait("most written keys")
 
 
 def test_without_an_answer_no_view_claims_anything(etcdtop, dead):
     top = etcdtop(on=dead)
     top.wait("nothing answers")
-    for key, text in (("K", "no connection"), ("l", "the leases cannot be read: no member answers"), ("w", "Not all members report"),
-                      ("d", "? not all members answer"), ("r", "term ?")):
+    for key, text in (("3", "no connection"), ("9", "the leases cannot be read: no member answers"), (":watchers\r", "Not all members report"),
+                      ("6]", "? not all members answer"), ("7", "term ?")):
         top.send(key).wait(text)
 
 
 def test_members_are_added_changed_and_removed(own, dead, sandbox):
     own.resize(100, 24)
-    own.send("m").wait(like("m1 +★ leader +ok"), "voters 1, answering 1; learners 0", "tolerates no failure")
+    own.send("6").wait(like("m1 +★ leader +ok"), "voters 1, answering 1; learners 0", "tolerates no failure")
     own.send("L").wait("this is already the leader")
-    own.send("p").wait("this member is not a learner")
     own.send("a", "m2", ENTER, dead, ENTER).wait("not a valid URL")
-    own.send(CLEAR, f"http://{dead}", ENTER, ENTER).wait("added as learner to cluster", "ETCD_INITIAL_CLUSTER")
+    own.send(ESCAPE, f":member add m2 --learner --peer-urls http://{dead}", ENTER).wait("added as learner to cluster", "ETCD_INITIAL_CLUSTER")
     learner = re.search("([0-9a-f]{8,}) .*not started", own.send("q").wait("learners 1", "not started"))[1]
     own.send("/", learner, ENTER, "y").wait(f"copied {learner}")
     moved = f"http://127.0.0.1:{sandbox.port()}"
-    own.send("e", ENTER, moved, ENTER, "y").wait(like(f"peer URL +{moved}"))
+    own.send(f":member update {learner} --peer-urls {moved}", ENTER).wait(like(f"peer URL +{moved}"))
     own.send("x").wait(like("Remove member .* from the cluster. .y/N."))
     own.send("y").wait("removed from cluster")
     own.send(ESCAPE).wait("learners 0", absent=learner)
@@ -147,7 +146,7 @@ def test_members_are_added_changed_and_removed(own, dead, sandbox):
 
 def test_the_database_is_defragmented_hashed_and_compacted(own, member):
     revision = member.client.put(b"k", b"1").header.revision
-    own.send("d").wait(like(r"m1 +\d+K +\d+K +\d+% +2.0G"), "● none")
+    own.send(":database\r").wait(like(r"m1 +\d+K +\d+K +\d+% +2.0G"), "● none")
     own.send("x").wait("there are no alarms")
     own.send("D").wait(f"Defragment {member.address}?")
     own.send("y").wait("Finished defragmenting etcd member")
@@ -159,7 +158,7 @@ def test_the_database_is_defragmented_hashed_and_compacted(own, member):
 def test_the_hashes_of_several_members_get_a_verdict(etcdtop, cluster):
     top = etcdtop(on=cluster.leader().address)
     top.wait("HEALTHY")
-    top.send("d", "H").wait("All 3 members have the same data at revision 1.")
+    top.send(":database\r", "H").wait("All 3 members have the same data at revision 1.")
 
 
 def test_looking_adds_nothing_to_the_log(etcdtop, server):
@@ -183,11 +182,11 @@ def test_the_end_of_the_log_is_shown_although_it_takes_longer_than_a_refresh(etc
     relay.late = b"/debug/vars"
     top = etcdtop("-d", "200ms", on=relay.url, width=120, height=36)
     top.wait("m1")
-    top.send("r").wait("the end of the log", "according to the leader", absent="not known")
+    top.send("7").wait("the end of the log", "according to the leader", absent="not known")
 
 
 def test_metrics_are_filtered_and_counted(top, server):
-    top.send("v").wait("metrics of m1", "etcd_cluster_version")
+    top.send(":metrics\r").wait("metrics of m1", "etcd_cluster_version")
     before = int(server.metric("etcd_mvcc_put_total"))
     top.send("/", "mvcc_put_total", ENTER).wait("/mvcc_put_total", like(rf"etcd_mvcc_put_total +{before}\b"))
     server.client.put(b"k", b"1")
@@ -201,7 +200,7 @@ def test_users_and_roles_are_shown_and_deleted(etcdtop, member):
     member.ctl(input="user add bob --no-password\nuser add ann --no-password\nuser grant-role ann reader\n")
     own = etcdtop(on=member.address)  # only now: it asks for the users seldom
     own.wait("HEALTHY")
-    text = own.send("u").wait("authentication is disabled", like("ann +reader"), "no role", like('read +→ prefix "a"'),
+    text = own.send("8").wait("authentication is disabled", like("ann +reader"), "no role", like('read +→ prefix "a"'),
                               like('readwrite +→ "b" up to "d"'), like('write +→ "x"'))
     assert text.index("ann") < text.index("bob")
     own.send("/", "bob", ENTER).wait("/bob", absent="ann")
@@ -220,7 +219,7 @@ def test_read_only_turns_off_every_key_that_changes_something(etcdtop, server):
     lease = server.client.grant(1000).ID
     top = etcdtop("--read-only")
     top.wait("HEALTHY")
-    for view, keys in ("l", "xR"), ("m", "aLxp"), ("d", "Dcx"), ("u", "xE"):
+    for view, keys in ("9", "xR"), ("6", "aLxD"), ("6]", "Dcx"), ("8", "xE"):
         for key in keys:
             top.send(view).wait(TITLES[view], absent="is disabled by")
             top.send(key).wait("is disabled by --read-only")
@@ -231,7 +230,7 @@ def test_backups_are_told_for_the_cluster_and_not_as_lacking_at_members(etcdtop,
     cluster = sandbox.cluster(3, "--backup-dir", sandbox.path("backups"), "--backup-interval=1h").start()
     top = etcdtop(on=cluster[0].address)
     top.wait("m3")
-    top.send("d").wait("One member backs up the cluster every 60m")
+    top.send(":database\r").wait("One member backs up the cluster every 60m")
     assert not re.search(r"m\d +none", top.text())
 
 

@@ -18,8 +18,8 @@ def test_a_snapshot_is_browsed_without_its_cluster(sandbox, terminal, member):
     top.pump(2)
     assert "10m left of 10m" in top.text()
     top.send("h").wait("first")
-    top.send("q", "r").wait("the view raft needs a running cluster")
-    top.send("l").wait(f"{lease:016x}")
+    top.send("q", "7").wait("the view raft needs a running cluster")
+    top.send("9").wait(f"{lease:016x}")
     top.send(":get k --rev=2", ENTER).wait(":get k", "first")
     top.send(":del k", ENTER).wait("--read-only")
     assert top.send("q", "q").ended() == 0
@@ -38,4 +38,4 @@ def test_the_deleted_keys_of_an_archive_are_listed(sandbox, terminal, monkeypatc
     top = terminal(OURS.etcdtop, "--from", "backups", width=120)
     top.wait("kept", f"backups  up to revision {revision}")
     top.send("X").wait("AT REVISION", like(rf"lost +{revision}"), absent=("bring back",))
-    top.send("q", "w").wait(like(rf"events .* revision {revision} .*backups"))
+    top.send("q", "4").wait(like(rf"events .* revision {revision} .*backups"))

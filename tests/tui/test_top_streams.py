@@ -19,7 +19,7 @@ def follow(top, words):
 def test_a_line_of_the_keys_view_is_followed_and_changes_are_shown(top, server):
     put = server.client.put
     server.client.fill([(b"/app/config", b'{"rps":500,"on":true}'), (b"/app/x/y", b"1")])
-    top.send("K").wait("2 keys", "/app/")
+    top.send("3").wait("2 keys", "/app/")
     top.send("w").wait("/app/...", "no changes to these keys yet", absent="opening")
     put(b"/app/config", b'{"rps":800,"on":true}')
     top.wait(like(r'put +/app/config +\{"rps":500→800,"on":true\}'), '-   "rps": 500', '+   "rps": 800')

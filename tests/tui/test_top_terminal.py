@@ -38,7 +38,7 @@ def test_it_can_be_suspended_and_takes_keys_again(terminal, server):
         suspend()
         shell.expect("Stopped")
         shell.send("fg", ENTER).expect("HEALTHY")
-        shell.send("m").wait("MAY STOP")
+        shell.send("6").wait("MAY STOP")
         shell.send("q").wait("findings")
 
 
@@ -60,7 +60,7 @@ def test_its_own_stop_is_not_blamed_on_the_members(etcdtop, member):
 
 def test_a_connection_that_the_member_has_closed_does_not_end_it(top):
     top.child.kill(signal.SIGPIPE)  # as from a write to such a connection
-    top.send("m").wait("MAY STOP")
+    top.send("6").wait("MAY STOP")
 
 
 @each_seed(1)
@@ -71,7 +71,7 @@ def test_it_survives_any_keys_sizes_and_stops(etcdtop, member, seed):
     top = etcdtop("--read-only", "-d", "100ms", on=member.address)
     top.settle_limit = 0.02
     for _ in range(scale(60, in_soak=300)):
-        top.send(ESCAPE, "t", draw.choice("trwlmduvJKW?"), *draw.choices([*"jkgGsSnNIFUBXhoy,.", TAB, DOWN, RIGHT], k=3))
+        top.send(ESCAPE, "2", draw.choice("23456789[]?"), *draw.choices([*"jkgGsSnNIFUBXhoy,.", TAB, DOWN, RIGHT], k=3))
         top.child.kill(signal.SIGSTOP)
         top.resize(draw.choice([1, 9, 30, 80, 121, 200, draw.randint(1, 260)]), draw.choice([1, 3, 24, 60, draw.randint(1, 70)]))
         if draw.random() < 0.04:
@@ -99,7 +99,7 @@ def test_a_terminal_that_cannot_move_its_cursor_is_refused(etcdtop):
 
 def test_a_large_value_is_copied_whole_or_refused(top, server):
     server.client.fill([(b"a", b"v" * 200_000), (b"b", b"w" * 600_000)])
-    top.send("K").wait("text 195K")
+    top.send("3").wait("text 195K")
     top.send("y").wait("copied the value, 200000 bytes")
     assert top.clipboard() == b"v" * 200_000
     top.send(DOWN).wait("text 586K")
@@ -114,11 +114,11 @@ def test_the_error_of_a_shell_that_fails_can_be_read(top):
 
 def test_q_leaves_a_history_and_letters_leave_an_output(top, server):
     server.client.put(b"k", b"1")
-    top.send("K").wait("version 1")
+    top.send("3").wait("version 1")
     top.send("h").wait("history of text")
     top.send("q").wait("created rev", like("^ keys "), absent="history of")
     top.send(":get k", ENTER).wait(like("^ keys › :get k"))
-    top.send("m").wait("voters 1")
+    top.send("6").wait("voters 1")
 
 
 def test_tab_completes_what_exists(top, server):
@@ -128,19 +128,19 @@ def test_tab_completes_what_exists(top, server):
     top.send(CLEAR, "get /tab/", TAB).wait("/tab/one/  /tab/two")
     top.send("o", TAB).wait(like("^:get /tab/one/$"))
     top.send(CLEAR, "theme li", TAB).wait(like("^:theme light$"))
-    top.send(ESCAPE, "l").wait(f"{lease:x}")
+    top.send(ESCAPE, "9").wait(f"{lease:x}")
     top.send(":put k v --lease=", TAB).wait(f"--lease={lease:016x}")
 
 
 def test_users_and_roles_are_made_in_their_view(etcdtop, sandbox):
     top = etcdtop("-d", "10s", on=sandbox.member("--bcrypt-cost=4").start().address)  # what is made shows without a refresh
-    top.send("u").wait("authentication is disabled")
+    top.send("8").wait("authentication is disabled")
     top.send("a", "ann b", ENTER).wait(like(r"Password of ann b:.*\Z"))  # keys are an answer once it is in the bottom line
     top.send("secret", ENTER).wait(like(r"again for confirmation:.*\Z"))
     top.send("secret", ENTER).wait("User ann b created")
     top.send("A", "readers", ENTER).wait("Role readers created", like("▸readers"))
     top.send("e", "+", "/app/", ENTER, ENTER).wait(like("readers +nobody +/app/ +nothing"))
-    top.send("u", "+", TAB).wait("role to grant to ann b: readers")
+    top.send("8", "+", TAB).wait("role to grant to ann b: readers")
     top.send(ENTER).wait("is granted", like("ann b +readers"))
     top.send(ENTER, "-", ENTER).wait(like("readers +ann b +nothing"))
 
@@ -156,7 +156,7 @@ def test_large_revisions_keep_their_digits(sandbox, etcdtop, member):
     member.start().client.put(b"k", b"2")
     top = etcdtop(on=member.address)
     top.wait("rev 123,456,789,003")
-    top.send("K").wait("rev 123,456,789,003", "version 2")
+    top.send("3").wait("rev 123,456,789,003", "version 2")
     top.send("w").wait("no changes to exactly this key yet", absent="opening")
     member.client.put(b"k", b"3")
     top.wait(like(r"\d +123,456,789,004 "))
@@ -165,7 +165,7 @@ def test_large_revisions_keep_their_digits(sandbox, etcdtop, member):
 def test_removing_a_member_says_what_it_costs(etcdtop, cluster):
     cluster[2].kill()
     top = etcdtop(on=cluster[0].address, width=200)
-    top.send("m").wait(like("m1 +(★ leader|follower)"), "answering 2")
+    top.send("6").wait(like("m1 +(★ leader|follower)"), "answering 2")
     top.send("g", "x").wait("Afterwards 1 of 2 voters answer: NO QUORUM is left", like(r"Remove member m\d \([0-9a-f]+\)"))
 
 

@@ -13,11 +13,11 @@ def test_the_timeline_tells_a_crash_and_leads_to_its_time(etcdtop, member):
 
     top = etcdtop(on=member.address, width=120, height=40)
     top.wait("leader m1")
-    top.send("H").wait("m1 ended without a word", "x down")
+    top.send(":timeline\r").wait("m1 ended without a word", "x down")
     top.send("/", "no such thing", ENTER).wait(absent="m1 ended")
     top.send("/", "\x15", ENTER).wait("m1 ended")
     top.send(ENTER).wait("PAST", absent=("x down",))
-    top.send("H").wait("x down")
+    top.send(":timeline\r").wait("x down")
     top.send(RIGHT).wait("[member-down.past")
 
 
@@ -56,6 +56,6 @@ def test_a_member_is_not_drawn_before_it_existed(etcdtop, sandbox):
     flight.wait_for_samples(cluster.join(learner=True), 2)
     top = etcdtop(on=cluster[0].address)
     top.wait("m3")
-    top.send("H").wait(like("^  m2 .*xx"), "x down")
+    top.send(":timeline\r").wait(like("^  m2 .*xx"), "x down")
     lanes = {line[2:4]: line[4:] for line in top.text().splitlines()}
     assert lanes["m3"][:lanes["m2"].rindex("x")].strip() == "", top.text()

@@ -31,7 +31,7 @@ def answer(top, prompt, text):
 
 def test_references_lead_from_a_user_to_its_role_and_keys(etcdtop, guarded):
     top = etcdtop("--user=root:pw", on=guarded.address)
-    top.send("u").wait(like("▸alice +app, viewer +/app/, /config/ +/app/"), like("root +root +everything +everything"))
+    top.send("8").wait(like("▸alice +app, viewer +/app/, /config/ +/app/"), like("root +root +everything +everything"))
     top.send(ENTER).wait(like("▸app +alice +/app/ +/app/"), "role app")
     top.send(TAB, DOWN, ENTER).wait("╭ user alice")
     top.send("q").wait("╭ role app")
@@ -40,7 +40,7 @@ def test_references_lead_from_a_user_to_its_role_and_keys(etcdtop, guarded):
 
 def test_the_answer_names_the_grant_and_its_command_allows_what_is_missing(etcdtop, guarded):
     top = etcdtop("--user=root:pw", on=guarded.address)
-    top.send("u").wait("user alice")
+    top.send("8").wait("user alice")
     top.send("#", "/config/limits", ENTER).wait(
         like("alice +app, viewer +yes +no"), like("bob +no roles +no +no"), 'the role viewer may only read prefix "/config/"',
         "role grant-permission app write /config/limits")
@@ -56,7 +56,7 @@ def test_the_answer_names_the_grant_and_its_command_allows_what_is_missing(etcdt
 def test_a_limited_user_learns_what_to_ask_root_for(etcdtop, guarded):
     top = etcdtop("--user=alice:pw", on=guarded.address)
     top.wait("leader")
-    top.send("u").wait("user alice")
+    top.send("8").wait("user alice")
     top.send("#", "/other", ENTER).wait(like("root can run +role grant-permission app write /other"), absent="bob")
 
 
@@ -82,9 +82,9 @@ def test_a_user_without_a_password_gets_and_loses_a_role(etcdtop, member):
     top = etcdtop(on=member.address)
     top.wait("HEALTHY")
     top.send(":add user without password", ENTER, "web", ENTER).wait(like("▸web +no roles"))
-    top.send(ENTER, "8").wait("role r")
+    top.send(ENTER, "]").wait("role r")
     top.send(":grant to user", ENTER, "web", ENTER).wait(like("▸r +web"))
-    top.send("u").wait(like("▸web +r "))
+    top.send("8").wait(like("▸web +r "))
     top.send("-", ENTER).wait(like("▸web +no roles"))
 
 
@@ -139,7 +139,7 @@ def test_a_password_that_is_typed_ahead_goes_to_its_prompt(etcdtop, guarded):
     top.wait("type :login")
     top.send(":login\rcarol\rq?quiet\r").wait("as carol")
     top.send(":login root\rpw\r").wait("as root")
-    top.send("u").wait("carol")
+    top.send("8").wait("carol")
     top.send("adave\rq?quiet\rq?quiet\r").wait(like("▸dave +no roles"))
     top.send("Pq?quick\rq?quick\r").wait("Password updated")
     top.send(":login dave\rq?quick\r").wait("as dave")
@@ -151,14 +151,14 @@ def test_an_empty_password_is_no_login(etcdtop, guarded):
     top.wait("type :login")
     top.send(":login root", ENTER)
     answer(top, "Password of root:", "").wait("empty password: not logged in", absent="connected to")
-    top.send("K").wait(like(r"q back.*\Z|q quit.*\Z"), absent=" root ")
+    top.send("3").wait(like(r"q back.*\Z|q quit.*\Z"), absent=" root ")
 
 
 def test_a_grant_offers_to_create_the_role_or_the_user(etcdtop, member):
     member.ctl("user", "add", "web", "--no-password")
     top = etcdtop(on=member.address)
     top.wait("HEALTHY")
-    top.send("u").wait(like("▸web +no roles"))
+    top.send("8").wait(like("▸web +no roles"))
     top.send("+", "new", ENTER).wait("There is no role new. Create it, and grant it to web?")
     top.send("y").wait(like("▸web +new "))
     top.send("8").wait("role new")

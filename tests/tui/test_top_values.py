@@ -12,7 +12,7 @@ WEB, DB = b"/registry/deployments/shop/web", b"/registry/secrets/shop/db"
 
 def open_key(top, key):
     top.wait("HEALTHY")
-    return top.send("K", "o", CLEAR, key.decode().rpartition("/")[0] + "/", ENTER)
+    return top.send("3", "o", CLEAR, key.decode().rpartition("/")[0] + "/", ENTER)
 
 
 @pytest.mark.quick
@@ -91,7 +91,7 @@ def test_sizes_lead_to_the_largest_key(etcdtop, sandbox, release):
     top = etcdtop(on=member.address, width=100)
     top.wait("HEALTHY")
     total = "30K" if release is OURS else "10K"
-    top.send("K").wait(like(f"/z/ +{total}\\S* +2 ") if release is OURS else "U adds up")
+    top.send("3").wait(like(f"/z/ +{total}\\S* +2 ") if release is OURS else "U adds up")
     top.send("U").wait(like(rf"▸ +{total}.* 10K\S* +{'20K' if release is OURS else '[?]'}.* 2 +/z/ .*\n.* 40 +/a/"))
     top.send(DOWN, ENTER).wait("sizes under /a/")
     top.send(LEFT).wait(like("▸.* /a/"))
@@ -106,7 +106,7 @@ def test_sizes_ask_for_what_the_largest_keys_of_all_have_crowded_out(etcdtop, me
         member.client.txn(success=[put_op(*pair) for pair in keys[at:at + 125]])
     top = etcdtop(on=member.address, width=100)
     top.wait("HEALTHY")
-    top.send("K", "U").wait(like("▸.* /many/"))
+    top.send("3", "U").wait(like("▸.* /many/"))
     top.send(DOWN, ENTER).wait("sizes under /few/", "1  tiny", absent="(smaller ones)")
     top.send(LEFT).wait(like("▸.* /few/"))
     top.send(DOWN, ENTER).wait("sizes under /deep/", "1  in/")

@@ -417,14 +417,6 @@ static void check_offered_keys(bool with_common)
     }
 }
 
-static bool opens_a_view(uint32_t key)
-{
-    for (size_t i = 0; i < VIEW_COUNT; i++)
-        for (size_t k = 0; k < BINDING_KEYS_MAX; k++)
-            if (view_types[i]->keys[k] == key) return true;
-    return app_view_of_digit(app, key) != NULL;
-}
-
 static void check_other_keys(void)
 {
     const struct app_edges edges = app->edges;
@@ -436,7 +428,7 @@ static void check_other_keys(void)
     cut_edges();
     for (uint32_t key = 1; key <= INPUT_F12; key = key == '~' ? INPUT_UP : key + 1) {
         const struct binding *binding = app_binding_of(app, key);
-        if (binding != NULL ? app_can_run(app, binding) : opens_a_view(key)) continue;
+        if (binding != NULL ? app_can_run(app, binding) : app_view_of_digit(app, key) != NULL) continue;
         press(key);
         if (binding != NULL && app->message[0] == 0)
             fault("%s does not say why it cannot run", binding->label);

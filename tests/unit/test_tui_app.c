@@ -216,7 +216,7 @@ static uint32_t any_key(void)
                                        INPUT_ESCAPE, INPUT_TAB,        INPUT_DOWN,         INPUT_UP,
                                        INPUT_RIGHT,  INPUT_LEFT,       INPUT_BACKSPACE,    INPUT_CLICK,
                                        INPUT_PASTE,  INPUT_WHEEL_DOWN, INPUT_CONTROL('C'), 0x540d};
-    static const char often[] = "Kaexyy2:/]";
+    static const char often[] = "3aexyy2:/]";
     int kind = between(0, 2);
     if (kind == 0) return special[rng_below(&rng, COUNT(special))];
     return kind == 1 ? (uint32_t)often[rng_below(&rng, strlen(often))] : (uint32_t)between(' ', '~');
@@ -335,7 +335,7 @@ static void no_view_or_action_hides_a_command(void **state)
     end();
 }
 
-static void all_lists_have_the_same_keys_and_a_tab_begins_with_its_key(void **state)
+static void all_lists_have_the_same_keys(void **state)
 {
     static const struct view_type *const lists[] = {&view_keys,    &view_leases,  &view_users,
                                                     &view_members, &view_streams, &view_stream};
@@ -348,8 +348,6 @@ static void all_lists_have_the_same_keys_and_a_tab_begins_with_its_key(void **st
             assert_non_null(app_binding_of(bench.app, (uint32_t)*key));
     }
     end();
-    for (size_t i = 0; i < VIEW_COUNT; i++)
-        if (view_types[i]->shown != NULL) assert_int_equal(view_types[i]->shown[0], view_types[i]->keys[0]);
 }
 
 static void typing_replaces_a_suggestion_and_other_keys_keep_it(void **state)
@@ -522,7 +520,7 @@ int main(void)
         cmocka_unit_test(no_keys_delete_without_a_question_or_leave_no_way_out),
         cmocka_unit_test(every_view_and_change_is_found_by_a_part_of_its_name),
         cmocka_unit_test(no_view_or_action_hides_a_command),
-        cmocka_unit_test(all_lists_have_the_same_keys_and_a_tab_begins_with_its_key),
+        cmocka_unit_test(all_lists_have_the_same_keys),
         cmocka_unit_test(typing_replaces_a_suggestion_and_other_keys_keep_it),
         cmocka_unit_test(no_lane_hides_another_and_no_peak_is_lost),
         cmocka_unit_test(a_stack_shows_its_parts_in_proportion_without_colour),

@@ -118,17 +118,17 @@ static void press(struct app *app, struct canvas *canvas, const char *keys)
 }
 
 /* Opens each view, with its keys and its help, and ends a filter and a stream that it has begun. */
-static const char every_view[] = "tjq"
-                                 "K\rjjhq"
-                                 "rjq"
-                                 "ljq"
-                                 "mj\rq"
-                                 "djq"
-                                 "ujq"
-                                 "vj\tq"
+static const char every_view[] = "2jq"
+                                 "3\rjjhq"
+                                 "7jq"
+                                 "9jq"
+                                 "6j\rq"
+                                 "6]jq"
+                                 "8jq"
+                                 "7[j\tq"
                                  "?q"
                                  "/m1\r\033"
-                                 "Kgwxq"
+                                 "3gwxq"
                                  ":raft\r:overview\r";
 
 static void use_for(struct app *app, struct model *model, struct canvas *canvas, int from, int to)

@@ -292,11 +292,10 @@ static void no_view_of_the_cluster_is_complete_before_an_answer(void **state)
     for (size_t i = 0; i < VIEW_COUNT; i++) {
         const struct view_type *type = view_types[i];
         assert_non_null(type->completeness);
-        /* The others show what another view, or the user, has given them. */
-        if ((type->shown == NULL && type != &view_requests && type != &view_slow_log && type != &view_rules &&
-             type != &view_client) ||
-            type->completeness == view_always_complete)
-            continue;
+        /* These show what another view, the host or the user has given them. */
+        bool is_given =
+            (type->is_unlisted && type != &view_client) || type == &view_contexts || type == &view_commands;
+        if (is_given || type->completeness == view_always_complete) continue;
         if (type->completeness(app_view(world.app, type), world.model).state == COMPLETENESS_COMPLETE)
             fail_msg("%s", type->name);
     }

@@ -666,7 +666,7 @@ static const char *const synonyms[][8] = {
     {"back", "close", "left", NULL},
     {"mark", "page down", "pause", NULL}, /* Space, in a text and in a stream, where nothing can be marked */
     {"open", "page", "member", "client", "right", NULL},
-    {"grant role", "grant permission", "attach", "grow", NULL}, /* + gives something to the selected item */
+    {"grant role", "grant permission", "attach", NULL}, /* + gives something to the selected item */
     {"file", "snapshot", NULL},
     {"bring back", "revert", NULL},
     {"add", "grant", "add role", NULL},
@@ -692,22 +692,23 @@ static bool mean_the_same(const char *a, const char *b)
     return false;
 }
 
-static void the_key_of_a_view_leads_to_it(void **state)
+static void a_digit_opens_the_same_view_from_everywhere(void **state)
 {
     (void)state;
     struct model *model = model_new(1000000000);
     struct settings settings = {.count = 0};
     const struct app_edges edges = {.context = NULL};
     struct app *app = app_new(model, &edges, glyphs_get(true), false, &settings);
-    size_t count;
-    const struct binding *common = app_common_bindings(&count);
-    for (size_t i = 0; i < VIEW_COUNT; i++)
-        for (size_t k = 0; k < BINDING_KEYS_MAX && view_types[i]->keys[k] != INPUT_NONE; k++) {
-            assert_null(app_find_binding(common, count, view_types[i]->keys[k]));
-            app_handle(app, &(struct input){.key = view_types[i]->keys[k]});
-            assert_ptr_equal(app_current(app)->type, view_types[i]);
-            app_leave(app);
+    for (uint32_t digit = '1'; digit <= '9'; digit++) {
+        app_handle(app, &(struct input){.key = digit});
+        const struct view_type *first = app_current(app)->type;
+        for (size_t i = 0; i < VIEW_COUNT; i++) {
+            if (view_types[i]->is_unlisted) continue;
+            app_switch(app, view_types[i]);
+            app_handle(app, &(struct input){.key = digit});
+            assert_ptr_equal(app_current(app)->type, first);
         }
+    }
     app_free(app);
     model_free(model);
 }
@@ -854,7 +855,7 @@ int main(void)
         cmocka_unit_test(settings_of_earlier_releases_get_todays_names),
         cmocka_unit_test(a_recording_keeps_why_a_member_was_silent),
         cmocka_unit_test(every_view_draws_at_any_size_and_changes_nothing),
-        cmocka_unit_test(the_key_of_a_view_leads_to_it),
+        cmocka_unit_test(a_digit_opens_the_same_view_from_everywhere),
         cmocka_unit_test(a_key_means_the_same_everywhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

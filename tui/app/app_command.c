@@ -271,7 +271,7 @@ static void enter_login(struct app *app, const char *user)
 static void enter_contexts(struct app *app, const char *name)
 {
     (void)name;
-    app_switch(app, &view_contexts);
+    app_open_named(app, &view_contexts);
 }
 
 /* The commands of the `:` prompt that etcdtop handles itself, because etcdctl's shell does not have them. */

@@ -1,10 +1,15 @@
-/* The help page: the keys of the visible view, what its columns and signs mean, and the other views. */
+/* The help. It opens on one screen of the keys that work now. From there, ? leads to the full page: all keys of the view,
+ * and what its columns and signs mean. */
 #include "tui/app/app_internal.h"
 
 #include "base/wrap.h"
 #include "tui/app/list.h"
 
-enum { HELP_WIDTH = 63 };
+enum {
+    HELP_WIDTH = 63,
+    LABEL_WIDTH = VIEW_HELP_CELL - VIEW_HELP_CELL_KEY - 1,
+    FRAME_ROWS = 3, /* the top line, the tabs and the bottom line */
+};
 
 static void append_entry(struct buf *out, const char *name, const char *text)
 {
@@ -47,30 +52,17 @@ static void append_legend(struct app *app, const char *legend, struct buf *out)
     }
 }
 
-static void append_views(struct app *app, struct buf *out)
+static void write_full_help(struct view *view, struct app *app, struct view *page)
 {
-    for (size_t i = 0; i < VIEW_COUNT; i++) {
-        const struct view_type *type = view_types[i];
-        if (!type->is_unlisted && app_can_show(app, type))
-            buf_printf(out, "  %-3s%-*s:%-10s%s\n", app_digit_of(app, type), VIEW_HELP_INDENT - 5,
-                       type->shown != NULL ? type->shown : "", type->name, type->help);
-    }
-}
-
-void app_show_help(struct view *view, struct app *app)
-{
-    struct view *page = app_view(app, &view_help);
     struct buf text = {0};
     buf_printf(&text, "Keys of this view (%s)\n\n", view->type->name);
     append_bindings(app, false, &text);
-
-    buf_append_string(&text, "\nViews: the digit of their tab, a shortcut, and their name\n\n");
-    append_views(app, &text);
     append_columns(view, &text);
 
     buf_append_string(&text, "\nEverywhere\n\n");
     append_bindings(app, true, &text);
-    buf_append_string(&text, "  Up Down k j  a row up or down\n"
+    buf_append_string(&text, "  1 to 9       the first view of that tab\n"
+                             "  Up Down k j  a row up or down\n"
                              "  PgUp PgDn    a page up or down\n"
                              "  Home End g G first row, last row\n"
                              "  ^Z           suspend; fg resumes\n"
@@ -88,8 +80,96 @@ void app_show_help(struct view *view, struct app *app)
                   "yellow, red\ta warning and an alert\n",
                   &text);
 
-    view_pager_start(page, "help", false);
     view_pager_append(page, buf_bytes(&text));
     buf_deinit(&text);
+}
+
+/* ---- The first screen ---- */
+
+struct working_key {
+    const char *key, *label, *help;
+};
+
+/* Collects either the common bindings that can run now, or the visible view's own. Returns their number. */
+static size_t find_working_keys(struct app *app, bool are_common, struct working_key *keys)
+{
+    const struct binding *bindings[APP_BINDINGS_MAX];
+    size_t found = 0;
+    for (size_t i = 0, count = app_bindings(app, bindings); i < count; i++) {
+        const struct binding *binding = bindings[i];
+        if (app_is_common(binding) != are_common || app_is_cursor_binding(binding)) continue;
+        if (binding->help == NULL || !app_can_run(app, binding)) continue;
+
+        const char *key =
+            binding->shown != NULL ? arena_string(app->scratch, app_shown_key(app, binding)) : ":";
+        if (key[0] != 0) keys[found++] = (struct working_key){key, app_label(app, binding), binding->help};
+    }
+    return found;
+}
+
+static void append_grid(const struct working_key *keys, size_t count, int width, struct buf *out)
+{
+    size_t columns = width > VIEW_HELP_CELL ? (size_t)(width - 1) / VIEW_HELP_CELL : 1;
+    size_t rows = (count + columns - 1) / columns;
+    for (size_t row = 0; row < rows; row++) {
+        for (size_t i = row; i < count; i += rows)
+            buf_printf(out, " %*s %-*.*s", VIEW_HELP_CELL_KEY - 1, keys[i].key, LABEL_WIDTH, LABEL_WIDTH,
+                       keys[i].label);
+        buf_append_byte(out, '\n');
+    }
+}
+
+static int count_lines(const struct buf *text)
+{
+    int lines = 0;
+    for (size_t i = 0; i < text->size; i++) lines += text->data[i] == '\n';
+    return lines;
+}
+
+/* The view's own keys get a sentence each if the screen has room for that, and otherwise only their labels. */
+static void write_working_keys(struct view *view, struct app *app, struct view *page)
+{
+    struct working_key own[APP_BINDINGS_MAX], common[APP_BINDINGS_MAX + 1];
+    size_t own_count = find_working_keys(app, false, own);
+    size_t common_count = find_working_keys(app, true, common);
+    struct buf text = {0}, end = {0};
+    if (view->type->on_typed_key == NULL)
+        common[common_count++] = (struct working_key){"1-9", .label = "open a tab"};
+
+    buf_append_string(&end, "\nEverywhere\n");
+    append_grid(common, common_count, app->width, &end);
+    buf_append_string(&end, "\n? again explains all keys, the columns and the signs\n");
+
+    view_pager_append(page, bytes_from_string(app_format(app, "Keys of this view (%s)\n", view->type->name)));
+    for (size_t i = 0; i < own_count; i++) {
+        bool is_typed = strcmp(own[i].key, ":") == 0;
+        append_entry(&text, is_typed ? app_format(app, ":%s", own[i].label) : own[i].key, own[i].help);
+    }
+    if (FRAME_ROWS + 1 + count_lines(&text) + count_lines(&end) > app->height - app_panel_rows(app)) {
+        buf_clear(&text);
+        append_grid(own, own_count, app->width, &text);
+        view_pager_begin_grid(page);
+        view_pager_append(page, buf_bytes(&text));
+    } else {
+        view_pager_append(page, buf_bytes(&text));
+        view_pager_begin_grid(page);
+    }
+    view_pager_append(page, buf_bytes(&end));
+    buf_deinit(&text);
+    buf_deinit(&end);
+}
+
+void app_show_help(struct view *view, struct app *app)
+{
+    struct view *page = app_view(app, &view_help);
+    app->is_help_full = view == page;
+    view_pager_start(page, "help", false);
+    if (app->is_help_full) {
+        app_leave(app);
+        if (app->width > 0) app_layout(app);
+        write_full_help(app_current(app), app, page);
+    } else {
+        write_working_keys(view, app, page);
+    }
     app_open(app, &view_help);
 }

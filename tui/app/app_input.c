@@ -251,14 +251,6 @@ static void handle_question(struct app *app, uint32_t key)
 
 /* ---- Keys of views ---- */
 
-static const struct view_type *view_of_key(const struct app *app, uint32_t key)
-{
-    for (size_t i = 0; i < VIEW_COUNT; i++)
-        for (size_t k = 0; k < BINDING_KEYS_MAX && view_types[i]->keys[k] != INPUT_NONE; k++)
-            if (view_types[i]->keys[k] == key) return view_types[i];
-    return app_view_of_digit(app, key);
-}
-
 static void handle_key(struct app *app, uint32_t key)
 {
     struct view *view = app_current(app);
@@ -266,8 +258,8 @@ static void handle_key(struct app *app, uint32_t key)
     const struct binding *binding = app_binding_of(app, key);
     if (binding != NULL)
         app_run_binding(app, binding);
-    else if (view_of_key(app, key) != NULL)
-        app_switch(app, view_of_key(app, key));
+    else if (app_view_of_digit(app, key) != NULL)
+        app_switch(app, app_view_of_digit(app, key));
     else if (key == INPUT_NOT_UTF8)
         app_message(app, MODEL_WARNING, "the input is not UTF-8: set your terminal to UTF-8");
     else if (key > ' ' && key < 0x7f)

@@ -26,8 +26,9 @@ struct menu_item {
     const struct binding *binding;
     const char *line;
     const char *name, *help;
-    int rank;    /* items are sorted by rank, the lowest first */
-    bool is_off; /* the action cannot run now, and `help` says why */
+    int rank;          /* items are sorted by rank, the lowest first */
+    bool is_off;       /* the action cannot run now, and `help` says why */
+    const char *digit; /* that opens the view; may be empty or NULL */
 };
 
 enum { MENU_ITEMS_MAX = 160, MENU_ROWS = 12 };
@@ -95,7 +96,8 @@ struct app {
     struct arena *scratch;
     char *sought; /* the last searched text, for n and N; or NULL */
     bool is_paused;
-    char place[96]; /* position in a recording */
+    bool is_help_full; /* the help page is the full one */
+    char place[96];    /* position in a recording */
     const struct glyphs *glyphs;
     bool read_only;
     /* The title of the snapshot or data directory that is shown; NULL for a live cluster. */
@@ -167,11 +169,12 @@ void app_draw_trail(const struct app *app, struct canvas *canvas);
 
 /* The view that the bar highlights: the visible one, or the one that it was opened from. */
 const struct view_type *app_highlighted_view(const struct app *app);
-/* The view that a tab's digit opens: the tab's first view or, if that tab is already shown, its next view.
- * NULL for other keys. */
+/* The view that a tab's digit opens, which is the tab's first. NULL for other keys. */
 const struct view_type *app_view_of_digit(const struct app *app, uint32_t key);
-/* The key of the view's tab, in app_scratch. */
+/* The digit that opens this very view, in app_scratch; "" if none does. */
 const char *app_digit_of(struct app *app, const struct view_type *type);
+/* Opens a view that the user has named. One that no tab lists opens above the visible view, to which q returns. */
+void app_open_named(struct app *app, const struct view_type *type);
 void app_step_in_bar(struct app *app, bool goes_back);
 /* Returns 1 if a row below the bar lists the current tab's views, otherwise 0. The views' own coordinates
  * ignore that row. */
@@ -180,7 +183,7 @@ int app_sibling_rows(const struct app *app);
 void app_draw_tabs(struct app *app, struct canvas *canvas);
 
 /* Returns the key bindings that all views share. A key is looked up in this order: the bindings of a focused
- * pane, of the view, of all lists, these common bindings, and last the shortcuts that open views. */
+ * pane, of the view, of all lists, these common bindings, and last the digits of the tabs. */
 const struct binding *app_common_bindings(size_t *count);
 bool app_is_common(const struct binding *binding);
 /* Returns the binding of the key, or NULL if it has none. */
@@ -229,6 +232,7 @@ bool app_leave_pane(struct view *view);
             app_why_not_follow, app_follow_label                                                             \
     }
 
+/* Opens the keys that work now or, from that page, the full help. */
 void app_show_help(struct view *view, struct app *app);
 /* Sets the theme with this name; "": the next one. */
 void app_change_theme(struct app *app, const char *name);

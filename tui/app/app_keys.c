@@ -257,7 +257,7 @@ static void run_shell(struct view *view, struct app *app)
 
 static const char *why_not_help(const struct view *view)
 {
-    return view->type == &view_help ? "this is the help" : NULL;
+    return view->type == &view_help && view->app->is_help_full ? "this is the full help" : NULL;
 }
 
 static void run_redraw(struct view *view, struct app *app)
@@ -270,7 +270,7 @@ static const struct binding common[] = {
     {{'?', INPUT_F(1)},
      "? F1",
      "help",
-     "show the keyboard shortcuts for this view",
+     "show the keys that work now; again: all keys, the columns and the signs",
      BINDING_BOTTOM,
      app_show_help,
      .why_not = why_not_help},

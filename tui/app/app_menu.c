@@ -73,13 +73,17 @@ static enum rank rank_of_name(const char *name, const char *typed)
     return is_near ? RANK_TYPO : RANK_NONE;
 }
 
-static void add_view(struct menu *menu, const struct view_type *type, const char *typed)
+static void add_view(struct app *app, const struct view_type *type, const char *typed)
 {
     enum rank rank = rank_of_name(type->name, typed);
     for (size_t i = 0; i < sizeof(type->aliases) / sizeof(type->aliases[0]); i++)
         if (rank_of_name(type->aliases[i], typed) < rank) rank = rank_of_name(type->aliases[i], typed);
     if (rank > RANK_HELP && has_words(type->help, typed)) rank = RANK_HELP;
-    add(menu, (struct menu_item){.view = type, .name = type->name, .help = type->help, .rank = rank});
+    add(&app->menu, (struct menu_item){.view = type,
+                                       .name = type->name,
+                                       .help = type->help,
+                                       .rank = rank,
+                                       .digit = arena_strdup(app->menu.arena, app_digit_of(app, type))});
 }
 
 /* Adds an action of the visible view. */
@@ -159,7 +163,7 @@ void app_menu_match(struct app *app)
     for (size_t i = 0; i < VIEW_COUNT; i++) {
         const struct view_type *type = view_types[i];
         if (!app_can_show(app, type)) continue;
-        if (!type->is_unlisted) add_view(menu, type, typed);
+        if (!type->is_unlisted) add_view(app, type, typed);
         for (size_t k = 0; k < type->binding_count && !type->is_unlisted && !app_shows(app, type); k++)
             add_action(app, type, &type->bindings[k], typed);
     }
@@ -200,7 +204,7 @@ static void choose_action(struct app *app, const struct menu_item *item)
 {
     const struct binding *binding = item->binding;
     bool is_here = item->view == NULL || app_shows(app, item->view);
-    if (!is_here) app_switch(app, item->view);
+    if (!is_here) app_open_named(app, item->view);
     if (app->width > 0) app_layout(app);
     if (is_here || (binding->flags & BINDING_ANYWHERE) != 0)
         app_run_binding(app, binding);
@@ -224,7 +228,7 @@ void app_menu_choose(struct app *app)
     else if (item.binding != NULL)
         choose_action(app, &item);
     else
-        app_switch(app, item.view);
+        app_open_named(app, item.view);
 }
 
 /* ---- Drawing ---- */
@@ -232,9 +236,7 @@ void app_menu_choose(struct app *app)
 static void draw_item(struct canvas *canvas, struct panel row, const struct menu_item *item, int names)
 {
     enum { KEY_WIDTH = 6 };
-    const char *key = item->binding != NULL ? item->binding->shown
-                      : item->view != NULL  ? item->view->shown
-                                            : NULL;
+    const char *key = item->binding != NULL ? item->binding->shown : item->digit;
     if (key != NULL) canvas_put(canvas, row.x, row.y, KEY_WIDTH, STYLE_KEY, bytes_of(key, strcspn(key, " ")));
     canvas_left(canvas, row.x + KEY_WIDTH, row.y, names, item->is_off ? STYLE_DIM : STYLE_NORMAL, item->name);
     int x = KEY_WIDTH + names + 2;

@@ -6,7 +6,7 @@
 enum {
     TAB_VIEWS = 4,
     WIDTH_FOR_NAMES = 80,
-    WIDTH_FOR_GAPS = 90, /* from this screen width on, two blanks separate the tabs */
+    WIDTH_FOR_GAPS = 90, /* from this screen width on, two blanks separate the tabs; below it, a line does */
 };
 
 static const struct view_type *const tabs[][TAB_VIEWS] = {
@@ -17,7 +17,7 @@ static const struct view_type *const tabs[][TAB_VIEWS] = {
     {&view_clients, &view_requests, &view_slow_log, &view_rules},
     {&view_members, &view_maintenance, &view_config, &view_metrics},
     {&view_raft},
-    {&view_users, &view_roles, &view_contexts, &view_commands},
+    {&view_users, &view_roles},
     {&view_leases, &view_locks},
 };
 static const char *const names[] = {"overview", "triage", "keys",  "watch", "clients",
@@ -42,13 +42,19 @@ static const struct view_type *view_in(const struct app *app, size_t slot)
     return type != NULL && app_can_show(app, type) ? type : NULL;
 }
 
-/* Returns the tab's first available view from `position` on, wrapping around; or NULL. */
-static const struct view_type *view_from(const struct app *app, size_t tab, size_t position)
+/* Returns the tab's first available view; or NULL. */
+static const struct view_type *first_view(const struct app *app, size_t tab)
 {
     const struct view_type *type = NULL;
-    for (size_t i = 0; i < TAB_VIEWS && type == NULL; i++)
-        type = view_in(app, tab * TAB_VIEWS + (position + i) % TAB_VIEWS);
+    for (size_t i = 0; i < TAB_VIEWS && type == NULL; i++) type = view_in(app, tab * TAB_VIEWS + i);
     return type;
+}
+
+static size_t count_views(const struct app *app, size_t tab)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < TAB_VIEWS; i++) count += view_in(app, tab * TAB_VIEWS + i) != NULL;
+    return count;
 }
 
 const struct view_type *app_highlighted_view(const struct app *app)
@@ -64,15 +70,24 @@ const struct view_type *app_highlighted_view(const struct app *app)
 
 const struct view_type *app_view_of_digit(const struct app *app, uint32_t key)
 {
-    size_t tab = key - '1', slot = slot_of(app_current(app)->type);
+    size_t tab = key - '1';
     if (tab >= TABS) return NULL;
-    const struct view_type *type = view_from(app, tab, slot / TAB_VIEWS == tab ? slot + 1 : 0);
+    const struct view_type *type = first_view(app, tab);
     return type != NULL ? type : tabs[tab][0]; /* app_open says why it cannot be shown */
 }
 
 const char *app_digit_of(struct app *app, const struct view_type *type)
 {
-    return app_format(app, "%.1s", digits + slot_of(type) / TAB_VIEWS);
+    size_t tab = slot_of(type) / TAB_VIEWS;
+    return tab < TABS && first_view(app, tab) == type ? app_format(app, "%c", digits[tab]) : "";
+}
+
+void app_open_named(struct app *app, const struct view_type *type)
+{
+    if (slot_of(type) < SLOTS)
+        app_switch(app, type);
+    else
+        app_open(app, type);
 }
 
 void app_step_in_bar(struct app *app, bool goes_back)
@@ -90,7 +105,7 @@ int app_sibling_rows(const struct app *app)
     enum { HEIGHT_LEAST = 12 };
     const struct view_type *type = app_current(app)->type;
     size_t slot = slot_of(type);
-    return app->height >= HEIGHT_LEAST && slot < SLOTS && view_from(app, slot / TAB_VIEWS, slot + 1) != type;
+    return app->height >= HEIGHT_LEAST && slot < SLOTS && count_views(app, slot / TAB_VIEWS) > 1;
 }
 
 /* Draws one tab, and returns the column at which the next tab starts. */
@@ -114,7 +129,7 @@ static void draw_siblings(struct app *app, struct canvas *canvas, size_t tab)
             x = draw_tab(app, canvas, (struct button){x, y, .label = type->name, .view = type},
                          app_shows(app, type));
     }
-    canvas_printf(canvas, x + 1, y, STYLE_DIM, "(%c again for the next)", digits[tab]);
+    canvas_text(canvas, x + 1, y, STYLE_DIM, "(] next, [ previous)");
 }
 
 void app_draw_tabs(struct app *app, struct canvas *canvas)
@@ -124,7 +139,7 @@ void app_draw_tabs(struct app *app, struct canvas *canvas)
     app->tab_count = 0;
     canvas_fill(canvas, 0, BAR_ROW, canvas->width, STYLE_NORMAL, " ");
     for (size_t tab = 0; tab < TABS; tab++) {
-        const struct view_type *first = view_from(app, tab, 0);
+        const struct view_type *first = first_view(app, tab);
         if (first == NULL) continue;
         const char *label = canvas->width >= WIDTH_FOR_NAMES || tab == current ? names[tab] : "";
         x = draw_tab(app, canvas,
@@ -132,6 +147,8 @@ void app_draw_tabs(struct app *app, struct canvas *canvas)
                                      .view = first},
                      tab == current);
     }
+    for (size_t i = 1; i < app->tab_count && canvas->width < WIDTH_FOR_GAPS; i++)
+        canvas_text(canvas, app->tabs[i].x - 1, BAR_ROW, STYLE_DIM, canvas->glyphs->vertical);
     canvas_band(canvas, 0, BAR_ROW, canvas->width, GROUND_BAR);
     if (app_sibling_rows(app) > 0) draw_siblings(app, canvas, current);
 }

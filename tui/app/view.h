@@ -97,9 +97,7 @@ struct view_type {
     const char *name;       /* for the title, the bottom line, the settings and the command line (:name) */
     const char *aliases[2]; /* other names on the command line, which completion does not offer; or NULL */
     bool is_unlisted;       /* the view is not offered on the command line: only other views open it */
-    /* The keys that lead here from other views, as in a binding; or none. */
-    uint32_t keys[BINDING_KEYS_MAX];
-    const char *shown, *help;
+    const char *help;       /* what it shows, for the : menu */
     /* For a view that no tab lists: the view whose tab is highlighted instead; NULL: the previous view on the
      * trail. */
     const struct view_type *parent;
@@ -246,7 +244,8 @@ bool view_transaction_is_unsent(struct view *view);
 /* Loads a command line for txn, which may be `txn if ... end`. */
 bool view_transaction_load(struct view *view, const char *line, struct buf *reason);
 
-enum { VIEW_HELP_INDENT = 15 }; /* the width of the keys on the help page */
+/* The widths on the help page: of the keys before a sentence, of a cell in a grid of keys, and of the key in a cell. */
+enum { VIEW_HELP_INDENT = 15, VIEW_HELP_CELL = 26, VIEW_HELP_CELL_KEY = 6 };
 /* The pager shows text that may still grow. With `follow`, it stays at the end until the user scrolls. */
 void view_pager_start(struct view *view, const char *title, bool follow);
 /* For text that must be read whole: until the next start, breaks lines at this width. With `shows_changes`, it also
@@ -258,6 +257,8 @@ void view_pager_set_run(struct view *view, uint64_t number);
 uint64_t view_pager_run(const struct view *view);
 /* Whether the command waits for the answer to a question. */
 void view_pager_set_asking(struct view *view, bool is_asking);
+/* For the help: the indented lines that are appended from now on are a grid of keys. */
+void view_pager_begin_grid(struct view *view);
 void view_pager_append(struct view *view, struct bytes text);
 
 /* Draws the cluster's health at the end of the top line: how many failures it tolerates and, if something is

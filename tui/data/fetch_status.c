@@ -54,8 +54,8 @@ struct completeness fetch_status_replicated(const struct model *model, struct co
                       : model->verdict.reads == MODEL_NO ? "reads are failing"
                                                          : NULL;
     if (why != NULL && list.state == COMPLETENESS_COMPLETE)
-        return completeness_stale("t shows why", "%s", why);
-    if (is_alone && list.state == COMPLETENESS_READING) return completeness_stopped("t shows why", "%s", why);
+        return completeness_stale("2 shows why", "%s", why);
+    if (is_alone && list.state == COMPLETENESS_READING) return completeness_stopped("2 shows why", "%s", why);
     return list;
 }
 

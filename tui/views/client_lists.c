@@ -205,28 +205,6 @@ void pane_request_kind(struct pane *pane, const char *label, const Cetcdpb__Requ
 
 /* ---- Actions ---- */
 
-static const struct view_type *next_list(const struct view *view)
-{
-    const struct view_type *const cycle[] = {&view_clients, &view_rules, &view_requests, &view_slow_log};
-    size_t at = 0;
-    while (cycle[at] != view->type) at++;
-    for (;;) {
-        const struct view_type *next = cycle[++at % ARRAY_COUNT(cycle)];
-        bool is_empty = next == &view_rules && app_model(view->app)->clients.rule_count == 0;
-        if (!is_empty && app_can_show(view->app, next)) return next;
-    }
-}
-
-void client_list_run_next(struct view *view, struct app *app)
-{
-    app_switch(app, next_list(view));
-}
-
-const char *client_list_next_label(const struct view *view)
-{
-    return next_list(view)->name;
-}
-
 const char *client_why_no_rule(const struct view *view, const Cetcdpb__Client *client)
 {
     if (!app_model(view->app)->clients.supports_rules) return "no member has said that it takes rules";

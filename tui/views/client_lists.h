@@ -91,15 +91,6 @@ void pane_request_kind(struct pane *pane, const char *label, const Cetcdpb__Requ
 
 /* ---- Actions ---- */
 
-/* Tab goes from the clients to the rules, if there are any, and on to the requests and the slow ones. */
-#define BINDING_NEXT_LIST                                                                                    \
-    {                                                                                                        \
-        {INPUT_TAB}, "Tab", "next", "cycle through clients, rules, requests and slow requests",              \
-            BINDING_BOTTOM, client_list_run_next, .relabel = client_list_next_label                          \
-    }
-void client_list_run_next(struct view *view, struct app *app);
-const char *client_list_next_label(const struct view *view);
-
 /* These return why no traffic rule can be made for the client, or for the prefix of these requests; NULL if
  * one can. They serve the `why_not` callbacks of bindings. */
 const char *client_why_no_rule(const struct view *view, const Cetcdpb__Client *client);

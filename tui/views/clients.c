@@ -209,14 +209,11 @@ static const struct binding bindings[] = {
      .flags = CHANGES_CLIENT,
      .run = run_revoke_leases,
      .why_not = why_no_leases},
-    BINDING_NEXT_LIST,
 };
 
 const struct view_type view_clients = {
     .name = "clients",
     .aliases = {"who"},
-    .keys = {'W'},
-    .shown = "W",
     .help = "clients, their requests, and the slowest ones",
     .legend = "indented\ta connection whose load stands out among those of its client\n"
               "dim name\tthe client has left\n"

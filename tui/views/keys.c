@@ -395,18 +395,16 @@ static void run_reveal(struct view *view, struct app *app)
         buf_append_bytes(&keys->revealed, buf_bytes(&keys->detail.key));
 }
 
-static const char *lease_label(const struct view *view)
+static const char *why_no_lease(const struct view *view)
 {
-    return keys_selected_lease((const struct keys_view *)view) != 0 ? "its lease" : "leases";
+    return keys_selected_lease((const struct keys_view *)view) != 0
+               ? NULL
+               : "there is none here; 9 lists all leases";
 }
 
 static void run_lease(struct view *view, struct app *app)
 {
-    int64_t lease = keys_selected_lease(keys_of(view));
-    if (lease != 0)
-        app_follow(app, place_of_lease(lease, app_scratch(app)));
-    else
-        app_open(app, &view_leases);
+    app_follow(app, place_of_lease(keys_selected_lease(keys_of(view)), app_scratch(app)));
 }
 
 static const char *why_no_sizes(const struct view *view)
@@ -680,13 +678,7 @@ static const struct binding bindings[] = {
      "list the deleted keys, to restore one (bring back)",
      BINDING_BOTTOM | BINDING_ANYWHERE,
      .run = run_deleted},
-    {{'l'},
-     "l",
-     "lease",
-     "go to the key's lease, or to all leases if it has none",
-     BINDING_BOTTOM,
-     .run = run_lease,
-     .relabel = lease_label},
+    {{'l'}, "l", "lease", "go to the key's lease", BINDING_BOTTOM, .run = run_lease, .why_not = why_no_lease},
     {{INPUT_F(5), INPUT_CONTROL('R')},
      "F5 ^R",
      "reload",
@@ -899,8 +891,6 @@ static void keys_deinit(struct view *view)
 
 const struct view_type view_keys = {
     .name = "keys",
-    .keys = {'K', INPUT_F(2)},
-    .shown = "K F2",
     .help = "browse the keys",
     .size = sizeof(struct keys_view),
     VIEW_BINDINGS(bindings),

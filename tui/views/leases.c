@@ -285,8 +285,6 @@ static const struct list_type leases_list = {
 
 const struct view_type view_leases = {
     .name = "leases",
-    .keys = {'l'},
-    .shown = "l",
     .help = "the leases and their keys",
     .legend = "renewed\tas the time left tells, to within a second\n"
               "not seen\tits time began with its grant, with a renewal, or with a new leader\n"

@@ -323,8 +323,6 @@ static void deinit(struct view *view)
 const struct view_type view_log = {
     .name = "log",
     .aliases = {"logs", "journal"},
-    .keys = {'J'},
-    .shown = "J",
     .help = "the log or journal of the member on this host",
     .size = sizeof(struct log_view),
     VIEW_BINDINGS(bindings),

@@ -309,8 +309,6 @@ static const struct binding bindings[] = {
 const struct view_type view_maintenance = {
     .name = "database",
     .aliases = {"maintenance", "db"},
-    .keys = {'d'},
-    .shown = "d",
     .help = "space, alarms, defragmentation",
     .size = sizeof(struct list),
     VIEW_BINDINGS(bindings),

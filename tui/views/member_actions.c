@@ -120,40 +120,13 @@ static const char *why_no_quorum(const struct view *view)
 {
     const struct model *model = app_model(view->app);
     if (model->verdict.health == MODEL_CRITICAL && model->verdict.reads != MODEL_YES)
-        return "the cluster has no quorum; t tells what to do";
+        return "the cluster has no quorum; 2 tells what to do";
     return model->members_up == 0 ? "no member answers" : NULL;
-}
-
-static const char *check_role(struct bytes answer)
-{
-    return bytes_equal(answer, BYTES_LITERAL("learner")) || bytes_equal(answer, BYTES_LITERAL("voter"))
-               ? NULL
-               : "type learner or voter";
 }
 
 static const char *name_argument(struct app *app, const char *name)
 {
     return app_format(app, "%s%s", name[0] == '-' ? "-- " : "", app_word(app, bytes_from_string(name)));
-}
-
-static void add(struct view *view, struct app *app, const char *const *answers)
-{
-    (void)view;
-    app_command(app,
-                app_format(app, "member add%s %s %s", strcmp(answers[2], "learner") == 0 ? " --learner" : "",
-                           url_option(app, answers[1]), name_argument(app, answers[0])));
-}
-
-static void run_add(struct view *view, struct app *app)
-{
-    const struct app_field fields[] = {name_field(app),
-                                       new_url_field(app, "its peer URL"),
-                                       {.label = "learner or voter",
-                                        .hint = "A voter counts towards the quorum even before it starts.",
-                                        .text = BYTES_LITERAL("learner"),
-                                        .check = check_role}};
-    (void)view;
-    app_prompt(app, fields, 3, add);
 }
 
 static void grow(struct view *view, struct app *app, const char *const *answers)
@@ -170,7 +143,7 @@ static bool is_unstarted_learner(const struct model_member *member)
 
 /* Prompts for `member grow`. If a learner has not started yet, suggests its URL, with which the command
  * resumes an interrupted earlier run. */
-static void run_grow(struct view *view, struct app *app)
+static void run_add(struct view *view, struct app *app)
 {
     const struct model_member *awaited = member_rows_selected(view);
     struct app_field fields[] = {name_field(app), new_url_field(app, "its peer URL")};
@@ -183,7 +156,7 @@ static void run_grow(struct view *view, struct app *app)
     app_prompt(app, fields, 2, grow);
 }
 
-/* ---- Replacing and moving ---- */
+/* ---- Replacing a member ---- */
 
 /* Returns the member to replace: the selected one if it seems lost. Otherwise, in a list of members without
  * marks, the first member that seems lost. NULL if there is none. */
@@ -201,9 +174,9 @@ static const char *why_not_replace(const struct view *view)
     if (why_no_quorum(view) != NULL) return why_no_quorum(view);
     if (member_to_replace(view) != NULL) return NULL;
     if (member_rows_why_not(view) != NULL) return member_rows_why_not(view);
-    if (is_unstarted_learner(member)) return "it has not started yet; + goes on with it";
-    if (member_is_unstarted(member)) return "it has never started; remove it, and grow again";
-    return "this member is still running; stop it first, or use move";
+    if (is_unstarted_learner(member)) return "it has not started yet; a goes on with it";
+    if (member_is_unstarted(member)) return "it has never started; remove it, and add it again";
+    return "this member is still running; stop it first, or use :member move";
 }
 
 static void replace(struct view *view, struct app *app, const char *const *answers)
@@ -238,31 +211,6 @@ static const char *why_not_change(const struct view *view)
     return member_rows_selected(view)->listed ? why_no_quorum(view) : "it is not in the list of members";
 }
 
-static const char *why_not_move(const struct view *view)
-{
-    const struct model_member *member = member_rows_selected(view);
-    if (why_not_change(view) != NULL) return why_not_change(view);
-    if (member_is_unstarted(member)) return "it has not started; update changes its URL";
-    return member_seems_lost(member) ? "it does not answer; replace it, or update its URL" : NULL;
-}
-
-static void move(struct view *view, struct app *app, const char *const *answers)
-{
-    const struct model_member *member = saved_member(view, app);
-    if (member != NULL)
-        app_command(app, app_format(app, "member move %s %s", member_argument(app, member),
-                                    url_option(app, answers[0])));
-}
-
-static void run_move(struct view *view, struct app *app)
-{
-    const struct model_member *member = member_rows_selected(view);
-    struct app_field field =
-        new_url_field(app, app_format(app, "peer URL of %s on its new host", member->name));
-    save_member_as_subject(view, member);
-    app_prompt(app, &field, 1, move);
-}
-
 /* ---- Changing one member ---- */
 
 static void run_saved_command(struct view *view, struct app *app)
@@ -282,22 +230,6 @@ static void run_remove(struct view *view, struct app *app)
     app_command(app, app_format(app, "member remove %" PRIx64, member_rows_selected(view)->id));
 }
 
-static const char *why_not_promote(const struct view *view)
-{
-    const struct model_member *member = member_rows_selected(view);
-    if (why_not_change(view) != NULL) return why_not_change(view);
-    if (!member->is_learner) return "this member is not a learner";
-    if (member_is_unstarted(member)) return "this learner has not started";
-    return member_seems_lost(member) ? "this learner does not answer" : NULL;
-}
-
-static void run_promote(struct view *view, struct app *app)
-{
-    const struct model_member *member = member_rows_selected(view);
-    set_subject(view, app_format(app, "member promote %" PRIx64, member->id));
-    app_ask(app, run_saved_command, "make the learner %s a voter?", model_member_label(member).text);
-}
-
 static const char *why_not_lead(const struct view *view)
 {
     const struct model_member *member = member_rows_selected(view);
@@ -313,27 +245,6 @@ static void run_lead(struct view *view, struct app *app)
     const struct model_member *member = member_rows_selected(view);
     set_subject(view, app_format(app, "move-leader %" PRIx64, member->id));
     app_ask(app, run_saved_command, "transfer leadership to %s?", model_member_label(member).text);
-}
-
-static void update(struct view *view, struct app *app, const char *const *answers)
-{
-    const struct model_member *member = saved_member(view, app);
-    if (member == NULL) return;
-    set_subject(view,
-                app_format(app, "member update %" PRIx64 " %s", member->id, url_option(app, answers[0])));
-    app_ask(app, run_saved_command, "change the peer URLs of %s to %s?", model_member_label(member).text,
-            answers[0]);
-}
-
-static void run_update(struct view *view, struct app *app)
-{
-    const struct model_member *member = member_rows_selected(view);
-    save_member_as_subject(view, member);
-    app_prompt(app,
-               &(struct app_field){.label = "peer URLs",
-                                   .text = bytes_from_string(member->peer_url),
-                                   .check = check_urls},
-               1, update);
 }
 
 /* ---- Actions on several members ---- */
@@ -380,19 +291,12 @@ void member_defragment(struct view *view, struct app *app)
 #define CHANGES (BINDING_CHANGES | BINDING_ROOT)
 
 const struct binding member_actions[MEMBER_ACTIONS] = {
-    LIST_ADD("add a member as a learner or a voter, and show the settings to start it with", CHANGES, run_add,
+    LIST_ADD("add a member safely (grow), step by step: it votes once it has caught up", CHANGES, run_add,
              why_no_quorum),
-    LIST_EDIT("replace, promote or move the member, make it the leader, or update its peer URLs", CHANGES,
+    LIST_EDIT("replace or defragment the member, make it the leader, or ask whether it may stop", CHANGES,
               app_offer_edits, why_not_change),
     LIST_DELETE("remove", "remove (delete) the selected member from the cluster; asks first", CHANGES,
                 run_remove, why_not_remove),
-    {{'p'},
-     "p",
-     "promote",
-     "make a learner a voter",
-     CHANGES | BINDING_BOTTOM | BINDING_EDITS,
-     run_promote,
-     .why_not = why_not_promote},
     {{'L'},
      "L",
      "lead",
@@ -407,23 +311,6 @@ const struct binding member_actions[MEMBER_ACTIONS] = {
      CHANGES | BINDING_BOTTOM | BINDING_EDITS | BINDING_ANYWHERE,
      run_replace,
      .why_not = why_not_replace},
-    {{'+'},
-     "+",
-     "grow",
-     "add a member safely, step by step: it votes once it has caught up",
-     CHANGES | BINDING_BOTTOM | BINDING_ANYWHERE,
-     run_grow,
-     .why_not = why_no_quorum},
-    {.label = "update",
-     .help = "change the member's peer URLs",
-     .flags = CHANGES | BINDING_EDITS,
-     .run = run_update,
-     .why_not = why_not_change},
-    {.label = "move",
-     .help = "move the member to a new host, step by step; it votes until the new one does",
-     .flags = CHANGES | BINDING_EDITS,
-     .run = run_move,
-     .why_not = why_not_move},
     MEMBER_DEFRAGMENT(BINDING_EDITS),
     {.label = "ok-to-stop",
      .help = "ask whether the selected member, or the marked ones together, may be stopped or restarted",

@@ -5,7 +5,7 @@
 
 #include "tui/app/view.h"
 
-enum { MEMBER_ACTIONS = 11 };
+enum { MEMBER_ACTIONS = 7 };
 extern const struct binding member_actions[MEMBER_ACTIONS];
 
 /* What the database view shares with them. */

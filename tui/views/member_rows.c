@@ -165,7 +165,7 @@ void member_describe_trouble(const struct model *model, const struct model_membe
 
     member_describe_replacing(member, pane);
     if (member_may_change(pane->app) && member_is_unstarted(member) && member->is_learner)
-        pane_say(pane, "to go on", STYLE_WARNING, "+ shows its settings, waits for it, and makes it a voter");
+        pane_say(pane, "to go on", STYLE_WARNING, "a shows its settings, waits for it, and makes it a voter");
 }
 
 void member_describe_stopping(const struct model *model, const struct model_member *member, struct pane *pane)

@@ -152,8 +152,6 @@ static const struct list_type members_list = {
 
 const struct view_type view_members = {
     .name = "members",
-    .keys = {'m'},
-    .shown = "m",
     .help = "view and change the members",
     .size = sizeof(struct list),
     VIEW_BINDINGS(member_actions),

@@ -271,8 +271,6 @@ static void deinit(struct view *view)
 
 const struct view_type view_metrics = {
     .name = "metrics",
-    .keys = {'M', 'v'},
-    .shown = "M v",
     .help = "every metric of a member",
     .size = sizeof(struct metrics),
     VIEW_BINDINGS(bindings),

@@ -322,7 +322,7 @@ static void run_copy(struct view *view, struct app *app)
 static const char *why_not_mark(const struct view *view)
 {
     (void)view;
-    return "nothing here acts on several members; m lists them with their actions";
+    return "nothing here acts on several members; 6 lists them with their actions";
 }
 
 static const struct binding bindings[] = {
@@ -363,8 +363,6 @@ static const struct list_type overview_list = {
 
 const struct view_type view_overview = {
     .name = "overview",
-    .keys = {'O'},
-    .shown = "O",
     .help = "the cluster at a glance",
     .size = sizeof(struct overview),
     VIEW_BINDINGS(bindings),

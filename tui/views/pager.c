@@ -24,6 +24,7 @@ struct pager {
     bool is_asking;
     size_t wrap_width;  /* 0: long lines are cut */
     bool shows_changes; /* lines that begin with + or - are coloured */
+    size_t grid_start;  /* in the help: the first line of the grid of keys; SIZE_MAX: none */
     uint64_t run;       /* the number of the command whose output this is; 0: none */
 };
 
@@ -66,6 +67,7 @@ void view_pager_start(struct view *view, const char *title, bool follow)
     pager->is_full = pager->is_asking = pager->shows_changes = false;
     pager->wrap_width = 0;
     pager->run = 0;
+    pager->grid_start = SIZE_MAX;
     view_set_filter(view, "");
 }
 
@@ -88,6 +90,11 @@ uint64_t view_pager_run(const struct view *view)
 void view_pager_set_asking(struct view *view, bool is_asking)
 {
     pager_of(view)->is_asking = is_asking;
+}
+
+void view_pager_begin_grid(struct view *view)
+{
+    pager_of(view)->grid_start = pager_of(view)->line_count;
 }
 
 /* At a blank, if there is one near the end. */
@@ -150,12 +157,15 @@ static enum style style_of(const struct pager *pager, size_t line)
 }
 
 /* In the help, a heading is not indented, and all other lines begin with the column of keys. */
-static void style_help(struct canvas *canvas, int y, struct bytes line)
+static void style_help(struct canvas *canvas, int y, struct bytes line, bool is_in_grid)
 {
     if (!bytes_starts_with(line, BYTES_LITERAL(" ")))
         canvas_restyle(canvas, 1, y, (int)line.size, STYLE_HEADING);
-    else
+    else if (!is_in_grid)
         canvas_restyle(canvas, 1, y, VIEW_HELP_INDENT, STYLE_KEY);
+    else
+        for (int x = 1; x < (int)line.size; x += VIEW_HELP_CELL)
+            canvas_restyle(canvas, x, y, VIEW_HELP_CELL_KEY, STYLE_KEY);
 }
 
 static const char *text_for_empty(const struct pager *pager)
@@ -185,7 +195,9 @@ static void pager_draw(const struct view *view, const struct model *model, struc
         while (cut > 0 && cut < line.size && (line.data[cut] & 0xc0) == 0x80) cut++;
         canvas_put(canvas, 1, PAGER_HEADER + (int)i, canvas->width - 1,
                    style_of(pager, pager->shown[pager->top + i]), bytes_of(line.data + cut, line.size - cut));
-        if (view->type == &view_help && cut == 0) style_help(canvas, PAGER_HEADER + (int)i, line);
+        if (view->type == &view_help && cut == 0)
+            style_help(canvas, PAGER_HEADER + (int)i, line,
+                       pager->shown[pager->top + i] >= pager->grid_start);
     }
 }
 

@@ -140,7 +140,7 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
         return;
     }
 
-    panel_remark(canvas, panel, x, STYLE_DIM, "t shows the evidence");
+    panel_remark(canvas, panel, x, STYLE_DIM, "2 shows the evidence");
     bool wraps = has_second_row(model, area.width) && area.height > (count > 1 ? 2 : 1);
     /* Divide the rows by priority: the first few findings, then the advice, and then the remaining
      * findings. */

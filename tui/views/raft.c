@@ -351,8 +351,6 @@ static void answer(struct view *view, const struct key_answer *answer)
 
 const struct view_type view_raft = {
     .name = "raft",
-    .keys = {'r'},
-    .shown = "r",
     .help = "each member's progress in the log",
     .size = sizeof(struct raft_view),
     LIST(raft_list),

@@ -110,7 +110,6 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM | BINDING_CHANGES | BINDING_ROOT | BINDING_ROW,
      run_rule,
      .why_not = why_no_rule},
-    BINDING_NEXT_LIST,
 };
 
 const struct view_type view_requests = {

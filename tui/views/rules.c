@@ -98,7 +98,6 @@ static const struct binding bindings[] = {
              run_add, .why_not = why_not_add),
     LIST_DELETE("remove", "remove the rule; Enter confirms", BINDING_CHANGES | BINDING_ROOT | BINDING_ROW,
                 run_remove),
-    BINDING_NEXT_LIST,
 };
 
 const struct view_type view_rules = {

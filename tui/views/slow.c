@@ -105,12 +105,9 @@ static const struct list_type slow_list = {
     .describe = describe,
 };
 
-static const struct binding bindings[] = {BINDING_NEXT_LIST};
-
 const struct view_type view_slow_log = {
     .name = "slow",
     .help = "the slowest recent requests",
-    VIEW_BINDINGS(bindings),
     CLIENT_LIST(slow_list),
     .next_request = next_request,
 };

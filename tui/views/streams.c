@@ -140,8 +140,6 @@ static const struct binding bindings[] = {
 
 const struct view_type view_streams = {
     .name = "streams",
-    .keys = {'w'},
-    .shown = "w",
     .help = "the watches that you have opened here",
     .size = sizeof(struct list),
     VIEW_BINDINGS(bindings),

@@ -375,8 +375,6 @@ static const struct binding bindings[] = {
 
 const struct view_type view_timeline = {
     .name = "timeline",
-    .keys = {'H'},
-    .shown = "H",
     .help = "what has happened: incidents with their causes",
     .legend = "lanes\teach member's state over time; a gap is a time that no log or recorder covers\n"
               "red\tcalls of clients have failed\n"

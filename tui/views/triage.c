@@ -51,7 +51,7 @@ static struct completeness fill(struct list *list, const struct model *model)
     list_remark(list, "%zu finding%s", model->finding_count, model->finding_count == 1 ? "" : "s");
     if (model->finding_count > 0) return state;
     triage_checks_note(list);
-    list_note(list, STYLE_DIM, "H shows the timeline of what has happened before");
+    list_note(list, STYLE_DIM, "] shows the timeline of what has happened before");
     return state;
 }
 
@@ -224,8 +224,6 @@ static const struct binding bindings[] = {
 
 const struct view_type view_triage = {
     .name = "triage",
-    .keys = {'t'},
-    .shown = "t",
     .help = "what is wrong, and what to do",
     .legend = "red\ta critical finding\n"
               "yellow\ta warning; other findings are notes\n"

@@ -239,8 +239,6 @@ static void deinit(struct view *view)
 
 const struct view_type view_users = {
     .name = "users",
-    .keys = {'u'},
-    .shown = "u",
     .help = "the users, and what they may read and write",
     .size = sizeof(struct auth),
     .legend = AUTH_LEGEND,

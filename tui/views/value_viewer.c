@@ -530,18 +530,15 @@ static void run_watch(struct view *view, struct app *app)
     app_watch(app, buf_bytes(&viewer_of(view)->cursor.key), BYTES_EMPTY);
 }
 
-static const char *lease_label(const struct view *view)
+static const char *why_no_lease(const struct view *view)
 {
-    return ((const struct viewer *)view)->cursor.shown.lease != 0 ? "its lease" : "leases";
+    return ((const struct viewer *)view)->cursor.shown.lease != 0 ? NULL
+                                                                  : "there is none here; 9 lists all leases";
 }
 
 static void run_lease(struct view *view, struct app *app)
 {
-    int64_t lease = viewer_of(view)->cursor.shown.lease;
-    if (lease != 0)
-        app_follow(app, place_of_lease(lease, app_scratch(app)));
-    else
-        app_open(app, &view_leases);
+    app_follow(app, place_of_lease(viewer_of(view)->cursor.shown.lease, app_scratch(app)));
 }
 
 static void run_reload(struct view *view, struct app *app)
@@ -646,10 +643,10 @@ static const struct binding bindings[] = {
     {{'l'},
      "l",
      "lease",
-     "go to the lease of this version, or to all leases if it has none",
+     "go to the lease of this version",
      BINDING_BOTTOM,
      .run = run_lease,
-     .relabel = lease_label},
+     .why_not = why_no_lease},
     {{'y'},
      "y",
      "copy",
