@@ -6,17 +6,10 @@
 #include "backend/backend.h"
 #include "base/wire.h"
 
-/* Call this after every change of a user or a role: increases the revision and discards cached
- * permissions. */
-static void commit(struct auth_store *store)
-{
-    auth_write_revision(store);
-    auth_forget_ranges(store);
-}
-
-static void write_user(struct auth_store *store, const struct auth_user *user)
+static void write_user(struct auth_store *store, struct auth_user *user)
 {
     struct buf row = {0};
+    auth_user_changed(store, user);
     wire_bytes_field_nonempty(&row, USER_NAME, user->name);
     wire_bytes_field_nonempty(&row, USER_PASSWORD, user->password);
     for (size_t i = 0; i < user->role_count; i++) wire_bytes_field(&row, USER_ROLES, user->roles[i]);
@@ -29,19 +22,10 @@ static void write_user(struct auth_store *store, const struct auth_user *user)
     buf_deinit(&row);
 }
 
-static void write_role(struct auth_store *store, const struct auth_role *role)
+static void write_role(struct auth_store *store, struct auth_role *role)
 {
-    struct buf row = {0};
-    wire_bytes_field_nonempty(&row, ROLE_NAME, role->name);
-    for (size_t i = 0; i < role->permission_count; i++) {
-        size_t mark = wire_message_begin(&row, ROLE_PERMISSIONS);
-        wire_uint_field_nonzero(&row, PERMISSION_TYPE, role->permissions[i].type);
-        wire_bytes_field_nonempty(&row, PERMISSION_KEY, role->permissions[i].key);
-        wire_bytes_field_nonempty(&row, PERMISSION_END, role->permissions[i].range_end);
-        wire_message_end(&row, mark);
-    }
-    backend_put(store->backend, BUCKET_AUTH_ROLES, role->name, buf_bytes(&row));
-    buf_deinit(&row);
+    auth_role_changed(store, role);
+    backend_put(store->backend, BUCKET_AUTH_ROLES, role->name, buf_bytes(&role->row));
 }
 
 /* ---- enabling and disabling ---- */
@@ -90,7 +74,7 @@ enum api_error auth_user_add(struct auth_store *store, const struct auth_new_use
     user->no_password = added->no_password;
     if (!added->no_password) auth_user_set_password(user, added->password);
     write_user(store, user);
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "added a user", LOG_BYTES("user-name", user->name));
     return API_OK;
 }
@@ -106,7 +90,7 @@ enum api_error auth_user_delete(struct auth_store *store, struct bytes name)
     if (!found) return API_ERROR_USER_NOT_FOUND;
     backend_delete(store->backend, BUCKET_AUTH_USERS, name);
     auth_user_remove(store, place);
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "deleted a user", LOG_BYTES("user-name", name));
     return API_OK;
 }
@@ -119,7 +103,7 @@ enum api_error auth_user_change_password(struct auth_store *store, struct bytes 
     struct auth_user *user = store->users[place];
     auth_user_set_password(user, user->no_password ? BYTES_EMPTY : password);
     write_user(store, user);
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "changed a password of a user", LOG_BYTES("user-name", name));
     return API_OK;
 }
@@ -136,7 +120,7 @@ enum api_error auth_user_grant_role(struct auth_store *store, struct bytes name,
         return API_OK;
     }
     write_user(store, store->users[place]);
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "granted a role to a user", LOG_BYTES("user-name", name),
              LOG_BYTES("added-role-name", role));
     return API_OK;
@@ -154,7 +138,7 @@ enum api_error auth_user_revoke_role(struct auth_store *store, struct bytes name
     if (!found) return API_ERROR_USER_NOT_FOUND;
     if (!auth_user_drop_role(store->users[place], role)) return API_ERROR_ROLE_NOT_GRANTED;
     write_user(store, store->users[place]);
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "revoked a role from a user", LOG_BYTES("user-name", name),
              LOG_BYTES("revoked-role-name", role));
     return API_OK;
@@ -170,7 +154,7 @@ enum api_error auth_role_add(struct auth_store *store, struct bytes name)
     size_t place = auth_role_place(store, name, &found);
     if (found) return API_ERROR_ROLE_ALREADY_EXIST;
     write_role(store, auth_role_insert(store, place, name));
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "created a role", LOG_BYTES("role-name", name));
     return API_OK;
 }
@@ -188,7 +172,7 @@ enum api_error auth_role_delete(struct auth_store *store, struct bytes name)
     auth_role_remove(store, place);
     for (size_t i = 0; i < store->user_count; i++)
         if (auth_user_drop_role(store->users[i], name)) write_user(store, store->users[i]);
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "deleted a role", LOG_BYTES("role-name", name));
     return API_OK;
 }
@@ -199,15 +183,29 @@ bool auth_is_range(struct bytes key, struct bytes range_end)
     return range_end.size == 0 || key_is_open_end(range_end) || bytes_compare(key, range_end) < 0;
 }
 
-struct auth_permission *auth_replaced_permission(const struct auth_role *role,
-                                                 const struct auth_permission *granted)
+/* The position of the first permission on this key or, if `after` is set, behind the last one. */
+static size_t permission_place(const struct auth_role *role, struct bytes key, bool after)
 {
-    for (size_t i = 0; i < role->permission_count; i++) {
-        struct auth_permission *present = &role->permissions[i];
-        if (bytes_equal(present->key, granted->key))
-            return bytes_equal(present->range_end, granted->range_end) ? present : NULL;
+    size_t low = 0, high = role->permission_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = bytes_compare(role->permissions[middle].key, key);
+        if (order < 0 || (order == 0 && after))
+            low = middle + 1;
+        else
+            high = middle;
     }
-    return NULL;
+    return low;
+}
+
+const struct auth_permission *auth_replaced_permission(const struct auth_role *role,
+                                                       const struct auth_permission *granted)
+{
+    size_t place = permission_place(role, granted->key, false);
+    if (place == role->permission_count) return NULL;
+    const struct auth_permission *first = &role->permissions[place];
+    return bytes_equal(first->key, granted->key) && bytes_equal(first->range_end, granted->range_end) ? first
+                                                                                                      : NULL;
 }
 
 static const char *type_name(uint64_t type)
@@ -224,15 +222,19 @@ enum api_error auth_role_grant_permission(struct auth_store *store, struct bytes
     size_t place = auth_role_place(store, name, &found);
     if (!found) return API_ERROR_ROLE_NOT_FOUND;
     struct auth_role *role = store->roles[place];
-    struct auth_permission *present = auth_replaced_permission(role, granted);
+    const struct auth_permission *present = auth_replaced_permission(role, granted);
     if (present != NULL) {
-        present->type = granted->type;
+        size_t replaced = (size_t)(present - role->permissions);
+        auth_role_remove_permission(role, replaced);
+        auth_role_insert_permission(role, replaced, granted);
+    } else if (order == AUTH_ORDER_STABLE || permission_order_is_stable(role->permission_count + 1)) {
+        auth_role_insert_permission(role, permission_place(role, granted->key, true), granted);
     } else {
         auth_role_insert_permission(role, role->permission_count, granted);
-        permission_order_sort(role->permissions, role->permission_count, order);
+        auth_role_sort_permissions(role);
     }
     write_role(store, role);
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "granted/updated a permission to a user", LOG_BYTES("user-name", name),
              LOG_STRING("permission-name", type_name(granted->type)), LOG_BYTES("key", granted->key),
              LOG_BYTES("range-end", granted->range_end));
@@ -247,13 +249,12 @@ enum api_error auth_role_revoke_permission(struct auth_store *store, struct byte
     if (!found) return API_ERROR_ROLE_NOT_FOUND;
     struct auth_role *role = store->roles[place];
     size_t before = role->permission_count;
-    for (size_t i = before; i-- > 0;)
-        if (bytes_equal(role->permissions[i].key, key) &&
-            bytes_equal(role->permissions[i].range_end, range_end))
-            auth_role_remove_permission(role, i);
+    size_t first = permission_place(role, key, false);
+    for (size_t i = permission_place(role, key, true); i-- > first;)
+        if (bytes_equal(role->permissions[i].range_end, range_end)) auth_role_remove_permission(role, i);
     if (role->permission_count == before) return API_ERROR_PERMISSION_NOT_GRANTED;
     write_role(store, role);
-    commit(store);
+    auth_write_revision(store);
     log_info(store->logger, "revoked a permission on range", LOG_BYTES("role-name", name),
              LOG_BYTES("key", key), LOG_BYTES("range-end", range_end));
     return API_OK;

@@ -3,7 +3,6 @@
 #include "base/memory.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 /* Nodes are numbered from 1. 0 is the black node that serves as every leaf. */
 enum { LEAF };
@@ -16,9 +15,9 @@ struct node {
     bool is_red;
 };
 
-struct tree {
-    struct node *nodes;
+struct auth_interval_tree {
     size_t root;
+    struct node nodes[];
 };
 
 /* An empty string is greater than all others. */
@@ -29,13 +28,13 @@ static int compare(struct bytes a, struct bytes b)
 }
 
 /* Compares only `begin`, like etcd up to 3.6. */
-static enum side side_of(const struct tree *tree, const struct auth_range *range, size_t node)
+static enum side side_of(const struct auth_interval_tree *tree, const struct auth_range *range, size_t node)
 {
     return compare(range->begin, tree->nodes[node].range.begin) < 0 ? LEFT : RIGHT;
 }
 
 /* Moves `node` down on this side, and its child from the other side up. */
-static void rotate(struct tree *tree, size_t node, enum side side)
+static void rotate(struct auth_interval_tree *tree, size_t node, enum side side)
 {
     struct node *nodes = tree->nodes;
     size_t up = nodes[node].child[!side], parent = nodes[node].parent;
@@ -51,7 +50,7 @@ static void rotate(struct tree *tree, size_t node, enum side side)
     nodes[node].parent = up;
 }
 
-static void balance(struct tree *tree, size_t node)
+static void balance(struct auth_interval_tree *tree, size_t node)
 {
     struct node *nodes = tree->nodes;
     while (nodes[nodes[node].parent].is_red) {
@@ -77,7 +76,7 @@ static void balance(struct tree *tree, size_t node)
     nodes[tree->root].is_red = false;
 }
 
-static void insert(struct tree *tree, size_t number, const struct auth_range *range)
+static void insert(struct auth_interval_tree *tree, size_t number, const struct auth_range *range)
 {
     size_t parent = LEAF;
     tree->nodes[number] = (struct node){.range = *range, .is_red = true};
@@ -92,7 +91,7 @@ static void insert(struct tree *tree, size_t number, const struct auth_range *ra
 }
 
 /* The recursion is as deep as the tree, which is balanced. */
-static bool finds(const struct tree *tree, size_t number, struct bytes key, struct bytes end)
+static bool finds(const struct auth_interval_tree *tree, size_t number, struct bytes key, struct bytes end)
 {
     if (number == LEAF) return false;
     const struct node *node = &tree->nodes[number];
@@ -105,13 +104,15 @@ static bool finds(const struct tree *tree, size_t number, struct bytes key, stru
     return finds(tree, node->child[LEFT], key, end) || finds(tree, node->child[RIGHT], key, end);
 }
 
-bool auth_interval_tree_finds(const struct auth_range *ranges, size_t count, struct bytes key,
-                              struct bytes end)
+struct auth_interval_tree *auth_interval_tree_new(const struct auth_range *ranges, size_t count)
 {
-    struct tree tree = {.nodes = mem_zalloc(count + 1, sizeof(*tree.nodes))};
+    struct auth_interval_tree *tree = mem_zalloc(1, sizeof(*tree) + (count + 1) * sizeof(struct node));
+    for (size_t i = 0; i < count; i++) insert(tree, i + 1, &ranges[i]);
+    return tree;
+}
+
+bool auth_interval_tree_finds(const struct auth_interval_tree *tree, struct bytes key, struct bytes end)
+{
     assert(bytes_compare(end, key) <= 0);
-    for (size_t i = 0; i < count; i++) insert(&tree, i + 1, &ranges[i]);
-    bool found = finds(&tree, tree.root, key, end);
-    free(tree.nodes);
-    return found;
+    return finds(tree, tree->root, key, end);
 }

@@ -14,8 +14,9 @@
 #include "auth/ranges.h"
 
 /* `ranges` must be in the order in which etcd inserts them, including empty ones. An empty begin or end is
- * greater than all keys. `end` must not be greater than `key`. */
-bool auth_interval_tree_finds(const struct auth_range *ranges, size_t count, struct bytes key,
-                              struct bytes end);
+ * greater than all keys. The tree borrows their keys. Release it with free(). */
+struct auth_interval_tree *auth_interval_tree_new(const struct auth_range *ranges, size_t count);
+/* `end` must not be greater than `key`. */
+bool auth_interval_tree_finds(const struct auth_interval_tree *tree, struct bytes key, struct bytes end);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { INSERTION_MAX = 12, QUICKSORT_MAX = 49, OLD_GO_STABLE_MAX = 6 };
@@ -114,12 +115,15 @@ static void quicksort(struct sorting *sorting, item *items, size_t count)
     sort_stably(items, count);
 }
 
-void permission_order_sort(struct auth_permission *permissions, size_t count, enum auth_order order)
+bool permission_order_is_stable(size_t count)
 {
-    if (order == AUTH_ORDER_ETCD && count <= QUICKSORT_MAX)
-        quicksort(&(struct sorting){.begin = permissions}, permissions, count);
-    else
-        sort_stably(permissions, count);
+    return count <= INSERTION_MAX || count > QUICKSORT_MAX;
+}
+
+void permission_order_sort(struct auth_permission *permissions, size_t count)
+{
+    assert(!permission_order_is_stable(count));
+    quicksort(&(struct sorting){.begin = permissions}, permissions, count);
 }
 
 static bool grant_the_same(const item *one, const item *other)

@@ -9,8 +9,11 @@
 
 #include "auth/store.h"
 
-/* Sorts the permissions after a grant has appended one. All but that last one must already be in order. */
-void permission_order_sort(struct auth_permission *permissions, size_t count, enum auth_order order);
+/* Whether etcd always puts a new permission behind the others on its key, in a role that then has this many. */
+bool permission_order_is_stable(size_t count);
+/* For the other roles: sorts the permissions after a grant has appended one. All but that last one must already be in
+ * order. */
+void permission_order_sort(struct auth_permission *permissions, size_t count);
 
 /* Which other implementations might order the permissions differently than AUTH_ORDER_ETCD. */
 struct permission_order_doubts {

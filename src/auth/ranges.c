@@ -12,6 +12,7 @@ void auth_ranges_deinit(struct auth_ranges *ranges)
 {
     free(ranges->items);
     free(ranges->added);
+    free(ranges->tree);
     arena_free(ranges->arena);
     *ranges = (struct auth_ranges){0};
 }
@@ -45,6 +46,14 @@ static int by_begin(const void *a, const void *b)
     return bytes_compare(((const struct auth_range *)a)->begin, ((const struct auth_range *)b)->begin);
 }
 
+/* The ranges of a single role are. */
+static bool is_sorted(const struct auth_ranges *ranges)
+{
+    for (size_t i = 1; i < ranges->count; i++)
+        if (by_begin(&ranges->items[i - 1], &ranges->items[i]) > 0) return false;
+    return true;
+}
+
 /* Whether `range` extends to the start of `next`, which does not begin before it. */
 static bool touches(const struct auth_range *range, const struct auth_range *next)
 {
@@ -57,7 +66,7 @@ void auth_ranges_merge(struct auth_ranges *ranges)
     for (size_t i = 0; i < ranges->added_count; i++)
         if (!is_empty(&ranges->added[i])) ranges->items[ranges->count++] = ranges->added[i];
     if (ranges->count == 0) return;
-    qsort(ranges->items, ranges->count, sizeof(*ranges->items), by_begin);
+    if (!is_sorted(ranges)) qsort(ranges->items, ranges->count, sizeof(*ranges->items), by_begin);
     size_t last = 0;
     for (size_t i = 1; i < ranges->count; i++) {
         struct auth_range *range = &ranges->items[last], *next = &ranges->items[i];
@@ -94,12 +103,14 @@ bool auth_ranges_end(const struct auth_ranges *ranges, struct bytes key, struct 
     return !range->is_open;
 }
 
-bool auth_ranges_cover(const struct auth_ranges *ranges, struct bytes key, struct bytes range_end)
+bool auth_ranges_cover(struct auth_ranges *ranges, struct bytes key, struct bytes range_end)
 {
     bool is_range = range_end.size > 0 && !key_is_open_end(range_end);
     if (key.size == 0) return false;
-    if (is_range && bytes_compare(range_end, key) <= 0)
-        return auth_interval_tree_finds(ranges->added, ranges->added_count, key, range_end);
+    if (is_range && bytes_compare(range_end, key) <= 0) {
+        if (ranges->tree == NULL) ranges->tree = auth_interval_tree_new(ranges->added, ranges->added_count);
+        return auth_interval_tree_finds(ranges->tree, key, range_end);
+    }
     const struct auth_range *range = find(ranges, key);
     if (range == NULL) return false;
     if (range->is_open) return true;

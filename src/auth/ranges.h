@@ -16,6 +16,8 @@
 
 #include "base/arena.h"
 
+struct auth_interval_tree;
+
 struct auth_range {
     struct bytes begin;
     struct bytes end; /* first key after the range; unused if is_open */
@@ -28,7 +30,8 @@ struct auth_ranges {
     size_t count;
     struct auth_range *added; /* in the order in which they were added: see interval_tree.h */
     size_t added_count, capacity;
-    struct arena *arena; /* holds the ends of single keys */
+    struct auth_interval_tree *tree; /* of `added`; NULL until an empty range is checked */
+    struct arena *arena;             /* holds the ends of single keys */
 };
 
 void auth_ranges_deinit(struct auth_ranges *ranges);
@@ -38,7 +41,7 @@ void auth_ranges_add(struct auth_ranges *ranges, struct bytes key, struct bytes 
 void auth_ranges_merge(struct auth_ranges *ranges);
 /* Whether the set contains every key of the range. If the range is empty because its end is not greater than
  * its key, the result is that of etcd, which may differ from the result for its key (interval_tree.h). */
-bool auth_ranges_cover(const struct auth_ranges *ranges, struct bytes key, struct bytes range_end);
+bool auth_ranges_cover(struct auth_ranges *ranges, struct bytes key, struct bytes range_end);
 /* Finds the first key after `key`, which is in the set, that is not in it. Returns false if there is none. */
 bool auth_ranges_end(const struct auth_ranges *ranges, struct bytes key, struct bytes *end);
 

@@ -1,6 +1,7 @@
 #include "auth/store.h"
 
 #include "api/canonical.h"
+#include "auth/permission_order.h"
 #include "auth/store_internal.h"
 #include "backend/backend.h"
 #include "base/array.h"
@@ -46,6 +47,7 @@ static void free_role(struct auth_role *role)
     auth_bytes_free(&role->name);
     while (role->permission_count > 0) auth_role_remove_permission(role, role->permission_count - 1);
     free(role->permissions);
+    buf_deinit(&role->row);
     free(role);
 }
 
@@ -53,6 +55,39 @@ static void forget_all(struct auth_store *store)
 {
     while (store->user_count > 0) free_user(store->users[--store->user_count]);
     while (store->role_count > 0) free_role(store->roles[--store->role_count]);
+}
+
+/* ---- digests ---- */
+
+static uint64_t digest_with(uint64_t digest, struct bytes part)
+{
+    return digest_of_pair(digest, crc32c(0, part.data, part.size));
+}
+
+static uint64_t digest_of_permission(const struct auth_permission *permission)
+{
+    return digest_with(digest_with(permission->type, permission->key), permission->range_end);
+}
+
+void auth_user_changed(struct auth_store *store, struct auth_user *user)
+{
+    store->users_digest -= user->digest;
+    user->digest = digest_with(user->roles_digest, user->name);
+    store->users_digest += user->digest;
+    user->changed_at = ++store->changes;
+}
+
+void auth_role_changed(struct auth_store *store, struct auth_role *role)
+{
+    store->roles_digest -= role->digest;
+    role->digest = digest_with(role->permissions_digest, role->name);
+    store->roles_digest += role->digest;
+    role->changed_at = ++store->changes;
+}
+
+uint64_t auth_digest(const struct auth_store *store)
+{
+    return digest_of_pair(store->users_digest, store->roles_digest) + store->is_enabled;
 }
 
 /* ---- sorted arrays ---- */
@@ -107,6 +142,7 @@ struct auth_role *auth_role_insert(struct auth_store *store, size_t place, struc
 {
     struct auth_role *role = mem_zalloc(1, sizeof(*role));
     role->name = auth_bytes_copy(name);
+    wire_bytes_field_nonempty(&role->row, ROLE_NAME, name);
     store->roles = open_gap(store->roles, store->role_count, sizeof(*store->roles), place);
     store->roles[place] = role;
     store->role_count++;
@@ -115,6 +151,7 @@ struct auth_role *auth_role_insert(struct auth_store *store, size_t place, struc
 
 void auth_user_remove(struct auth_store *store, size_t place)
 {
+    store->users_digest -= store->users[place]->digest;
     free_user(store->users[place]);
     store->user_count--;
     memmove(store->users + place, store->users + place + 1,
@@ -123,6 +160,7 @@ void auth_user_remove(struct auth_store *store, size_t place)
 
 void auth_role_remove(struct auth_store *store, size_t place)
 {
+    store->roles_digest -= store->roles[place]->digest;
     free_role(store->roles[place]);
     store->role_count--;
     memmove(store->roles + place, store->roles + place + 1,
@@ -151,6 +189,7 @@ bool auth_user_add_role(struct auth_user *user, struct bytes role)
     user->roles = open_gap(user->roles, user->role_count, sizeof(*user->roles), place);
     user->roles[place] = auth_bytes_copy(role);
     user->role_count++;
+    user->roles_digest += digest_with(0, role);
     return true;
 }
 
@@ -159,32 +198,79 @@ bool auth_user_drop_role(struct auth_user *user, struct bytes role)
     bool found;
     size_t place = role_name_place(user, role, &found);
     if (!found) return false;
+    user->roles_digest -= digest_with(0, role);
     auth_bytes_free(&user->roles[place]);
     user->role_count--;
     memmove(user->roles + place, user->roles + place + 1, (user->role_count - place) * sizeof(*user->roles));
     return true;
 }
 
+static void encode_permission(struct buf *out, const struct auth_permission *permission)
+{
+    size_t mark = wire_message_begin(out, ROLE_PERMISSIONS);
+    wire_uint_field_nonzero(out, PERMISSION_TYPE, permission->type);
+    wire_bytes_field_nonempty(out, PERMISSION_KEY, permission->key);
+    wire_bytes_field_nonempty(out, PERMISSION_END, permission->range_end);
+    wire_message_end(out, mark);
+}
+
+static size_t row_offset(const struct auth_role *role, size_t place)
+{
+    return place < role->permission_count ? role->permissions[place].row_offset : role->row.size;
+}
+
+/* Moves the permissions from `place` on to this offset in the role's row, which opens a gap or closes one. */
+static void move_in_row(struct auth_role *role, size_t place, size_t to)
+{
+    size_t from = row_offset(role, place), moved = role->row.size - from;
+    if (to > from) buf_reserve(&role->row, to - from);
+    memmove(role->row.data + to, role->row.data + from, moved);
+    role->row.size = to + moved;
+    for (size_t i = place; i < role->permission_count; i++)
+        role->permissions[i].row_offset = role->permissions[i].row_offset - from + to;
+}
+
 void auth_role_insert_permission(struct auth_role *role, size_t place,
                                  const struct auth_permission *permission)
 {
+    struct buf encoded = {0};
+    size_t offset = row_offset(role, place);
+    encode_permission(&encoded, permission);
+    move_in_row(role, place, offset + encoded.size);
+    bytes_copy(role->row.data + offset, buf_bytes(&encoded));
+    buf_deinit(&encoded);
+
     role->permissions =
         open_gap(role->permissions, role->permission_count, sizeof(*role->permissions), place);
     role->permissions[place] = (struct auth_permission){
         .type = permission->type,
         .key = auth_bytes_copy(permission->key),
         .range_end = auth_bytes_copy(permission->range_end),
+        .row_offset = offset,
     };
     role->permission_count++;
+    role->permissions_digest += digest_of_permission(permission);
 }
 
 void auth_role_remove_permission(struct auth_role *role, size_t place)
 {
+    role->permissions_digest -= digest_of_permission(&role->permissions[place]);
+    move_in_row(role, place + 1, row_offset(role, place));
     auth_bytes_free(&role->permissions[place].key);
     auth_bytes_free(&role->permissions[place].range_end);
     role->permission_count--;
     memmove(role->permissions + place, role->permissions + place + 1,
             (role->permission_count - place) * sizeof(*role->permissions));
+}
+
+void auth_role_sort_permissions(struct auth_role *role)
+{
+    role->row.size = row_offset(role, 0);
+    permission_order_sort(role->permissions, role->permission_count);
+    for (size_t i = 0; i < role->permission_count; i++) {
+        role->permissions[i].row_offset = role->row.size;
+        encode_permission(&role->row, &role->permissions[i]);
+    }
 }
 
 void auth_user_set_password(struct auth_user *user, struct bytes password)
@@ -274,6 +360,7 @@ static bool load_user(void *context, struct bytes key, struct bytes value)
     struct bytes name = BYTES_EMPTY;
     struct auth_user *user = auth_user_insert(loading->store, loading->store->user_count, key);
     if (!parse_user(user, value, &name) || !bytes_equal(name, key)) loading->error = damaged("user", key);
+    auth_user_changed(loading->store, user);
     return loading->error == NULL;
 }
 
@@ -283,6 +370,7 @@ static bool load_role(void *context, struct bytes key, struct bytes value)
     struct bytes name = BYTES_EMPTY;
     struct auth_role *role = auth_role_insert(loading->store, loading->store->role_count, key);
     if (!parse_role(role, value, &name) || !bytes_equal(name, key)) loading->error = damaged("role", key);
+    auth_role_changed(loading->store, role);
     return loading->error == NULL;
 }
 
@@ -356,40 +444,6 @@ bool auth_is_enabled(const struct auth_store *store)
     return store->is_enabled;
 }
 
-static uint64_t digest_with(uint64_t digest, struct bytes part)
-{
-    return digest_of_pair(digest, crc32c(0, part.data, part.size));
-}
-
-static uint64_t digest_of_user(const struct auth_user *user)
-{
-    uint64_t roles = 0;
-    for (size_t i = 0; i < user->role_count; i++) roles += digest_with(0, user->roles[i]);
-    return digest_with(roles, user->name);
-}
-
-static uint64_t digest_of_role(const struct auth_role *role)
-{
-    uint64_t permissions = 0;
-    for (size_t i = 0; i < role->permission_count; i++) {
-        const struct auth_permission *permission = &role->permissions[i];
-        permissions += digest_with(digest_with(permission->type, permission->key), permission->range_end);
-    }
-    return digest_with(permissions, role->name);
-}
-
-uint64_t auth_digest(struct auth_store *store)
-{
-    if (store->digest_revision != store->revision) {
-        uint64_t users = 0, roles = 0;
-        for (size_t i = 0; i < store->user_count; i++) users += digest_of_user(store->users[i]);
-        for (size_t i = 0; i < store->role_count; i++) roles += digest_of_role(store->roles[i]);
-        store->digest = digest_of_pair(users, roles);
-        store->digest_revision = store->revision;
-    }
-    return store->digest + store->is_enabled;
-}
-
 uint64_t auth_revision(const struct auth_store *store)
 {
     return store->revision;
@@ -440,9 +494,15 @@ const struct auth_role *auth_role_at(const struct auth_store *store, size_t posi
 
 /* ---- permissions ---- */
 
-void auth_forget_ranges(struct auth_store *store)
+/* Whether the user or one of its roles has changed since its ranges were computed. */
+static bool has_outdated_ranges(const struct auth_store *store, const struct auth_user *user)
 {
-    store->epoch++;
+    if (user->changed_at > user->ranges_at) return true;
+    for (size_t i = 0; i < user->role_count; i++) {
+        const struct auth_role *role = auth_find_role(store, user->roles[i]);
+        if (role != NULL && role->changed_at > user->ranges_at) return true;
+    }
+    return false;
 }
 
 static void find_ranges(const struct auth_store *store, struct auth_user *user)
@@ -460,7 +520,6 @@ static void find_ranges(const struct auth_store *store, struct auth_user *user)
     }
     auth_ranges_merge(&user->ranges[AUTH_READ]);
     auth_ranges_merge(&user->ranges[AUTH_WRITE]);
-    user->ranges_epoch = store->epoch + 1;
 }
 
 enum api_error auth_check_keys(struct auth_store *store, const struct auth_identity *identity,
@@ -474,7 +533,8 @@ enum api_error auth_check_keys(struct auth_store *store, const struct auth_ident
     if (!found) return API_ERROR_PERMISSION_DENIED;
     struct auth_user *user = store->users[place];
     if (auth_user_has_role(user, AUTH_ROOT)) return API_OK;
-    if (user->ranges_epoch != store->epoch + 1) find_ranges(store, user);
+    if (user->ranges_at != store->changes && has_outdated_ranges(store, user)) find_ranges(store, user);
+    user->ranges_at = store->changes;
     return auth_ranges_cover(&user->ranges[access], key, range_end) ? API_OK : API_ERROR_PERMISSION_DENIED;
 }
 

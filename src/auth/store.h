@@ -23,6 +23,7 @@
 
 #include "api/errors.h"
 #include "auth/ranges.h"
+#include "base/buf.h"
 #include "base/error.h"
 #include "base/log.h"
 
@@ -45,8 +46,8 @@ void auth_store_close(struct auth_store *store);
 bool auth_is_enabled(const struct auth_store *store);
 uint64_t auth_revision(const struct auth_store *store);
 /* Of whether authentication is enabled, and of all users, roles and permissions (base/digest.h). Passwords are left
- * out: etcd 3.4 salts them on each member, and root's can be reset on one. It reads all users after each change. */
-uint64_t auth_digest(struct auth_store *store);
+ * out: etcd 3.4 salts them on each member, and root's can be reset on one. */
+uint64_t auth_digest(const struct auth_store *store);
 
 /* ---- permissions ---- */
 
@@ -70,7 +71,11 @@ struct auth_user {
     size_t role_count;
     bool has_options; /* the row has this field; older releases did not write it */
     bool no_password;
-    uint64_t ranges_epoch; /* 1 + the store's epoch when `ranges` was computed, on first use; 0: never */
+
+    /* Private to the store. */
+    uint64_t digest, roles_digest;
+    uint64_t changed_at;          /* by the store's count of changes */
+    uint64_t ranges_at;           /* when `ranges` was last known to be right; 0: not computed yet */
     struct auth_ranges ranges[2]; /* indexed by enum auth_access */
 };
 
@@ -80,12 +85,18 @@ enum auth_permission_type { AUTH_PERMISSION_READ, AUTH_PERMISSION_WRITE, AUTH_PE
 struct auth_permission {
     uint64_t type; /* enum auth_permission_type; other values permit nothing */
     struct bytes key, range_end;
+    size_t row_offset; /* private to the store: where it begins in its role's row */
 };
 
 struct auth_role {
     struct bytes name;
     struct auth_permission *permissions; /* sorted by key */
     size_t permission_count;
+
+    /* Private to the store. They are kept up to date, so that a change need not go through all permissions. */
+    struct buf row;
+    uint64_t digest, permissions_digest;
+    uint64_t changed_at; /* by the store's count of changes */
 };
 
 /* These return NULL if there is none. The result is borrowed until the next change. */
@@ -138,8 +149,8 @@ enum auth_order {
     AUTH_ORDER_STABLE, /* as they were granted; cetcd up to 0.6.0 knows only this */
 };
 /* The permission that a grant would replace, or NULL: the first one on its key, if that has the same end. */
-struct auth_permission *auth_replaced_permission(const struct auth_role *role,
-                                                 const struct auth_permission *granted);
+const struct auth_permission *auth_replaced_permission(const struct auth_role *role,
+                                                       const struct auth_permission *granted);
 /* Returns INVALID_AUTH_MANAGEMENT (for an empty range) or ROLE_NOT_FOUND. */
 enum api_error auth_role_grant_permission(struct auth_store *store, struct bytes name,
                                           const struct auth_permission *permission, enum auth_order order);

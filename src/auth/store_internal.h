@@ -28,9 +28,10 @@ struct auth_store {
     const struct logger *logger;
     bool is_enabled;
     uint64_t revision;
-    uint64_t digest, digest_revision; /* of all users and roles; the revision at which it was computed */
-    uint64_t epoch;                   /* counts the calls of auth_forget_ranges */
-    struct auth_user **users;         /* sorted by name */
+    uint64_t users_digest, roles_digest;
+    uint64_t
+        changes; /* of users and roles since the store was opened; the clock of their cached permissions */
+    struct auth_user **users; /* sorted by name */
     size_t user_count;
     struct auth_role **roles;
     size_t role_count;
@@ -55,9 +56,12 @@ void auth_role_insert_permission(struct auth_role *role, size_t place,
                                  const struct auth_permission *permission);
 void auth_role_remove_permission(struct auth_role *role, size_t place);
 void auth_user_set_password(struct auth_user *user, struct bytes password);
+/* Sorts the permissions of a role as etcd does, after one was appended (permission_order_sort). */
+void auth_role_sort_permissions(struct auth_role *role);
 
-/* Discards the cached permissions of all users. */
-void auth_forget_ranges(struct auth_store *store);
+/* Call these after a change. They update the digest, and outdate cached permissions. */
+void auth_user_changed(struct auth_store *store, struct auth_user *user);
+void auth_role_changed(struct auth_store *store, struct auth_role *role);
 /* Increases the revision and writes its row. */
 void auth_write_revision(struct auth_store *store);
 

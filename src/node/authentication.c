@@ -450,13 +450,18 @@ struct error *node_apply_role_grant_permission(struct node *node, struct node_ap
         .range_end = permission.at[PERMISSION_END],
     };
     const struct auth_role *role = auth_find_role(node->auth, fields.at[NAME]);
-    if (role != NULL && auth_is_range(granted.key, granted.range_end) &&
-        permission_order_doubts(role, &granted).stable)
+    bool may_be_reordered = role != NULL && auth_is_range(granted.key, granted.range_end) &&
+                            !permission_order_is_stable(role->permission_count + 1);
+    if (may_be_reordered && permission_order_doubts(role, &granted).stable)
         node_cover_entry(node, application->entry->index);
 
     enum auth_order order = application->view.is_header_last ? AUTH_ORDER_STABLE : AUTH_ORDER_ETCD;
+    bool may_take_right = role != NULL && auth_replaced_permission(role, &granted) != NULL;
     application->status = auth_role_grant_permission(node->auth, fields.at[NAME], &granted, order);
-    enforce_and_respond(node, application);
+    if (may_take_right)
+        enforce_and_respond(node, application);
+    else
+        respond(node, application);
     return NULL;
 }
 

@@ -3,6 +3,8 @@
 #include "auth/check.h"
 #include "auth/store.h"
 #include "auth/tokens.h"
+#include "base/crc32c.h"
+#include "base/digest.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/rng.h"
@@ -322,6 +324,33 @@ static void change_anything(struct auth_store *store, struct rng *rng)
 
 /* After any sequence of changes, the store in memory must answer like one that is newly loaded from the
  * rows. */
+static uint64_t digest_with(uint64_t digest, struct bytes part)
+{
+    return digest_of_pair(digest, crc32c(0, part.data, part.size));
+}
+
+/* Members of different releases compare this number. */
+static uint64_t digest_from_scratch(const struct auth_store *store)
+{
+    uint64_t users = 0, roles = 0;
+    for (size_t i = 0; i < auth_user_count(store); i++) {
+        const struct auth_user *user = auth_user_at(store, i);
+        uint64_t sum = 0;
+        for (size_t j = 0; j < user->role_count; j++) sum += digest_with(0, user->roles[j]);
+        users += digest_with(sum, user->name);
+    }
+    for (size_t i = 0; i < auth_role_count(store); i++) {
+        const struct auth_role *role = auth_role_at(store, i);
+        uint64_t sum = 0;
+        for (size_t j = 0; j < role->permission_count; j++) {
+            const struct auth_permission *permission = &role->permissions[j];
+            sum += digest_with(digest_with(permission->type, permission->key), permission->range_end);
+        }
+        roles += digest_with(sum, role->name);
+    }
+    return digest_of_pair(users, roles) + auth_is_enabled(store);
+}
+
 static void the_store_in_memory_always_matches_the_rows(void **state)
 {
     struct rng rng;
@@ -335,6 +364,8 @@ static void the_store_in_memory_always_matches_the_rows(void **state)
         change_anything(store, &rng);
         fresh = open_store(backend);
         assert_same_users(store, fresh);
+        assert_int_equal(auth_digest(store), digest_from_scratch(store));
+        assert_int_equal(auth_digest(store), auth_digest(fresh));
         for (size_t j = 0; j < 4; j++) {
             struct span span;
             random_span(&rng, &span);
@@ -694,6 +725,30 @@ static void the_check_of_a_lease_agrees_with_that_of_each_key(void **state)
 }
 
 /* If each check visited all keys of the lease, this would take hours. */
+/* The tree for empty ranges is built on first use, so it shows whether the user's ranges were computed again. */
+static void only_a_change_of_its_own_roles_costs_a_user_its_ranges(void **state)
+{
+    const struct auth_identity bob = {.user = B("bob"), .revision = UINT64_MAX};
+    struct backend *backend = memory_backend_new();
+    struct auth_store *store = store_with_bob(backend);
+    const struct auth_ranges *ranges = &auth_find_user(store, bob.user)->ranges[AUTH_WRITE];
+    (void)state;
+    assert_int_equal(grant(store, B("of bob"), AUTH_PERMISSION_WRITE, B("a"), B("c")), API_OK);
+    assert_int_equal(auth_check_keys(store, &bob, AUTH_WRITE, B("b"), B("b")), API_OK);
+
+    assert_int_equal(auth_role_add(store, B("other")), API_OK);
+    assert_int_equal(grant(store, B("other"), AUTH_PERMISSION_WRITE, B("x"), B("y")), API_OK);
+    assert_int_equal(auth_check_keys(store, &bob, AUTH_WRITE, B("x"), BYTES_EMPTY),
+                     API_ERROR_PERMISSION_DENIED);
+    assert_non_null(ranges->tree);
+
+    assert_int_equal(grant(store, B("of bob"), AUTH_PERMISSION_WRITE, B("x"), B("y")), API_OK);
+    assert_int_equal(auth_check_keys(store, &bob, AUTH_WRITE, B("x"), BYTES_EMPTY), API_OK);
+    assert_null(ranges->tree);
+    auth_store_close(store);
+    memory_backend_free(backend);
+}
+
 static void a_user_attaches_many_keys_to_one_lease(void **state)
 {
     enum { KEYS = 300000 };
@@ -820,6 +875,7 @@ int main(void)
         cmocka_unit_test(nested_transactions_are_checked_completely),
         cmocka_unit_test(a_lease_needs_permission_for_all_its_keys),
         cmocka_unit_test(the_check_of_a_lease_agrees_with_that_of_each_key),
+        cmocka_unit_test(only_a_change_of_its_own_roles_costs_a_user_its_ranges),
         cmocka_unit_test(a_user_attaches_many_keys_to_one_lease),
         cmocka_unit_test(a_token_in_use_does_not_expire),
         cmocka_unit_test(tokens_are_removed_with_their_users),

@@ -52,10 +52,12 @@ static struct question random_question(struct world *world)
 
 static void grant_at_server(struct world *world, struct grant grant)
 {
-    const struct auth_permission permission = {grant.rights == GRANT_READ    ? AUTH_PERMISSION_READ
-                                               : grant.rights == GRANT_WRITE ? AUTH_PERMISSION_WRITE
-                                                                             : AUTH_PERMISSION_READWRITE,
-                                               grant.key, grant.end};
+    const struct auth_permission permission = {.type = grant.rights == GRANT_READ ? AUTH_PERMISSION_READ
+                                                       : grant.rights == GRANT_WRITE
+                                                           ? AUTH_PERMISSION_WRITE
+                                                           : AUTH_PERMISSION_READWRITE,
+                                               .key = grant.key,
+                                               .range_end = grant.end};
     assert_int_equal(auth_role_grant_permission(world->store, bytes_from_string(grant.role), &permission,
                                                 AUTH_ORDER_ETCD),
                      API_OK);
