@@ -55,7 +55,7 @@ uint64_t response_list_length(enum api_method_id method, struct bytes response)
 /* ---- what a write reads for its response ---- */
 
 struct reads {
-    uint64_t most_keys;
+    uint64_t count, most_keys;
     struct txn_builder *trial; /* collects the reads in `branch`; NULL: compute only the bounds */
     enum txn_branch branch;
 
@@ -88,6 +88,7 @@ static void note_read_back(struct reads *reads, const Etcdserverpb__RangeRequest
 static void add_range(struct reads *reads, const Etcdserverpb__RangeRequest *range)
 {
     if (range->count_only) return;
+    reads->count++;
     if (range->range_end.len == 0)
         reads->most_keys++;
     else
@@ -166,6 +167,13 @@ uint64_t response_max_keys(enum api_method_id method, const void *request)
     struct reads success = {0}, failure = {0};
     add_write(&success, &failure, method, request);
     return success.most_keys > failure.most_keys ? success.most_keys : failure.most_keys;
+}
+
+uint64_t response_read_count(enum api_method_id method, const void *request)
+{
+    struct reads success = {0}, failure = {0};
+    add_write(&success, &failure, method, request);
+    return success.count > failure.count ? success.count : failure.count;
 }
 
 uint64_t response_read_back_bytes(enum api_method_id method, const void *request)

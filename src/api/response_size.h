@@ -36,6 +36,8 @@ uint64_t response_list_length(enum api_method_id method, struct bytes response);
 
 /* The most keys that the response can contain; at least UINT32_MAX if the request does not limit them. */
 uint64_t response_max_keys(enum api_method_id method, const void *request);
+/* The most operations that can return keys. */
+uint64_t response_read_count(enum api_method_id method, const void *request);
 /* Returns an upper bound on the bytes that a transaction puts and then reads back with its own ranges. */
 uint64_t response_read_back_bytes(enum api_method_id method, const void *request);
 /* Estimates the memory to reserve for a write's response before applying it; 0 if the response has no keys. */

@@ -775,6 +775,15 @@ int mvcc_index_next(struct mvcc_index_cursor *cursor, int64_t at, struct mvcc_en
     return key_record_find(record, at, entry) ? 1 : 0;
 }
 
+void mvcc_index_skip_deleted(struct mvcc_index_cursor *cursor)
+{
+    assert(!cursor->is_backward);
+    unsigned count = cursor->leaf->node.count;
+    if (cursor->slot >= count) return;
+    uint64_t alive = cursor->leaf->alive >> cursor->slot;
+    cursor->slot = alive == 0 ? count : cursor->slot + (unsigned)__builtin_ctzll(alive);
+}
+
 int mvcc_index_next_kept(struct mvcc_index_cursor *cursor, int64_t at, bool keep_tombstone)
 {
     const struct key_record *record = mvcc_index_next_record(cursor);

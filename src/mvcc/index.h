@@ -117,6 +117,8 @@ static inline bool mvcc_index_has_left(const struct mvcc_index_cursor *cursor, c
 /* Moves to the next key. Returns 1 and sets *entry if the key was alive at `at`, 0 and sets only entry->key
  * if not, and -1 at the end. */
 int mvcc_index_next(struct mvcc_index_cursor *cursor, int64_t at, struct mvcc_entry *entry);
+/* Moves a forward cursor past the next keys that are deleted in the newest state: dozens at once, but maybe not all. */
+void mvcc_index_skip_deleted(struct mvcc_index_cursor *cursor);
 /* Moves to the next key. Returns whether a compaction at `at` keeps any of its revisions (see
  * mvcc_index_keeps), and -1 at the end. If keep_tombstone is false, a key that was deleted at `at` does not
  * count even if the same transaction put it again: etcd's HashKV looks no further than the tombstone. */

@@ -7,7 +7,6 @@
 #include "mvcc/kv_check.h"
 #include "mvcc/kv_state.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 void kv_init(struct kv *kv, struct mvcc_store *store)
@@ -113,7 +112,10 @@ static struct error *append_span(struct kv *kv, const struct mvcc_span *span, st
     int alive;
     while ((alive = mvcc_index_next(&cursor, INT64_MAX, &entry)) >= 0) {
         if (!span->open && bytes_compare(entry.key, span->to) >= 0) break;
-        if (alive == 0) continue;
+        if (alive == 0) {
+            mvcc_index_skip_deleted(&cursor);
+            continue;
+        }
         struct bytes row;
         TRY(mvcc_read(kv->store, &entry, &row));
         wire_bytes_field(response, DELETE_PREV_KVS, row);
@@ -121,18 +123,21 @@ static struct error *append_span(struct kv *kv, const struct mvcc_span *span, st
     return NULL;
 }
 
-static struct error *delete_span(struct kv *kv, const struct mvcc_span *span, bool prev_kv,
+static struct error *delete_span(struct kv *kv, const struct mvcc_span *span,
+                                 const Etcdserverpb__DeleteRangeRequest *request,
                                  const struct kv_header *header, struct buf *response)
 {
+    /* Counting is cheaper than passing the tombstones of a range that has been deleted before. */
+    bool counts = response != NULL || request->range_end.len > 0;
+    uint64_t count = counts ? mvcc_index_count(mvcc_index(kv->store), span, INT64_MAX) : 1;
     if (response != NULL) {
-        uint64_t count = mvcc_index_count(mvcc_index(kv->store), span, INT64_MAX);
         int64_t revision = count > 0 ? mvcc_txn_write_revision(kv->store) : mvcc_txn_revision(kv->store);
         kv_header_write(response, header, revision);
         wire_uint_field_nonzero(response, DELETE_DELETED, count);
-        if (prev_kv) TRY(append_span(kv, span, response));
+        if (request->prev_kv && count > 0) TRY(append_span(kv, span, response));
     }
     kv->counts.deletes++;
-    mvcc_txn_delete(kv->store, span);
+    if (count > 0) mvcc_txn_delete(kv->store, span);
     return NULL;
 }
 
@@ -143,7 +148,7 @@ static struct error *execute_delete(struct kv *kv, const Etcdserverpb__DeleteRan
     struct buf single_end = {0};
     struct mvcc_span span =
         mvcc_span_of(message_bytes(request->key), message_bytes(request->range_end), &single_end);
-    struct error *error = delete_span(kv, &span, request->prev_kv, header, response);
+    struct error *error = delete_span(kv, &span, request, header, response);
     buf_deinit(&single_end);
     return error;
 }
@@ -181,10 +186,7 @@ struct txn {
     struct kv *kv;
     int64_t begin; /* revision before the transaction */
     bool writing;  /* a store transaction is open */
-    bool *path;    /* for each (nested) transaction in order of evaluation: whether its compares succeeded */
-    size_t path_count;
-    size_t path_capacity;
-    size_t path_next;
+    struct kv_path path;
     uint64_t compared_rows; /* how many rows the compares have read so far */
     /* The smallest key of all earlier deletes without an upper bound. Such ranges escape etcd's check that no
      * key is both deleted and put. */
@@ -376,19 +378,13 @@ static struct error *evaluate(struct txn *txn, const Etcdserverpb__TxnRequest *r
 {
     bool succeeded;
     TRY(evaluate_compares(txn, request, &succeeded));
-    ARRAY_RESERVE(txn->path, txn->path_capacity, txn->path_count + 1);
-    txn->path[txn->path_count++] = succeeded;
+    ARRAY_RESERVE(txn->path.succeeded, txn->path.capacity, txn->path.count + 1);
+    txn->path.succeeded[txn->path.count++] = succeeded;
     struct branch branch = branch_of(request, succeeded);
     for (size_t i = 0; i < branch.count; i++)
         if (branch.operations[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
             TRY(evaluate(txn, branch.operations[i]->request_txn));
     return NULL;
-}
-
-static bool next_on_path(struct txn *txn)
-{
-    assert(txn->path_next < txn->path_count);
-    return txn->path[txn->path_next++];
 }
 
 /* -- check -- */
@@ -426,7 +422,7 @@ static void note_delete(struct txn *txn, const Etcdserverpb__DeleteRangeRequest 
 
 static enum api_error check(struct txn *txn, const Etcdserverpb__TxnRequest *request)
 {
-    struct branch branch = branch_of(request, next_on_path(txn));
+    struct branch branch = branch_of(request, kv_path_next(&txn->path));
     enum api_error error = API_OK;
     for (size_t i = 0; error == API_OK && i < branch.count; i++) {
         const Etcdserverpb__RequestOp *operation = branch.operations[i];
@@ -497,7 +493,7 @@ static struct error *execute_operation(struct txn *txn, const Etcdserverpb__Requ
 static struct error *execute_branch(struct txn *txn, const Etcdserverpb__TxnRequest *request,
                                     struct buf *response)
 {
-    bool succeeded = next_on_path(txn);
+    bool succeeded = kv_path_next(&txn->path);
     struct branch branch = branch_of(request, succeeded);
     if (response != NULL && succeeded) wire_uint_field(response, TXN_SUCCEEDED, 1);
     for (size_t i = 0; i < branch.count; i++) {
@@ -538,7 +534,7 @@ static struct error *execute(struct txn *txn, const Etcdserverpb__TxnRequest *re
     int64_t likely = txn->begin + (txn->writing ? 1 : 0);
     if (response != NULL) kv_header_write(response, header, likely);
     size_t end_of_header = response == NULL ? 0 : response->size;
-    txn->path_next = 0;
+    txn->path.next = 0;
     TRY(execute_branch(txn, request, response));
     if (response != NULL && txn_revision(txn) != likely)
         correct_header(response, start, end_of_header, header, txn_revision(txn));
@@ -565,20 +561,18 @@ struct error *kv_txn(struct kv *kv, const Etcdserverpb__TxnRequest *request, con
     forget_changes(kv);
     kv->search_work = 0;
     struct error *error = run_txn(&txn, request, header, response, status);
-    free(txn.path);
+    free(txn.path.succeeded);
     return error;
 }
 
-struct error *kv_txn_decide(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded,
+struct error *kv_txn_decide(struct kv *kv, const Etcdserverpb__TxnRequest *request, struct kv_path *path,
                             enum api_error *status)
 {
     struct txn txn = {.kv = kv, .begin = mvcc_revision(kv->store)};
     kv->search_work = 0;
     struct error *error = evaluate(&txn, request);
-    if (error == NULL) {
-        *succeeded = txn.path[0];
-        *status = check(&txn, request);
-    }
-    free(txn.path);
+    if (error == NULL) *status = check(&txn, request);
+    *path = txn.path;
+    path->next = 0;
     return error;
 }

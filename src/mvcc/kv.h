@@ -88,6 +88,9 @@ struct kv_range_job *kv_range_begin(struct kv *kv, const Etcdserverpb__RangeRequ
 /* Sets the total number of keys, so that keys beyond the limit need not be visited; 0 omits it. Call it before
  * the first step. */
 void kv_range_set_count(struct kv_range_job *job, uint64_t count);
+/* Makes the job leave the keys out of its response, and only count their bytes in its progress. Call it before the first
+ * step. */
+void kv_range_only_measure(struct kv_range_job *job);
 /* Lets the job leave pieces of its response unfilled, and add them to this list. The caller runs or drops the list. */
 void kv_range_copy_later(struct kv_range_job *job, struct backend_copy **later);
 /* Lowers the limit of a range in key order to the keys that it has so far. The job must still be stepped
@@ -113,6 +116,7 @@ struct kv_txn_job;
 struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request,
                            const struct kv_header *header, struct kv_txn_job **job, enum api_error *status)
     __attribute__((warn_unused_result));
+void kv_txn_only_measure(struct kv_txn_job *job);
 struct error *kv_txn_step(struct kv_txn_job *job, size_t max_keys, bool *done)
     __attribute__((warn_unused_result));
 struct kv_progress kv_txn_progress(const struct kv_txn_job *job);

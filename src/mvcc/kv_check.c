@@ -2,10 +2,7 @@
 
 #include "api/message.h"
 #include "base/arena.h"
-#include "base/memory.h"
-
-#include <assert.h>
-#include <stdlib.h>
+#include "mvcc/key_set.h"
 
 /* ---- single operations ---- */
 
@@ -33,101 +30,6 @@ enum api_error kv_check_put(const Etcdserverpb__PutRequest *request)
 enum api_error kv_check_delete_range(const Etcdserverpb__DeleteRangeRequest *request)
 {
     return request->key.len == 0 ? API_ERROR_EMPTY_KEY : API_OK;
-}
-
-/* ---- sets of keys ----
- *
- * A set consists of intervals [begin, end). They are stored in runs of sorted, disjoint intervals, and each
- * run is at least twice as long as the next one. Adding takes O(log n) on average and a lookup O(log² n),
- * which matters because a request of 1.5 MiB can contain 100 000 operations.
- */
-struct interval {
-    struct bytes begin;
-    struct bytes end;
-};
-
-struct run {
-    struct interval *intervals;
-    size_t count;
-};
-
-enum { RUNS_MAX = 66 };
-
-struct key_set {
-    struct run runs[RUNS_MAX];
-    size_t count;
-};
-
-static void key_set_deinit(struct key_set *set)
-{
-    for (size_t i = 0; i < set->count; i++) free(set->runs[i].intervals);
-    set->count = 0;
-}
-
-static struct run run_merge(struct run a, struct run b)
-{
-    struct run merged = {mem_alloc((a.count + b.count) * sizeof(struct interval)), 0};
-    size_t i = 0, j = 0;
-    while (i < a.count || j < b.count) {
-        bool from_a =
-            j == b.count || (i < a.count && bytes_compare(a.intervals[i].begin, b.intervals[j].begin) <= 0);
-        struct interval next = from_a ? a.intervals[i++] : b.intervals[j++];
-        struct interval *last = merged.count == 0 ? NULL : &merged.intervals[merged.count - 1];
-        if (last == NULL || bytes_compare(last->end, next.begin) < 0)
-            merged.intervals[merged.count++] = next;
-        else if (bytes_compare(last->end, next.end) < 0)
-            last->end = next.end;
-    }
-    free(a.intervals);
-    free(b.intervals);
-    return merged;
-}
-
-/* Takes ownership of the run. */
-static void key_set_push(struct key_set *set, struct run run)
-{
-    while (set->count > 0 && set->runs[set->count - 1].count < 2 * run.count) {
-        run = run_merge(set->runs[set->count - 1], run);
-        set->count--;
-    }
-    assert(set->count < RUNS_MAX);
-    set->runs[set->count++] = run;
-}
-
-static void key_set_add(struct key_set *set, struct bytes begin, struct bytes end)
-{
-    if (bytes_compare(begin, end) >= 0) return;
-    struct run run = {mem_alloc(sizeof(struct interval)), 1};
-    run.intervals[0] = (struct interval){begin, end};
-    key_set_push(set, run);
-}
-
-/* Moves everything in `other` to `set`. */
-static void key_set_take(struct key_set *set, struct key_set *other)
-{
-    for (size_t i = 0; i < other->count; i++) key_set_push(set, other->runs[i]);
-    other->count = 0;
-}
-
-static bool run_has(const struct run *run, struct bytes key)
-{
-    size_t low = 0, high = run->count; /* intervals before `low` begin at or before the key */
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (bytes_compare(run->intervals[middle].begin, key) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == 0) return false;
-    return bytes_compare(key, run->intervals[low - 1].end) < 0;
-}
-
-static bool key_set_has(const struct key_set *set, struct bytes key)
-{
-    for (size_t i = 0; i < set->count; i++)
-        if (run_has(&set->runs[i], key)) return true;
-    return false;
 }
 
 /* ---- duplicate keys in a transaction ----
@@ -170,14 +72,15 @@ static void add_put(struct effects *effects, struct arena *arena, struct bytes k
     struct put_key *put = arena_alloc(arena, sizeof(*put));
     *put = (struct put_key){key, end, effects->keys};
     effects->keys = put;
-    key_set_add(&effects->puts, key, end);
+    key_set_add(&effects->puts, (struct mvcc_span){.from = key, .to = end});
 }
 
 static void add_delete(struct effects *effects, struct arena *arena,
                        const Etcdserverpb__DeleteRangeRequest *request)
 {
     struct bytes key = message_bytes(request->key), end = message_bytes(request->range_end);
-    key_set_add(&effects->deletes, key, end.size == 0 ? successor(arena, key) : end);
+    key_set_add(&effects->deletes,
+                (struct mvcc_span){.from = key, .to = end.size == 0 ? successor(arena, key) : end});
 }
 
 /* Adds the puts of one branch of a nested transaction. `other` is the alternative branch, or NULL. */

@@ -9,9 +9,11 @@ static void want_key(struct kv *kv, struct bytes key, int64_t at)
 }
 
 /* Calls mvcc_want for the rows of the first `most` keys in a range: for all of them if `previous_filter` is NULL, or
- * else for those that its wants_previous callback selects. Returns the number of keys. */
+ * else for those that its wants_previous callback selects. Skips the keys in `deleted`, which may be NULL. Returns
+ * the number of keys. */
 static uint64_t want_rows_of_range(struct kv *kv, struct bytes key, struct bytes range_end, int64_t at,
-                                   const struct kv_dry_run *previous_filter, uint64_t most)
+                                   const struct kv_dry_run *previous_filter, const struct key_set *deleted,
+                                   uint64_t most)
 {
     struct buf single_end = {0};
     struct mvcc_span span = mvcc_span_of(key, range_end, &single_end);
@@ -21,6 +23,7 @@ static uint64_t want_rows_of_range(struct kv *kv, struct bytes key, struct bytes
     while (keys < most) {
         int alive = mvcc_index_next(&cursor, at, &entry);
         if (alive < 0 || mvcc_index_has_left(&cursor, &span, entry.key)) break;
+        if (deleted != NULL && key_set_skip(deleted, entry.key, mvcc_index(kv->store), &cursor)) continue;
         if (alive == 0) continue;
         keys++;
         if (previous_filter == NULL || previous_filter->wants_previous(previous_filter->context, entry.key))
@@ -33,7 +36,7 @@ static uint64_t want_rows_of_range(struct kv *kv, struct bytes key, struct bytes
 uint64_t kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare, uint64_t most)
 {
     return want_rows_of_range(kv, message_bytes(compare->key), message_bytes(compare->range_end), INT64_MAX,
-                              NULL, most);
+                              NULL, NULL, most);
 }
 
 /* ---- puts, deletes and lease revocations ---- */
@@ -63,7 +66,9 @@ void kv_dry_run_delete(struct kv_dry_run *dry_run, const Etcdserverpb__DeleteRan
     const struct mvcc_span span = mvcc_span_of(key, range_end, NULL);
     dry_run->changes += mvcc_index_count(mvcc_index(dry_run->kv->store), &span, INT64_MAX);
     if (returns_rows || dry_run->wants_previous != NULL)
-        want_rows_of_range(dry_run->kv, key, range_end, INT64_MAX, returns_rows ? NULL : dry_run, UINT64_MAX);
+        want_rows_of_range(dry_run->kv, key, range_end, INT64_MAX, returns_rows ? NULL : dry_run,
+                           dry_run->deleted, UINT64_MAX);
+    if (dry_run->deleted != NULL) key_set_add(dry_run->deleted, span);
 }
 
 void kv_dry_run_revoke(struct kv_dry_run *dry_run, const struct bytes *keys, size_t count)
@@ -113,16 +118,17 @@ static void dry_run_range(struct kv_dry_run *dry_run, const Etcdserverpb__RangeR
     if (range_end.size == 0) {
         want_key(kv, key, at);
     } else if (may_read_any(request, dry_run->changes)) {
-        want_rows_of_range(kv, key, range_end, at, NULL, UINT64_MAX);
+        want_rows_of_range(kv, key, range_end, at, NULL, request->revision > 0 ? NULL : dry_run->deleted,
+                           UINT64_MAX);
     } else {
         const Etcdserverpb__RangeRequest wider = with_room_for_changes(*request, dry_run->changes);
-        kv_range_want(kv, &wider, at);
+        kv_range_want(kv, &wider, at, request->revision > 0 ? NULL : dry_run->deleted);
     }
 }
 
 /* ---- transactions ---- */
 
-void kv_dry_run_txn(struct kv_dry_run *dry_run, const Etcdserverpb__TxnRequest *request)
+static void dry_run_branch(struct kv_dry_run *dry_run, const Etcdserverpb__TxnRequest *request)
 {
     bool succeeded;
     if (!call_succeeds(kv_txn_compare(dry_run->kv, request, &succeeded))) return;
@@ -141,10 +147,19 @@ void kv_dry_run_txn(struct kv_dry_run *dry_run, const Etcdserverpb__TxnRequest *
             kv_dry_run_delete(dry_run, operations[i]->request_delete_range);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
-            kv_dry_run_txn(dry_run, operations[i]->request_txn);
+            dry_run_branch(dry_run, operations[i]->request_txn);
             break;
         default:
             break;
         }
     }
+}
+
+void kv_dry_run_txn(struct kv_dry_run *dry_run, const Etcdserverpb__TxnRequest *request)
+{
+    struct key_set deleted = {0};
+    dry_run->deleted = &deleted;
+    dry_run_branch(dry_run, request);
+    dry_run->deleted = NULL;
+    key_set_deinit(&deleted);
 }

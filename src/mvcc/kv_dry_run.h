@@ -12,13 +12,16 @@
 
 #include "mvcc/kv.h"
 
+struct key_set;
+
 struct kv_dry_run {
     struct kv *kv;
     bool answers; /* the write will have a response */
     /* Whether the caller reads this key's previous value once it has changed. NULL: never. */
     bool (*wants_previous)(void *context, struct bytes key);
     void *context;
-    uint64_t changes; /* private: how many keys the operations so far would have changed */
+    uint64_t changes;        /* private: how many keys the operations so far would have changed */
+    struct key_set *deleted; /* private: the ranges that a transaction would have deleted so far */
 };
 
 void kv_dry_run_put(struct kv_dry_run *dry_run, const Etcdserverpb__PutRequest *request);

@@ -60,6 +60,11 @@ struct kv_range_job {
     struct backend_splice *splices;
     size_t splice_count, splice_bytes;
     struct backend_copy **later; /* NULL: the job fills its pieces itself */
+
+    bool only_measures;
+    uint64_t measured;                /* bytes that were counted instead of written */
+    const struct kv_overlay *overlay; /* NULL: the job sees the store as it is */
+    size_t first_put, end_put;        /* the overlay's puts that the walk has yet to take */
 };
 
 enum {
@@ -177,7 +182,7 @@ static void item_deinit(struct kv_range_job *job, struct item *item)
 
 static size_t response_size(const struct kv_range_job *job)
 {
-    return job->pieces.size + job->out.size + job->splice_bytes;
+    return job->pieces.size + job->out.size + job->splice_bytes + job->measured;
 }
 
 static void close_frame(struct kv_range_job *job)
@@ -251,12 +256,23 @@ static struct error *parse_row(const struct mvcc_entry *entry, struct bytes row,
                      (long long)entry->modified.sub);
 }
 
+/* The overlay's put for which an entry was made up (take_puts), or NULL for an entry of the index. */
+static const struct mvcc_key_value *put_of(const struct kv_range_job *job, const struct mvcc_entry *entry)
+{
+    return job->overlay != NULL && entry->modified.main > job->at ? job->overlay->puts[entry->modified.sub]
+                                                                  : NULL;
+}
+
 /* The index has everything but the lease. For the newest revision of a key that is in memory, too. */
 static struct error *find_lease(const struct kv_range_job *job, const struct mvcc_entry *entry,
                                 int64_t *lease)
 {
     const struct mvcc_leases *leases = mvcc_leases(job->kv->store);
     if (job->only_wants) return NULL;
+    if (put_of(job, entry) != NULL) {
+        *lease = put_of(job, entry)->lease;
+        return NULL;
+    }
     if (leases->lease_of != NULL && !entry->is_superseded) {
         *lease = leases->lease_of(leases->context, entry->key);
         return NULL;
@@ -269,16 +285,39 @@ static struct error *find_lease(const struct kv_range_job *job, const struct mvc
     return NULL;
 }
 
+static struct mvcc_key_value without_value(const struct item *item)
+{
+    return (struct mvcc_key_value){.key = item->entry.key,
+                                   .created = item->entry.created,
+                                   .modified = item->entry.modified.main,
+                                   .version = item->entry.version,
+                                   .lease = item->lease};
+}
+
+static struct error *measure_item(struct kv_range_job *job, const struct item *item)
+{
+    const struct mvcc_key_value bare = without_value(item);
+    const struct mvcc_key_value *parsed = job->request->keys_only ? &bare : put_of(job, &item->entry);
+    struct bytes row = item->row;
+    if (parsed == NULL && row.data == NULL) {
+        /* A job that cannot wait goes on, so that one fetch brings all its pages. */
+        if (!job->in_slices && !mvcc_want(job->kv->store, &item->entry)) return NULL;
+        TRY(mvcc_read(job->kv->store, &item->entry, &row));
+    }
+    job->measured +=
+        wire_bytes_field_size(RANGE_KVS, parsed != NULL ? mvcc_key_value_size(parsed) : row.size);
+    return NULL;
+}
+
 static struct error *write_item(struct kv_range_job *job, const struct item *item)
 {
     if (job->only_wants) {
         mvcc_want(job->kv->store, &item->entry);
+    } else if (job->only_measures) {
+        TRY(measure_item(job, item));
     } else if (job->request->keys_only) {
-        write_parsed(&job->out, &(struct mvcc_key_value){.key = item->entry.key,
-                                                         .created = item->entry.created,
-                                                         .modified = item->entry.modified.main,
-                                                         .version = item->entry.version,
-                                                         .lease = item->lease});
+        const struct mvcc_key_value bare = without_value(item);
+        write_parsed(&job->out, &bare);
     } else {
         TRY(write_row(job, &item->entry, item->row));
     }
@@ -316,7 +355,10 @@ static uint64_t next_place(const struct kv_range_job *job)
 static struct error *gather(struct kv_range_job *job, const struct mvcc_entry *entry)
 {
     struct item item = {.entry = *entry, .place = next_place(job)};
-    if (job->request->sort_target == SORT_TARGET(VALUE)) {
+    bool by_value = job->request->sort_target == SORT_TARGET(VALUE);
+    if (by_value && put_of(job, entry) != NULL) {
+        item.row = item.value = put_of(job, entry)->value;
+    } else if (by_value) {
         struct mvcc_key_value key_value;
         TRY(mvcc_read(job->kv->store, entry, &item.row));
         TRY(parse_row(entry, item.row, &key_value));
@@ -399,6 +441,7 @@ static bool skip_group(struct kv_range_job *job, struct mvcc_index_cursor *curso
 {
     struct mvcc_group group;
     bool is_choosy = job->filtered || job->request->count_only || job->matched > job->limit;
+    if (job->overlay != NULL) return false; /* the bounds of a group know nothing of it */
     if (!is_choosy || !mvcc_index_peek_group(*cursor, &job->span, job->at, &group)) return false;
     if (group_matters(job, &group)) return false;
 
@@ -447,7 +490,9 @@ static bool read_ahead(const struct kv_range_job *job, struct read_ahead *ahead)
         if (alive < 0 || mvcc_index_has_left(&ahead->cursor, &job->span, entry->key)) break;
         ahead->keys[ahead->count].is_alive = alive > 0;
         ahead->keys[ahead->count].row = (struct bytes){NULL, 0};
-        if (alive > 0 && writes_rows && job->matched + wanted < job->limit && passes(job, entry)) {
+        bool is_deleted = job->overlay != NULL && key_set_has(&job->overlay->deleted, entry->key);
+        if (alive > 0 && !is_deleted && writes_rows && job->matched + wanted < job->limit &&
+            passes(job, entry)) {
             places[wanted] = ahead->count;
             revisions[wanted++] = entry->modified;
         }
@@ -458,12 +503,50 @@ static bool read_ahead(const struct kv_range_job *job, struct read_ahead *ahead)
     return ahead->count > 0;
 }
 
+/* Takes the overlay's puts that the walk meets up to and including `key`, or all the rest if that is NULL. Sets
+ * *is_replaced if one of them has that key. */
+static struct error *take_puts(struct kv_range_job *job, const struct bytes *key, bool *is_replaced)
+{
+    while (job->first_put < job->end_put && !walked_enough(job)) {
+        size_t place = job->is_backward ? job->end_put - 1 : job->first_put;
+        const struct mvcc_key_value *put = job->overlay->puts[place];
+        int order = key == NULL ? 0 : bytes_compare(put->key, *key);
+        if (job->is_backward ? order < 0 : order > 0) break;
+        *is_replaced = order == 0;
+
+        const struct mvcc_entry entry = {.key = put->key,
+                                         .modified = {put->modified, (int64_t)place},
+                                         .created = put->created,
+                                         .version = put->version};
+        TRY(take_entry(job, &entry, (struct bytes){NULL, 0}));
+        job->looked_at++;
+        if (job->is_backward)
+            job->end_put--;
+        else
+            job->first_put++;
+    }
+    return NULL;
+}
+
+/* Lets the overlay go first. Sets *is_hidden if it has replaced or deleted this key of the index. */
+static struct error *pass_overlay(struct kv_range_job *job, struct read_ahead *ahead, struct bytes key,
+                                  bool *is_hidden)
+{
+    TRY(take_puts(job, &key, is_hidden));
+    if (!key_set_skip(&job->overlay->deleted, key, mvcc_index(job->kv->store), &ahead->cursor)) return NULL;
+    ahead->next = ahead->count;
+    *is_hidden = true;
+    return NULL;
+}
+
 /* Handles the next key that was read ahead, and sets *key to it. */
 static struct error *take_next(struct kv_range_job *job, struct read_ahead *ahead, struct bytes *key)
 {
     size_t i = ahead->next++;
     *key = ahead->keys[i].entry.key;
-    if (!ahead->keys[i].is_alive) return NULL;
+    bool is_hidden = false;
+    if (job->overlay != NULL) TRY(pass_overlay(job, ahead, *key, &is_hidden));
+    if (is_hidden || !ahead->keys[i].is_alive) return NULL;
 
     struct error *error = take_entry(job, &ahead->keys[i].entry, ahead->keys[i].row);
     if (error == NULL) return close_full_piece(job);
@@ -491,6 +574,7 @@ static struct error *walk(struct kv_range_job *job, size_t max_keys)
         }
         TRY(take_next(job, &ahead, &key));
     }
+    if (job->overlay != NULL) TRY(take_puts(job, NULL, &(bool){false}));
     job->phase = job->sorted ? PHASE_SORT : PHASE_DONE;
     return NULL;
 }
@@ -603,6 +687,12 @@ void kv_range_set_count(struct kv_range_job *job, uint64_t count)
     job->count = count;
 }
 
+void kv_range_only_measure(struct kv_range_job *job)
+{
+    job->only_measures = job->count_known = true;
+    if (job->limit == UINT64_MAX) job->sorted = false; /* the order does not change the size */
+}
+
 void kv_range_copy_later(struct kv_range_job *job, struct backend_copy **later)
 {
     job->later = later;
@@ -634,7 +724,7 @@ struct kv_progress kv_range_progress(const struct kv_range_job *job)
     return (struct kv_progress){.work = job->looked_at + bytes_taken(job) / MVCC_WORK_BYTES,
                                 .keys = keys_found(job),
                                 .response_bytes = response_size(job),
-                                .bytes = response_size(job) + job->copy_bytes +
+                                .bytes = response_size(job) - job->measured + job->copy_bytes +
                                          job->item_capacity * sizeof(*job->items)};
 }
 
@@ -701,14 +791,45 @@ struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *r
     return error;
 }
 
-void kv_range_want(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at)
+void kv_range_want(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at,
+                   const struct key_set *deleted)
 {
+    struct kv_overlay overlay = {0};
+    if (deleted != NULL) overlay.deleted = *deleted;
     Etcdserverpb__RangeRequest without_values = *request;
     struct kv_range_job job;
     without_values.keys_only = true;
     job_init(&job, kv, &without_values, at, mvcc_revision(kv->store));
     job.only_wants = job.count_known = true;
+    if (overlay.deleted.count > 0) job.overlay = &overlay;
     while (job.phase != PHASE_DONE && call_succeeds(job_step(&job, SIZE_MAX))) continue;
+    job_deinit(&job);
+}
+
+static void set_overlay(struct kv_range_job *job, const struct kv_overlay *overlay)
+{
+    job->first_put = kv_overlay_place(overlay, job->span.from);
+    job->end_put = job->span.open ? overlay->put_count : kv_overlay_place(overlay, job->span.to);
+    if (job->first_put < job->end_put || overlay->deleted.count > 0) job->overlay = overlay;
+}
+
+void kv_range_measure(struct kv *kv, const Etcdserverpb__RangeRequest *request,
+                      const struct kv_overlay *overlay, struct kv_measure *measure)
+{
+    enum { KEYS_PER_STEP = 256 };
+    const struct kv_measure before = *measure;
+    int64_t current = mvcc_revision(kv->store);
+    struct kv_range_job job;
+    job_init(&job, kv, request, request->revision > 0 ? request->revision : current, current);
+    kv_range_only_measure(&job);
+    if (overlay != NULL) set_overlay(&job, overlay);
+
+    bool is_readable = true;
+    while (is_readable && job.phase != PHASE_DONE && !kv_measure_is_over(measure)) {
+        is_readable = call_succeeds(job_step(&job, KEYS_PER_STEP));
+        measure->bytes = before.bytes + job.measured;
+        measure->work = before.work + job.looked_at + job.compared_bytes / MVCC_WORK_BYTES;
+    }
     job_deinit(&job);
 }
 

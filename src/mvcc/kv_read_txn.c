@@ -16,6 +16,8 @@ struct kv_txn_job {
     uint64_t *span_keys;        /* per operation: how many keys its range has at `revision` */
     struct kv_range_job *range; /* the job of the current operation; NULL: not begun yet */
     uint64_t work, keys;        /* totals of the finished ranges */
+    bool only_measures;
+    uint64_t measured; /* bytes that the finished ranges have left out */
     struct blob_list pieces;
     struct buf out; /* response bytes that are not yet in `pieces` */
 };
@@ -45,10 +47,12 @@ struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *reques
                            const struct kv_header *header, struct kv_txn_job **result, enum api_error *status)
 {
     assert(kv_txn_is_read_only(request));
-    bool succeeded = false;
+    struct kv_path path;
+    struct error *error = kv_txn_decide(kv, request, &path, status);
+    bool succeeded = error == NULL && kv_path_next(&path);
+    free(path.succeeded);
     *result = NULL;
-    TRY(kv_txn_decide(kv, request, &succeeded, status));
-    if (*status != API_OK) return NULL;
+    if (error != NULL || *status != API_OK) return error;
 
     struct kv_txn_job *job = mem_zalloc(1, sizeof(*job));
     job->kv = kv;
@@ -67,12 +71,18 @@ struct error *kv_txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *reques
     return NULL;
 }
 
+void kv_txn_only_measure(struct kv_txn_job *job)
+{
+    job->only_measures = true;
+}
+
 struct kv_progress kv_txn_progress(const struct kv_txn_job *job)
 {
     struct kv_progress range = job->range != NULL ? kv_range_progress(job->range) : (struct kv_progress){0};
     return (struct kv_progress){.work = job->work + range.work,
                                 .keys = job->keys + range.keys,
-                                .response_bytes = job->pieces.size + job->out.size + range.response_bytes,
+                                .response_bytes =
+                                    job->measured + job->pieces.size + job->out.size + range.response_bytes,
                                 .bytes = job->pieces.size + job->out.size + range.bytes};
 }
 
@@ -88,14 +98,17 @@ static void begin_range(struct kv_txn_job *job)
     job->range = kv_range_begin_at(job->kv, job->operations[job->finished_count]->request_range, at,
                                    job->revision, &(const struct kv_header){0});
     if (at == job->revision) kv_range_set_count(job->range, job->span_keys[job->finished_count]);
+    if (job->only_measures) kv_range_only_measure(job->range);
 }
 
 /* Appends the finished range to the response. A small result is copied; a large one keeps its own buffers. */
 static void end_range(struct kv_txn_job *job)
 {
     struct blob_list response = {0};
-    job->work += 1 + kv_range_progress(job->range).work;
+    const struct kv_progress progress = kv_range_progress(job->range);
+    job->work += 1 + progress.work;
     job->keys += kv_range_finish(job->range, &response);
+    if (progress.response_bytes > response.size) job->measured += progress.response_bytes - response.size;
     job->range = NULL;
     job->finished_count++;
 

@@ -4,7 +4,11 @@
 
 #include "api/message.h"
 #include "base/wire.h"
+#include "mvcc/key_set.h"
 #include "mvcc/kv.h"
+#include "mvcc/kv_measure.h"
+
+#include <assert.h>
 
 /* Field numbers in responses. */
 enum {
@@ -37,16 +41,42 @@ struct error *kv_range_append(struct kv *kv, const Etcdserverpb__RangeRequest *r
 struct kv_range_job *kv_range_begin_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at,
                                        int64_t current, const struct kv_header *header);
 
-/* Calls mvcc_want for the rows that the range would return. It must not be sorted by value. */
-void kv_range_want(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at);
+/* What a transaction that is only being measured would have changed so far. */
+struct kv_overlay {
+    struct key_set deleted;
+    const struct mvcc_key_value **puts; /* sorted by key; none of them was deleted afterwards */
+    size_t put_count, put_capacity;
+};
+/* The position of the first put whose key is not less than `key`. */
+size_t kv_overlay_place(const struct kv_overlay *overlay, struct bytes key);
+/* Adds what the range would return to the measure. Its revision was checked. `overlay` may be NULL. */
+void kv_range_measure(struct kv *kv, const Etcdserverpb__RangeRequest *request,
+                      const struct kv_overlay *overlay, struct kv_measure *measure);
+
+/* Calls mvcc_want for the rows that the range would return. It must not be sorted by value. The keys in
+ * `deleted`, which may be NULL, count as missing. */
+void kv_range_want(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t at,
+                   const struct key_set *deleted);
 /* The same for the first `most` rows in the compare's range. Returns how many there were. */
 uint64_t kv_want_compared(struct kv *kv, const Etcdserverpb__Compare *compare, uint64_t most);
 
 /* Evaluates the compares of a transaction, but not those of nested ones. */
 struct error *kv_txn_compare(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded)
     __attribute__((warn_unused_result));
-/* Evaluates the compares of a transaction and checks the branch that they select. */
-struct error *kv_txn_decide(struct kv *kv, const Etcdserverpb__TxnRequest *request, bool *succeeded,
+
+/* The branches that a transaction takes. */
+struct kv_path {
+    bool *succeeded; /* for the transaction and each nested one, in the order of execution */
+    size_t count, capacity, next;
+};
+static inline bool kv_path_next(struct kv_path *path)
+{
+    assert(path->next < path->count);
+    return path->succeeded[path->next++];
+}
+/* Evaluates the compares of a transaction and checks the branches that they select. The caller frees path->succeeded,
+ * also after an error. */
+struct error *kv_txn_decide(struct kv *kv, const Etcdserverpb__TxnRequest *request, struct kv_path *path,
                             enum api_error *status) __attribute__((warn_unused_result));
 
 #endif

@@ -293,6 +293,7 @@ uint64_t mvcc_txn_delete(struct mvcc_store *store, const struct mvcc_span *span)
     int alive;
     while ((alive = mvcc_index_next(&cursor, INT64_MAX, &entry)) >= 0) {
         if (!span->open && bytes_compare(entry.key, span->to) >= 0) break;
+        if (alive == 0) mvcc_index_skip_deleted(&cursor);
         if (alive == 0 || entry.key.size == 0) continue;
         delete_at(store, &cursor, &entry);
         deleted++;

@@ -21,6 +21,7 @@
 #include "node/propose.h"
 #include "node/queuing.h"
 #include "node/replay.h"
+#include "node/response_limit.h"
 #include "node/snapshot.h"
 #include "node/stand_in.h"
 #include "node/versions.h"
@@ -363,7 +364,10 @@ static struct error *run_entry(struct node *node, const struct entry_kind *kind,
 {
     if (application->status != API_OK) return NULL;
     bool room = node_has_room(node, kind->cost(application->message));
-    if (application->response != NULL) buf_clear(application->response);
+    if (application->response != NULL) {
+        buf_clear(application->response);
+        if (!node_prepare_response(node, application)) application->response = NULL;
+    }
     TRY(kind->apply(node, application));
     if (!room && application->status == API_OK) application->status = API_ERROR_NO_SPACE;
     return NULL;
@@ -393,7 +397,12 @@ static void answer(struct node *node, struct node_application *application)
         node_queue_put(&node->queues[QUEUE_PASSWORDS], request);
         return;
     }
-    node_reply(node, request, application->status);
+    const struct buf *response = application->response;
+    bool is_deliverable = response != NULL && response->size <= node->config.limits.max_response_bytes;
+    if (application->status == API_OK && !is_deliverable)
+        node_reply_without_response(node, request);
+    else
+        node_reply(node, request, application->status);
 }
 
 static struct error *decode(struct node *node, const struct entry_kind *kind,

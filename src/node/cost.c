@@ -213,8 +213,8 @@ uint32_t node_write_cost(const struct node *node, struct node_demand demand)
 void node_measure_entry(struct node *node, const struct node_application *application)
 {
     struct node_costs *costs = node->costs;
-    uint64_t answer = application->response == NULL ? 0 : application->response->size;
-    if (application->waiter == NULL || application->status != API_OK) return;
+    if (application->response == NULL || application->status != API_OK) return;
+    uint64_t answer = application->response->size;
 
     const struct node_demand demand = application->waiter->node.demand;
     struct node_kind_cost *kind = &costs->kinds[demand.kind % NODE_COST_KINDS];

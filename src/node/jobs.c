@@ -9,6 +9,7 @@
 #include "node/cost.h"
 #include "node/page_fetch.h"
 #include "node/queuing.h"
+#include "node/response_limit.h"
 
 #include <sys/param.h>
 
@@ -38,15 +39,22 @@ struct job_kind {
     bool is_passing;
 };
 
+/* Whether the job only finds the size of its response (response_limit.h). */
+static bool is_measuring(const struct node_request *request)
+{
+    return request->node.sizing == NODE_SIZING_PENDING;
+}
+
 /* ---- ranges ---- */
 
 static struct error *begin_range(struct node *node, struct node_request *request, enum api_error *status)
 {
     struct kv_header header = node_kv_header(node);
     /* A range that starts over already holds memory, and is not counted again. */
-    metric_add(&node->metrics.ranges, request->memory.size == 0);
+    metric_add(&node->metrics.ranges, request->memory.size == 0 && request->node.sizing == NODE_SIZING_NONE);
     request->node.job = kv_range_begin(&node->kv, request->message, &header, status);
     if (*status == API_OK && request->part == NODE_LATER_PART) kv_range_set_count(request->node.job, 0);
+    if (*status == API_OK && is_measuring(request)) kv_range_only_measure(request->node.job);
     if (*status == API_OK && request->runs_copies) kv_range_copy_later(request->node.job, &request->copies);
     return NULL;
 }
@@ -102,6 +110,7 @@ static struct error *begin_txn(struct node *node, struct node_request *request, 
                         &request->node.missed));
 
     request->node.job = job;
+    if (job != NULL && is_measuring(request)) kv_txn_only_measure(job);
     node->read_work += node_compare_rows(node, request->message);
     request->read_work++;
     return NULL;
@@ -314,12 +323,13 @@ void node_job_resume(struct node *node, struct node_request *request)
  * maximum size, the part stays below the 4 MiB that gRPC clients accept by default. */
 enum { PART_BYTES = 2 * 1024 * 1024 };
 
-/* Cuts a streamed range when its part is full. The guard may refuse an unstreamed one. */
+/* Cuts a streamed range when its part is full. An unstreamed one may be refused. */
 static enum api_error limit_size(const struct node *node, struct node_request *request,
                                  struct kv_progress size, bool done)
 {
     const struct node_guard *guard = node->config.guard;
     if (request->part != NODE_WHOLE && size.response_bytes >= PART_BYTES) kv_range_cut(request->node.job);
+    if (size.response_bytes > node->config.limits.max_response_bytes) return node_read_too_large(request);
     if (request->part != NODE_WHOLE || request->internal || guard == NULL) return API_OK;
     return guard->check_answer(guard->context, request, size.keys, size.response_bytes, done);
 }
@@ -337,6 +347,7 @@ static uint64_t expected_bytes(struct node *node, struct node_request *request, 
 {
     enum { LONG_SLICES = 8, LONG_JOBS = 64 };
     const struct budget_claim *memory = &request->memory;
+    if (request->node.sizing != NODE_SIZING_NONE) return MAX(progress.bytes, request->node.response_bytes);
     if (memory->account == NULL || (memory->size > 0 && progress.bytes <= memory->size))
         return progress.bytes;
 
@@ -349,6 +360,32 @@ static uint64_t expected_bytes(struct node *node, struct node_request *request, 
     /* Take the minimum from the budget for small responses, so that the job does not wait for long lists. */
     if (account->small != NULL) account = account->small;
     return is_long ? MAX(bytes, account->budget->limit / LONG_JOBS) : bytes;
+}
+
+/* Whether a response is large already, and will come near the limit if its remaining keys are like the first. */
+static bool needs_measuring(const struct node *node, const struct node_request *request,
+                            struct kv_progress progress)
+{
+    enum { LARGE_SHARE = 256, NEAR_SHARE = 2 };
+    uint64_t limit = node->config.limits.max_response_bytes;
+    if (progress.response_bytes < limit / LARGE_SHARE || progress.keys == 0) return false;
+    if (request->node.sizing != NODE_SIZING_NONE || request->part != NODE_WHOLE) return false;
+
+    /* The index counts the keys of the newest revision. An older one may have many more. */
+    uint64_t keys = node_demand_of(node, request).answer_keys;
+    bool is_count_wrong = progress.keys > keys;
+    return is_count_wrong || progress.response_bytes / progress.keys * keys > limit / NEAR_SHARE;
+}
+
+static void start_over(struct node *node, struct node_request *request, enum node_sizing sizing,
+                       uint64_t bytes)
+{
+    node_job_abandon(node, request);
+    budget_set(&request->memory, 0);
+    request->node.sizing = sizing;
+    request->node.response_bytes = bytes;
+    node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
+    node->more = true;
 }
 
 /* Reads one slice. Then the job is answered, or waits for its pages or its next quantum. */
@@ -379,6 +416,10 @@ static struct error *work_on(struct node *node, struct node_request *request)
     enum api_error refusal = limit_size(node, request, progress, done);
     if (refusal != API_OK)
         answer(node, request, refusal);
+    else if (!done && needs_measuring(node, request, progress))
+        start_over(node, request, NODE_SIZING_PENDING, 0);
+    else if (done && is_measuring(request))
+        start_over(node, request, NODE_SIZING_DONE, progress.response_bytes);
     else if (!node_reserve_answer(node, request,
                                   done ? progress.bytes : expected_bytes(node, request, progress)))
         node_job_abandon(node, request);

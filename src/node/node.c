@@ -33,6 +33,7 @@ struct node_limits node_limits_default(void)
     return (struct node_limits){
         .max_request_bytes = 1536 * 1024,
         .max_txn_operations = KV_MAX_TXN_OPERATIONS_DEFAULT,
+        .max_response_bytes = INT32_MAX,
         .quota_bytes = UINT64_C(2) << 30,
         .log_memory_bytes = 64 << 20,
         .replicated_log_bytes = 4 << 20,

@@ -218,6 +218,8 @@ struct node_request {
         struct admission_ticket ticket; /* reads use only its item */
         struct node_turn *turn;         /* writes: later ones to its keys wait for it (write_order.h) */
         int64_t queued_for;             /* writes: the timeout starts again when they are proposed */
+        uint64_t response_bytes;        /* the size of its response, if `sizing` is NODE_SIZING_DONE */
+        enum node_sizing { NODE_SIZING_NONE, NODE_SIZING_PENDING, NODE_SIZING_DONE } sizing;
         bool is_write;
         bool registered;                  /* it is in the table of waiters */
         bool answered;                    /* it is being returned to the caller */
@@ -246,6 +248,7 @@ static inline bool node_answers_while_unfit(enum node_operation operation)
 struct node_limits {
     uint64_t max_request_bytes; /* larger proposals are refused; default 1.5 MiB */
     uint64_t max_txn_operations;
+    uint64_t max_response_bytes;   /* the largest message that gRPC delivers (response_limit.h) */
     uint64_t quota_bytes;          /* limit for the backend's size; 0: none */
     uint64_t log_memory_bytes;     /* usual limit of the in-memory log (log_memory.c) */
     uint64_t replicated_log_bytes; /* the same at a leader, for entries that all members have */

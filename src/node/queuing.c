@@ -19,6 +19,7 @@
 #include "node/lost_files.h"
 #include "node/prefetch.h"
 #include "node/propose.h"
+#include "node/response_limit.h"
 #include "node/snapshot.h"
 #include "node/stall.h"
 #include "node/write_order.h"
@@ -171,7 +172,11 @@ void node_expire_writes_without_pages(struct node *node)
 static void propose(struct node *node, struct node_request *request)
 {
     struct node_queuing *queuing = node->queuing;
-    if (!node_reserve_answer(node, request, node_expected_answer(node, request->node.demand))) return;
+    if (!node_response_limit_passes(node, request)) return;
+    bool is_measured = request->node.sizing == NODE_SIZING_DONE;
+    uint64_t bytes =
+        is_measured ? request->node.response_bytes : node_expected_answer(node, request->node.demand);
+    if (!node_reserve_answer(node, request, bytes)) return;
     request->node.queued_for = node->now - request->submitted_at;
     node_propose(node, request);
     if (request->node.id == 0) return;

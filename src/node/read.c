@@ -13,6 +13,7 @@
 #include "node/persist.h"
 #include "node/propose.h"
 #include "node/queuing.h"
+#include "node/response_limit.h"
 #include "node/snapshot.h"
 #include "node/stand_in.h"
 #include "node/versions.h"
@@ -342,13 +343,25 @@ static struct error *serve(struct node *node, struct node_request *request)
     return node_strand_read(node, request, error);
 }
 
+/* A write comes here if its permissions or the size of its response were in doubt. */
+static void serve_write(struct node *node, struct node_request *request)
+{
+    if (request->node.sizing == NODE_SIZING_PENDING) {
+        node_lend_raft(node);
+        bool goes_on = node_measure_write(node, request);
+        node_reclaim_raft(node);
+        if (!goes_on) return;
+    }
+    node_admit_write(node, request);
+    node->more = true; /* this run has already passed its proposals to raft */
+}
+
 /* Compares, and the lists of leases and of their keys, are not done in slices. */
 static struct error *serve_beside_raft(struct node *node, struct node_request *request)
 {
     enum node_operation operation = request->operation;
-    if (operation == NODE_TXN && !kv_txn_is_read_only(request->message)) { /* its permissions were in doubt */
-        node_admit_write(node, request);
-        node->more = true; /* this run has already passed its proposals to raft */
+    if (request->node.is_write && (operation == NODE_TXN || operation == NODE_DELETE_RANGE)) {
+        serve_write(node, request);
         return NULL;
     }
     if (operation != NODE_TXN && operation != NODE_LEASE_TIME_TO_LIVE && operation != NODE_LEASE_LEASES)

@@ -1,6 +1,7 @@
 /* A request's way into the node and out of it: submission, the queues in which it waits, and its reply. */
 #include "node/node_internal.h"
 
+#include "base/memory.h"
 #include "node/authorize.h"
 #include "node/founding.h"
 #include "node/healing.h"
@@ -78,10 +79,23 @@ static void request_leaves(struct node *node, struct node_request *request)
     node_outbox_put(&node->replies, &request->mail);
 }
 
+/* A large response takes the buffer's memory with it, so that it is never there twice. */
+static struct blob *response_from(struct buf *scratch)
+{
+    enum { COPIED_BYTES_MAX = 8 * 1024 * 1024 };
+    if (scratch->size <= COPIED_BYTES_MAX) return blob_from(buf_bytes(scratch));
+    struct blob *response = mem_realloc(scratch->data, sizeof(*response) + scratch->size);
+    memmove(response->data, response, scratch->size);
+    atomic_init(&response->references, 1);
+    response->size = scratch->size;
+    *scratch = (struct buf){0};
+    return response;
+}
+
 void node_reply(struct node *node, struct node_request *request, enum api_error error)
 {
     request->error = error;
-    if (error == API_OK) request->response = blob_from(buf_bytes(&node->scratch));
+    if (error == API_OK) request->response = response_from(&node->scratch);
     request_leaves(node, request);
 }
 

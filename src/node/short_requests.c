@@ -95,7 +95,7 @@ bool node_may_apply(const struct node *node, const struct raft_entry *entry)
 bool node_may_serve(const struct node *node, const struct node_request *request)
 {
     if (!node->run_is_brief) return true;
-    if (node->run_is_long) return false;
+    if (node->run_is_long || request->node.sizing == NODE_SIZING_PENDING) return false;
     switch (request->operation) {
     case NODE_TXN:
         return request->node.missed.fetches < NODE_FETCHES_IN_A_ROW && txn_has_few_keys(request->raw);

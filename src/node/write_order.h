@@ -10,7 +10,8 @@
 
 #include "node/node_internal.h"
 
-/* Call it when a request begins to wait for a page. Does nothing if it is no write, or has a turn already. */
+/* Call it when a request begins to wait for a page, or to be measured (response_limit.h). Does nothing if it is no
+ * write, or has a turn already. */
 void node_keep_turn(struct node *node, struct node_request *request);
 /* Returns true if the request is a write that now waits behind an earlier one. */
 bool node_waits_for_turn(struct node *node, struct node_request *request);

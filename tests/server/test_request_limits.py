@@ -1,5 +1,5 @@
 """Limits on expensive requests: too large an answer is refused, and so is a client that has used up its rate. Others are still
-served, and /metrics names the refused one. Without the options nothing is limited but the memory for unread answers."""
+served, and /metrics names the refused one. Without the options, only what gRPC cannot deliver is refused."""
 import itertools
 import time
 
@@ -125,6 +125,23 @@ def test_a_refused_answer_is_not_built_and_the_memory_of_a_large_one_is_returned
     member.stop()
     member.start("--max-range-bytes=0").client.txn(success=[*reads, put_op(b"z")])
     wait_for("the memory is returned", lambda: member.memory() - resident < 50 << 20)
+
+
+def test_an_answer_that_grpc_cannot_deliver_is_refused_and_never_built(sandbox):
+    member = sandbox.member(env=SMALL_QUARANTINE).start()
+    client = member.client
+    client.fill((key, VALUE * 1000) for key in KEYS[:20])
+    before, peak = client.revision(), member.memory("VmHWM")
+    reads = [range_op(**ALL)] * 127
+    assert "in pages" in exhausted(client.txn, success=reads)
+    assert "nothing was written" in exhausted(client.txn, success=[put_op(b"z"), *reads])
+    own_value = [put_op(b"own", VALUE * 1000), *[nested(success=[range_op(b"own")] * 60)] * 60]
+    assert "nothing was written" in exhausted(client.txn, success=own_value)
+    read = {"request_range": {"key": b64("many/"), "range_end": b64("many0")}}
+    status, text, _ = member.http("/v3/kv/txn", {"success": [{"request_put": {"key": "eg=="}}, *[read] * 127]})
+    assert status == 429 and "nothing was written" in text
+    assert client.revision() == before
+    assert member.memory("VmHWM") - peak < 100 << 20
 
 
 def test_a_client_in_debt_is_refused_and_named_until_it_has_recovered(member):

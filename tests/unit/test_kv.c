@@ -11,9 +11,12 @@
 #include "base/arena.h"
 #include "base/memory.h"
 #include "base/rng.h"
+#include "base/wire.h"
 #include "fs/fs_sim.h"
 #include "mvcc/kv.h"
 #include "mvcc/kv_check.h"
+#include "mvcc/kv_dry_run.h"
+#include "mvcc/kv_measure.h"
 #include "tests/unit/expect.h"
 #include "tests/unit/txn_fixture.h"
 
@@ -1006,6 +1009,169 @@ static void a_limit_bounds_memory_and_work(void **state)
     assert_in_range(fixture->kv.search_work, 1, KEYS / 20);
 }
 
+/* ---- measures against the responses that they predict ---- */
+
+enum { MEASURED_KEYS = 200, DRAWN_OPERATIONS_MAX = 12 };
+
+static ProtobufCBinaryData draw_end(struct rng *rng, struct arena *arena)
+{
+    if (rng_chance(rng, 1, 4)) return (ProtobufCBinaryData){0};
+    return rng_chance(rng, 1, 6) ? B("\0") : numbered(arena, rng_below(rng, MEASURED_KEYS));
+}
+
+static Etcdserverpb__RangeRequest draw_range(struct fixture *fixture, struct rng *rng, struct arena *arena)
+{
+    int64_t revision = mvcc_revision(fixture->store);
+    return (Etcdserverpb__RangeRequest){
+        .key = numbered(arena, rng_below(rng, MEASURED_KEYS)),
+        .range_end = draw_end(rng, arena),
+        .limit = rng_chance(rng, 1, 2) ? 0 : (int64_t)rng_below(rng, 30),
+        .revision = rng_chance(rng, 1, 6) ? revision - 1 : 0,
+        .sort_order = (int)rng_below(rng, 3),
+        .sort_target = (int)rng_below(rng, 5),
+        .keys_only = rng_chance(rng, 1, 5),
+        .count_only = rng_chance(rng, 1, 9),
+        .min_mod_revision = rng_chance(rng, 1, 6) ? revision + 1 : 0,
+        .max_create_revision = rng_chance(rng, 1, 6) ? revision : 0,
+    };
+}
+
+static Etcdserverpb__PutRequest draw_put(struct rng *rng, struct arena *arena)
+{
+    static const char letters[] = "zyxwvutsrqponmlkjihgfedcba0123456789";
+    bool keeps_value = rng_chance(rng, 1, 12);
+    size_t size = keeps_value ? 0 : rng_below(rng, 18);
+    return (Etcdserverpb__PutRequest){.key = numbered(arena, rng_below(rng, MEASURED_KEYS)),
+                                      .value = message_binary(bytes_of(letters + rng_below(rng, 18), size)),
+                                      .lease = rng_chance(rng, 1, 4) ? 7 : 0,
+                                      .prev_kv = rng_chance(rng, 1, 2),
+                                      .ignore_value = keeps_value};
+}
+
+#define IN_ARENA(arena, value) memcpy(arena_alloc(arena, sizeof(value)), &(value), sizeof(value))
+
+static Etcdserverpb__TxnRequest *draw_txn(struct fixture *fixture, struct rng *rng, struct arena *arena,
+                                          bool may_nest)
+{
+    Etcdserverpb__TxnRequest *txn = arena_zalloc(arena, sizeof(*txn));
+    txn->n_success = rng_below(rng, DRAWN_OPERATIONS_MAX);
+    txn->success = arena_alloc(arena, DRAWN_OPERATIONS_MAX * sizeof(Etcdserverpb__RequestOp *));
+    for (size_t i = 0; i < txn->n_success; i++) {
+        const Etcdserverpb__RangeRequest range = draw_range(fixture, rng, arena);
+        const Etcdserverpb__PutRequest put = draw_put(rng, arena);
+        const Etcdserverpb__DeleteRangeRequest deletion = {.key = range.key,
+                                                           .range_end = range.range_end,
+                                                           .prev_kv = put.prev_kv};
+        Etcdserverpb__RequestOp operation = *OP(RANGE, .request_range = IN_ARENA(arena, range));
+        if (rng_chance(rng, 1, 3))
+            operation = *OP(PUT, .request_put = IN_ARENA(arena, put));
+        else if (rng_chance(rng, 1, 4))
+            operation = *OP(DELETE_RANGE, .request_delete_range = IN_ARENA(arena, deletion));
+        else if (may_nest && rng_chance(rng, 1, 8))
+            operation = *OP(TXN, .request_txn = draw_txn(fixture, rng, arena, false));
+        txn->success[i] = IN_ARENA(arena, operation);
+    }
+    return txn;
+}
+
+static uint64_t size_of_keys(Mvccpb__KeyValue *const *kvs, size_t count)
+{
+    uint64_t size = 0;
+    for (size_t i = 0; i < count && kvs[i] != NULL; i++)
+        size += wire_bytes_field_size(2, protobuf_c_message_get_packed_size(&kvs[i]->base));
+    return size;
+}
+
+static uint64_t size_of_returned_keys(const Etcdserverpb__TxnResponse *txn)
+{
+    uint64_t size = 0;
+    for (size_t i = 0; i < txn->n_responses; i++) {
+        const Etcdserverpb__ResponseOp *op = txn->responses[i];
+        if (op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE)
+            size += size_of_keys(op->response_range->kvs, op->response_range->n_kvs);
+        else if (op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT)
+            size += size_of_keys(&op->response_put->prev_kv, 1);
+        else if (op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE)
+            size += size_of_keys(op->response_delete_range->prev_kvs, op->response_delete_range->n_prev_kvs);
+        else
+            size += size_of_returned_keys(op->response_txn);
+    }
+    return size;
+}
+
+static void a_measure_agrees_with_the_response(void **state)
+{
+    enum { ROUNDS = 1500 };
+    struct fixture *fixture = *state;
+    struct rng rng;
+    unsigned with_keys = 0;
+    rng_init(&rng, 9);
+    for (int round = 0; round < ROUNDS; round++) {
+        struct arena *arena = arena_new();
+        struct buf response = {0};
+        struct kv_measure measure = {.max_bytes = UINT64_MAX, .max_work = UINT64_MAX};
+        enum api_error status;
+        put_run(fixture, &rng, rng_below(&rng, MEASURED_KEYS / 2), 1 + rng_below(&rng, MEASURED_KEYS / 2));
+        const Etcdserverpb__TxnRequest *txn = draw_txn(fixture, &rng, arena, true);
+        if (kv_check_txn(txn, KV_MAX_TXN_OPERATIONS_DEFAULT) == API_OK) {
+            kv_measure_txn(&fixture->kv, txn, &measure);
+            must(kv_txn(&fixture->kv, txn, &test_header, &response, &status));
+        }
+
+        const void *decoded =
+            message_unpack(&etcdserverpb__txn_response__descriptor, buf_bytes(&response), arena, NULL);
+        assert_int_equal(measure.bytes, size_of_returned_keys(decoded));
+        with_keys += measure.bytes > 0;
+        buf_deinit(&response);
+        arena_free(arena);
+    }
+    assert_true(with_keys > ROUNDS / 3);
+}
+
+static bool count_visit(void *context, struct bytes key)
+{
+    (void)key;
+    ++*(uint64_t *)context;
+    return false;
+}
+
+static void overlapping_deletes_visit_each_key_once(void **state)
+{
+    enum { KEYS = 5000, DELETES = 100 };
+    struct fixture *fixture = *state;
+    struct arena *arena = arena_new();
+    struct rng rng;
+    Etcdserverpb__DeleteRangeRequest deletions[DELETES];
+    Etcdserverpb__RequestOp operations[DELETES], *list[DELETES];
+    const Etcdserverpb__TxnRequest txn = {.success = list, .n_success = DELETES};
+    rng_init(&rng, 1);
+    put_run(fixture, &rng, 0, KEYS);
+    for (size_t i = 0; i < DELETES; i++) {
+        deletions[i] = *DELETE("0", .range_end = numbered(arena, (i + 1) * KEYS / DELETES));
+        operations[i] = *OP(DELETE_RANGE, .request_delete_range = &deletions[i]);
+        list[i] = &operations[i];
+    }
+
+    uint64_t visits = 0;
+    kv_dry_run_txn(
+        &(struct kv_dry_run){.kv = &fixture->kv, .wants_previous = count_visit, .context = &visits}, &txn);
+    assert_int_equal(visits, KEYS);
+
+    struct kv_measure measure = {.max_bytes = UINT64_MAX, .max_work = UINT64_MAX};
+    for (size_t i = 0; i < DELETES; i++) deletions[i].prev_kv = true;
+    kv_measure_txn(&fixture->kv, &txn, &measure);
+    assert_in_range(measure.work, KEYS, 2 * KEYS);
+
+    enum api_error status;
+    must(kv_txn(&fixture->kv, &txn, &test_header, NULL, &status));
+    assert_int_equal(fixture->kv.change_count, KEYS);
+    struct mvcc_index_cursor cursor = mvcc_index_seek(mvcc_index(fixture->store), BYTES_EMPTY, false);
+    for (visits = 0; mvcc_index_next(&cursor, INT64_MAX, &(struct mvcc_entry){0}) == 0; visits++)
+        mvcc_index_skip_deleted(&cursor);
+    assert_in_range(visits, 1, KEYS / 16);
+    arena_free(arena);
+}
+
 int main(void)
 {
 #define KV_TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -1036,6 +1202,8 @@ int main(void)
         KV_TEST(sorted_ranges_agree_with_a_plain_sort),
         KV_TEST(compares_of_spans_agree_with_each_key),
         KV_TEST(a_limit_bounds_memory_and_work),
+        KV_TEST(a_measure_agrees_with_the_response),
+        KV_TEST(overlapping_deletes_visit_each_key_once),
     };
     return cmocka_run_group_tests_name("kv", tests, NULL, NULL);
 }

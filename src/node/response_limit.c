@@ -1,0 +1,174 @@
+#include "node/response_limit.h"
+
+#include "api/response_size.h"
+#include "base/memory.h"
+#include "mvcc/kv_measure.h"
+#include "node/cost.h"
+#include "node/page_fetch.h"
+#include "node/propose.h"
+#include "node/snapshot.h"
+#include "node/write_order.h"
+
+enum {
+    /* A write that returns at most this many keys is not measured, unless values may be unusually large. */
+    UNMEASURED_KEYS = 32,
+    /* Admission may run on an I/O thread, so it visits only this many keys. */
+    ADMISSION_WORK_MAX = 4096,
+    HEADER_BYTES_MAX = 64,
+};
+
+/* ---- errors ---- */
+
+static const char write_refused[] =
+    "etcdserver: the response would be larger than the 2 GiB that gRPC can deliver, so nothing was written; "
+    "ask for "
+    "fewer keys or not for their previous values, and read the keys separately, in pages";
+
+enum api_error node_read_too_large(struct node_request *request)
+{
+    request->error_text =
+        request->is_trial
+            ? write_refused
+            : "etcdserver: the response would be larger than the 2 GiB that gRPC can deliver; ask "
+              "for the keys in pages or as a stream";
+    return API_ERROR_RANGE_TOO_LARGE;
+}
+
+/* The code is Unknown. Clients take ResourceExhausted to mean that nothing has happened. */
+void node_reply_without_response(struct node *node, struct node_request *request)
+{
+    node_reply_text(
+        node, request,
+        "etcdserver: the write was applied, but its response has grown too large to deliver; do not "
+        "repeat the write, and read the keys separately, in pages");
+}
+
+/* ---- measuring ---- */
+
+static enum api_method_id method_of(const struct node_request *request)
+{
+    return request->operation == NODE_TXN ? API_METHOD_TXN : API_METHOD_DELETE_RANGE;
+}
+
+static bool may_return_much(const struct node *node, const struct node_request *request)
+{
+    if (request->operation != NODE_TXN && request->operation != NODE_DELETE_RANGE) return false;
+    const struct node_limits *limits = &node->config.limits;
+    uint64_t keys = response_max_keys(method_of(request), request->message);
+    return keys > UNMEASURED_KEYS ||
+           (keys > 0 && limits->max_request_bytes > limits->max_response_bytes / keys);
+}
+
+/* No operation returns more than the whole database. */
+static bool database_proves_fit(struct node *node, const struct node_request *request)
+{
+    uint64_t stored = node_backend_size(node) + backend_pending_bytes(node->backend) + request->raw.size;
+    return stored * response_read_count(method_of(request), request->message) <=
+           node->config.limits.max_response_bytes;
+}
+
+static struct kv_measure measure_response(struct node *node, const struct node_request *request,
+                                          uint64_t max_work)
+{
+    struct kv_measure measure = {.max_bytes = node->config.limits.max_response_bytes, .max_work = max_work};
+    if (request->operation == NODE_TXN)
+        kv_measure_txn(&node->kv, request->message, &measure);
+    else
+        kv_measure_delete(&node->kv, request->message, &measure);
+    return measure;
+}
+
+/* ---- before a write is proposed ---- */
+
+static bool can_measure(const struct node *node)
+{
+    return !node_is_installing(node) && !node_needs_repair(node);
+}
+
+/* Most writes are measured at once, and need not wait. Returns whether the response is known to fit. */
+static bool fits_at_first_sight(struct node *node, struct node_request *request)
+{
+    uint64_t compared = request->operation == NODE_TXN ? node_compare_rows(node, request->message) : 0;
+    if (compared <= ADMISSION_WORK_MAX) {
+        node_cached_begin(node);
+        const struct kv_measure measure = measure_response(node, request, ADMISSION_WORK_MAX);
+        if (!node_dry_run_end(node, NULL) && !kv_measure_is_over(&measure)) {
+            request->node.sizing = NODE_SIZING_DONE;
+            request->node.response_bytes = measure.bytes;
+            return true;
+        }
+    }
+    return database_proves_fit(node, request);
+}
+
+bool node_response_limit_passes(struct node *node, struct node_request *request)
+{
+    if (request->node.sizing == NODE_SIZING_DONE || !may_return_much(node, request)) return true;
+    if (request->node.sizing == NODE_SIZING_NONE) {
+        /* A client without permission must learn nothing about the keys. */
+        if (can_measure(node) && !node_expects_to_accept(node, request)) return true;
+        if (can_measure(node) && fits_at_first_sight(node, request)) return true;
+    }
+
+    /* This member may be behind, so it may refuse only after a ReadIndex round. */
+    request->node.sizing = NODE_SIZING_PENDING;
+    node_keep_turn(node, request);
+    node_queue_put(&node->queues[request->node.read_index == 0 ? QUEUE_READS_WAITING : QUEUE_READS_LOCAL],
+                   request);
+    node->more = true;
+    return false;
+}
+
+bool node_measure_write(struct node *node, struct node_request *request)
+{
+    struct kv_measure measure = {0};
+    node_cached_begin(node);
+    if (node_expects_to_accept(node, request)) measure = measure_response(node, request, UINT64_MAX);
+    bool is_too_large = measure.bytes > node->config.limits.max_response_bytes;
+    bool can_wait = !is_too_large && request->node.missed.fetches < NODE_FETCHES_IN_A_ROW;
+    bool has_missed = node_dry_run_end(node, can_wait ? &request->node.missed : NULL);
+    node->read_work += measure.work;
+    request->read_work += measure.work;
+
+    if (is_too_large) {
+        request->error_text = write_refused;
+        node_reply(node, request, API_ERROR_WRITE_ANSWER_TOO_LARGE);
+        return false;
+    }
+    if (has_missed && can_wait && node_waits_for_fetch(node, request)) return false;
+    request->node.sizing = NODE_SIZING_DONE;
+    request->node.response_bytes = measure.bytes;
+    return true;
+}
+
+/* ---- when it is applied ---- */
+
+/* Many writes may be proposed before the data grow under all of them. Together, their responses may exceed the memory
+ * budget only by the size of the largest response. */
+static bool has_memory_for(const struct node *node, const struct node_request *request, uint64_t bytes)
+{
+    const struct node_limits *limits = &node->config.limits;
+    const struct budget_account *account = request->identity.origin.responses;
+    bool is_expected =
+        bytes / 2 <= request->memory.size || bytes / UNMEASURED_KEYS <= limits->max_request_bytes;
+    if (account == NULL || is_expected) return true;
+    return budget_held(account->budget) + bytes <=
+           account->budget->limit + request->memory.size + limits->max_response_bytes;
+}
+
+bool node_prepare_response(struct node *node, const struct node_application *application)
+{
+    const struct node_request *request = application->waiter;
+    if (!may_return_much(node, request)) return true;
+    uint64_t bytes = measure_response(node, request, UINT64_MAX).bytes;
+    if (bytes > node->config.limits.max_response_bytes || !has_memory_for(node, request, bytes)) return false;
+
+    /* A buffer that grows by itself doubles, and is copied each time. */
+    struct buf *response = application->response;
+    size_t needed = bytes + HEADER_BYTES_MAX + KV_RESPONSE_BYTES_PER_REQUEST_BYTE * request->raw.size;
+    if (needed > response->capacity) {
+        buf_deinit(response);
+        *response = (struct buf){.data = mem_alloc(needed), .capacity = needed};
+    }
+    return true;
+}
