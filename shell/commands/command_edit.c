@@ -1,4 +1,6 @@
 /* edit: changes a value in the user's editor. */
+#include "api/json_scan.h"
+#include "base/array.h"
 #include "base/cstring.h"
 #include "base/temporary.h"
 #include "shell/base/environment.h"
@@ -71,6 +73,43 @@ static const struct format *format_of(const struct record *record, struct arena 
     return form == VALUE_YAML && check_yaml(record->value, arena) == NULL ? &yaml : &plain;
 }
 
+/* ---- JSON that is stored on one line ---- */
+
+/* Where a program has put blanks into its JSON. Such a value is indented for the editor, and gets the same spacing
+ * again afterwards. */
+struct spacing {
+    bool after_colon, after_comma, has_final_newline;
+};
+
+static struct bytes join_json(struct bytes text, struct spacing spacing, struct arena *arena)
+{
+    struct buf line = {0};
+    for (struct bytes token; (token = json_token(&text)).size > 0;) {
+        buf_append_bytes(&line, token);
+        if (token.data[0] == ':' && spacing.after_colon) buf_append_byte(&line, ' ');
+        if (token.data[0] == ',' && spacing.after_comma) buf_append_byte(&line, ' ');
+    }
+    if (spacing.has_final_newline) buf_append_byte(&line, '\n');
+    return arena_take_bytes(arena, &line);
+}
+
+/* Returns the spacing that reproduces this valid JSON byte for byte. Returns NULL if there is none, as for JSON that
+ * somebody has laid out by hand. */
+static const struct spacing *spacing_of(struct bytes text, struct arena *arena)
+{
+    static const struct spacing usual[] = {{.after_colon = false},
+                                           {.after_colon = true, .after_comma = true},
+                                           {.after_colon = true},
+                                           {.after_comma = true}};
+    struct spacing *spacing = arena_alloc(arena, sizeof(*spacing));
+    for (size_t i = 0; i < ARRAY_COUNT(usual); i++) {
+        *spacing = usual[i];
+        spacing->has_final_newline = bytes_ends_with(text, BYTES_LITERAL("\n"));
+        if (bytes_equal(join_json(text, *spacing, arena), text)) return spacing;
+    }
+    return NULL;
+}
+
 /* ---- The temporary file and the editor ---- */
 
 struct edit {
@@ -78,7 +117,8 @@ struct edit {
     const struct record *before; /* NULL: the key is new */
     struct record after;
     const struct format *format;
-    char *path; /* the temporary file; NULL until it is created */
+    const struct spacing *spacing; /* of the stored JSON; NULL: the file has the bytes as they are stored */
+    char *path;                    /* the temporary file; NULL until it is created */
     bool
         is_final; /* retrying with another value is pointless: a permission is missing, or the lease has ended */
 };
@@ -94,6 +134,21 @@ static struct bytes old_value(const struct edit *edit)
     return edit->before != NULL ? edit->before->value : BYTES_EMPTY;
 }
 
+/* Broken JSON stays as it was typed, because its tokens cannot be told apart. */
+static bool is_indented_in_file(const struct edit *edit)
+{
+    return edit->spacing != NULL && check_json(edit->after.value, edit->shell->arena) == NULL;
+}
+
+static struct bytes text_for_file(const struct edit *edit)
+{
+    if (!is_indented_in_file(edit)) return edit->after.value;
+    struct buf text = {0};
+    value_write_indented(edit->after.value, &text);
+    buf_append_byte(&text, '\n');
+    return arena_take_bytes(edit->shell->arena, &text);
+}
+
 static struct error *write_file(struct edit *edit)
 {
     const char *folder = environment_get(edit->shell->environment, "TMPDIR");
@@ -102,7 +157,7 @@ static struct error *write_file(struct edit *edit)
     int descriptor = mkstemps(edit->path, (int)strlen(edit->format->extension));
     if (descriptor < 0)
         return error_system(errno, "create %s (set TMPDIR to choose the directory)", edit->path);
-    struct bytes value = edit->after.value;
+    struct bytes value = text_for_file(edit);
     errno = ENOSPC;
     int failure =
         value.size == 0 || write(descriptor, value.data, value.size) == (ssize_t)value.size ? 0 : errno;
@@ -125,6 +180,8 @@ static struct error *read_file(struct edit *edit, const char *path)
         !bytes_ends_with(old_value(edit), BYTES_LITERAL("\n")))
         text.size--;
     edit->after.value = arena_take_bytes(edit->shell->arena, &text);
+    if (is_indented_in_file(edit))
+        edit->after.value = join_json(edit->after.value, *edit->spacing, edit->shell->arena);
     return error;
 }
 
@@ -318,6 +375,7 @@ static int edit_in_editor(struct edit *edit, const struct invocation *line)
     int status = open_key(edit, line);
     edit->after.value = old_value(edit);
     if (status != SHELL_OK) return status;
+    if (edit->format == &json) edit->spacing = spacing_of(old_value(edit), edit->shell->arena);
 
     struct error *error =
         flag_changed(&line->flags, "resume") ? read_file(edit, flag_string(&line->flags, "resume")) : NULL;

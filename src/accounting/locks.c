@@ -28,11 +28,16 @@ struct lock {
 
 bool locks_key_matches_lease(struct bytes key, int64_t lease)
 {
-    char end[24];
     if (lease == 0 || key.size > LOCKS_KEY_SIZE_MAX) return false;
-    uint64_t digits = lease < 0 ? -(uint64_t)lease : (uint64_t)lease;
-    size_t size = (size_t)snprintf(end, sizeof(end), "/%s%" PRIx64, lease < 0 ? "-" : "", digits);
-    return key.size >= size && memcmp(key.data + key.size - size, end, size) == 0;
+    char end[24];
+    uint64_t magnitude = lease < 0 ? -(uint64_t)lease : (uint64_t)lease;
+
+    snprintf(end, sizeof(end), "/%s%" PRIx64, lease < 0 ? "-" : "", magnitude); /* etcd's client libraries */
+    if (bytes_ends_with(key, bytes_from_string(end))) return true;
+    snprintf(end, sizeof(end), "/%" PRId64, lease); /* Vitess */
+    if (bytes_ends_with(key, bytes_from_string(end))) return true;
+    snprintf(end, sizeof(end), "/%016" PRIx64, (uint64_t)lease); /* scripts, from `lease grant` */
+    return bytes_ends_with(key, bytes_from_string(end));
 }
 
 static struct lock *lock_of(struct locks *locks, struct bytes key)

@@ -91,7 +91,8 @@ class Terminal:
         self._screen = Screen(width, height)
         self._stream = Stream(self._screen)
         self._drawn = self._expected = 0  # offsets in raw
-        env = {**os.environ, "TERM": "screen-256color", "LC_ALL": "C.UTF-8", "HOME": sandbox.folder, **env}
+        env = {**os.environ, "TERM": "screen-256color", "LC_ALL": "C.UTF-8", "HOME": sandbox.folder,
+               "TMUX": None, "STY": None, **env}
         self.child = Child(str(program), list(map(str, arguments)), dimensions=(height, width), timeout=LIMIT,
                            env={name: str(value) for name, value in env.items() if value is not None})
         self.child.delaybeforesend = None

@@ -87,11 +87,12 @@ def test_a_lock_has_its_waiters_and_its_holder_on_every_member(cluster):
     wait_for("nobody waits", lambda: "locks" not in accounts(cluster[2]))
 
 
-def test_etcdtop_charts_the_waits_and_names_the_lock(member, terminal):
+def test_etcdtop_names_a_lock_but_does_not_chart_its_idle_waiters(member, terminal):
     lock(member, "/jobs/a", 7).result()
     waiting = lock(member, "/jobs/a", 8)
     screen = terminal(OURS.etcdtop, "--endpoints", member.address, width=120, height=36)
-    screen.wait("where the time goes", "lock holder")
+    wait_for("it has waited", lambda: waited(member, "lock") > 3)
+    screen.wait("where the time goes", absent="lock holder")
     screen.send("5").wait("lock /jobs/a: 1 waiting")
     waiting.cancel()
 

@@ -48,11 +48,22 @@ def test_an_edited_secret_is_kept_aside_only_on_request(start_shell, server, san
 @pytest.mark.parametrize("name, value", [("JSON", b'{"a": [1]}'), ("YAML", b"a: [1]\nb: 2\n")])
 def test_a_broken_format_leads_back_to_the_editor(terminal, server, name, value):
     server.client.put(b"doc", value)
-    screen = terminal(OURS.etcdctl, f"--endpoints={server.address}", "edit", "doc", EDITOR="sed -i 's/1]/@/;t;s/@/2]/'")
-    screen.expect(rf"no longer valid {name}: line 1, column \d+(?s:.*)Answer no to return to the editor. Put the broken {name}\? \[y/N\] ")
+    screen = terminal(OURS.etcdctl, f"--endpoints={server.address}", "edit", "doc", EDITOR="sed -i 's/1/@/;t;s/@/2/'")
+    screen.expect(rf"no longer valid {name}: line \d, column \d+(?s:.*)Answer no to return to the editor. Put the broken {name}\? \[y/N\] ")
     screen.send("\n").expect(QUESTION)
     assert screen.send("y\n").ended() == 0
     assert server.client.get(b"doc").kvs[0].value == value.replace(b"1", b"2")
+
+
+@pytest.mark.parametrize("value, is_indented", [
+    (rb'{"z":1.50,"a":[500,"\u00e9, x: y"],"e":{}}', True), (b'{"z": 1e3, "a": [500, 2]}\n', True),
+    (b'{ "z":1,  "a" : [500] }', False), (b'{\n\t"a": [500]\n}\n', False)])
+def test_json_is_indented_in_the_editor_and_keeps_the_bytes_that_were_not_touched(server, sandbox, value, is_indented):
+    server.client.put(b"doc", value)
+    run("env", "EDITOR=sed -i.seen s/500/800/", f"TMPDIR={sandbox.folder}", *server.ctl_command("edit", "doc"))
+    seen = next(sandbox.folder.glob("*.seen")).read_bytes()
+    assert (b'\n  "a": [\n    500,\n' in seen) if is_indented else seen == value
+    assert server.client.get(b"doc").kvs[0].value == value.replace(b"500", b"800")
 
 
 def test_a_conflict_shows_both_versions_and_the_edit_can_be_resumed(start_shell, server):

@@ -29,7 +29,7 @@ def test_the_tab_opens_on_events_and_each_leads_to_its_key_and_lease(etcdtop, sa
     top.send(ENTER).wait(like("› keys"))
     member.client.put(b"/app/later", b"v")
     top.send("q").wait(like("▸.*put +/app/limits"), "/app/later", "End follows")
-    top.send(TAB, "j", ENTER).wait(like(f"▸{lease:016x}"))
+    top.send(TAB, "j", ENTER).wait(like(f"▸.* {lease:016x}"))
     top.send("q", ESCAPE).wait(like("▸.*put +/app/limits"))
     top.send("4").wait("WATCHERS", "none is behind")
     top.send("4").wait("your streams", "all keys")
@@ -148,7 +148,7 @@ def test_T_begins_with_the_selected_event_or_lease(etcdtop, member):
     top.send(ESCAPE, UP, "T").wait('create("/gone") = "0"', absent="/there")
     top.send(ESCAPE, "7", "T").wait('create("/gone") = "0"')  # nothing is selected there, so the draft stays
 
-    top.send(ESCAPE, "9").wait(like(f"▸{lease:016x}"))
+    top.send(ESCAPE, "9").wait(like(f"▸.* {lease:016x}"))
     top.send("T", "/held up").wait(f"put --lease={lease:016x} /held up", like(r"ends in \d+s"))
     top.send(ENTER, "put --lease=", TAB).wait(like(f"put --lease={lease:016x} +│"))
     top.send(CLEAR, "put --lease=abc /lost v", ENTER).wait("It will be refused: the lease 0000000000000abc does not exist")

@@ -3,7 +3,7 @@ import random
 
 import pytest
 from harness.options import each_seed, scale
-from harness.terminal import CLEAR, ENTER, ESCAPE, like
+from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE, like
 
 LIGHT_GREEN, DARK_GREEN, GREEN_FOR_BOTH = b"38;5;28m", b"38;5;71m", b"38;5;29m"
 
@@ -43,6 +43,18 @@ def test_adding_overwrites_nothing(top, server):
     top.send("a", "a", ENTER, "new", ENTER).wait("/app/a already exists", "│ old")
     top.send("a", "/b", ENTER, "new", ENTER).wait("added /b")
     assert stored(server) == {b"/app/a": b"old", b"/b": b"new"}
+
+
+def test_a_new_key_may_get_a_ttl_and_a_conflict_leaves_no_lease(top, server):
+    before = set(server.client.leases())
+    top.send(":keys", ENTER).wait("no keys")
+    top.send("a", "/k", ENTER, "v").wait("Down adds a TTL")
+    top.send(DOWN, "soon", ENTER).wait("not a duration")
+    top.send(CLEAR, "10m", ENTER).wait("added /k", "left of 10m")
+    only = before | {server.client.get(b"/k").kvs[0].lease}
+    top.send("a", CLEAR, "/k", ENTER, "other", DOWN, "60", ENTER).wait("/k already exists")
+    top.until("the second lease is revoked", lambda: set(server.client.leases()) == only)
+    assert stored(server) == {b"/k": b"v"}
 
 
 @pytest.mark.quick

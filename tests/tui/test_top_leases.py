@@ -106,7 +106,7 @@ def test_a_lease_that_is_newer_than_the_list_is_found_and_offers_nothing_once_it
     grant_as(member, "newcomer", 0x99)
     top.send("5").wait("(newcomer)")
     top.send("/newcomer", ENTER, ENTER)
-    follow(top, "0000000000000099").wait(like("▸0+99 +9m"), "1 in total", "x revoke")
+    follow(top, "0000000000000099").wait(like(r"▸127.0.0.1 \(newcomer\) +9m .* 0+99"), "1 in total", "x revoke")
     member.client.revoke(0x99)
     top.wait("has ended", "y copy", absent=["x revoke", "R renew", "keep alive", "attach"])
     top.send("R").wait("this lease has ended")
@@ -222,3 +222,20 @@ def test_a_lease_without_keys_says_why_enter_does_nothing(etcdtop, sandbox):
     top.wait("★ leader")
     top.send("9").wait(like("keys +none"))
     top.send(ENTER).wait("the details have no link to another view")
+
+
+@BOTH
+def test_watchers_are_listed_by_client_and_prefix_where_the_server_tells(etcdtop, sandbox, release):
+    member = sandbox.member(release=release).start()
+    billing, mailer = grant_as(member, "billing", 1), grant_as(member, "mailer", 2)
+    for caller, prefix in (billing, b"/jobs/"), (billing, b"/jobs/"), (billing, b"/config/"), (mailer, b"/jobs/"):
+        caller.watch(prefix)
+    top = etcdtop(FAST, on=member.address)
+    top.wait("★ leader")
+    top.send(":watchers", ENTER)
+    if release is OURS:
+        top.wait(like(r"\(billing\) +/config/… +1 +0 .*\n.*\(billing\) +/jobs/… +2 +0 .*\n.*\(mailer\) +/jobs/… +1 +0 "))
+        mailer.socket.close()
+        top.wait("(billing)", absent="(mailer)")
+    else:
+        top.wait("MEMBER", like(f"{member.name} +4 +4 +0"))

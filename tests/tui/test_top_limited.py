@@ -141,7 +141,7 @@ def test_a_filter_finds_a_lease_that_was_never_on_the_screen(etcdtop, member):
     top = etcdtop(FAST, on=member.address)
     top.wait("leader")
     top.send("9").wait("100 in total", absent=["/far/down"])
-    top.send("/down\r").wait(like(r"0000000000000046 .*/far/down"))
+    top.send("/down\r").wait(like(r"/far/down .*0000000000000046"))
 
     member.kill()
     top.wait("stale: the leases as of")

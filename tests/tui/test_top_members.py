@@ -10,7 +10,7 @@ from harness.terminal import ENTER, TAB, like
 def show_members(etcdtop, cluster, **settings):
     top = etcdtop("-d", "300ms", on=cluster.endpoints, **settings)
     top.wait("m3")
-    top.send("6").wait("MAY STOP")
+    top.send("6").wait("MAY STOP", "ADDRESS")
     return top
 
 

@@ -86,7 +86,7 @@ def test_raft_shows_how_far_members_are(top, server):
 def test_watches_are_counted(top, server, sandbox):
     top.send("w").wait("0 watchers", "none is behind")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
-    top.send(":watchers", ENTER).wait("1 watcher,", like("m1 +1 +1 +0 +0"))
+    top.send(":watchers", ENTER).wait("1 watcher,", like(r"127.0.0.1 \(.*\) +a… +1 +0 "))
     top.send("2", "F").wait("sent, 1 watcher,")
     top.send("w")
     watcher.kill()
@@ -98,14 +98,15 @@ def test_leases_show_time_and_keys_and_can_be_revoked(etcdtop, server):
     server.client.put(b"with/lease", b"v", lease=int(lease, 16))
     top = etcdtop()  # only now: it asks for the list of leases seldom
     top.wait("HEALTHY")
-    top.send("9").wait("2 in total", like(rf"{lease} +1[56]m \S+ +16m +1 +with/lease"), like(rf"{other} +3\dm \S+ +33m +0"))
+    top.send("9").wait("2 in total", like(rf"with/lease +1[56]m \S+ +16m +1 +{lease}"),
+                       like(rf" 3\dm \S+ +33m +0 +{other}"))
     top.send("/", lease, ENTER).wait(like("key +→ with/lease"), absent=other)
     top.send("R").wait(f"lease {lease} keepalived with TTL(1000)")
     for answer, outcome, keys_left in ("n", "not done", 1), ("y", f"lease {lease} revoked", 0):
         top.send("x").wait(f"Revoke lease {lease} and delete its key with/lease? [y/N]")
         top.send(answer).wait(outcome)
         assert server.client.everything().count == keys_left
-    top.send(ESCAPE).wait(like(rf"{other} +\d+m"), absent=lease)
+    top.send(ESCAPE).wait(like(rf"\d+m +0 +{other}"), absent=lease)
 
 
 def test_views_fill_a_large_terminal(etcdtop, member):

@@ -181,3 +181,21 @@ def test_a_setting_works_or_is_complained_about(sandbox, etcdtop, dead, text, me
     top = etcdtop(on=dead)
     top.wait(message or "q quit")
     assert (b"38;5;25m" in top.raw) == (message is None)
+
+
+@pytest.mark.parametrize("settings, said", [
+    ({"STY": "1.pts-0"}, "not copied: GNU screen"), ({"TERM": "tmux-256color"}, ", if tmux has set-clipboard on")])
+def test_copying_claims_no_more_than_a_multiplexer_allows(etcdtop, settings, said):
+    top = etcdtop(**settings)
+    top.wait("★ leader")
+    top.send("y").wait(said)
+
+
+def test_in_tmux_the_text_goes_to_tmux_itself(etcdtop, server, sandbox):
+    tmux = sandbox.path("tmux")
+    tmux.write_text(f'#!/bin/sh\n[ "$1" = load-buffer ] && cat >{sandbox.path("buffer")}\n')
+    tmux.chmod(0o755)
+    top = etcdtop(TMUX="set", PATH=f"{sandbox.folder}:/usr/bin:/bin")
+    top.wait("★ leader")
+    top.send("y").wait(f"copied {server.address}", absent="set-clipboard")
+    assert sandbox.path("buffer").read_text() == server.address

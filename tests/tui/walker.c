@@ -246,10 +246,12 @@ static void note_flag(void *context, bool flag)
     note(context);
 }
 
-static void note_text(struct bytes text)
+static const char *note_copy(struct bytes text, const char **condition)
 {
+    (void)condition;
     buf_append_bytes(&named, text);
     note(NULL);
+    return NULL;
 }
 
 static void note_redraw(void)
@@ -293,7 +295,7 @@ static void cut_edges(void)
     struct app_edges *edges = &app->edges;
     edges->quit = edges->terminal = edges->reload = edges->keep_settings = note;
     edges->pause = note_flag;
-    edges->copy = note_text;
+    edges->copy = note_copy;
     edges->redraw = note_redraw;
     edges->command = note_command;
     edges->stop_command = note_stop;

@@ -104,9 +104,11 @@ static void ignore_interval(void *context, int64_t interval)
     (void)context, (void)interval;
 }
 
-static void ignore_text(struct bytes text)
+static const char *ignore_text(struct bytes text, const char **condition)
 {
     (void)text;
+    (void)condition;
+    return NULL;
 }
 
 static void ignore_theme(const struct theme *theme)
@@ -382,7 +384,8 @@ static int filled(const struct canvas *canvas, int colour, int *all)
         int height = 0;
         for (int y = 0; y < canvas->height; y++) {
             const struct canvas_cell *cell = canvas_cell(canvas, x, y);
-            if (cell->style == STYLE_AREA + colour) height += (int)(cell->characters[0] - U'▁') + 1;
+            uint32_t block = cell->characters[0] == U'▴' ? U'█' : cell->characters[0];
+            if (cell->style == STYLE_AREA + colour) height += (int)(block - U'▁') + 1;
         }
         *all += height;
         if (height > most) most = height;
@@ -419,6 +422,38 @@ static void no_lane_hides_another_and_no_peak_is_lost(void **state)
             for (int x = 0; x < canvas.width; x++)
                 if (x == 0 || y == 0 || x > panel.width || y > panel.height)
                     assert_int_equal(canvas_cell(&canvas, x, y)->characters[0], ' ');
+        canvas_deinit(&canvas);
+    }
+}
+
+static bool has_character(const struct canvas *canvas, int y, uint32_t character)
+{
+    for (int x = 0; x < canvas->width; x++)
+        if (canvas_cell(canvas, x, y)->characters[0] == character) return true;
+    return false;
+}
+
+static void only_an_old_spike_is_cut_off_and_marked(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 100; round++) {
+        struct ring times = {0}, values = {0};
+        bool is_old = round % 2 == 0;
+        int age = is_old ? between(RING_SIZE / 2, RING_SIZE * 3 / 4) : 0, level = between(10, 1000), all;
+        for (int i = RING_SIZE - 1; i >= 0; i--) {
+            ring_push(&times, RING_SIZE - i);
+            ring_push(&values, i == age ? 1000 * level : level);
+        }
+        const struct chart_series series = {"m1", &values, 0};
+        const struct chart chart = {"t", "", units_whole, 10, &times, 1, &series, 1, NULL, 0, false};
+        struct canvas canvas = {0};
+        canvas_resize(&canvas, between(40, 200), 10, glyphs_get(false));
+        chart_draw(&canvas, (struct panel){0, 0, canvas.width, canvas.height}, &chart);
+
+        filled(&canvas, 0, &all);
+        assert_int_equal(all > GLYPHS_LEVELS * canvas.width / 2, is_old);
+        assert_int_equal(has_character(&canvas, 0, U'▴'), is_old); /* its height, beside the scale */
+        assert_int_equal(has_character(&canvas, 1, U'▴'), is_old);
         canvas_deinit(&canvas);
     }
 }
@@ -523,6 +558,7 @@ int main(void)
         cmocka_unit_test(all_lists_have_the_same_keys),
         cmocka_unit_test(typing_replaces_a_suggestion_and_other_keys_keep_it),
         cmocka_unit_test(no_lane_hides_another_and_no_peak_is_lost),
+        cmocka_unit_test(only_an_old_spike_is_cut_off_and_marked),
         cmocka_unit_test(a_stack_shows_its_parts_in_proportion_without_colour),
         cmocka_unit_test(text_can_be_read_on_the_backgrounds_that_a_theme_may_meet),
         cmocka_unit_test(only_a_whole_report_tells_the_background),

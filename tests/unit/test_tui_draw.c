@@ -54,6 +54,33 @@ static void numbers_keep_to_their_width(void **state)
     }
 }
 
+static double seconds_in(struct unit_text duration)
+{
+    static const struct {
+        const char *suffix;
+        double seconds;
+    } units[] = {{"us", 1e-6}, {"ms", 1e-3}, {"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}};
+    char *suffix;
+    double number = strtod(duration.text, &suffix);
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+        if (strcmp(suffix, units[i].suffix) == 0) return number * units[i].seconds;
+    return NAN;
+}
+
+static void a_longer_duration_never_reads_as_a_shorter_one(void **state)
+{
+    (void)state;
+    const double step = 1.001, rounding = 1e-9;
+    for (double less = 1e-6; less < 1e8; less *= step) {
+        double more = less * step;
+        assert_true(seconds_in(units_seconds(less)) <= seconds_in(units_seconds(more)) + rounding);
+        assert_true(seconds_in(units_age((int64_t)(less * 1e9))) <=
+                    seconds_in(units_age((int64_t)(more * 1e9))));
+    }
+    for (int64_t seconds = 10; seconds < 10000; seconds++)
+        assert_string_equal(units_seconds((double)seconds).text, units_age(seconds * 1000000000).text);
+}
+
 static void sparklines_scale_to_their_greatest_value(void **state)
 {
     (void)state;
@@ -279,6 +306,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(numbers_keep_to_their_width),
         cmocka_unit_test(sparklines_scale_to_their_greatest_value),
+        cmocka_unit_test(a_longer_duration_never_reads_as_a_shorter_one),
         cmocka_unit_test(rings_drop_the_oldest_value),
         cmocka_unit_test(tables_drop_columns_by_rank),
         cmocka_unit_test(tables_draw_cells_in_their_fields),

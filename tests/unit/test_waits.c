@@ -193,6 +193,9 @@ static void a_key_of_a_lock_ends_with_its_lease(void **state)
     (void)state;
     assert_true(locks_key_matches_lease(BYTES_LITERAL("/jobs/a/1f"), 31));
     assert_true(locks_key_matches_lease(BYTES_LITERAL("/-8000000000000000"), INT64_MIN));
+    assert_true(locks_key_matches_lease(BYTES_LITERAL("/jobs/a/31"), 31));
+    assert_true(locks_key_matches_lease(BYTES_LITERAL("/jobs/a/000000000000001f"), 31));
+    assert_false(locks_key_matches_lease(BYTES_LITERAL("/jobs/a/131"), 31));
     assert_false(locks_key_matches_lease(BYTES_LITERAL("/jobs/a/11f"), 31));
     assert_false(locks_key_matches_lease(BYTES_LITERAL("1f"), 31));
     assert_false(locks_key_matches_lease(BYTES_LITERAL("/jobs/0"), 0));

@@ -129,8 +129,15 @@ void app_copy(struct app *app, struct bytes text, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(what, sizeof(what), format, arguments);
     va_end(arguments);
-    app->edges.copy(text);
-    app_message(app, MODEL_NOTE, "copied %s", what);
+
+    const char *condition = NULL;
+    const char *obstacle = app->edges.copy(text, &condition);
+    if (obstacle != NULL)
+        app_message(app, MODEL_WARNING, "not copied: %s", obstacle);
+    else if (condition != NULL)
+        app_message(app, MODEL_NOTE, "copied %s, if %s", what, condition);
+    else
+        app_message(app, MODEL_NOTE, "copied %s", what);
 }
 
 /* ---- Creating, resetting and freeing the app ---- */

@@ -42,7 +42,7 @@ struct app_edges {
     void *context;
     struct value_options values; /* how values are decoded and masked, as set on the command line */
     void (*quit)(void *context);
-    void (*copy)(struct bytes text); /* to the terminal's clipboard */
+    const char *(*copy)(struct bytes text, const char **condition); /* as screen_copy */
     /* redraws everything, because another program may have written to the terminal */
     void (*redraw)(void);
     bool (*file_exists)(const char *path);
@@ -125,6 +125,8 @@ struct app_field {
         FIELD_TEXT, /* typing appends to the text */
     } style;
     bool may_be_empty;
+    /* For the last field: Enter in the field before skips it, unless it has a text, and Down leads to it. */
+    bool is_optional;
     /* multi-line text that is pasted into the empty field is accepted, and quoted as in Go */
     bool takes_lines;
     enum word_kind takes; /* what Tab completes here: keys, users, roles and so on */

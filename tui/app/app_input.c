@@ -90,7 +90,12 @@ void app_begin_command(struct app *app, struct bytes text)
 
 /* ---- Answers ---- */
 
-static void enter_field(struct app *app)
+static bool is_before_optional_field(const struct form *form)
+{
+    return form->at + 1 < form->count && form->fields[form->at + 1].is_optional;
+}
+
+static void enter_field(struct app *app, bool wants_optional)
 {
     struct form *form = &app->form;
     const struct app_field *field = &form->fields[form->at];
@@ -103,7 +108,10 @@ static void enter_field(struct app *app)
         app_message(app, MODEL_WARNING, "%s", mistake);
         return;
     }
+
+    bool skips_next = is_before_optional_field(form) && !wants_optional && field[1].text.size == 0;
     form->answers[form->at++] = arena_string(form->arena, text);
+    if (skips_next) form->answers[form->at++] = "";
     if (form->at < form->count) {
         start_field(app);
         return;
@@ -173,7 +181,7 @@ static void prompt_entered(struct app *app)
         enter_number(app);
         break;
     case USE_FIELD:
-        enter_field(app);
+        enter_field(app, false);
         break;
     }
 }
@@ -205,6 +213,10 @@ static void handle_prompt(struct app *app, uint32_t key)
     }
     if (key == INPUT_TAB && (is_command || app->prompt_use == USE_FIELD)) {
         app_complete(app);
+        return;
+    }
+    if (key == INPUT_DOWN && app->prompt_use == USE_FIELD && is_before_optional_field(&app->form)) {
+        enter_field(app, true);
         return;
     }
     /* Up and Down move in the menu, unless the user is already stepping through the history. */

@@ -1,8 +1,8 @@
 /* lock_table: the queues of locks and elections, as their keys tell them on any etcd.
  *
- * Each contender creates the key NAME/LEASE, with the id of its lease in hexadecimal, and attaches it to that lease. The
- * oldest key under NAME/ holds the lock, and the others wait in the order of their creation. The keys of an election
- * have values.
+ * Each contender creates the key NAME/LEASE, with the id of its lease in hexadecimal or decimal, and attaches it to
+ * that lease. The oldest key under NAME/ holds the lock, and the others wait in the order of their creation. The keys of
+ * an election have values.
  *
  * A view names the locks that it wants, again after each refresh. The table reads them in turn, LOCK_READS_MAX in each
  * refresh. It does no I/O (key_request.h). A zero-initialised table is empty. */

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum {
     VALUE_WIDTH = 5,
@@ -21,7 +22,8 @@ struct plot {
     /* How many more values the newest column needs before it holds `step`. This offset keeps the same values
      * together in a column, so that the graph keeps its shape as it scrolls. */
     size_t missing_in_newest_column;
-    double top; /* the value at the top of the vertical scale */
+    double top;   /* the value at the top of the vertical scale */
+    double spike; /* the largest value, if the scale ends below it; otherwise 0 */
 };
 
 /* Series that share a graph. */
@@ -67,6 +69,39 @@ static double round_up(double value)
     return factors[i] * step;
 }
 
+static int compare_values(const void *a, const void *b)
+{
+    double first = *(const double *)a, second = *(const double *)b;
+    return (first > second) - (first < second);
+}
+
+/* Sets the vertical scale from the known heights of the columns, the newest first, and sorts these. The scale covers
+ * them all, unless a few old ones are so high that they would flatten the others. */
+static void choose_scale(struct plot *plot, double *heights, size_t count)
+{
+    enum { RECENT_COLUMNS = 8, USUAL_PERCENT = 80, HEADROOM = 2, SPIKE_FACTOR = 4 };
+    double usual = plot->chart->floor, peak = usual;
+    for (size_t i = 0; i < count && i < RECENT_COLUMNS; i++) usual = fmax(usual, heights[i]);
+    if (count > 0) {
+        qsort(heights, count, sizeof(*heights), compare_values);
+        usual = fmax(usual, heights[count * USUAL_PERCENT / 100]);
+        peak = fmax(peak, heights[count - 1]);
+    }
+
+    bool has_spike = peak > SPIKE_FACTOR * usual;
+    double top = fmin(has_spike ? HEADROOM * usual : peak, 1e18);
+    double unit = plot->chart->format == units_bytes ? pow(1024, floor(log2(top) / 10)) : 1;
+    plot->top = unit * round_up(top / unit);
+    plot->spike = has_spike ? peak : 0;
+}
+
+/* Marks the top of a column whose value is above the scale. */
+static void mark_if_cut(const struct plot *plot, int x, int y, enum style style, double value)
+{
+    if (plot->spike > 0 && value > plot->top)
+        canvas_text(plot->canvas, x, y, style, plot->canvas->glyphs->rising);
+}
+
 /* ---- drawing one lane per series ---- */
 
 /* Draws a lane's graph, with a gap at the top to separate it from the lane above. Zero is drawn as a thin line, and
@@ -86,6 +121,7 @@ static void draw_graph(const struct plot *plot, const struct lane *lane, enum st
         for (; left > 0; y--, left -= GLYPHS_LEVELS)
             canvas_text(plot->canvas, x, y, style,
                         glyphs->levels[(left > GLYPHS_LEVELS ? GLYPHS_LEVELS : left) - 1]);
+        mark_if_cut(plot, x, lane->rows.y, style, value);
     }
 }
 
@@ -109,13 +145,25 @@ static void draw_lane(const struct plot *plot, const struct lane *lane)
 
 /* ---- Axes ---- */
 
-/* Draws the range of the scale at the right of the top edge, unless the title is in the way. */
+/* Draws a text in the top edge that ends before `end`, unless the title is in the way. Returns where it begins. */
+static int put_in_edge(const struct plot *plot, int y, int title_end, int end, const char *text)
+{
+    int x = end - canvas_text_width(plot->canvas, bytes_from_string(text));
+    if (x >= title_end - 1) canvas_text(plot->canvas, x, y, STYLE_DIM, text);
+    return x;
+}
+
+/* Draws the range of the scale at the right of the top edge, and before it the height of a spike that is cut off. */
 static void draw_scale(const struct plot *plot, struct panel panel, int title_end)
 {
+    const struct glyphs *glyphs = plot->canvas->glyphs;
     char text[64];
-    snprintf(text, sizeof(text), " 0%s%s ", plot->canvas->glyphs->none, plot->chart->format(plot->top).text);
-    int x = panel.x + panel.width - 1 - canvas_text_width(plot->canvas, bytes_from_string(text));
-    if (x >= title_end - 1) canvas_text(plot->canvas, x, panel.y, STYLE_DIM, text);
+    snprintf(text, sizeof(text), " 0%s%s ", glyphs->none, plot->chart->format(plot->top).text);
+    int x = put_in_edge(plot, panel.y, title_end, panel.x + panel.width - 1, text);
+    if (plot->spike <= 0) return;
+
+    snprintf(text, sizeof(text), " %s%s", glyphs->rising, plot->chart->format(plot->spike).text);
+    put_in_edge(plot, panel.y, title_end, x, text);
 }
 
 static bool is_free(const struct plot *plot, int x, int width)
@@ -212,14 +260,27 @@ static bool begin_plot(struct plot *plot, struct panel panel, int *title_end)
     return true;
 }
 
-static void draw_axes(struct plot *plot, struct panel panel, int title_end, double peak)
+/* `height_of` returns the height of a column, or NAN if it is not known. */
+static void draw_axes(struct plot *plot, struct panel panel, int title_end,
+                      double (*height_of)(const struct plot *plot, int column))
 {
-    peak = fmin(fmax(peak, plot->chart->floor), 1e18);
-    double unit = plot->chart->format == units_bytes ? pow(1024, floor(log2(peak) / 10)) : 1;
-    plot->top = unit * round_up(peak / unit);
+    double heights[RING_SIZE];
+    size_t count = 0;
+    for (int column = plot->area.width - 1; column >= 0 && count < RING_SIZE; column--) {
+        heights[count] = height_of(plot, column);
+        if (!isnan(heights[count])) count++;
+    }
+    choose_scale(plot, heights, count);
+
     draw_scale(plot, panel, title_end);
     draw_marks(plot);
     draw_times(plot);
+}
+
+static double highest_lane(const struct plot *plot, int column)
+{
+    const struct lane all = {plot->chart->series, plot->chart->series_count, plot->area};
+    return largest(&all, age_at(plot, column), age_at(plot, column - 1));
 }
 
 void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *chart)
@@ -232,7 +293,7 @@ void chart_draw(struct canvas *canvas, struct panel panel, const struct chart *c
     size_t lanes = all.count <= (size_t)rest.height ? all.count : 1;
     int names = names_width(canvas, &all, lanes, rest.width);
     plot.area = (struct panel){rest.x + names, rest.y, rest.width - names - VALUE_WIDTH - 1, rest.height};
-    draw_axes(&plot, panel, title_end, largest(&all, 0, age_at(&plot, -1)));
+    draw_axes(&plot, panel, title_end, highest_lane);
     int rows = rest.height / (int)lanes;
     panel_cut_rows(&rest, rest.height % (int)lanes);
     for (size_t i = 0; i < lanes; i++)
@@ -256,6 +317,11 @@ static size_t peak_age(const struct plot *plot, int column)
         if (isnan(total_at(plot->chart, peak)) || total_at(plot->chart, age) > total_at(plot->chart, peak))
             peak = age;
     return peak;
+}
+
+static double stack_height(const struct plot *plot, int column)
+{
+    return total_at(plot->chart, peak_age(plot, column));
 }
 
 /* Returns the index of the series that covers most of the stack between the heights `low` and `high`, for the
@@ -297,6 +363,7 @@ static void draw_stack(const struct plot *plot, int column, const char *const *f
         draw_fill(plot->canvas, x, bottom - row, chart->series[i].colour, fills[i],
                   fmin(total / cell - row, 1));
     }
+    mark_if_cut(plot, x, plot->area.y, STYLE_NORMAL, total);
 }
 
 /* Draws the legend in stacking order. If not all series fit, lists those with the largest areas. */
@@ -328,12 +395,10 @@ void chart_draw_stacked(struct canvas *canvas, struct panel panel, const struct 
 {
     struct plot plot = {.chart = chart, .canvas = canvas, .area = panel_inside(panel)};
     int title_end;
-    double peak = 0;
     assert(chart->series_count <= CHART_STACKED_MAX);
     if (!begin_plot(&plot, panel, &title_end)) return;
     plot.area.width -= 4 + LEGEND_NAME_WIDTH + VALUE_WIDTH;
-    for (size_t age = 0; age < age_at(&plot, -1); age++) peak = fmax(peak, total_at(chart, age));
-    draw_axes(&plot, panel, title_end, peak);
+    draw_axes(&plot, panel, title_end, stack_height);
     for (int column = 0; column < plot.area.width; column++) draw_stack(&plot, column, fills);
     draw_legend(&plot, fills);
 }

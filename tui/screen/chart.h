@@ -5,7 +5,8 @@
  * events. If the lanes do not fit, a single lane shows their maximum.
  *
  * The chart covers the whole history in the rings, except that long names take columns from it. A column that stands
- * for several values shows the largest, so that no peak is lost. */
+ * for several values shows the largest, so that no peak is lost. An old spike that would flatten the rest is cut off
+ * and marked, and the top edge gives its height. */
 #ifndef TUI_SCREEN_CHART_H
 #define TUI_SCREEN_CHART_H
 

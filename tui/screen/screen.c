@@ -1,5 +1,6 @@
 #include "tui/screen/screen.h"
 
+#include "base/cstring.h"
 #include "base/terminfo.h"
 #include "base/text.h"
 
@@ -461,7 +462,8 @@ bool screen_read(struct input *input)
     return false;
 }
 
-void screen_copy(struct bytes text)
+/* Asks the terminal to copy the text (OSC 52). It does not answer. */
+static void copy_through_terminal(struct bytes text)
 {
     struct buf out = {0};
     buf_append_string(&out, "\033]52;c;");
@@ -475,4 +477,35 @@ void screen_copy(struct bytes text)
         if (written > 0) at += (size_t)written;
     }
     buf_deinit(&out);
+}
+
+/* By default, tmux drops a program's OSC 52. This fills its paste buffer, and has it tell the terminal itself. */
+static bool copy_through_tmux(struct bytes text)
+{
+    /* If tmux fails, cat reads the text, so that writing it raises no SIGPIPE. */
+    static const char command[] = "exec >/dev/null 2>&1; tmux load-buffer -w - || { cat; false; }";
+    FILE *tmux = popen(command, "we"); /* NOLINT(cert-env33-c): the command is a constant */
+    if (tmux == NULL) return false;
+    bool is_written = text.size > 0 && fwrite(text.data, 1, text.size, tmux) == text.size;
+    return pclose(tmux) == 0 && is_written;
+}
+
+const char *screen_copy(struct bytes text, const char **condition)
+{
+    const char *name = getenv("TERM");
+    struct bytes terminal = bytes_from_string(name != NULL ? name : "");
+    bool is_in_tmux = string_is_set(getenv("TMUX"));
+    bool is_in_screen = string_is_set(getenv("STY")) || bytes_starts_with(terminal, BYTES_LITERAL("screen."));
+
+    if (is_in_tmux && copy_through_tmux(text)) return NULL;
+    if (is_in_screen && !is_in_tmux) return "GNU screen does not pass it on; use its copy mode, Ctrl-A [";
+    if (bytes_equal(terminal, BYTES_LITERAL("linux"))) return "the Linux console has no clipboard";
+
+    /* Behind ssh or sudo, only the terminal's name tells of tmux, and it shares one of its names with GNU screen. */
+    if (is_in_tmux || bytes_starts_with(terminal, BYTES_LITERAL("tmux")))
+        *condition = "tmux has set-clipboard on";
+    else if (bytes_starts_with(terminal, BYTES_LITERAL("screen")))
+        *condition = "this is tmux with set-clipboard on";
+    copy_through_terminal(text);
+    return NULL;
 }

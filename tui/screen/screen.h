@@ -42,7 +42,8 @@ bool screen_read(struct input *input);
  * screen_release_escape to get the key Escape, and then screen_read for anything held after it. */
 bool screen_holds_escape(void);
 void screen_release_escape(struct input *input);
-/* Copies the text to the terminal's clipboard (OSC 52). */
-void screen_copy(struct bytes text);
+/* Copies the text to the terminal's clipboard. Returns why that cannot be done, or NULL. If the text arrives only
+ * under a condition that cannot be checked from here, sets *condition to it. */
+const char *screen_copy(struct bytes text, const char **condition);
 
 #endif

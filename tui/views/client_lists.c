@@ -139,6 +139,15 @@ const char *client_load_text(const Cetcdpb__Load *load, struct arena *arena)
 
 /* ---- names of members, and links to other views ---- */
 
+const char *client_short_name(const Cetcdpb__Caller *caller, struct arena *arena)
+{
+    Cetcdpb__Caller shortened = *caller;
+    struct buf name = {0};
+    shortened.agent = arena_printf(arena, "%.*s", (int)strcspn(caller->agent, " "), caller->agent);
+    summary_write_caller(&name, &shortened);
+    return arena_take_text(arena, &name);
+}
+
 struct model_label client_member_label(const struct model *model, uint64_t id)
 {
     const struct model_member *member = model_member_by_id(model, id);

@@ -75,6 +75,8 @@ const char *client_load_text(const Cetcdpb__Load *load, struct arena *arena);
 
 /* ---- names of members, and links to other views ---- */
 
+/* Names a client for a column that shares its room with keys: of its agent, only the first word. */
+const char *client_short_name(const Cetcdpb__Caller *caller, struct arena *arena);
 /* The member's name, or its id if the model does not know it. */
 struct model_label client_member_label(const struct model *model, uint64_t id);
 /* These return the place (place.h) that shows a member, a range of keys, or the keys of a kind of request.

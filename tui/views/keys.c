@@ -887,6 +887,7 @@ static void keys_deinit(struct view *view)
     buf_deinit(&keys->unsaved_edit);
     buf_deinit(&keys->unsaved[0]);
     buf_deinit(&keys->unsaved[1]);
+    buf_deinit(&keys->unsaved[2]);
 }
 
 const struct view_type view_keys = {
@@ -896,7 +897,7 @@ const struct view_type view_keys = {
     VIEW_BINDINGS(bindings),
     .legend = "KEY\ta key, or a prefix that ends in / and stands for the keys below it\n"
               "LEASE LEFT\tthe time until the key's lease ends and deletes it, unless it is renewed\n"
-              "SIZE\tthe bytes of the keys and values, with their history; U shows the parts\n"
+              "TOTAL\tthe bytes of the keys and values, with their history; U shows the parts\n"
               "KEYS\tthe number of keys with the prefix\n"
               "a yellow name\tis marked\n",
     .completeness = keys_completeness,

@@ -78,11 +78,25 @@ const char *keys_why_not_delete(const struct view *view)
 
 /* ---- Adding ---- */
 
+enum { NEW_KEY, NEW_VALUE, NEW_TTL, NEW_FIELDS };
+
+static const char *exists_text(const struct keys_view *keys)
+{
+    return app_format(keys->view.app, "%s already exists; e edits it", shown_key(keys));
+}
+
 static void on_added(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
     struct keys_view *keys = keys_of(view);
-    for (size_t i = 0; i < 2 && outcome->status == 0; i++) buf_clear(&keys->unsaved[i]);
+    for (size_t i = 0; i < NEW_FIELDS && outcome->status == 0; i++) buf_clear(&keys->unsaved[i]);
     select_changed(view, app, outcome);
+
+    /* Only now is it certain that no key has the lease. After another failure, it is left to expire. */
+    if (outcome->comparisons_failed && keys->new_lease != 0)
+        app_run(app,
+                &(struct app_job){.line = app_format(app, "lease revoke %" PRIx64, (uint64_t)keys->new_lease),
+                                  .done = exists_text(keys),
+                                  .is_for_programs = true});
 }
 
 /* Whether a transaction can check that the new key does not exist. That needs the permission to read it. */
@@ -91,26 +105,49 @@ static bool can_check_absence(const struct keys_view *keys)
     return access_covers(&app_model(keys->view.app)->access, buf_bytes(&keys->change_key), BYTES_EMPTY);
 }
 
+static void put_new_key(struct keys_view *keys, struct app *app)
+{
+    const char *key = field_quoted(app, buf_bytes(&keys->change_key)), *name = shown_key(keys);
+    const char *guard = can_check_absence(keys) ? app_format(app, "create(%s) = \"0\"\n", key) : "";
+    const char *lease =
+        keys->new_lease != 0 ? app_format(app, " --lease=%" PRIx64, (uint64_t)keys->new_lease) : "";
+    run_transaction(app,
+                    app_format(app, "%s\nput%s -- %s %s\n\n\n", guard, lease, key,
+                               field_quoted(app, field_bytes(app, buf_string(&keys->unsaved[NEW_VALUE])))),
+                    (struct app_job){.title = app_format(app, "add %s", name),
+                                     .done = app_format(app, "added %s", name),
+                                     .conflict = exists_text(keys),
+                                     .retry = "a has your text",
+                                     .then = on_added});
+}
+
+static void on_granted(struct view *view, struct app *app, const struct app_outcome *outcome)
+{
+    struct keys_view *keys = keys_of(view);
+    keys->new_lease = field_granted_lease(app, outcome);
+    if (keys->new_lease != 0) put_new_key(keys, app);
+}
+
+/* A transaction cannot grant a lease, so a key with a TTL takes two commands. */
 static void store_new_key(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    const char *key = field_quoted(app, buf_bytes(&keys->change_key)), *name = shown_key(keys);
-    const char *guard = can_check_absence(keys) ? app_format(app, "create(%s) = \"0\"\n", key) : "";
-    run_transaction(app,
-                    app_format(app, "%s\nput -- %s %s\n\n\n", guard, key,
-                               field_quoted(app, field_bytes(app, buf_string(&keys->unsaved[1])))),
-                    (struct app_job){.title = app_format(app, "add %s", name),
-                                     .done = app_format(app, "added %s", name),
-                                     .conflict = app_format(app, "%s already exists; e edits it", name),
-                                     .retry = "a has your text",
-                                     .then = on_added});
+    int64_t ttl = field_seconds(buf_bytes(&keys->unsaved[NEW_TTL]));
+    keys->new_lease = 0;
+    if (ttl == 0)
+        put_new_key(keys, app);
+    else
+        app_run(app, &(struct app_job){.line = app_format(app, "lease grant %" PRId64, ttl),
+                                       .is_for_programs = true,
+                                       .retry = "a has your text",
+                                       .then = on_granted});
 }
 
 static void add(struct view *view, struct app *app, const char *const *answers)
 {
     struct keys_view *keys = keys_of(view);
     begin_change(keys, field_bytes(app, answers[0]), false);
-    for (size_t i = 0; i < 2; i++) buf_append_string(&keys->unsaved[i], answers[i]);
+    for (size_t i = 0; i < NEW_FIELDS; i++) buf_append_string(&keys->unsaved[i], answers[i]);
     if (can_check_absence(keys))
         store_new_key(view, app);
     else
@@ -124,7 +161,7 @@ void keys_add(struct view *view, struct app *app)
     const struct key_node *node = keys_selected_node(keys);
     if (node == NULL || !node->is_directory)
         node = node != NULL ? node->parent : keyspace_root(keys->keyspace);
-    struct bytes key = buf_bytes(&keys->unsaved[0]);
+    struct bytes key = buf_bytes(&keys->unsaved[NEW_KEY]);
 
     const struct app_field fields[] = {{.label = "new key",
                                         .text = key.size > 0 ? key : field_text(app, key_node_path(node)),
@@ -132,13 +169,20 @@ void keys_add(struct view *view, struct app *app)
                                         .takes = WORD_KEY,
                                         .check = value_check_line},
                                        {.label = "value",
-                                        .hint = FIELD_QUOTES_HINT,
-                                        .text = buf_bytes(&keys->unsaved[1]),
+                                        .hint = FIELD_QUOTES_HINT " Down adds a TTL.",
+                                        .text = buf_bytes(&keys->unsaved[NEW_VALUE]),
                                         .may_be_empty = true,
                                         .takes_lines = true,
-                                        .check = value_check_line}};
-    app_prompt(app, fields, 2, add);
-    for (size_t i = 0; i < 2; i++) buf_clear(&keys->unsaved[i]);
+                                        .check = value_check_line},
+                                       {.label = "TTL",
+                                        .hint =
+                                            "The key is deleted after this time: 60, 10m, 1h. Empty: never.",
+                                        .text = buf_bytes(&keys->unsaved[NEW_TTL]),
+                                        .may_be_empty = true,
+                                        .is_optional = true,
+                                        .check = field_check_seconds}};
+    app_prompt(app, fields, NEW_FIELDS, add);
+    for (size_t i = 0; i < NEW_FIELDS; i++) buf_clear(&keys->unsaved[i]);
 }
 
 /* ---- Editing ---- */
@@ -182,9 +226,23 @@ static void submit_value(struct view *view, struct app *app, const char *const *
     edit(keys_of(view), app, answers[0]);
 }
 
+/* Whether a value can be edited in the bottom line. JSON that is too long to be seen there as a whole is better
+ * indented, in an editor. */
+static bool fits_prompt(struct bytes value)
+{
+    enum { LINE_MOST = 1024, JSON_LINE_MOST = 72 };
+    if (value.size > LINE_MOST || bytes_contains_byte(value, '\n') || bytes_contains_byte(value, 0))
+        return false;
+    if (value.size <= JSON_LINE_MOST) return true;
+
+    struct value *decoded = value_decode(BYTES_EMPTY, value, 0, &(struct value_options){0});
+    bool is_json = value_form(decoded) == VALUE_JSON;
+    value_free(decoded);
+    return !is_json;
+}
+
 void keys_edit(struct view *view, struct app *app)
 {
-    enum { LINE_MOST = 1024 };
     struct keys_view *keys = keys_of(view);
     if (keys_defers(keys, 'e')) return;
 
@@ -197,8 +255,7 @@ void keys_edit(struct view *view, struct app *app)
         begin_change(keys, buf_bytes(&keys->detail.key), false);
 
     /* A user without $EDITOR may not know vi, so a value of one line is edited in a prompt. */
-    if (app_has_editor(app) || value.size > LINE_MOST || bytes_contains_byte(value, '\n') ||
-        bytes_contains_byte(value, 0))
+    if (app_has_editor(app) || !fits_prompt(value))
         edit(keys, app, NULL);
     else
         app_prompt(app,

@@ -47,7 +47,8 @@ struct keys_view {
     /* The key that a question or a command is about, and its revision as the user has seen it. */
     struct buf change_key;
     int64_t change_revision;
-    struct buf unsaved[2]; /* the key and value typed to add a key, kept until the put succeeds */
+    struct buf unsaved[3]; /* the key, value and TTL typed to add a key, kept until the put succeeds */
+    int64_t new_lease;     /* the lease that was granted for that TTL; 0: none */
     /* The value typed to edit change_key at change_revision. It is kept for a retry if the edit fails. */
     struct buf unsaved_edit;
     bool changes_prefix;

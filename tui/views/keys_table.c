@@ -17,7 +17,7 @@ enum {
     NUMBER_WIDTH = 5,
 };
 
-static const char *const titles[KEYS_COLUMNS] = {"KEY", "LEASE LEFT", "SIZE", "KEYS"};
+static const char *const titles[KEYS_COLUMNS] = {"KEY", "LEASE LEFT", "TOTAL", "KEYS"};
 
 /* ---- Cells ---- */
 

@@ -27,12 +27,22 @@ static void want_locks(struct leases *leases)
     }
 }
 
+static void want_clients(struct leases *leases)
+{
+    const struct view *view = &leases->list.view;
+    int64_t ids[LEASE_CLIENTS_MAX];
+    size_t count = 0;
+    for (; count < LEASE_CLIENTS_MAX && list_visible(view, count) != NULL; count++)
+        ids[count] = ((const struct lease *)list_visible(view, count)->item)->id;
+    lease_clients_want(&leases->clients, app_model(view->app), ids, count);
+}
+
 static bool next_request(struct view *view, struct key_request *request)
 {
     struct leases *leases = leases_of(view);
     const struct lease *selected = list_item(view);
     leases->table.chosen = selected != NULL ? selected->id : 0;
-    lease_clients_want(&leases->clients, app_model(view->app), &leases->table.chosen, selected != NULL);
+    want_clients(leases);
     want_locks(leases);
 
     for (size_t nth = 0; list_visible(view, nth) != NULL; nth++)
@@ -81,15 +91,16 @@ static void deinit(struct view *view)
 
 /* ---- The list ---- */
 
-enum { LEASE, LEFT, TTL, KEYS, FIRST_KEY };
+enum { PURPOSE, LEFT, TTL, KEYS, LEASE };
 
 static const struct column columns[] = {
-    [LEASE] = {"LEASE", COLUMN_NAME, .help = "its id"},
+    [PURPOSE] = {"KEY OR HOLDER", COLUMN_KEY,
+                 .help = "its first key or, if it has none, the client that was granted it"},
     [LEFT] = {"LEFT", COLUMN_GAUGE,
               .help = "the time until it ends unless it is renewed; the bar is that share of its TTL"},
     [TTL] = {"TTL", COLUMN_NUMBER, .help = "the time that it was granted, and gets again with each renewal"},
     [KEYS] = {"KEYS", COLUMN_NUMBER, .help = "the keys that are deleted when it ends"},
-    [FIRST_KEY] = {"FIRST KEY", COLUMN_KEY, .help = "the first of these keys in sorted order"},
+    [LEASE] = {"LEASE", COLUMN_TEXT, .help = "its id, which y copies"},
 };
 
 static struct completeness completeness(const struct leases *leases, const struct model *model)
@@ -143,13 +154,26 @@ static struct completeness fill(struct list *list, const struct model *model)
     return completeness(leases, model);
 }
 
+static void cell_purpose(const struct leases *leases, const struct lease *lease, struct cell *cell)
+{
+    const Cetcdpb__Client *client = lease_clients_find(&leases->clients, lease->id);
+    if (lease->key_count > 0) {
+        cell_key(cell, lease->keys[0]);
+        cell->style = STYLE_ACCENT;
+    } else if (client != NULL) {
+        cell_text(cell, STYLE_NORMAL, "%s", client_short_name(client->caller, leases->list.arena));
+    } else {
+        cell_text(cell, STYLE_DIM, "no keys");
+    }
+}
+
 static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
     const struct lease *lease = item;
     int64_t left;
     bool has_time = lease_time_left(lease, list->model->now, &left);
     if (column == LEASE) {
-        cell_text(cell, STYLE_ACCENT, "%016" PRIx64, (uint64_t)lease->id);
+        cell_text(cell, STYLE_NORMAL, "%016" PRIx64, (uint64_t)lease->id);
     } else if (lease->is_refused) {
         cell_refused(cell);
     } else if (!lease->answered || (column == LEFT && !has_time && !lease_has_ended(lease))) {
@@ -163,8 +187,8 @@ static void cell(const struct list *list, const void *item, size_t column, struc
         cell_number(cell, (double)lease->granted, units_age(lease->granted * SECOND));
     } else if (column == KEYS) {
         cell_number(cell, (double)lease->key_count, units_grouped((int64_t)lease->key_count));
-    } else if (lease->key_count > 0) {
-        cell_key(cell, lease->keys[0]);
+    } else {
+        cell_purpose((const struct leases *)list, lease, cell);
     }
 }
 

@@ -10,7 +10,7 @@
 struct leases {
     struct list list;
     struct lease_table table;
-    struct lease_clients clients; /* looks up the client behind the selected lease */
+    struct lease_clients clients; /* looks up the clients behind the visible leases */
     struct lock_table locks;      /* the locks that the selected lease holds or waits for */
     /* the id of a lease that the user followed a link to, but the model does not list; 0: none */
     int64_t sought;

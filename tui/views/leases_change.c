@@ -1,5 +1,4 @@
 /* The actions of the list of leases. Each runs an etcdctl command. */
-#include "shell/commands/kv_request.h"
 #include "tui/views/field.h"
 #include "tui/views/leases.h"
 
@@ -56,31 +55,14 @@ static void run_list(struct view *view, struct app *app)
 
 static void select_granted(struct view *view, struct app *app, const struct app_outcome *outcome)
 {
-    const char *output = arena_string(app_scratch(app), outcome->output);
-    const char *id = strchr(output, ' '); /* etcd's format: "lease ID granted ..." */
-    if (outcome->status == 0 && id != NULL)
-        list_select(view, place_of_lease((int64_t)strtoull(id, NULL, 16), app_scratch(app)).id);
-}
-
-/* Parses a typed TTL into whole seconds. Returns 0 if the text is neither a number nor a duration. */
-static int64_t seconds_of(struct bytes answer)
-{
-    char text[32];
-    int64_t number;
-    if (answer.size >= sizeof(text)) return 0;
-    snprintf(text, sizeof(text), "%.*s", (int)answer.size, (const char *)answer.data);
-    return kv_parse_ttl(text, &number) ? number : 0;
-}
-
-static const char *check_time(struct bytes answer)
-{
-    return seconds_of(answer) > 0 ? NULL : "not a duration: use 60, 10m or 1h";
+    int64_t id = field_granted_lease(app, outcome);
+    if (id != 0) list_select(view, place_of_lease(id, app_scratch(app)).id);
 }
 
 static void grant(struct view *view, struct app *app, const char *const *answers)
 {
     (void)view;
-    const char *line = app_format(app, "lease grant %" PRId64, seconds_of(bytes_from_string(answers[0])));
+    const char *line = app_format(app, "lease grant %" PRId64, field_seconds(bytes_from_string(answers[0])));
     app_run(app, &(struct app_job){.line = line, .is_for_programs = true, .then = select_granted});
 }
 
@@ -91,7 +73,7 @@ static void run_grant(struct view *view, struct app *app)
                &(struct app_field){.label = "TTL of the new lease",
                                    .hint = "Seconds, or 10m, 1h.",
                                    .text = BYTES_LITERAL("10m"),
-                                   .check = check_time},
+                                   .check = field_check_seconds},
                1, grant);
 }
 

@@ -1,11 +1,12 @@
 /* The members in the cluster's own list: how each is doing, and whether it may be stopped. */
+#include "base/cstring.h"
 #include "tui/views/member_actions.h"
 #include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 
 #include <inttypes.h>
 
-enum { NAME, ROLE, STATE, LAG, DB, OF_QUOTA, MAY_STOP, RELEASE, ID, PEER, CLIENT };
+enum { NAME, ROLE, STATE, LAG, DB, OF_QUOTA, MAY_STOP, PEER, RELEASE, ID, CLIENT };
 
 static const struct column columns[] = {
     [NAME] = {"NAME", COLUMN_NAME, .help = "its name or, until it has started, its id"},
@@ -19,9 +20,9 @@ static const struct column columns[] = {
     [MAY_STOP] = {"MAY STOP", COLUMN_TEXT, 2,
                   "whether it may be stopped or restarted now, by the rules of `member ok-to-stop`. That "
                   "command also tests the others' disks, and looks for another host's reservation"},
+    [PEER] = {"ADDRESS", COLUMN_NAME, 1, "where the other members reach it; unlike its name, it is unique"},
     [RELEASE] = {"VERSION", COLUMN_TEXT, 6, "the version of etcd that it reports"},
     [ID] = {"ID", COLUMN_NAME, 7, "its id, which y copies"},
-    [PEER] = {"PEER", COLUMN_NAME, 8, "the URL at which the other members reach it"},
     [CLIENT] = {"CLIENT", COLUMN_NAME, 9, "the URL that it advertises to clients"},
 };
 
@@ -116,7 +117,7 @@ static void write_cell(const struct list *list, const void *item, size_t column,
     if (column == MAY_STOP) cell_may_stop(list, member, cell);
     if (column == RELEASE) cell_if_known(cell, member->is_fresh, member->version);
     if (column == ID) cell_if_known(cell, member->has_id, arena_printf(list->arena, "%" PRIx64, member->id));
-    if (column == PEER) cell_if_known(cell, member->listed, member->peer_url);
+    if (column == PEER) cell_if_known(cell, member->listed, url_without_scheme(member->peer_url));
     if (column == CLIENT) cell_if_known(cell, member->listed, member->client_url);
 }
 

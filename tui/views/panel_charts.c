@@ -135,11 +135,13 @@ static void add_series(struct built_chart *built, const char *name, const struct
     built->series[built->chart.series_count++] = (struct chart_series){name, ring, colour};
 }
 
+/* Leaves out the calls that wait for a lock. A standby does so for days, and would dwarf the time of all others. */
 static void add_waits(struct built_chart *built, const struct model *model, uint64_t only)
 {
     static const int colours[WAITS] = {6, 1, 0, 2, 3, 7, 5, 8, 4};
     memset(built->waits, 0, sizeof(built->waits));
     for (enum wait wait = 0; wait < WAITS; wait++) {
+        if (wait == WAIT_LOCK) continue;
         sum_waits(model, only, wait, &built->waits[wait]);
         add_series(built, wait_title(wait), &built->waits[wait], colours[wait]);
     }
@@ -198,8 +200,8 @@ void panel_draw_history(struct canvas *canvas, struct panel panel, const struct 
 void panel_draw_chart(struct canvas *canvas, struct panel panel, const struct model *model,
                       enum panel_chart which, uint64_t only)
 {
-    static const char *const fills[2][WAITS] = {{"╱", "░", "█", "▒", "╬", "≡", "╳", "○", "?"},
-                                                {"/", ":", "#", "%", "+", "=", "x", "o", "?"}};
+    static const char *const fills[2][WAITS] = {{"╱", "░", "█", "▒", "╬", "≡", "○", "?"},
+                                                {"/", ":", "#", "%", "+", "=", "o", "?"}};
     struct built_chart built;
     build(&built, model, which, only, panel.width);
     draw(canvas, panel, model, built.chart, which == CHART_WAITS ? fills[canvas->glyphs->ascii] : NULL);

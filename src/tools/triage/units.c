@@ -61,8 +61,7 @@ struct unit_text units_bytes(double bytes)
 struct unit_text units_seconds(double seconds)
 {
     if (isnan(seconds) || seconds < 0) return unknown();
-    if (seconds >= 99.5) return units_age((int64_t)(fmin(seconds, 9e8) * 1e9));
-    if (seconds >= 9.95) return text_of("%.0fs", seconds);
+    if (seconds >= 9.95) return units_age(llrint(fmin(seconds, 9e8)) * SECOND);
     if (seconds >= 0.9995) return text_of("%.1fs", seconds);
     if (seconds >= 0.00995) return text_of("%.0fms", seconds * 1e3);
     if (seconds >= 0.0000995) return text_of("%.1fms", seconds * 1e3);
@@ -77,10 +76,11 @@ struct unit_text units_percent(double fraction)
 
 struct unit_text units_age(int64_t nanoseconds)
 {
+    /* Each unit ends at a whole number of the next one. Otherwise "99s" would be followed by "1m". */
     static const struct {
         int64_t seconds, below;
         char suffix;
-    } steps[] = {{1, 100, 's'}, {60, 100 * 60, 'm'}, {3600, 48 * 3600, 'h'}, {86400, INT64_MAX, 'd'}};
+    } steps[] = {{1, 120, 's'}, {60, 120 * 60, 'm'}, {3600, 48 * 3600, 'h'}, {86400, INT64_MAX, 'd'}};
     int64_t seconds = nanoseconds < 0 ? 0 : nanoseconds / SECOND;
     size_t i = 0;
     while (seconds >= steps[i].below) i++;

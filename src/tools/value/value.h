@@ -74,6 +74,8 @@ bool value_is_masked(const struct value *value);
 void value_write_label(const struct value *value, struct buf *out);
 /* Appends the content. Each line ends with "\n". `columns` limits the width of a hex dump. */
 void value_write(const struct value *value, int columns, struct buf *out);
+/* Appends valid JSON, indented as value_write shows it. Only the blanks between its tokens change. */
+void value_write_indented(struct bytes text, struct buf *out);
 /* Appends a hex dump of any bytes. */
 void value_write_hex(struct bytes bytes, int columns, struct buf *out);
 /* Appends the content as JSON on one line. Text becomes a string, binary data a base64 string, and an encrypted or

@@ -38,7 +38,7 @@ static void end_line(struct buf *out)
 
 /* Indents valid JSON. Tokens are copied verbatim, so that numbers lose no digits. If indenting would make it many
  * times larger, it is written as it is. */
-static void write_indented(struct bytes text, struct buf *out)
+void value_write_indented(struct bytes text, struct buf *out)
 {
     size_t start = out->size, limit = start + 8 * text.size + VALUE_HEX_MAX;
     int depth = 0;
@@ -115,7 +115,7 @@ void value_write(const struct value *value, int columns, struct buf *out)
     if (value->shown != NULL) {
         write_object(value, out);
     } else if (value->form == VALUE_JSON) {
-        write_indented(content, out);
+        value_write_indented(content, out);
     } else if (value->form == VALUE_TEXT || value->form == VALUE_YAML) {
         buf_append_bytes(out, content);
     } else if (value->form == VALUE_BINARY) {
