@@ -3,6 +3,7 @@
 #include "server/scrubber.h"
 #include "server/server_internal.h"
 
+#include "base/cgroup.h"
 #include "base/container.h"
 #include "base/duration.h"
 #include "base/parallel.h"
@@ -32,6 +33,7 @@
 #include <assert.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define LEASE_CHECKPOINT_INTERVAL (300 * SECOND)
@@ -168,6 +170,7 @@ static void configure_node(struct server *server)
     struct node_limits limits = node_limits_default();
     inflight_budget_init(&server->budget, options->max_inflight_bytes, server->logger);
     limits.watch_memory_bytes = server->budget.for_events;
+    limits.absent_log_bytes = MIN(cgroup_memory(""), uv_get_total_memory()) / 8;
     limits.max_request_bytes = options->max_request_bytes;
     limits.max_txn_operations = options->max_txn_ops;
     limits.quota_bytes = options_quota(options);

@@ -247,8 +247,9 @@ static void install_database(struct engine *engine, struct work *work)
     struct install *install = &engine->install;
     if (atomic_load(&engine->failed)) return;
     member_rebuild_abandon(&engine->rebuild.database, engine->config.member);
-    struct error *error = member_install(engine->config.member, install->index);
-    if (error == NULL) error = node_state_open(&engine->node_config, engine->backend, &install->state);
+    struct mvcc_stored_keys *keys;
+    struct error *error = member_install(engine->config.member, install->index, &keys);
+    if (error == NULL) error = node_state_open(&engine->node_config, engine->backend, keys, &install->state);
     install->damage = error_is(error, ERROR_CORRUPT) ? error : NULL;
     if (error != NULL && install->damage == NULL)
         engine_fail(engine, error);

@@ -505,6 +505,8 @@ static struct error *missing_buckets(struct bolt *bolt, bool *missing)
     struct bolt_tx *tx;
     TRY(bolt_begin_read(bolt, &tx));
     struct error *error = NULL;
+    struct bolt_residency residency = {.waits = true}; /* read only the pages that are needed */
+    bolt_set_residency(tx, &residency);
     *missing = false;
     for (enum backend_bucket i = 0; error == NULL && i < BUCKET_COUNT; i++) {
         struct bolt_bucket bucket;
@@ -513,6 +515,7 @@ static struct error *missing_buckets(struct bolt *bolt, bool *missing)
         if (!found) *missing = true;
     }
     bolt_end_read(tx);
+    bolt_residency_clear(&residency);
     return error;
 }
 
@@ -600,13 +603,39 @@ struct error *backend_open(struct fs *fs, const char *path, const struct backend
     return NULL;
 }
 
-struct error *backend_verify(struct backend *backend)
+/* ---- reading all keys ---- */
+
+bool backend_is_large(const struct backend *backend)
 {
-    struct error *error = bolt_verify(backend->file->bolt);
-    if (error != NULL) return error_wrap(error, "open %s", backend->path);
+    return backend->size_in_use / BOLT_DEFAULT_PAGE_SIZE >= BOLT_THREAD_PAGES;
+}
+
+static bool changes_keys(const struct backend_batch *batch)
+{
+    return batch != NULL && batch->buckets[BUCKET_KEY].count + batch->key_deletes.count > 0;
+}
+
+static bool visit_in_order(void *context, struct bytes key, struct bytes value)
+{
+    const struct bolt_visitor *visitor = context;
+    const struct bolt_row row = {.key = key, .value = value, .value_crc = backend_checksum(value)};
+    visitor->visit(visitor->context, &row);
+    return true;
+}
+
+struct error *backend_scan_keys(struct backend *backend, backend_visit_row *visit, void *context)
+{
+    struct bolt_visitor visitor = {bucket_bytes(BUCKET_KEY), visit, context};
+    if (changes_keys(backend->active) || changes_keys(backend->in_flight)) /* the file alone will not do */
+        return backend_scan(backend, BUCKET_KEY, BYTES_EMPTY, BYTES_EMPTY, visit_in_order, &visitor);
+
+    struct error *error = bolt_scan(backend->view.tx, &visitor);
+    if (error != NULL) return error_wrap(note_damage(backend, error), "open %s", backend->path);
     note_sizes(backend);
     return NULL;
 }
+
+/* ---- closing ---- */
 
 const char *backend_path(const struct backend *backend)
 {

@@ -32,6 +32,7 @@
 #include "base/metrics.h"
 #include "base/parallel.h"
 #include "bolt/residency.h"
+#include "bolt/row.h"
 
 struct fs;
 struct bolt_tx;
@@ -62,7 +63,7 @@ struct backend_options {
     uint64_t defragment_memory_min;
     bool no_sync;      /* --unsafe-no-fsync */
     bool any_rows;     /* do not verify the checksum of the rows (bolt.h) */
-    bool verify_later; /* leave backend_verify to the caller */
+    bool verify_later; /* leave the check of all pages to backend_scan_keys, or to the first commit */
     /* The file must exist and have all buckets. Batches cannot be sealed. Other processes may read
      * the file too. */
     bool read_only;
@@ -93,9 +94,6 @@ struct error *backend_open(struct fs *fs, const char *path, const struct backend
  * anything could mistake it for the member's data. */
 struct error *backend_open_placeholder(struct fs *fs, const char *path, const struct backend_options *options,
                                        struct backend **backend) __attribute__((warn_unused_result));
-/* Checks all pages and rows (bolt_verify). This belongs to the node side, but other threads may scan
- * meanwhile. If the check fails, what those threads have read must not be used. */
-struct error *backend_verify(struct backend *backend) __attribute__((warn_unused_result));
 /* Closes the backend, from the node side. No batch may be in flight. The active batch is dropped, so commit
  * it first to keep it. */
 struct error *backend_close(struct backend *backend) __attribute__((warn_unused_result));
@@ -141,13 +139,13 @@ typedef bool backend_visit(void *context, struct bytes key, struct bytes value);
 struct error *backend_scan(struct backend *backend, enum backend_bucket bucket, struct bytes from,
                            struct bytes to, backend_visit *visit, void *context)
     __attribute__((warn_unused_result));
-/* Whether the database is so large that reading all its rows is worth a separate thread. */
+/* Whether the database is so large that indexing its rows is worth a separate thread. */
 bool backend_is_large(const struct backend *backend);
-/* Visits all rows of a bucket. A large bucket is split among several threads: part i calls visit(contexts[i],
- * ...) on a thread of its own, and its rows precede those of part i + 1. Small buckets have only part 0. */
-enum { BACKEND_PARTS_MAX = PARALLEL_MAX };
-struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bucket, backend_visit *visit,
-                                 void *const contexts[BACKEND_PARTS_MAX]) __attribute__((warn_unused_result));
+/* Visits all rows of BUCKET_KEY in one pass over the file, on several threads and not in order (bolt_scan). The same
+ * pass checks all pages. After an error, the rows must not be used. */
+typedef void backend_visit_row(void *context, const struct bolt_row *row);
+struct error *backend_scan_keys(struct backend *backend, backend_visit_row *visit, void *context)
+    __attribute__((warn_unused_result));
 
 /* Makes backend_get, backend_scan and backend_hash_step return ERROR_WOULD_BLOCK instead of waiting for the
  * disk, unless `residency` allows waiting (bolt/residency.h). This lasts until the function is called with
@@ -284,10 +282,12 @@ struct error *backend_check_image(struct fs *fs, const char *path, uint64_t inde
  * backend_close or another installation is allowed.
  *
  * If the old file is damaged and the disk has room to spare, it is first renamed to PATH.damaged, replacing
- * any earlier file of that name. A crash may then leave no database. */
+ * any earlier file of that name. A crash may then leave no database.
+ *
+ * The image is verified first. Unless `visit` is NULL, that pass also does the work of backend_scan_keys. */
 #define BACKEND_DAMAGED_SUFFIX ".damaged"
-struct error *backend_install(struct backend *backend, const char *path, uint64_t index)
-    __attribute__((warn_unused_result));
+struct error *backend_install(struct backend *backend, const char *path, uint64_t index,
+                              backend_visit_row *visit, void *context) __attribute__((warn_unused_result));
 
 /* Copies the live data to a new, compact file and replaces the old one. Both sides can be used meanwhile.
  * Only at the very end must a commit wait, while the last few batches are repeated in the new file. This

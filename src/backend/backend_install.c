@@ -23,17 +23,7 @@ struct error *backend_reader_index(const struct backend_reader *reader, uint64_t
 
 /* ---- checking a received database ---- */
 
-/* Checks that every row can be found by its key. The keys in branch pages have no checksum. */
-static struct error *walk_all_rows(const struct bolt_bucket *bucket)
-{
-    struct bolt_cursor cursor;
-    bolt_cursor_init(&cursor, bucket);
-    TRY(bolt_cursor_first(&cursor));
-    while (cursor.valid) TRY(bolt_cursor_next(&cursor));
-    return NULL;
-}
-
-static struct error *check_rows(struct bolt *bolt, bool all, uint64_t index)
+static struct error *check_buckets(struct bolt *bolt, uint64_t index)
 {
     struct bolt_tx *tx;
     uint64_t found = 0;
@@ -42,7 +32,6 @@ static struct error *check_rows(struct bolt *bolt, bool all, uint64_t index)
     for (enum backend_bucket i = 0; error == NULL && i < BUCKET_COUNT; i++) {
         struct bolt_bucket bucket;
         error = backend_open_bucket(tx, i, &bucket);
-        if (error == NULL && all) error = walk_all_rows(&bucket);
     }
     if (error == NULL) error = backend_tx_index(tx, &found);
     bolt_end_read(tx);
@@ -59,7 +48,7 @@ static struct error *open_and_check(struct fs *fs, const char *path, bool read_o
     const struct bolt_options options = {.read_only = read_only};
     struct bolt *bolt;
     TRY(bolt_open(fs, path, &options, &bolt));
-    struct error *error = check_rows(bolt, !read_only, index);
+    struct error *error = check_buckets(bolt, index);
     return error_first(error, bolt_close(bolt));
 }
 
@@ -164,37 +153,53 @@ static struct error *copy_image(struct fs *fs, const char *from, const char *to)
     return error;
 }
 
-static struct error *install_file(struct backend *backend, const char *path)
+static struct error *scan_image(struct bolt *image, const struct bolt_visitor *keys)
+{
+    struct bolt_tx *tx;
+    TRY(bolt_begin_read(image, &tx));
+    struct error *error = bolt_scan(tx, keys->visit != NULL ? keys : NULL);
+    bolt_end_read(tx);
+    return error;
+}
+
+static struct error *install_file(struct backend *backend, const char *path, const struct bolt_visitor *keys)
 {
     const struct bolt_options options = {
         .initial_map_size = backend->map_size,
         .no_sync = backend->no_sync,
+        .verify_later = true,
         .lock = true,
     };
     struct bolt *image;
     TRY(bolt_open(backend->fs, path, &options, &image));
-    return put_in_place(backend, image);
+    struct error *error = scan_image(image, keys);
+    if (error == NULL) return put_in_place(backend, image);
+    error_free(bolt_close(image));
+    return error_wrap(error, "open %s", path);
 }
 
 /* Installs a copy of the received file at `target`, to which the database's path is a symbolic link. The
  * received file stays until the copy is in place, so that a restart can begin again. */
-static struct error *install_copy(struct backend *backend, const char *path, const char *target)
+static struct error *install_copy(struct backend *backend, const char *path, const char *target,
+                                  const struct bolt_visitor *keys)
 {
     char *copy = mem_printf("%s.tmp.received", target);
     struct error *error = copy_image(backend->fs, path, copy);
-    if (error == NULL) error = install_file(backend, copy);
+    if (error == NULL) error = install_file(backend, copy, keys);
     /* on failure, it is removed later with other old files */
     if (error == NULL) error_free(fs_remove(backend->fs, path));
     free(copy);
     return error;
 }
 
-struct error *backend_install(struct backend *backend, const char *path, uint64_t index)
+struct error *backend_install(struct backend *backend, const char *path, uint64_t index,
+                              backend_visit_row *visit, void *context)
 {
+    const struct bolt_visitor keys = {bytes_from_string(backend_bucket_name(BUCKET_KEY)), visit, context};
     assert(backend->in_flight == NULL && !backend->read_only);
     char *target = fs_follow_links(backend->fs, backend->path);
-    struct error *error = strcmp(target, backend->path) == 0 ? install_file(backend, path)
-                                                             : install_copy(backend, path, target);
+    struct error *error = strcmp(target, backend->path) == 0 ? install_file(backend, path, &keys)
+                                                             : install_copy(backend, path, target, &keys);
     free(target);
     if (error == NULL) error = backend_start_over(backend);
     backend_close_replaced(backend); /* frees the old file's disk space */

@@ -34,6 +34,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "bolt/row.h"
 
 struct bolt;
 struct bolt_tx;
@@ -77,9 +78,9 @@ struct bolt_options {
  * is no valid meta page, if the file is shorter than its meta page says, or if any damage is found. */
 struct error *bolt_open(struct fs *fs, const char *path, const struct bolt_options *options, struct bolt **db)
     __attribute__((warn_unused_result));
-/* Reads all reachable pages once, in file order, to find the free ones. If we were the last to write the
- * file, the rows are also compared with their checksum. Other threads may read meanwhile. Does nothing after
- * it has succeeded; until then, bolt_begin_write calls it. */
+/* Reads all reachable pages once, in file order, to check them and find the free ones. Keys must be in order, unless
+ * any_rows is set. If we were the last to write the file, the rows are also compared with their checksum. Other
+ * threads may read meanwhile. Does nothing after it has succeeded; until then, bolt_begin_write calls it. */
 struct error *bolt_verify(struct bolt *db) __attribute__((warn_unused_result));
 /* Always frees `db`. Accepts NULL. */
 struct error *bolt_close(struct bolt *db) __attribute__((warn_unused_result));
@@ -241,16 +242,28 @@ struct bolt_cursor {
 void bolt_cursor_init(struct bolt_cursor *cursor, const struct bolt_bucket *bucket);
 struct error *bolt_cursor_first(struct bolt_cursor *cursor) __attribute__((warn_unused_result));
 struct error *bolt_cursor_last(struct bolt_cursor *cursor) __attribute__((warn_unused_result));
-/* Finds a key that about `part` of `parts` equal parts of the rows precede, so that several threads can share
- * a large bucket. It comes from a branch page, so there may be no such row. It is empty if the bucket has a
- * single page. */
-struct error *bolt_divide(const struct bolt_bucket *bucket, uint32_t part, uint32_t parts, struct bytes *key)
-    __attribute__((warn_unused_result));
 /* Moves to the first row whose key is >= `key`. */
 struct error *bolt_cursor_seek(struct bolt_cursor *cursor, struct bytes key)
     __attribute__((warn_unused_result));
 struct error *bolt_cursor_next(struct bolt_cursor *cursor) __attribute__((warn_unused_result));
 struct error *bolt_cursor_prev(struct bolt_cursor *cursor) __attribute__((warn_unused_result));
+
+/* ---- Reading a whole bucket ----
+ *
+ * A cursor over a large bucket reads the file at random. A scan reads it forward, on several threads, and so
+ * does not meet the rows in order (row.h).
+ */
+struct bolt_visitor {
+    struct bytes bucket; /* the name of a top-level bucket; buckets nested in it are left out */
+    void (*visit)(void *context, const struct bolt_row *row);
+    void *context;
+};
+
+/* Checks all pages of a read transaction, and visits the rows of one bucket unless `visitor` is NULL. After an error,
+ * those rows must not be used. If the file is not verified yet, the same pass does that; call it on the writer's
+ * thread then. */
+struct error *bolt_scan(const struct bolt_tx *tx, const struct bolt_visitor *visitor)
+    __attribute__((warn_unused_result));
 
 /* ---- Images ----
  *

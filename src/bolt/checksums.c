@@ -104,6 +104,13 @@ static bool differs(const struct bolt *db, uint64_t id, const uint8_t *page)
     return written != NO_CHECKSUM && written != checksum_of(page, db->page_size);
 }
 
+bool bolt_matches_checksums(const struct bolt *db, const struct page *page)
+{
+    for (uint64_t i = 0; i <= page->overflow; i++)
+        if (differs(db, page->id + i, page->data + i * db->page_size)) return false;
+    return true;
+}
+
 /* ---- checking mapped pages of the tree ---- */
 
 /* Evicts the mapped range from the page cache, so that the next access reads the disk again. The kernel drops

@@ -157,26 +157,6 @@ struct error *bolt_get(const struct bolt_bucket *bucket, struct bytes key, struc
     return NULL;
 }
 
-struct error *bolt_divide(const struct bolt_bucket *bucket, uint32_t part, uint32_t parts, struct bytes *key)
-{
-    struct bolt_cursor_frame frame;
-    uint64_t position = ((uint64_t)part << 32) / parts; /* within the page, in units of 2^-32 */
-    assert(part < parts);
-    *key = BYTES_EMPTY;
-    TRY(load_root(bucket, &frame));
-    for (int depth = 0; !frame.leaf && frame.count > 0; depth++) {
-        struct element element = {0};
-        struct tree_node *child;
-        if (depth == BOLT_DEPTH_MAX) return too_deep(&frame);
-        position *= frame.count;
-        TRY(frame_element(&frame, (uint32_t)(position >> 32), &element, &child));
-        position &= UINT32_MAX;
-        *key = element.key;
-        TRY(load_child(bucket, &element, child, &frame));
-    }
-    return NULL;
-}
-
 /* ---- Cursors ---- */
 
 void bolt_cursor_init(struct bolt_cursor *cursor, const struct bolt_bucket *bucket)

@@ -129,6 +129,8 @@ struct page_checksums *page_checksums_reserve(struct page_checksums *table, uint
     __attribute__((returns_nonnull, warn_unused_result));
 void page_checksums_free(struct page_checksums *table);
 void page_checksums_set(struct page_checksums *table, uint64_t first, struct bytes pages, uint32_t page_size);
+/* Whether a copy of a page is what was written. True while the file is not verified. */
+bool bolt_matches_checksums(const struct bolt *db, const struct page *page);
 /* Checks pages of the transaction's state, as they are in its map now. */
 struct error *bolt_check_mapped(const struct bolt_tx *tx, uint64_t first, uint64_t count)
     __attribute__((warn_unused_result));

@@ -117,18 +117,20 @@ void page_header_encode(uint8_t *at, uint64_t id, unsigned flags, uint32_t count
     store32(at + 12, overflow);
 }
 
-/* Checks the parts of the header that are common to all kinds of pages. */
-static struct error *locate(const uint8_t *data, uint32_t page_size, uint64_t high_water, uint64_t id,
-                            const uint8_t **at, uint32_t *overflow)
+static struct error *check_id(uint64_t high_water, uint64_t id)
 {
-    if (id < 2 || id >= high_water)
-        return error_new(ERROR_CORRUPT, "page %" PRIu64 ": referenced, but the file has pages 2 to %" PRIu64,
-                         id, high_water - 1);
-    *at = data + id * page_size;
-    if (load64(*at) != id)
+    if (id >= 2 && id < high_water) return NULL;
+    return error_new(ERROR_CORRUPT, "page %" PRIu64 ": referenced, but the file has pages 2 to %" PRIu64, id,
+                     high_water - 1);
+}
+
+/* Checks the parts of the header that are common to all kinds of pages. */
+static struct error *check_header(const uint8_t *at, uint64_t high_water, uint64_t id, uint32_t *overflow)
+{
+    *overflow = load32(at + 12);
+    if (load64(at) != id)
         return error_new(ERROR_CORRUPT, "page %" PRIu64 ": its header says it is page %" PRIu64, id,
-                         load64(*at));
-    *overflow = load32(*at + 12);
+                         load64(at));
     if (*overflow >= high_water - id)
         return error_new(ERROR_CORRUPT,
                          "page %" PRIu64 ": its %" PRIu32 " overflow pages extend past the end of the file",
@@ -139,9 +141,15 @@ static struct error *locate(const uint8_t *data, uint32_t page_size, uint64_t hi
 struct error *page_open(struct page *page, const uint8_t *data, uint32_t page_size, uint64_t high_water,
                         uint64_t id)
 {
-    const uint8_t *at;
+    TRY(check_id(high_water, id));
+    return page_open_at(page, data + id * page_size, page_size, high_water, id);
+}
+
+struct error *page_open_at(struct page *page, const uint8_t *at, uint32_t page_size, uint64_t high_water,
+                           uint64_t id)
+{
     uint32_t overflow;
-    TRY(locate(data, page_size, high_water, id, &at, &overflow));
+    TRY(check_header(at, high_water, id, &overflow));
     uint16_t flags = load16(at + 8);
     if (flags != PAGE_LEAF && flags != PAGE_BRANCH)
         return error_new(ERROR_CORRUPT, "page %" PRIu64 ": flags %#x where a branch or leaf page is expected",
@@ -226,8 +234,9 @@ struct error *bucket_header_decode(struct bytes value, struct bytes name, struct
 struct error *page_open_freelist(const uint8_t *data, uint32_t page_size, uint64_t high_water, uint64_t id,
                                  const uint8_t **ids, uint64_t *count, uint32_t *overflow)
 {
-    const uint8_t *at;
-    TRY(locate(data, page_size, high_water, id, &at, overflow));
+    TRY(check_id(high_water, id));
+    const uint8_t *at = data + id * page_size;
+    TRY(check_header(at, high_water, id, overflow));
     if (load16(at + 8) != PAGE_FREELIST)
         return error_new(ERROR_CORRUPT, "page %" PRIu64 ": flags %#x where the freelist is expected", id,
                          load16(at + 8));

@@ -185,6 +185,9 @@ struct element {
  * is complete. */
 struct error *page_open(struct page *page, const uint8_t *data, uint32_t page_size, uint64_t high_water,
                         uint64_t id) __attribute__((warn_unused_result));
+/* The same for a copy of that page at `at`. Reads only the header. `id` must be within the file. */
+struct error *page_open_at(struct page *page, const uint8_t *at, uint32_t page_size, uint64_t high_water,
+                           uint64_t id) __attribute__((warn_unused_result));
 /* Opens the leaf page in the value of an inline bucket. */
 struct error *page_open_inline(struct page *page, struct bytes inline_page)
     __attribute__((warn_unused_result));

@@ -10,7 +10,7 @@ struct error *member_check_image(struct fs *fs, const char *path, const struct r
                                  bool pass_over_v2_keys, const struct logger *logger)
 {
     const struct membership_sources sources = {.snapshot = snapshot, .logger = logger};
-    const struct backend_options options = {.logger = logger};
+    const struct backend_options options = {.verify_later = true, .logger = logger};
     struct backend *backend = NULL;
     TRY(backend_check_image(fs, path, snapshot->index));
     TRY(membership_check_v2_keys(&sources, 0, pass_over_v2_keys));

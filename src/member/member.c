@@ -26,7 +26,7 @@ static struct error *open_backend(const struct member_options *options, struct m
                                   struct preload *preload)
 {
     struct backend_options backend = {
-        .verify_later = true,
+        .verify_later = preload != NULL,
         .no_sync = options->no_sync,
         .logger = options->logger,
         .now = options->now,
@@ -39,8 +39,7 @@ static struct error *open_backend(const struct member_options *options, struct m
     struct error *error = options->database_damage != NULL
                               ? backend_open_placeholder(options->fs, path, &backend, &member->backend)
                               : backend_open(options->fs, path, &backend, &member->backend);
-    if (error == NULL && preload != NULL) preload_begin(preload, member->backend);
-    if (error == NULL) error = backend_verify(member->backend);
+    if (error == NULL && preload != NULL) error = preload_begin(preload, member->backend);
     if (error_is(error, ERROR_CORRUPT)) return error_wrap(error, "the database cannot be used");
     if (error != NULL) return error;
     log_info(options->logger, "opened backend db", LOG_STRING("path", member->directory.database));
@@ -519,7 +518,8 @@ static struct error *install_received(const struct member_options *options, stru
     struct error *error = fs_exists(options->fs, path, &exists);
     /* The image was checked when it arrived. Check it again, because it replaces the current database. */
     if (error == NULL && exists) error = backend_check_image(options->fs, path, snapshot->index);
-    if (error == NULL && exists) error = backend_install(member->backend, path, snapshot->index);
+    if (error == NULL && exists)
+        error = mvcc_stored_keys_install(member->backend, path, snapshot->index, &member->recovery.keys);
     if (error == NULL && !exists)
         error = error_new(ERROR_CORRUPT,
                           "failed to find database snapshot file (snap: snapshot file doesn't exist): the "
@@ -559,8 +559,9 @@ static struct error *match_database(const struct member_options *options, struct
     if (applied_index(member) < snapshot->index) {
         mvcc_stored_keys_free(preload_end(preload)); /* they are from the database that is replaced */
         TRY(install_received(options, member, snapshot));
+    } else {
+        member->recovery.keys = preload_end(preload);
     }
-    member->recovery.keys = preload_end(preload); /* membership_correct may add to the active batch */
     TRY(marker_read_origin(member, &sources->origin));
     TRY(membership_check_pair(member->backend, member->id, sources));
     return membership_correct(member->backend, sources);
@@ -674,7 +675,7 @@ static struct error *restart(const struct member_options *options, struct member
     /* The database's lock protects the whole directory, so do not read anything else before it is held. */
     struct error *error = open_backend(options, member, &preload);
     if (error == NULL) error = load_snapshot_and_log(options, member, &preload);
-    mvcc_stored_keys_free(preload_end(&preload)); /* it runs only after an error */
+    mvcc_stored_keys_free(preload_end(&preload)); /* unless they were taken */
     return error;
 }
 

@@ -1,26 +1,32 @@
 #include "member/preload.h"
 
 #include "backend/backend.h"
+#include "base/error_combine.h"
 #include "base/thread.h"
 
-static void *read_keys(void *argument)
+static void *build_index(void *argument)
 {
     struct preload *preload = argument;
-    error_free(mvcc_stored_keys_read(preload->backend, &preload->keys));
+    if (call_succeeds(mvcc_stored_keys_build(preload->keys))) return NULL;
+    mvcc_stored_keys_free(preload->keys);
+    preload->keys = NULL;
     return NULL;
 }
 
-void preload_begin(struct preload *preload, struct backend *backend)
+struct error *preload_begin(struct preload *preload, struct backend *backend)
 {
-    *preload = (struct preload){.backend = backend};
-    if (!backend_is_large(backend)) return;
-    preload->is_running = thread_start(&preload->thread, "etcd-preload", read_keys, preload) == 0;
+    *preload = (struct preload){0};
+    TRY(mvcc_stored_keys_scan(backend, &preload->keys));
+    preload->is_running = backend_is_large(backend) &&
+                          thread_start(&preload->thread, "etcd-preload", build_index, preload) == 0;
+    if (!preload->is_running) build_index(preload);
+    return NULL;
 }
 
 struct mvcc_stored_keys *preload_end(struct preload *preload)
 {
-    if (!preload->is_running) return NULL;
-    pthread_join(preload->thread, NULL);
-    preload->is_running = false;
-    return preload->keys;
+    if (preload->is_running) pthread_join(preload->thread, NULL);
+    struct mvcc_stored_keys *keys = preload->keys;
+    *preload = (struct preload){0};
+    return keys;
 }

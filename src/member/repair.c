@@ -46,15 +46,16 @@ struct error *member_load_damaged(const struct member_options *options, struct m
 
 /* ---- replacing the database of a running member ---- */
 
-struct error *member_install(const struct member *member, uint64_t index)
+struct error *member_install(const struct member *member, uint64_t index, struct mvcc_stored_keys **keys)
 {
+    *keys = NULL;
     TRY(marker_set(member, NODE_MARK_AGREED,
                    /* Clear the marker here, because a crash may come before the node's log write that would
                     * clear it. */
                    false));
     char *path = snap_database_path(member->directory.snap, index);
     bool has_diverged = backend_is_preserved(member->backend);
-    struct error *error = backend_install(member->backend, path, index);
+    struct error *error = mvcc_stored_keys_install(member->backend, path, index, keys);
     if (error == NULL && has_diverged)
         /* On an error, the former database is still reported, only without the list of keys. */
         error_free(divergence_list_keys(member));

@@ -18,8 +18,10 @@ struct error *member_load_damaged(const struct member_options *options, struct m
                                   struct error *error, member_load *load, void *context)
     __attribute__((warn_unused_result));
 
-/* The first step of node_ready.install. A received database that turns out to be damaged is removed. */
-struct error *member_install(const struct member *member, uint64_t index) __attribute__((warn_unused_result));
+/* The first step of node_ready.install; pass *keys to node_state_open. It is NULL after an error. A
+ * received database that turns out to be damaged is removed. */
+struct error *member_install(const struct member *member, uint64_t index, struct mvcc_stored_keys **keys)
+    __attribute__((warn_unused_result));
 
 /* A database that is being built from the leader's entries. Initialize it with zeros. One thread at a time. */
 struct member_rebuild {

@@ -300,7 +300,7 @@ struct error *member_verify_snapshot(struct fs *fs, const char *path, bool skip_
     struct node_state *state = NULL;
     TRY(snapshot_file_verify(fs, path, skip_hash_check));
     TRY(backend_open(fs, path, &options, &backend));
-    struct error *error = node_state_open(&config, backend, &state);
+    struct error *error = node_state_open(&config, backend, NULL, &state);
     node_state_free(state);
     return error_first(error, backend_close(backend));
 }

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "mvcc/key_record.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 struct index_row {
@@ -24,18 +25,16 @@ void index_rows_add(struct index_rows *rows, struct bytes key, struct mvcc_revis
     rows->items[rows->count++] = (struct index_row){.record = record, .lease = tombstone ? 0 : lease};
 }
 
-void index_rows_join(struct index_rows *rows, struct index_rows *newer)
+void index_rows_append(struct index_rows *rows, struct index_rows *from, size_t first, size_t count)
 {
-    if (newer->count > 0) {
-        rows->capacity = rows->count + newer->count;
-        rows->items = mem_realloc(rows->items, rows->capacity * sizeof(rows->items[0]));
-        memcpy(rows->items + rows->count, newer->items, newer->count * sizeof(rows->items[0]));
-        rows->count = rows->capacity;
-        if (rows->arena == NULL) rows->arena = arena_new();
-        arena_adopt(rows->arena, newer->arena);
-        newer->arena = NULL;
-    }
-    index_rows_deinit(newer);
+    assert(first + count <= from->count);
+    ARRAY_RESERVE(rows->items, rows->capacity, rows->count + count);
+    memcpy(rows->items + rows->count, from->items + first, count * sizeof(rows->items[0]));
+    rows->count += count;
+
+    if (rows->arena == NULL) rows->arena = arena_new();
+    arena_adopt(rows->arena, from->arena);
+    from->arena = NULL;
 }
 
 void index_rows_deinit(struct index_rows *rows)

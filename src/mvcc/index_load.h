@@ -14,7 +14,7 @@
 struct arena;
 struct index_row;
 
-/* Rows in ascending order of their revisions. Zero-initialised means empty. */
+/* A list of rows. Zero-initialised means empty. */
 struct index_rows {
     struct arena *arena;
     struct index_row *items;
@@ -26,9 +26,10 @@ struct index_rows {
  * history may be compacted. That row may be a tombstone. `lease` is 0 if the key has none. */
 void index_rows_add(struct index_rows *rows, struct bytes key, struct mvcc_revision revision, bool tombstone,
                     int64_t created, int64_t version, int64_t lease, uint32_t checksum);
-/* Moves all rows of `newer` to the end of `rows`. */
-void index_rows_join(struct index_rows *rows, struct index_rows *newer);
-/* Adds the rows to an empty index, and attaches keys to the leases of their newest rows. Leaves `rows` empty. */
+/* Adds `count` rows of `from`, at least one, to the end of `rows`, which then owns the keys of all rows of `from`. */
+void index_rows_append(struct index_rows *rows, struct index_rows *from, size_t first, size_t count);
+/* Adds the rows, which must be in the order of their revisions, to an empty index. Attaches keys to the leases of
+ * their newest rows. Leaves `rows` empty. */
 void index_rows_load(struct index_rows *rows, struct mvcc_index *index, const struct mvcc_leases *leases);
 void index_rows_deinit(struct index_rows *rows);
 

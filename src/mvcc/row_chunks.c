@@ -165,6 +165,15 @@ void row_chunks_append(struct row_chunks *chunks, const struct mvcc_row *row, ui
     if (row->deleted) note_garbage(group, chunk, row->revision.main);
 }
 
+void row_chunks_append_sum(struct row_chunks *chunks, struct mvcc_revision first, struct row_sum sum,
+                           int64_t first_tombstone)
+{
+    struct row_group *group = make_room(chunks, first);
+    struct row_chunk *chunk = &group->chunks[group->count - 1];
+    join_chunks(chunk, &(const struct row_chunk){.size = sum.size, .crc = sum.crc, .garbage_at = NO_GARBAGE});
+    if (first_tombstone != 0) note_garbage(group, chunk, first_tombstone);
+}
+
 void row_chunks_join(struct row_chunks *chunks, struct row_chunks *newer)
 {
     close_last_group(chunks);

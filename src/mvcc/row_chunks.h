@@ -41,6 +41,10 @@ void row_chunks_deinit(struct row_chunks *chunks);
 /* Adds a row that is newer than all others. `checksum` is as for row_sum_add. A tombstone is garbage for
  * compactions at its own revision or later. */
 void row_chunks_append(struct row_chunks *chunks, const struct mvcc_row *row, uint32_t checksum);
+/* The same for several rows, from revision `first` on, which stay in one chunk. `first_tombstone` is the main
+ * revision of their oldest tombstone, or 0. */
+void row_chunks_append_sum(struct row_chunks *chunks, struct mvcc_revision first, struct row_sum sum,
+                           int64_t first_tombstone);
 /* Moves all rows of `newer` to the end of `chunks`. */
 void row_chunks_join(struct row_chunks *chunks, struct row_chunks *newer);
 /* Notes that compactions at `at` or later may remove the row of `revision`. */

@@ -15,10 +15,12 @@
 static struct error *load_keys(struct mvcc_store *store, struct mvcc_stored_keys *given)
 {
     struct mvcc_stored_keys *own = NULL;
-    if (given == NULL) TRY(mvcc_stored_keys_read(store->backend, &own));
-    mvcc_stored_keys_move(given == NULL ? own : given, store);
+    if (given == NULL) TRY(mvcc_stored_keys_scan(store->backend, &own));
+    struct mvcc_stored_keys *keys = given == NULL ? own : given;
+    struct error *error = mvcc_stored_keys_build(keys);
+    if (error == NULL) mvcc_stored_keys_move(keys, store);
     mvcc_stored_keys_free(own);
-    return NULL;
+    return error;
 }
 
 struct error *mvcc_open(struct backend *backend, const struct mvcc_options *options,

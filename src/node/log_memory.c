@@ -3,7 +3,7 @@
  *     situation                                      entries that stay           at most
  *     usually                                        the last catch_up_entries   log_memory_bytes
  *     a leader knows that all members have them      the same                    replicated_log_bytes
- *     a member is behind and the database is large   all that it lacks           log_memory_bytes
+ *     a member is behind and the database is large   all that it lacks           see bytes_for_absent
  *     a member catches up by snapshot                all that it may lack        half of a large database
  *
  * Sending a large database takes long. If the entries of that time were dropped, the member would need one
@@ -21,6 +21,7 @@
 #include "node/versions.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 struct node_log_memory {
     uint64_t compacted_at;  /* the applied index at the last compaction of the in-memory log */
@@ -86,13 +87,22 @@ static struct retention usual_retention(const struct node *node)
     return (struct retention){after, node->config.limits.log_memory_bytes};
 }
 
+/* A restart reads the whole database, so what a member misses meanwhile grows with that. A sixteenth is enough unless
+ * clients write at more than a sixteenth of the speed at which its disk reads. */
+static uint64_t bytes_for_absent(const struct node *node)
+{
+    const struct node_limits *limits = &node->config.limits;
+    if (node->soft.role != RAFT_LEADER) return limits->log_memory_bytes;
+    return MAX(limits->log_memory_bytes, MIN(node_backend_size(node) / 16, limits->absent_log_bytes));
+}
+
 static struct retention retention_for_members(const struct node *node, uint64_t slowest)
 {
     uint64_t bytes = node->config.limits.log_memory_bytes, half = node_backend_size(node) / 2;
     bool is_sending = node_is_sending_snapshot(node);
     bool by_snapshot = is_sending || node->now < node->log_memory->kept_until;
     if (half <= bytes) return (struct retention){by_snapshot ? 0 : UINT64_MAX, bytes};
-    return (struct retention){is_sending ? 0 : slowest, by_snapshot ? half : bytes};
+    return (struct retention){is_sending ? 0 : slowest, by_snapshot ? half : bytes_for_absent(node)};
 }
 
 /* Keeps the log longer for a member that is catching up after a snapshot, as long as it makes progress. */

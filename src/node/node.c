@@ -36,6 +36,7 @@ struct node_limits node_limits_default(void)
         .max_response_bytes = INT32_MAX,
         .quota_bytes = UINT64_C(2) << 30,
         .log_memory_bytes = 64 << 20,
+        .absent_log_bytes = 1 << 30,
         .replicated_log_bytes = 4 << 20,
         .log_backlog_bytes = 256 << 20,
         .snapshot_bytes = 32 << 20, /* half a segment, so that the log needs only its last two */

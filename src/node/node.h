@@ -251,6 +251,7 @@ struct node_limits {
     uint64_t max_response_bytes;   /* the largest message that gRPC delivers (response_limit.h) */
     uint64_t quota_bytes;          /* limit for the backend's size; 0: none */
     uint64_t log_memory_bytes;     /* usual limit of the in-memory log (log_memory.c) */
+    uint64_t absent_log_bytes;     /* the most that a large database raises it to for an absent member */
     uint64_t replicated_log_bytes; /* the same at a leader, for entries that all members have */
     uint64_t log_backlog_bytes;    /* entries are refused while the log holds this much more than that */
     uint64_t snapshot_bytes;       /* applied bytes between two snapshots on disk, beside snapshot_count */
@@ -398,9 +399,10 @@ void node_free(struct node *node);
 struct node_state;
 /* Builds the state from the backend's node side. This may take long. It needs no node, and may run on
  * any thread that has exclusive use of the node side. Fails if the backend contains something that
- * this member cannot serve. */
+ * this member cannot serve. Frees `keys`; if that is NULL, they are read from the backend. */
 struct error *node_state_open(const struct node_config *config, struct backend *backend,
-                              struct node_state **state) __attribute__((warn_unused_result));
+                              struct mvcc_stored_keys *keys, struct node_state **state)
+    __attribute__((warn_unused_result));
 /* May be called on any thread. Accepts NULL. */
 void node_state_free(struct node_state *state);
 

@@ -103,7 +103,11 @@ static struct error *open_state(const struct node_config *config, struct backend
                                 struct mvcc_stored_keys *keys, struct node_state **state)
 {
     struct node_state *opened = mem_zalloc(1, sizeof(*opened));
+    struct bolt_residency residency = {.waits = true}; /* read only the pages that are needed */
+    backend_set_residency(backend, &residency);
     struct error *error = load_state(config, backend, keys, opened);
+    backend_set_residency(backend, NULL);
+    bolt_residency_clear(&residency);
     if (error != NULL) {
         node_state_free(opened);
         return error_wrap(error, "database %s", backend_path(backend));
@@ -113,9 +117,11 @@ static struct error *open_state(const struct node_config *config, struct backend
 }
 
 struct error *node_state_open(const struct node_config *config, struct backend *backend,
-                              struct node_state **state)
+                              struct mvcc_stored_keys *keys, struct node_state **state)
 {
-    return open_state(config, backend, NULL, state);
+    struct error *error = open_state(config, backend, keys, state);
+    mvcc_stored_keys_free(keys);
+    return error;
 }
 
 void node_state_free(struct node_state *state)

@@ -398,7 +398,7 @@ static bool hides_damage(const struct examination *examination)
         return false;
     struct error *error = backend_open(examination->fs, database->path, &options, &backend);
     if (error == NULL) {
-        error = node_state_open(&config, backend, &state);
+        error = node_state_open(&config, backend, NULL, &state);
         node_state_free(state);
         error = state_close_backend(backend, error);
     }

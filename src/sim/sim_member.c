@@ -10,6 +10,7 @@
 #include "member/member.h"
 #include "member/repair.h"
 #include "member/restore.h"
+#include "mvcc/stored_keys.h"
 #include "wal/snap.h"
 
 #include <assert.h>
@@ -65,7 +66,8 @@ struct sim_member {
     /* Installing a received database: first the file is put in place, then the state is built from it. */
     uint64_t installing; /* index of the database; 0: none */
     bool is_in_place;
-    int64_t install_step;  /* when the current one of these two steps is done */
+    struct mvcc_stored_keys *installed_keys; /* between the two steps */
+    int64_t install_step;                    /* when the current one of these two steps is done */
     uint64_t index_before; /* the backend's previous index, which the state in memory still has */
     uint64_t installs, lives;
     bool no_pre_vote, no_check_quorum;
@@ -429,7 +431,7 @@ static struct error *put_in_place(struct sim_member *member)
 {
     if (member->part_done != INT64_MAX) TRY(end_part(member)); /* one thread does both */
     member_rebuild_abandon(&member->rebuild, &member->member);
-    struct error *error = member_install(&member->member, member->installing);
+    struct error *error = member_install(&member->member, member->installing, &member->installed_keys);
     member->is_in_place = true;
     member->install_step = member->now + long_time(member, member->options.install_time);
     return error;
@@ -438,8 +440,10 @@ static struct error *put_in_place(struct sim_member *member)
 static struct error *continue_install(struct sim_member *member)
 {
     struct node_state *state = NULL;
+    struct mvcc_stored_keys *keys = member->installed_keys;
+    member->installed_keys = NULL;
     struct error *error = member->is_in_place
-                              ? node_state_open(&member->config, member->member.backend, &state)
+                              ? node_state_open(&member->config, member->member.backend, keys, &state)
                               : put_in_place(member);
     if (error_is(error, ERROR_CORRUPT))
         node_install_failed(member->node, error);
@@ -738,6 +742,8 @@ static void fall(struct sim_member *member)
     drop_readings(member);
     member_rebuild_abandon(&member->rebuild, &member->member);
     raft_snapshot_deinit(&member->snapshot_file);
+    mvcc_stored_keys_free(member->installed_keys);
+    member->installed_keys = NULL;
     node_free(member->node);
     member->node = NULL;
     member->member.recovery.log = NULL;

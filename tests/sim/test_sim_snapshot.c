@@ -832,6 +832,22 @@ static void a_short_absence_needs_no_large_snapshot(void **state)
     end(&absence);
 }
 
+/* It misses more than log_memory_bytes, and less than a sixteenth of the database. */
+static void a_larger_database_allows_a_longer_absence(void **state)
+{
+    (void)state;
+    struct absence absence = begin_with_large_database(44, 1);
+    for (int i = 0; i < 10; i++) write_much(&absence);
+    story_run(absence.story, 60 * SECOND);
+    uint64_t before = installs(&absence);
+    go_away(&absence);
+    story_fill(absence.story, absence.leader, 0, 30);
+    story_isolate(absence.story, absence.away, false);
+    wait_equal(&absence);
+    assert_int_equal(installs(&absence), before);
+    end(&absence);
+}
+
 static void one_large_snapshot_is_enough_while_clients_write(void **state)
 {
     (void)state;
@@ -1000,6 +1016,7 @@ int main(void)
         cmocka_unit_test(a_restart_loads_only_the_end_of_a_long_log),
         cmocka_unit_test(a_member_that_applies_slowly_takes_no_more_than_it_can_hold),
         cmocka_unit_test(a_short_absence_needs_no_large_snapshot),
+        cmocka_unit_test(a_larger_database_allows_a_longer_absence),
         cmocka_unit_test(one_large_snapshot_is_enough_while_clients_write),
         cmocka_unit_test(the_log_is_kept_for_as_long_as_a_slow_member_gets_on),
     };

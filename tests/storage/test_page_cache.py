@@ -3,6 +3,8 @@ Neither a backup nor the log is left in the cache, nor what a backup or a hash h
 import ctypes
 import mmap
 import os
+import random
+import signal
 import time
 from pathlib import Path
 
@@ -158,6 +160,49 @@ def test_passes_that_overlap_do_not_leave_the_database_in_the_cache(sandbox, pas
             time.sleep(pause)
         assert len({call.result().hash for call in calls}) == 1
         assert cached_share(member.db) < before + 0.25
+
+
+def squeeze_cache(process, path, share):
+    """If more than this share of the file is cached, evicts all of it, even what the process has mapped."""
+    process_madvise, page_out = 440, 21
+    if cached_share(path) <= share:
+        return
+    handle = os.pidfd_open(process.pid)
+    for line in Path(f"/proc/{process.pid}/maps").read_text().splitlines():
+        if line.endswith(str(path)):
+            mapped = (ctypes.c_ulong * 2)(int(line.split("-")[0], 16), path.stat().st_size)
+            ctypes.CDLL(None).syscall(process_madvise, handle, mapped, 1, page_out, 0)
+    os.close(handle)
+    with open(path, "rb") as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def test_a_start_reads_an_aged_database_once(sandbox):
+    keys, dice = 12000, random.Random(1)
+    member = sandbox.member("--scrub-rate=0", "--snapshot-count=10", "--wal-zero-fill=false").start()
+    for updated in [range(keys)] + [dice.sample(range(keys), keys // 10) for _ in range(6)]:
+        for first in range(0, len(updated), 100):
+            puts = [put_op(b"k%d" % key, bytes(dice.randrange(1000, 3000))) for key in updated[first:first + 100]]
+            revision = member.client.txn(success=puts).header.revision
+        member.client.compact(revision)
+    for _ in range(20):
+        member.client.put(b"a snapshot", b"follows")
+    before = member.client.hash_kv().hash
+    member.stop()
+    member.start().stop()  # so that the log is cached
+
+    evict(member.db, leaving=0.1)
+    logged = len(member.log())
+    member.spawn()
+    while "kvstore restored" not in member.log()[logged:]:
+        member.check_alive()
+        time.sleep(0.002)
+        os.kill(member.pid, signal.SIGSTOP)
+        squeeze_cache(member.process, member.db, 0.25)
+        os.kill(member.pid, signal.SIGCONT)
+    counters = dict(line.split(": ") for line in Path(f"/proc/{member.pid}/io").read_text().splitlines())
+    assert int(counters["read_bytes"]) < 1.5 * member.db.stat().st_size
+    assert member.wait_until_ready().client.hash_kv().hash == before
 
 
 @pytest.mark.timed  # the compares must end within the server's request timeout

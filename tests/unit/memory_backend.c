@@ -176,10 +176,22 @@ struct error *backend_scan(struct backend *backend, enum backend_bucket id, stru
     return NULL;
 }
 
-struct error *backend_scan_parts(struct backend *backend, enum backend_bucket bucket, backend_visit *visit,
-                                 void *const contexts[BACKEND_PARTS_MAX])
+struct error *backend_scan_keys(struct backend *backend, backend_visit_row *visit, void *context)
 {
-    return backend_scan(backend, bucket, BYTES_EMPTY, BYTES_EMPTY, visit, contexts[0]);
+    TRY(failure(backend));
+    const struct bucket *bucket = &backend->buckets[BUCKET_KEY];
+    for (size_t i = 0; i < bucket->count; i++) {
+        const struct row *row = &bucket->rows[i];
+        visit(context, &(const struct bolt_row){row->key, row->value, backend_checksum(row->value), 0, i});
+    }
+    return NULL;
+}
+
+struct error *backend_install(struct backend *backend, const char *path, uint64_t index,
+                              backend_visit_row *visit, void *context)
+{
+    (void)backend, (void)index, (void)visit, (void)context;
+    return error_new(ERROR_INVALID, "a backend in memory cannot install %s", path);
 }
 
 uint64_t backend_consistent_index(const struct backend *backend)

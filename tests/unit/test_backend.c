@@ -304,38 +304,25 @@ static void damaged_meta_is_refused(void **state)
 
 /* ---- a bucket that several threads read ---- */
 
-/* Two rows fit on a page, so with two processors there are two parts. */
+/* Two rows fit on a page, so with two processors there are two threads. */
 enum { LARGE_ROWS = 5 * BOLT_THREAD_PAGES, LARGE_VALUE = 1800 };
 
-struct visited {
-    uint64_t first, next;
-};
+/* By row: the number of its piece, plus 1. */
+static size_t piece_of_row[LARGE_ROWS + 1];
 
-static bool visit_large(void *context, struct bytes key, struct bytes value)
+static void visit_large(void *context, const struct bolt_row *row)
 {
-    struct visited *visited = context;
-    uint64_t number = be64_get(key.data);
-    assert_int_equal(value.size, LARGE_VALUE);
-    if (visited->next == 0) visited->first = visited->next = number;
-    assert_int_equal(number, visited->next++);
-    return true;
-}
-
-static bool visit_damaged(void *context, struct bytes key, struct bytes value)
-{
+    uint64_t number = be64_get(row->key.data);
     (void)context;
-    (void)key;
-    (void)value;
-    return true;
+    assert_int_equal(row->value.size, LARGE_VALUE);
+    assert_int_equal(piece_of_row[number], 0);
+    piece_of_row[number] = row->piece + 1;
 }
 
-static struct error *scan_large(struct backend *backend, backend_visit *visit,
-                                struct visited visited[BACKEND_PARTS_MAX])
+static struct error *scan_large(struct backend *backend)
 {
-    void *contexts[BACKEND_PARTS_MAX];
-    memset(visited, 0, BACKEND_PARTS_MAX * sizeof(*visited));
-    for (size_t i = 0; i < BACKEND_PARTS_MAX; i++) contexts[i] = &visited[i];
-    return backend_scan_parts(backend, BUCKET_KEY, visit, contexts);
+    memset(piece_of_row, 0, sizeof(piece_of_row));
+    return backend_scan_keys(backend, visit_large, NULL);
 }
 
 /* Returns the offset of the key in a branch page. Such keys have no checksum. */
@@ -356,33 +343,56 @@ static uint64_t find_in_branch(struct fs_sim *sim, uint64_t key)
     return offset;
 }
 
+/* Free pages hold the deleted rows, and older copies of their neighbors. */
 static void several_threads_read_each_row_once(void **state)
 {
     struct fixture *fixture = *state;
     static const uint8_t value[LARGE_VALUE];
-    struct visited visited[BACKEND_PARTS_MAX];
     uint8_t key[8];
     for (uint64_t i = 1; i <= LARGE_ROWS; i++) {
         be64_put(key, i);
         backend_put(fixture->backend, BUCKET_KEY, bytes_of(key, sizeof(key)), bytes_of(value, sizeof(value)));
     }
     commit(fixture->backend);
-    must(scan_large(fixture->backend, visit_large, visited));
-    uint64_t next = 1, between = visited[1].first;
-    for (size_t i = 0; i < BACKEND_PARTS_MAX && visited[i].next > 0; i++) {
-        assert_int_equal(visited[i].first, next);
-        next = visited[i].next;
+    for (uint64_t i = 7; i <= LARGE_ROWS / 4; i += 7) {
+        be64_put(key, i);
+        backend_delete(fixture->backend, BUCKET_KEY, bytes_of(key, sizeof(key)));
     }
-    assert_int_equal(next, LARGE_ROWS + 1);
-    if (between == 0) return; /* a single processor */
-    /* If the key between two parts is too high or too low, rows would be left out or read twice. */
-    uint64_t offset = find_in_branch(fixture->sim, between);
+    commit(fixture->backend);
+
+    must(scan_large(fixture->backend));
+    for (size_t i = 1, last = 1; i <= LARGE_ROWS; i++) {
+        bool is_deleted = i % 7 == 0 && i <= LARGE_ROWS / 4;
+        assert_true(is_deleted ? piece_of_row[i] == 0 : piece_of_row[i] >= last);
+        if (!is_deleted) last = piece_of_row[i];
+    }
+}
+
+/* No checksum in the file covers it, and a search would miss rows. */
+static void a_wrong_key_in_a_branch_is_refused(void **state)
+{
+    struct fixture *fixture = *state;
+    static const uint8_t value[LARGE_VALUE];
+    uint8_t key[8];
+    for (uint64_t i = 1; i <= 2000; i++) {
+        be64_put(key, i);
+        backend_put(fixture->backend, BUCKET_KEY, bytes_of(key, sizeof(key)), bytes_of(value, sizeof(value)));
+    }
+    commit(fixture->backend);
+
+    uint64_t offset = find_in_branch(fixture->sim, 1001);
     for (unsigned bit = 0; bit < 16; bit++) {
-        assert_true(fs_sim_flip_bit(fixture->sim, "/db", offset + 7 - bit / 8, bit % 8));
-        must_fail(scan_large(fixture->backend, visit_damaged, visited), ERROR_CORRUPT, "");
-        assert_true(fs_sim_flip_bit(fixture->sim, "/db", offset + 7 - bit / 8, bit % 8));
+        struct fs_sim *damaged = fs_sim_clone(fixture->sim);
+        struct backend *backend;
+        assert_true(fs_sim_flip_bit(damaged, "/db", offset + 7 - bit / 8, bit % 8));
+        must_fail(backend_open(fs_sim_fs(damaged), "/db", &small_map, &backend), ERROR_CORRUPT,
+                  "out of order");
+        fs_sim_free(damaged);
     }
-    must(scan_large(fixture->backend, visit_large, visited));
+
+    /* In a file that is open already, the page's checksum tells. */
+    assert_true(fs_sim_flip_bit(fixture->sim, "/db", offset + 7, 0));
+    must_fail(scan_large(fixture->backend), ERROR_CORRUPT, "is not what was written");
 }
 
 /* ---- memory ---- */
@@ -517,6 +527,7 @@ int main(void)
         BACKEND_TEST(the_hash_leaves_out_what_members_differ_in),
         BACKEND_TEST(damaged_meta_is_refused),
         BACKEND_TEST(several_threads_read_each_row_once),
+        BACKEND_TEST(a_wrong_key_in_a_branch_is_refused),
         cmocka_unit_test(pages_that_were_read_are_released),
         BACKEND_TEST(random_work_agrees_with_a_table),
     };

@@ -201,7 +201,7 @@ static void the_installed_image_replaces_the_state(void **state)
     make_received(fs, 5);
     put(backend, "pending", "of the former state");
     backend_set_consistent(backend, OWN_INDEX + 1, 2);
-    must(backend_install(backend, received, RECEIVED_INDEX));
+    must(backend_install(backend, received, RECEIVED_INDEX, NULL, NULL));
     must(fs_exists(fs, received, &exists));
     assert_false(exists);
     assert_true(holds(backend, "who", "leader"));
@@ -230,7 +230,7 @@ static void a_reader_keeps_its_snapshot(void **state)
     uint64_t index;
     make_received(fs, 500);
     must(backend_read_begin(backend, &before));
-    must(backend_install(backend, received, RECEIVED_INDEX));
+    must(backend_install(backend, received, RECEIVED_INDEX, NULL, NULL));
     must(backend_read_begin(backend, &after));
     must(backend_reader_index(&before, &index));
     assert_int_equal(index, OWN_INDEX);
@@ -248,7 +248,7 @@ static void the_installed_file_is_locked(void **state)
     struct fs_sim *disk = new_disk(1);
     struct backend *backend = new_backend(fs_sim_fs(disk), path, "own", OWN_INDEX, 5), *second = NULL;
     make_received(fs_sim_fs(disk), 5);
-    must(backend_install(backend, received, RECEIVED_INDEX));
+    must(backend_install(backend, received, RECEIVED_INDEX, NULL, NULL));
     struct error *error = backend_open(fs_sim_fs(disk), path, &small_map, &second);
     assert_true(error_is(error, ERROR_LOCKED));
     error_free(error);
@@ -262,7 +262,7 @@ static void an_image_at_another_index_is_not_installed(void **state)
     struct fs_sim *disk = new_disk(1);
     struct backend *backend = new_backend(fs_sim_fs(disk), path, "own", OWN_INDEX, 5);
     make_received(fs_sim_fs(disk), 5);
-    must_fail(backend_install(backend, received, RECEIVED_INDEX - 1), ERROR_CORRUPT,
+    must_fail(backend_install(backend, received, RECEIVED_INDEX - 1, NULL, NULL), ERROR_CORRUPT,
               "its consistent index is 100");
     must(backend_close(backend));
     fs_sim_free(disk);
@@ -282,7 +282,7 @@ static void a_file_that_took_the_path_is_not_replaced(void **state)
     must(backend_close(new_backend(fs, path, "restored", 1, 5)));
     must_fail(backend_defragment(backend, &is_fatal), ERROR_OTHER, refusal);
     assert_false(is_fatal);
-    must_fail(backend_install(backend, received, RECEIVED_INDEX), ERROR_OTHER, refusal);
+    must_fail(backend_install(backend, received, RECEIVED_INDEX, NULL, NULL), ERROR_OTHER, refusal);
     assert_true(holds(backend, "who", "own"));
     must(backend_close(backend));
     must(backend_open(fs, path, &small_map, &backend));
@@ -299,7 +299,7 @@ static void must_be_one_or_the_other(struct fs *fs)
     must(fs_exists(fs, received, &waits));
     must(backend_open(fs, path, &small_map, &backend));
     assert_true(holds(backend, "who", waits ? "own" : "leader"));
-    if (waits) must(backend_install(backend, received, RECEIVED_INDEX));
+    if (waits) must(backend_install(backend, received, RECEIVED_INDEX, NULL, NULL));
     assert_true(holds(backend, "who", "leader"));
     assert_int_equal(backend_consistent_index(backend), RECEIVED_INDEX);
     must(backend_close(backend));
@@ -317,7 +317,7 @@ static void a_power_cut_leaves_the_old_or_the_new_file(void **state)
         make_received(fs, 5);
         must(fs_sync_directory(fs, "/"));
         fs_sim_cut_power_after(disk, operation);
-        struct error *error = backend_install(backend, received, RECEIVED_INDEX);
+        struct error *error = backend_install(backend, received, RECEIVED_INDEX, NULL, NULL);
         bool was_cut = error != NULL;
         error_free(error);
         if (was_cut) fs_sim_power_off(disk);
@@ -371,7 +371,7 @@ static void a_running_defragmentation_starts_over(void **state)
         fs_sim_set_hook(disk, notice_copy, &work);
         assert_int_equal(pthread_create(&thread, NULL, defragment, &work), 0);
         while (seed % 2 == 0 && !atomic_load(&work.is_copying)) sched_yield();
-        must(backend_install(backend, received, RECEIVED_INDEX));
+        must(backend_install(backend, received, RECEIVED_INDEX, NULL, NULL));
         pthread_join(thread, NULL);
         fs_sim_set_hook(disk, NULL, NULL);
         must(work.error);

@@ -722,13 +722,11 @@ static struct error *rewrite(struct bolt_tx *tx, struct rng *rng)
 {
     struct bolt_bucket bucket;
     uint8_t key[REVISION_KEY_SIZE], value[300] = {0};
-    struct bytes middle;
     bool found;
     TRY(bolt_bucket_create(tx, BYTES_LITERAL("meta"), &bucket));
     TRY(rng_chance(rng, 1, 2) ? bolt_bucket_delete(tx, BYTES_LITERAL("meta"), &found)
                               : bolt_put(&bucket, BYTES_LITERAL("term"), BYTES_EMPTY));
     TRY(bolt_bucket_create(tx, BYTES_LITERAL("key"), &bucket));
-    TRY(bolt_divide(&bucket, 1, 2, &middle));
     for (uint64_t i = rng_below(rng, 1800), end = i + rng_below(rng, 300); i < end; i++)
         TRY(i % 100 == 99 ? bolt_put(&bucket, revision_key(i, key), bytes_of(value, sizeof(value)))
                           : bolt_delete(&bucket, revision_key(i, key), NULL));

@@ -599,7 +599,10 @@ static void loading_rows_gives_the_same_index_as_changing_keys(void **state)
         index_rows_add(part, key, time_flag_revision(2 + i, 0), deleted, entry.created, entry.version, 2 + i,
                        0);
     }
-    for (size_t i = 1; i < PARTS; i++) index_rows_join(&rows[0], &rows[i]);
+    for (size_t i = 1; i < PARTS; i++) {
+        index_rows_append(&rows[0], &rows[i], 0, rows[i].count);
+        index_rows_deinit(&rows[i]);
+    }
     index_rows_load(&rows[0], loaded, &(const struct mvcc_leases){.context = changed, .attach = attach});
     mvcc_index_verify(loaded);
     assert_int_equal(mvcc_index_revisions(loaded), ROWS);

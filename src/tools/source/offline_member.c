@@ -244,9 +244,8 @@ static struct error *correct_members(const struct data_files *found, struct back
 static struct error *start_node(const struct data_files *found, struct offline_member *stored)
 {
     struct preload preload = {0};
-    preload_begin(&preload, stored->backend);
     struct error *error = check_digest(found->opened->fs, found->database);
-    if (error == NULL) error = backend_verify(stored->backend);
+    if (error == NULL) error = preload_begin(&preload, stored->backend);
     struct node_recovery recovery = {.backend = stored->backend, .keys = preload_end(&preload)};
     if (error == NULL) error = correct_members(found, stored->backend);
     if (error != NULL) {
@@ -263,7 +262,9 @@ static struct error *start_node(const struct data_files *found, struct offline_m
 
 static struct error *switch_to_copy(const struct data_files *found, struct offline_member *stored)
 {
-    const struct backend_options options = {.initial_map_size = 1 << 15, .logger = &log_discard};
+    const struct backend_options options = {.initial_map_size = 1 << 15,
+                                            .verify_later = true,
+                                            .logger = &log_discard};
     struct backend *copy = NULL;
     TRY(snapshot_file_copy(found->opened->fs, found->database, found->copy, true));
     TRY(backend_open(fs_real(), found->copy, &options, &copy));
