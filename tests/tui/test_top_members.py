@@ -91,7 +91,7 @@ def test_grow_suggests_a_name_and_goes_on_with_a_learner_that_has_not_started(et
     top = show_members(etcdtop, cluster)
     top.wait(like("learner +not started"))
     top.send("G").wait("a shows its settings", like("may stop +it has not started"), absent="--endpoints")
-    top.send("1", ":grow").wait("members: add")
+    top.send("1", ":members add").wait("members: add")
     top.send(ENTER).wait(like("name of the new member.* m4"))
     top.send(ENTER).wait(new.peer_url, "has not started yet")
     top.send(ENTER)

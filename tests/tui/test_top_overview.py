@@ -83,7 +83,7 @@ def test_a_filter_hides_members_until_escape(degraded, dead):
 def test_help_lists_the_keys_of_the_view(top):
     for key in "?", F1:
         top.send(key).wait("Keys of this view (overview)", "1-9 open a tab", "? again explains", absent="(off: ")
-        top.send(key).wait(like("LAG +the entries by which"), "(off: ")
+        top.send(key).wait(like("LAG +the entries by which"), absent="? again explains")
         top.send("/find a view", ENTER).wait("find a view or an action")
         top.send(ESCAPE).wait("findings")
     top.send("3").wait("all keys")
