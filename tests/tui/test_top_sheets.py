@@ -84,11 +84,11 @@ def test_raft_shows_how_far_members_are(top, server):
 
 
 def test_watches_are_counted(top, server, sandbox):
-    top.send("w").wait("0 watchers", "none is behind")
+    top.send(":watchers", ENTER).wait("0 watchers", "none is behind")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
-    top.send(":watchers", ENTER).wait("1 watcher,", like(r"127.0.0.1 \(.*\) +a… +1 +0 "))
+    top.wait("1 watcher,", like(r"127.0.0.1 \(.*\) +a… +1 +0 "))
     top.send("2", "F").wait("sent, 1 watcher,")
-    top.send("w")
+    top.send(":watchers", ENTER)
     watcher.kill()
     top.wait("0 watchers")
 
