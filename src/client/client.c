@@ -186,6 +186,7 @@ static void set_options(struct client *client, const struct client_options *opti
     bool reads_file = options->endpoint_count == 1 && endpoint_file(options->endpoints[0]) != NULL;
     client->channel_config = (struct grpc_channel_config){
         .keepalive_time = keep_alive < 0 ? 0 : keep_alive,
+        .stream_window = options->stream_window,
         .keepalive_without_calls = options->keep_alive_when_idle,
         .keepalive_timeout = or_default(options->keep_alive_timeout, default_keep_alive_timeout),
         .logger = client->logger,

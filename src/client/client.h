@@ -70,6 +70,7 @@ struct client_options {
     bool keep_alive_when_idle;   /* also send pings while no call is open */
     size_t max_send_bytes;       /* limit for one message; 2 MiB */
     size_t max_receive_bytes;    /* limit for one message; 2^31-1 */
+    uint32_t stream_window;      /* the bytes that a server may send ahead on a stream; 1 MiB */
     const char *user_agent;      /* NULL: "PROGRAM/VERSION"; static */
     uint64_t seed;               /* for the jitter of retries; 0: from the clock */
     const struct logger *logger; /* NULL: log_discard; borrowed for the client's lifetime */

@@ -435,9 +435,10 @@ static void on_open(void *context)
     int status =
         nghttp2_session_client_new2(&connection->session, channel->callbacks, connection, channel->option);
     assert(status == 0);
+    uint32_t window = channel->config.stream_window != 0 ? channel->config.stream_window : STREAM_WINDOW;
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window},
         EARLY_SETTINGS,
     };
     status = nghttp2_submit_settings(connection->session, NGHTTP2_FLAG_NONE, settings,

@@ -51,6 +51,7 @@ struct grpc_channel_config {
     int64_t keepalive_time;    /* ns without input before a ping; 0: never */
     int64_t keepalive_timeout; /* ns to wait for the answer to a ping; 0: 20 s */
     bool keepalive_without_calls;
+    uint32_t stream_window;      /* the bytes that the server may send ahead on a call; 0: 1 MiB */
     uint64_t seed;               /* for the jitter */
     const struct logger *logger; /* NULL: log_discard */
     /* Optional; reports changes of state. `error` is the reason in TRANSIENT_FAILURE, else NULL. */

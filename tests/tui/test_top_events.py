@@ -4,6 +4,7 @@ import time
 
 import pytest
 from harness import users
+from harness.load import Worker
 from harness.programs import ETCD35, OURS
 from harness.terminal import CLEAR, ENTER, ESCAPE, TAB, UP, like
 from harness.waiting import wait_for
@@ -32,7 +33,6 @@ def test_the_tab_opens_on_events_and_each_leads_to_its_key_and_lease(etcdtop, sa
     top.send(TAB, "j", ENTER).wait(like(f"▸.* {lease:016x}"))
     top.send("q", ESCAPE).wait(like("▸.*put +/app/limits"))
     top.send("4").wait("WATCHERS", "none is behind")
-    top.send("4").wait("your streams", "all keys")
 
 
 def test_a_deletion_leads_to_the_deleted_key_and_to_no_other(etcdtop, member):
@@ -87,7 +87,7 @@ def test_the_filter_finds_the_time_of_an_event_that_was_scrolled_to(etcdtop, mem
     top.send("/", re.search("▸([0-9:]+)", shown)[1], ENTER).wait("1 match", like("▸.* old"))
 
 
-def test_the_tab_watches_only_while_it_is_shown_and_rests_after_large_values(etcdtop, member):
+def test_the_tab_watches_only_while_it_is_shown(etcdtop, member):
     top = etcdtop(on=member.address)
     top.wait("HEALTHY")
     top.send("7").wait("APPLIED")
@@ -105,18 +105,71 @@ def test_the_tab_watches_only_while_it_is_shown_and_rests_after_large_values(etc
     write_unseen(b"little", b"v")
     top.wait("little29", "30 events", "the whole history", absent="gap")
     write_unseen(b"much", bytes(900_000))
-    top.wait("much29", "46 events", "with a gap", absent="the whole history")
-    top.send(*[UP] * 16).wait("not watched, to spare the cluster", "watch --rev=32")
+    top.wait("much29", "complete from revision 46", absent="the whole history")
+    top.send(UP).wait(like("▸.*much28"), "16 events in revisions 46 to 61", absent="complete from")
 
-    for _ in range(3):
-        member.client.put(b"large", b"x" * 600_000)
-    top.wait("resting", "too many or too large writes")
-    wait_until_unwatched(member)
-    top.send("a", ENTER).wait("events  revision", "live", absent="resting")
-    for _ in range(3):
-        member.client.put(b"large", b"y" * 600_000)
-    member.client.put(b"small", b"v")
-    top.send("G").wait(like("new +small"), absent="resting")
+
+class Busy(Worker):
+    """Writes values that exceed the budget even at a few writes a second. In keys, # becomes the number of the round."""
+
+    def __init__(self, cluster, keys, user=None):
+        self.keys, self.user, self.number = keys, user, 0
+        super().__init__(cluster, pause=0.02)
+
+    def act(self, client):
+        for key, size in self.keys.items():
+            (self.user or client).put(key.replace(b"#", b"n%05d" % self.number), b"v" * size)
+        self.number += 1
+
+    def is_shown_by(self, top):
+        for _ in range(2):
+            newest = self.number
+            top.until("a later change is shown", lambda newest=newest: max(numbers_on(top), default=0) > newest)
+
+
+def numbers_on(top):
+    return [int(number) for number in re.findall(r"(?:new|put) +/\S+/n(\d{5})", top.text())]
+
+
+SHARE = like(r"\d+ of [\d,]+ a second")
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35], ids=["ours", "etcd"])
+def test_large_values_are_sampled_and_a_pause_shows_them_all(etcdtop, sandbox, release):
+    cluster = sandbox.cluster([release]).start()
+    top = etcdtop(on=cluster[0].address)
+    top.settle_limit = 0
+    top.wait("live watch")
+    busy = Busy(cluster, {b"/large/#": 100_000})
+    top.wait(SHARE)
+    busy.is_shown_by(top)
+    top.send(":events", ENTER).wait(SHARE, "where they go", like("▸/large/ "))
+    busy.is_shown_by(top)
+
+    def is_complete():
+        numbers = numbers_on(top)
+        return len(numbers) > 5 and numbers == list(range(numbers[0], numbers[0] + len(numbers)))
+
+    top.send(" ").wait("paused", absent="where they go")
+    top.until("no change is missing", is_complete)
+    top.send(" ").wait(SHARE)
+    busy.finish()
+    top.wait(f"n{busy.number - 1:05}", absent="a second")
+
+
+def test_a_limited_user_follows_a_busy_prefix_in_full(etcdtop, sandbox):
+    cluster = sandbox.cluster(1).start()
+    root = users.enable(cluster[0])
+    root.add_role("reader", (users.READ, b"/app/", b"/app0"))
+    root.add_user("alice", "pw", "reader")
+    top = etcdtop("--user=alice:pw", on=cluster[0].address)
+    top.settle_limit = 0
+    top.wait("alice")
+    top.send(":events", ENTER).wait("no changes to these keys yet")
+    busy = Busy(cluster, {b"/app/jobs/#": 10_000, b"/app/jobs/#b": 10_000, b"/app/hot": 10_000, b"/secret/#": 1}, root)
+    top.wait(SHARE, like(r"▸/app/jobs/ +[\d,]+/s"), like(r"/app/hot +[\d,]+/s"), absent="/secret")
+    top.send(ENTER).wait("[#2 /app/jobs/...]", like("new +/app/jobs/"), absent="a second")
+    busy.finish()
 
 
 def test_a_limited_user_sees_all_readable_prefixes(etcdtop, member):

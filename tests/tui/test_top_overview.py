@@ -9,7 +9,6 @@ import pytest
 from harness.outsider import Outsider
 from harness.programs import ETCD35, OURS
 from harness.terminal import DOWN, END, ENTER, ESCAPE, F1, F3, F10, HOME, LEFT, RIGHT, TAB, UP, like
-from harness.waiting import wait_for
 
 LEAVES_THE_SCREEN = b"\x1b[?1049l"
 
@@ -188,15 +187,14 @@ def test_the_first_screen_has_the_raft_index_and_the_changes_that_the_user_may_r
     top.wait("rev 3  put  /app/k", "rev 4  del  /app/k", absent=("/hidden", "secret"))
 
 
-def test_the_first_screen_stops_watching_a_busy_cluster(etcdtop, member):
+def test_the_first_screen_shows_the_end_of_a_burst_of_large_values(etcdtop, member):
     for _ in range(4):
         member.client.put(b"earlier", b"x" * 900_000)
     top = etcdtop(on=member.address)
     top.wait("live watch", "rev 5  put  earlier")
     for _ in range(4):
         member.client.put(b"large", b"x" * 900_000)
-    top.wait("to open a stream")
-    wait_for("the watch ends", lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 0)
+    top.wait("rev 9  put  large")
 
 
 def test_a_member_goes_away_and_comes_back(etcdtop, member):
@@ -271,7 +269,7 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
             given.freeze()
             # Commands avoid it once its status has failed. The verdict has other causes, too.
             top.send("2").wait(like(f"{given.name} (hangs|is fine for its peers, but cannot be reached)"))
-            top.send("w", ENTER).wait("events  revision")
+            top.send(":watch --prefix key", ENTER).wait("events  revision")
         top.send(f":put {key} v", ENTER).wait("OK")
         top.wait(like(f"new +{key}"))
     top.send(":keys", ENTER).wait("3 keys", absent="alien")

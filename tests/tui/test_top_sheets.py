@@ -238,8 +238,8 @@ def test_backups_are_told_for_the_cluster_and_not_as_lacking_at_members(etcdtop,
 def test_a_sort_by_the_column_of_numbers_is_remembered(etcdtop):
     first = etcdtop()
     first.wait("HEALTHY")
-    first.send(":streams", ENTER, "s").wait("sorted by #")
+    first.send(":timeline", ENTER, "S").wait("sorted by #")
     second = etcdtop()
     second.wait("HEALTHY")
     assert "settings:" not in second.text()
-    second.send(":streams", ENTER, "S").wait("sorted by #", absent="down")
+    second.send(":timeline", ENTER, "S").wait("sorted by #", absent="down")

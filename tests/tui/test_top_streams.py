@@ -6,7 +6,7 @@ import time
 import pytest
 from harness.client import put_op
 from harness.load import Worker
-from harness.terminal import CLEAR, ENTER, ESCAPE, like
+from harness.terminal import CLEAR, ENTER, ESCAPE, TAB, like
 
 
 def follow(top, words):
@@ -84,16 +84,16 @@ def test_a_stream_is_paused_and_filtered(top, server):
 def test_streams_are_listed_saved_and_ended(top, server, sandbox):
     revisions = [server.client.put(b"/old/1", b"v%d" % i).header.revision for i in range(3)]
     top.send(f":watch --prefix /old --rev={revisions[1]}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ +put +/old/1 +v0→v1"), "v1→v2")
-    top.send("q", "w", "a", CLEAR, "k", ENTER).wait("events  2 of 2")
-    top.send("q").wait("your streams", "1 of 2", like(r"▸1 +/old\.\.\."))
+    top.send("a", CLEAR, "k", ENTER).wait("events  2 of 2", "#1 /old...", "[#2 k...]")
+    top.send(TAB).wait("[#1 /old...]")
     top.send("f", CLEAR, str(sandbox.path("events")), ENTER).wait("saving to")
     server.client.put(b"/old/2", b"\xff")
-    top.wait("new /old/2")
+    top.wait(like("new +/old/2"), "(saving)")
     top.send("f").wait("is complete")
     events = list(map(json.loads, sandbox.path("events").read_text().splitlines()))
     assert [(event["type"], event["key"]) for event in events] == [("PUT", "/old/1"), ("PUT", "/old/1"), ("PUT", "/old/2")]
     assert (events[0]["value"], events[2]["value_base64"]) == ("v1", "/w==")
-    top.send("x").wait("1 of 1", absent="/old...")
+    top.send("x").wait("k...", absent="/old...")
 
 
 def test_an_incomplete_file_is_known_as_such(top, server, sandbox):
@@ -136,11 +136,10 @@ def test_a_flood_leaves_the_screen_quick(etcdtop, sandbox):
     top.settle_limit = 0
     Flood(cluster, pause=0.03)
     top.wait(like(r"flood\d+"), like(r"[\d.]+k/s"))
-    top.send("q", "w", ENTER).wait("events  revision")
     took = []
     for _ in range(5):
         begun = time.monotonic()
-        top.send("q", "q").wait("findings")
-        top.send("w", ENTER).wait("events  revision")
+        top.send("q").wait("findings")
+        top.send(":watch --prefix flood", ENTER).wait("events  revision")
         took.append(time.monotonic() - begun)
     assert statistics.median(took) < 2

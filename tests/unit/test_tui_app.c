@@ -339,8 +339,8 @@ static void no_view_or_action_hides_a_command(void **state)
 
 static void all_lists_have_the_same_keys(void **state)
 {
-    static const struct view_type *const lists[] = {&view_keys,    &view_leases,  &view_users,
-                                                    &view_members, &view_streams, &view_stream};
+    static const struct view_type *const lists[] = {&view_keys, &view_leases, &view_users, &view_members,
+                                                    &view_stream};
     (void)state;
     begin(true, false);
     for (size_t i = 0; i < COUNT(lists); i++) {

@@ -198,6 +198,58 @@ static void a_stream_is_a_window_onto_the_history(void **state)
     }
 }
 
+static void refresh(const struct history_store *store, struct stream *stream, bool is_seen)
+{
+    static struct model model;
+    model.now = stream->budget->ticked + SECOND;
+    model.revision = store->revision;
+    watch_budget_tick(stream->budget, &model);
+    stream_pace(stream, is_seen);
+}
+
+/* At any rate of writes, a stream that is held shows the complete history. One that is not ends at the last change. */
+static void a_sampled_stream_is_complete_when_it_is_held(void **state)
+{
+    size_t samples = 0;
+    (void)state;
+    for (seed = 0; seed < seeds; seed++) {
+        struct history_store *store = history_store_new(seed);
+        struct watch_budget budget = {0};
+        memset(verdicts, 0, sizeof(verdicts));
+        store->large_permille = seed % 3 == 0 ? 20 : 0;
+        store->is_faulty = false;
+        struct stream *stream =
+            stream_new(BYTES_LITERAL("/"), bytes_from_string(history_store_key(WATCHED_KEYS)), 0);
+        struct stream_window *window = &stream->window;
+        stream->budget = &budget;
+        stream_start(stream, &store->feeds);
+        stream_window_show(window, filters->typed, HEIGHT);
+
+        for (int step = 0; step < STEPS; step++) {
+            uint64_t action = rng_below(&store->rng, 20);
+            if (action < 4) refresh(store, stream, action > 0);
+            if (action == 4) stream_pause(stream, !window->is_paused);
+            if (action == 5) stream_window_move(window, (long)rng_below(&store->rng, 60) - 30);
+            if (action == 6 || action == 7) stream_window_go_to_end(window);
+            if (action > 7) disturb_stream(store, window);
+            if (stream_is_held(stream)) stream_make_whole(stream);
+            if (!window->has_holes) check_window(store, stream, filters);
+            samples += stream->feed.is_sample && window->has_holes;
+        }
+
+        stream_pause(stream, false);
+        stream_window_go_to_end(window);
+        for (int second = 0; second < 200; second++) {
+            refresh(store, stream, true);
+            serve_all(store);
+        }
+        CHECK(!stream->sampler.is_sampling && window->events.end.revision == store->revision + 1);
+        stream_free(stream);
+        history_store_free(store);
+    }
+    assert_true(samples > 0);
+}
+
 /* ---- Deleted keys ---- */
 
 static void check_deleted(const struct history_store *store, const struct deleted_keys *keys,
@@ -432,6 +484,7 @@ int main(int count, char **arguments)
     if (count > 1) seeds = strtoull(arguments[1], NULL, 10);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stream_is_a_window_onto_the_history),
+        cmocka_unit_test(a_sampled_stream_is_complete_when_it_is_held),
         cmocka_unit_test(a_complete_list_has_every_deleted_key),
         cmocka_unit_test(a_complete_tree_has_every_readable_key),
         cmocka_unit_test(a_step_leads_to_the_neighbouring_version),

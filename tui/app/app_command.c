@@ -324,8 +324,12 @@ bool app_command_watches(struct app *app, const struct words *words)
                     word_string(words, 1));
         return false;
     }
-    app_open(app, &view_streams);
-    if (number > 0) app_unwatch(app, app->streams.items[number - 1]);
+    if (number == 0) {
+        app_open(app, &view_stream);
+        return true;
+    }
+    app_unwatch(app, app->streams.items[number - 1]);
+    app_message(app, MODEL_NOTE, "watch %s has ended", word_string(words, 1));
     return true;
 }
 

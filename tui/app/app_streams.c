@@ -41,7 +41,7 @@ static void start_stream(struct app *app, struct stream *stream)
 static struct stream *add_stream(struct app *app, struct stream *stream)
 {
     if (app->streams.count == STREAMS_MAX) {
-        app_message(app, MODEL_WARNING, "%d streams are already open: close one (x in the streams view)",
+        app_message(app, MODEL_WARNING, "%d streams are already open: close one (x in the events)",
                     STREAMS_MAX);
         stream_free(stream);
         return NULL;
@@ -66,7 +66,7 @@ static struct stream *show_stream_of(struct app *app, struct bytes key, struct b
         struct stream *stream = app->streams.items[i];
         if (watch_feed_has_failed(&stream->feed) || !has_range(stream, (struct access_range){key, range_end}))
             continue;
-        stream_make_explicit(stream, app->present);
+        stream_make_explicit(stream);
         show_stream(app, i);
         return stream;
     }
@@ -149,7 +149,7 @@ static bool is_watched(const struct stream_list *streams, struct access_range ra
 static void pace_streams(struct app *app)
 {
     for (size_t i = 0; i < app->streams.count; i++)
-        stream_pace(app->streams.items[i], app->present, app_has_open(app, &view_stream));
+        stream_pace(app->streams.items[i], app_has_open(app, &view_stream));
 }
 
 bool app_watch_all(struct app *app)
@@ -229,10 +229,9 @@ void app_ask_for_stream(struct app *app, struct stream *replaced)
 static void save_to_typed_path(struct view *view, struct app *app, const char *const *answers)
 {
     (void)view;
-    if (!is_listed(app, app->asked_stream) ||
-        !app->edges.save(app->edges.context, app->asked_stream, answers[0]))
-        return;
-    stream_make_explicit(app->asked_stream, app->present);
+    if (!is_listed(app, app->asked_stream)) return;
+    stream_make_explicit(app->asked_stream); /* first, so that no sample gets into the file */
+    if (!app->edges.save(app->edges.context, app->asked_stream, answers[0])) return;
     app_message(app, MODEL_NOTE, "saving to %s: f stops saving", answers[0]);
 }
 

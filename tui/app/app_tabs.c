@@ -13,7 +13,7 @@ static const struct view_type *const tabs[][TAB_VIEWS] = {
     {&view_overview},
     {&view_triage, &view_timeline, &view_log},
     {&view_keys, &view_sizes},
-    {&view_stream, &view_watchers, &view_streams},
+    {&view_stream, &view_watchers},
     {&view_clients, &view_requests, &view_slow_log, &view_rules},
     {&view_members, &view_maintenance, &view_config, &view_metrics},
     {&view_raft},

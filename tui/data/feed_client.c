@@ -20,6 +20,9 @@
  * been restored. A single such watch may only mean that its member lags. */
 enum { LAGGING_WATCHES_MAX = 6 };
 
+/* Samples have a client of their own, because the flow-control window is a setting of the connection. */
+enum lane { LANE_WHOLE, LANE_SAMPLES, LANE_COUNT };
+
 /* The watch of one feed. After the feed is dropped, this lives on until the client has released the watch. */
 struct subscription {
     struct feed_client *feeds;
@@ -38,7 +41,7 @@ struct feed_client {
     struct loop *loop;
     const struct client_options *options;
     feed_denial_fn *explain;
-    struct client *client; /* NULL until the first watch starts */
+    struct client *clients[LANE_COUNT]; /* each is NULL until its first watch starts */
     LIST_HEAD(, subscription) all;
     void (*on_change)(void *context);
     void *context;
@@ -46,6 +49,11 @@ struct feed_client {
     int64_t spent;        /* time spent on events in the current period */
     bool is_reconnecting; /* the client is being replaced */
 };
+
+static enum lane lane_of(const struct feed *feed)
+{
+    return feed->is_sample ? LANE_SAMPLES : LANE_WHOLE;
+}
 
 static void subscription_free(struct subscription *subscription)
 {
@@ -181,8 +189,8 @@ static bool ask_for_start(struct subscription *subscription)
     struct times_call call;
     if (!times_inquiry_next(&subscription->inquiry, &call)) return false;
     subscription->asks_for_start = true;
-    client_call(subscription->feeds->client, call.rpc, call.request, &call.options, on_start_revision,
-                subscription);
+    client_call(subscription->feeds->clients[lane_of(subscription->feed)], call.rpc, call.request,
+                &call.options, on_start_revision, subscription);
     return true;
 }
 
@@ -215,7 +223,7 @@ static void on_start_revision(void *context, struct client_reply *reply)
 static void on_retry(struct loop *loop, struct loop_timer *timer)
 {
     struct subscription *subscription = CONTAINER(timer, struct subscription, retry);
-    struct client *client = subscription->feeds->client;
+    struct client *client = subscription->feeds->clients[lane_of(subscription->feed)];
     const struct feed *feed = subscription->feed;
     (void)loop;
     if (feed->start_time != 0) {
@@ -243,38 +251,45 @@ static void on_retry(struct loop *loop, struct loop_timer *timer)
     subscription->watch = client_watch_start(client, &options, on_event, subscription);
 }
 
-static struct error *open_client(const struct feed_client *feeds, const struct route *route,
+static struct error *open_client(const struct feed_client *feeds, enum lane lane, const struct route *route,
                                  struct client **client)
 {
     struct client_options options = *feeds->options;
     options.endpoints = route->endpoints;
     options.endpoint_count = route->serving;
+    if (lane == LANE_SAMPLES) options.stream_window = FEED_SAMPLE_WINDOW;
     return client_new(feeds->loop, &options, client);
 }
 
 /* Replaces the whole client, because a watch stays on its connection even if the member hangs or is cut off. */
-void feed_client_set_route(struct feed_client *feeds, const struct route *route)
+static void reroute(struct feed_client *feeds, enum lane lane, const struct route *route)
 {
     struct client *client;
-    if (feeds->client == NULL || route->refusal != NULL) return;
-    struct error *error = open_client(feeds, route, &client);
+    if (feeds->clients[lane] == NULL || route->refusal != NULL) return;
+    struct error *error = open_client(feeds, lane, route, &client);
     /* If the certificate files are gone, keep the old client, which has read them. */
     if (error != NULL) {
         error_free(error);
-        client_set_endpoints(feeds->client, route->endpoints, route->serving);
+        client_set_endpoints(feeds->clients[lane], route->endpoints, route->serving);
         return;
     }
     feeds->is_reconnecting = true;
-    client_free(feeds->client);
+    client_free(feeds->clients[lane]);
     feeds->is_reconnecting = false;
-    feeds->client = client;
+    feeds->clients[lane] = client;
+}
+
+void feed_client_set_route(struct feed_client *feeds, const struct route *route)
+{
+    for (enum lane lane = 0; lane < LANE_COUNT; lane++) reroute(feeds, lane, route);
 }
 
 void feed_client_add(struct feed_client *feeds, struct feed *feed, const struct route *route)
 {
-    if (feeds->client == NULL) {
+    enum lane lane = lane_of(feed);
+    if (feeds->clients[lane] == NULL) {
         struct error *error = route->refusal != NULL ? error_new(ERROR_INVALID, "%s", route->refusal)
-                                                     : open_client(feeds, route, &feeds->client);
+                                                     : open_client(feeds, lane, route, &feeds->clients[lane]);
         if (error != NULL) {
             watch_feed_end(feed, FEED_ENDED, error->text);
             error_free(error);
@@ -326,6 +341,6 @@ void feed_client_free(struct feed_client *feeds)
         next = LIST_NEXT(subscription, all);
         if (subscription->feed != NULL) feed_client_drop(subscription->feed);
     }
-    client_free(feeds->client);
+    for (enum lane lane = 0; lane < LANE_COUNT; lane++) client_free(feeds->clients[lane]);
     free(feeds);
 }

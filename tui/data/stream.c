@@ -3,11 +3,16 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/container.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "tools/triage/units.h"
 #include "tui/data/stream_file.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
+
+/* The rates of the prefixes are estimated from the samples of this much time. */
+#define PREFIX_PERIOD (5 * SECOND)
 
 struct stream *stream_new(struct bytes key, struct bytes range_end, int64_t start_revision)
 {
@@ -22,6 +27,7 @@ static void stop(struct stream *stream)
 {
     watch_feed_stop(&stream->feed);
     stream_window_deinit(&stream->window);
+    stream_prefixes_clear(&stream->prefixes);
     event_queue_reset(&stream->recent, (struct position){0, 0});
 }
 
@@ -61,9 +67,15 @@ size_t stream_list_find(const struct stream_list *list, uint64_t serial)
 const char *stream_state_name(const struct stream *stream)
 {
     if (watch_feed_has_failed(&stream->feed)) return "ended";
-    if (stream->feed.state == FEED_OPENING || stream->feed.state == FEED_BROKEN) return "opening";
-    if (stream->window.is_paused) return "paused";
-    return stream->feed.state == FEED_IDLE ? "resting" : "live";
+    bool awaits_sample = stream->feed.state == FEED_OPENING && stream->sampler.shows_part;
+    if (stream->feed.state == FEED_BROKEN || (stream->feed.state == FEED_OPENING && !awaits_sample))
+        return "opening";
+    return stream->window.is_paused ? "paused" : "live";
+}
+
+bool stream_is_held(const struct stream *stream)
+{
+    return stream->window.is_paused || stream->window.is_pinned;
 }
 
 /* ---- Incoming events ---- */
@@ -75,13 +87,29 @@ static bool is_in_future(const struct stream *stream)
            stream->start_revision > stream->feed.seen + 1;
 }
 
+/* Takes over the sampler's state after it may have changed. */
+static void note_sampling(struct stream *stream)
+{
+    const struct event_queue *recent = &stream->recent;
+    stream->window.follows_samples = stream->sampler.is_sampling;
+    if (!stream->sampler.shows_part)
+        stream_prefixes_clear(&stream->prefixes);
+    else if (stream->sampler.is_cut && recent->count > 0)
+        stream_prefixes_update(&stream->prefixes, recent,
+                               MAX(event_queue_at(recent, recent->count - 1)->wall - PREFIX_PERIOD, 0));
+}
+
 static void on_progress(struct feed *feed)
 {
     struct stream *stream = CONTAINER(feed, struct stream, feed);
-    if (is_in_future(stream)) return;
+    if (is_in_future(stream) || stream->sampler.awaits_sample) return;
     if (stream->recent.end.revision == 0) stream->recent.begin = feed->next;
     stream->recent.end = feed->next;
     stream_window_update(&stream->window);
+    if (stream->budget != NULL) {
+        watch_sampler_progress(&stream->sampler);
+        note_sampling(stream);
+    }
 
     if (stream->file == NULL) return;
     stream->file_error = stream_file_flush(stream);
@@ -99,22 +127,28 @@ static void add(struct stream *stream, struct stream_event *event, const Mvccpb_
     stream_window_update(&stream->window);
 }
 
-static void suspend_if_spent(struct stream *stream)
+/* A window that follows the newest event keeps its rows across the hole. One that is held must stay complete, so it
+ * gets no recent events from before the hole, and reads from the server what it needs. */
+static void on_skip(struct watch_sampler *sampler, struct position to)
 {
-    if (!watch_budget_is_spent(stream->budget) || watch_feed_has_failed(&stream->feed)) return;
-    watch_feed_stop(&stream->feed);
-    stream->was_suspended = true;
+    struct stream *stream = CONTAINER(sampler, struct stream, sampler);
+    struct stream_window *window = &stream->window;
+    if (stream->recent.end.revision == 0) return;
+    stream->whole_from = stream->recent.end = to;
+    if (stream_is_held(stream))
+        event_queue_reset(&stream->recent, to);
+    else
+        window->has_holes = true;
+    if (window->is_paused && window->is_pinned) window->paused_at = to;
 }
 
 static void on_event(struct feed *feed, struct position at, const Mvccpb__Event *from, int64_t wall)
 {
     struct stream *stream = CONTAINER(feed, struct stream, feed);
+    if (stream->budget != NULL) watch_sampler_count(&stream->sampler, from);
     if (stream->recent.end.revision == 0) stream->recent.begin.revision = feed->first;
     stream->count++;
     add(stream, stream_event_new(at, from, at.revision > feed->present ? wall : 0), from);
-    if (stream->budget == NULL) return;
-    watch_budget_charge(stream->budget, from);
-    suspend_if_spent(stream);
 }
 
 static void on_gap(struct feed *feed, struct position from)
@@ -135,44 +169,46 @@ void stream_start(struct stream *stream, const struct feed_source *source)
                                  .source = source,
                                  .start_time = stream->start_time};
     stream_window_init(&stream->window, &stream->feed, &stream->recent, &stream->values);
-    if (stream->budget == NULL) watch_feed_start(&stream->feed, (struct position){stream->start_revision, 0});
+    if (stream->budget == NULL)
+        watch_feed_start(&stream->feed, (struct position){stream->start_revision, 0});
+    else
+        stream->sampler = (struct watch_sampler){&stream->feed, stream->budget, .on_skip = on_skip};
 }
 
-/* Restarts the feed of an automatic stream where it stopped. If it has missed too much, records a gap and
- * skips ahead. */
-static void resume(struct stream *stream, const struct model *model)
+void stream_pace(struct stream *stream, bool is_seen)
 {
-    struct position from = {watch_budget_start(stream->budget, model, stream->was_suspended), 0};
-    struct position end = stream->recent.end;
-    bool may_catch_up = end.revision != 0 && !stream->was_suspended;
-    stream->was_suspended = false;
-    if (!position_is_before(end, from) ||
-        (may_catch_up && watch_budget_catch_up(stream->budget, end.revision, stream->watched_size))) {
-        from = end;
-    } else if (end.revision != 0) {
-        struct stream_event *gap = stream_event_new_gap(end, from);
-        gap->is_skipped = true;
-        add(stream, gap, NULL);
+    if (stream->budget == NULL) return;
+    watch_sampler_pace(&stream->sampler, is_seen);
+    note_sampling(stream);
+}
+
+void stream_make_whole(struct stream *stream)
+{
+    struct event_queue *recent = &stream->recent;
+    if (!stream->window.has_holes) return;
+    while (recent->count > 0 && position_is_before(event_queue_at(recent, 0)->at, stream->whole_from))
+        event_queue_drop_first(recent);
+    if (position_is_before(recent->begin, stream->whole_from)) recent->begin = stream->whole_from;
+    stream_window_close_holes(&stream->window);
+}
+
+void stream_make_explicit(struct stream *stream)
+{
+    if (stream->budget == NULL) return;
+    if (stream->feed.state == FEED_IDLE || stream->sampler.is_sampling) {
+        struct position from = stream->sampler.end, present = {stream->budget->revision + 1, 0};
+        if (position_is_before(from, present)) {
+            from = present;
+            on_skip(&stream->sampler, from);
+        }
+        stream->feed.omits_previous = stream->feed.is_sample = false;
+        watch_feed_start(&stream->feed, from);
     }
-    watch_feed_start(&stream->feed, from);
-}
 
-void stream_pace(struct stream *stream, const struct model *model, bool is_seen)
-{
-    if (stream->budget == NULL || watch_feed_has_failed(&stream->feed)) return;
-    if (watch_budget_is_spent(stream->budget))
-        suspend_if_spent(stream);
-    else if (!is_seen)
-        watch_feed_stop(&stream->feed);
-    else if (stream->feed.state == FEED_IDLE)
-        resume(stream, model);
-    if (stream->feed.state != FEED_IDLE) stream->watched_size = stream->budget->size;
-}
-
-void stream_make_explicit(struct stream *stream, const struct model *model)
-{
-    if (stream->budget != NULL && stream->feed.state == FEED_IDLE) resume(stream, model);
     stream->budget = NULL;
+    stream->sampler = (struct watch_sampler){0};
+    note_sampling(stream);
+    stream_make_whole(stream);
 }
 
 void stream_retry(struct stream *stream)
@@ -196,17 +232,30 @@ void stream_tick(struct stream *stream, double seconds)
 void stream_pause(struct stream *stream, bool paused)
 {
     stream->paused_count = stream->count;
+    if (stream->sampler.is_sampling) {
+        /* Pin the selection, because the changes after it are about to be filled in. */
+        stream->window.is_pinned = paused;
+        stream->window.has_holes |= paused;
+    }
     stream_window_pause(&stream->window, paused);
+    if (paused) stream_make_whole(stream);
 }
 
 struct completeness stream_completeness(const struct stream *stream)
 {
-    if (stream->was_suspended)
-        return completeness_stopped("a watches without limits", "too many or too large writes");
+    bool is_between_samples = stream->sampler.is_sampling && stream->feed.state <= FEED_OPENING;
+    struct completeness feed =
+        is_between_samples ? completeness_complete() : watch_feed_completeness(&stream->feed);
+    if (stream->sampler.is_sampling && !stream_is_held(stream))
+        return completeness_worse(feed, completeness_within(
+                                            "a sample; Space shows every change around this point"));
+    if (stream->window.has_holes)
+        return completeness_worse(
+            feed, completeness_within("complete from revision %s; Space fills in the earlier ones",
+                                      units_grouped(stream->whole_from.revision).text));
     if (is_in_future(stream))
         return completeness_within("waiting for revision %s", units_grouped(stream->start_revision).text);
-    return completeness_worse(watch_feed_completeness(&stream->feed),
-                              stream_window_completeness(&stream->window));
+    return completeness_worse(feed, stream_window_completeness(&stream->window));
 }
 
 /* ---- Telling the end of a lease from a deletion ---- */

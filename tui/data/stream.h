@@ -4,15 +4,16 @@
  * save them to a file. Its window (stream_window.h) holds the events on the screen, which may be older. The
  * only I/O is in stream_file.h.
  *
- * A stream that the user has asked for misses nothing. An automatic stream has a budget (watch_budget.h), and
- * stops watching while it is not on the screen or the budget is spent. When it resumes, it catches up if the
- * budget allows; otherwise a gap marks what it skips. */
+ * A stream that the user has asked for misses nothing. An automatic stream watches only while it is on the
+ * screen, and within a budget (watch_sampler.h), so its recent events may be a sample. When the user holds the stream
+ * still, the window replaces the sample with the complete history. */
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H
 
 #include "tools/triage/ring.h"
+#include "tui/data/stream_prefixes.h"
 #include "tui/data/stream_window.h"
-#include "tui/data/watch_budget.h"
+#include "tui/data/watch_sampler.h"
 
 #include <stdio.h>
 
@@ -26,9 +27,10 @@ struct stream {
     uint64_t serial;             /* unique id of the stream */
 
     struct feed feed;
-    bool was_suspended;        /* the budget has stopped the feed */
-    int64_t watched_size;      /* the budget's `size` when the feed last ran */
-    struct event_queue recent; /* the newest events of the feed, without regard to the filter */
+    struct watch_sampler sampler;    /* all zero unless there is a budget */
+    struct stream_prefixes prefixes; /* empty unless the sampler leaves events out */
+    struct position whole_from;      /* the recent events have no holes from here on */
+    struct event_queue recent;       /* the newest events of the feed, without regard to the filter */
     struct stream_window window;
     uint64_t count, counted; /* events so far, and at the last stream_tick */
     uint64_t paused_count;   /* `count` when the window was paused */
@@ -58,16 +60,20 @@ struct stream *stream_new(struct bytes key, struct bytes range_end, int64_t star
 /* Starts watching. An automatic stream waits for stream_pace instead. `source` is borrowed. */
 void stream_start(struct stream *stream, const struct feed_source *source);
 /* Stops or resumes an automatic stream. Call this after each watch_budget_tick. */
-void stream_pace(struct stream *stream, const struct model *model, bool is_seen);
+void stream_pace(struct stream *stream, bool is_seen);
 /* Turns an automatic stream into one that the user has asked for, which no budget limits. */
-void stream_make_explicit(struct stream *stream, const struct model *model);
+void stream_make_explicit(struct stream *stream);
+/* If the window shows a sample, replaces it with the complete history around the selected event. */
+void stream_make_whole(struct stream *stream);
+/* Whether the user has paused the stream, or has selected an event that is to stay on the screen. */
+bool stream_is_held(const struct stream *stream);
 /* Restarts those of the stream's watches that have failed. */
 void stream_retry(struct stream *stream);
 /* Accepts NULL. */
 void stream_free(struct stream *stream);
 /* Writes "KEY", "KEY..." for a prefix, or "KEY to END". */
 void stream_name(const struct stream *stream, struct buf *out);
-/* "live", "opening", "paused", "resting" or "ended". */
+/* "live", "opening", "paused" or "ended". */
 const char *stream_state_name(const struct stream *stream);
 /* Call this at each refresh, with the seconds since the previous one. */
 void stream_tick(struct stream *stream, double seconds);

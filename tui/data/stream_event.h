@@ -22,7 +22,7 @@ enum stream_kind {
     STREAM_DELETED,     /* deleted by a request, as far as is known */
     STREAM_LEASE_ENDED, /* deleted because its lease expired or was revoked */
     STREAM_GONE,        /* deleted or expired: the event predates the stream, and its lease has ended */
-    STREAM_GAP,         /* not an event: history before this revision was compacted, or not watched */
+    STREAM_GAP,         /* not an event: history before this revision was compacted */
 };
 
 /* When a key with a lease is deleted, the cluster is asked once whether the lease has ended. */
@@ -43,7 +43,6 @@ struct stream_event {
     struct buf change;  /* for the filter: a plain value as its row shows it, with arrows from old to new */
     struct buf author;  /* who has made the change; empty: not known */
     bool is_summarized, is_timed;
-    bool is_skipped; /* a gap that was left on purpose, so the server may still have its events */
     enum lease_check lease_check;
     uint64_t filter_number; /* identifies the filter for which `passes` was computed */
     bool passes;

@@ -71,6 +71,27 @@ static void start_over(struct stream_window *window, struct position at, bool is
     window->rows_wanted = is_pinned ? 0 : window->height;
 }
 
+/* Empties the window except for its selected event, and loads the events around that. */
+static void start_over_at_selection(struct stream_window *window)
+{
+    struct stream_event *picked = window->is_pinned ? stream_window_selected(window) : NULL;
+    if (picked == NULL) {
+        start_over(window, limit_of(window), false);
+        return;
+    }
+    picked->references++;
+    start_over(window, picked->at, true);
+    event_queue_append(&window->events, picked);
+    stream_event_release(picked);
+    window->rows_wanted = window->height;
+}
+
+static bool may_read_history(const struct stream_window *window)
+{
+    bool is_asked = window->is_pinned || window->is_paused || window->may_pass_origin;
+    return !window->has_holes && (is_asked || !window->follows_samples);
+}
+
 /* ---- The filter ---- */
 
 void stream_window_apply_filter(const struct stream_window *window, struct stream_event *event,
@@ -84,7 +105,7 @@ void stream_window_apply_filter(const struct stream_window *window, struct strea
 static bool reapply_filter(const struct stream_window *window, struct stream_event *event)
 {
     if (event->filter_number == window->filter_number) return true;
-    if (window->filter != NULL && stream_event_is_cut(event)) return false;
+    if (window->filter != NULL && stream_event_is_cut(event) && may_read_history(window)) return false;
     stream_window_apply_filter(window, event, NULL);
     return true;
 }
@@ -251,7 +272,7 @@ static void grow_up(struct stream_window *window)
     if (window->rows_wanted > 0 && !position_is_before(window->unfiltered.end, window->events.begin))
         add_older_from(window, &window->unfiltered);
     struct position begin = window->events.begin, floor = floor_of(window);
-    if (window->rows_wanted == 0 || !position_is_before(floor, begin)) {
+    if (window->rows_wanted == 0 || !position_is_before(floor, begin) || !may_read_history(window)) {
         stop_older(window);
         return;
     }
@@ -350,6 +371,20 @@ void stream_window_pause(struct stream_window *window, bool paused)
     stream_window_update(window);
 }
 
+void stream_window_close_holes(struct stream_window *window)
+{
+    window->has_holes = false;
+    event_queue_reset(&window->unfiltered, start_of(0));
+    if (window->origin == 0) return;
+    start_over_at_selection(window);
+    if (window->filter == NULL) {
+        /* Read no more than fills the screen, because the values may be large. */
+        window->span_revisions = (int64_t)window->height;
+        window->may_pass_origin = true;
+    }
+    stream_window_update(window);
+}
+
 void stream_window_retry(struct stream_window *window)
 {
     if (watch_feed_has_failed(&window->newer)) watch_feed_stop(&window->newer);
@@ -368,7 +403,7 @@ static void write_coverage(const struct stream_window *window, struct buf *out)
         const struct stream_event *event = event_queue_at(events, i);
         count += event->kind != STREAM_GAP;
         if (event->kind != STREAM_GAP) continue;
-        if (count == 0 && !event->is_skipped)
+        if (count == 0)
             begin = event->end;
         else
             gaps++;
@@ -444,16 +479,10 @@ void stream_window_show(struct stream_window *window, const char *filter, size_t
         window->filter = filter_new(filter);
         window->filter_number++;
 
-        /* When the filter is cleared, keep the selected event and load the events around it. */
-        struct stream_event *picked =
-            window->is_pinned && window->filter == NULL ? stream_window_selected(window) : NULL;
-        if (picked != NULL) picked->references++;
-        start_over(window, picked != NULL ? picked->at : limit_of(window), picked != NULL);
-        if (picked != NULL) {
-            event_queue_append(&window->events, picked);
-            stream_event_release(picked);
-            window->rows_wanted = window->height;
-        }
+        if (window->filter == NULL)
+            start_over_at_selection(window);
+        else
+            start_over(window, limit_of(window), false);
     }
     keep_selection_visible(window);
     stream_window_update(window);
@@ -480,7 +509,9 @@ void stream_window_move(struct stream_window *window, long rows)
         window->selected = rows < 0 ? window->selected - distance : window->selected + distance;
     }
 
-    window->is_pinned = window->selected + 1 < window->events.count || !is_at_limit(window);
+    bool climbs_into_holes = rows < 0 && window->has_holes;
+    window->is_pinned =
+        window->selected + 1 < window->events.count || !is_at_limit(window) || climbs_into_holes;
     keep_selection_visible(window);
     stream_window_update(window);
 }

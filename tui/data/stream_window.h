@@ -6,7 +6,9 @@
  * The window holds exactly those events between its two ends that pass the filter. Its size is bounded, so it drops
  * events at one end to add more at the other, but it never drops the selected event. Missing events come from the
  * stream's recent events if possible, and otherwise from the server. A watch only runs forwards, so older events
- * are read in spans of revisions. If a span has too few matches, the next one is larger. There is no I/O here. */
+ * are read in spans of revisions. If a span has too few matches, the next one is larger. There is no I/O here.
+ *
+ * The exception is a window that follows the samples of a busy stream: it has holes, until stream_window_close_holes. */
 #ifndef TUI_DATA_STREAM_WINDOW_H
 #define TUI_DATA_STREAM_WINDOW_H
 
@@ -19,6 +21,8 @@ struct stream_window {
     bool is_pinned; /* the selection stays in place instead of following the newest event */
     bool is_paused;
     struct position paused_at;
+    bool follows_samples; /* set by the stream: nothing is read from the server unless the user asks for it */
+    bool has_holes; /* set by the stream: events are missing from the recent events, and so from the window */
 
     const struct event_queue *recent;
     const struct value_options *values;
@@ -53,6 +57,8 @@ void stream_window_apply_filter(const struct stream_window *window, struct strea
 /* Call this whenever the recent events have changed. */
 void stream_window_update(struct stream_window *window);
 void stream_window_pause(struct stream_window *window, bool paused);
+/* Reads the events around the selected one again. The recent events must have no holes any more. */
+void stream_window_close_holes(struct stream_window *window);
 void stream_window_retry(struct stream_window *window);
 struct completeness stream_window_completeness(const struct stream_window *window);
 

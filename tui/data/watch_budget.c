@@ -4,60 +4,41 @@
 
 #include <sys/param.h>
 
-enum {
-    REVISIONS_PER_SECOND = 100,
-    BYTES_PER_SECOND = 128 << 10,
-    BURST_BYTES = 1 << 20,
-    EVENT_OVERHEAD = 256
-};
+/* The overdraft lets sampling go on after the one large event that has used up the credit. */
+enum { BURST_BYTES = 768 << 10, OVERDRAFT_BYTES = 256 << 10 };
 
-#define SUSPEND_TIME (15 * SECOND)
-
-static void note_size(struct watch_budget *budget, const struct model *model)
+static int64_t largest_database(const struct model *model)
 {
     int64_t size = 0;
     for (size_t i = 0; i < model->member_count; i++)
         if (model->members[i]->is_fresh) size = MAX(size, model->members[i]->db_in_use);
-    if (size > 0) budget->size = size;
+    return size;
 }
 
 void watch_budget_tick(struct watch_budget *budget, const struct model *model)
 {
-    double seconds = (double)(model->now - budget->ticked) / SECOND,
-           revisions = (double)(model->revision - budget->revision);
+    int64_t size = largest_database(model);
+    budget->seconds = (double)MAX(model->now - budget->ticked, MILLISECOND) / SECOND;
     budget->knows_rate = budget->revision > 0 && model->revision > 0;
+    budget->rate = budget->growth = 0;
+    if (budget->knows_rate)
+        budget->rate = (double)MAX(model->revision - budget->revision, 0) / budget->seconds;
+    if (budget->knows_rate && budget->size > 0)
+        budget->growth = (double)MAX(size - budget->size, 0) / budget->seconds;
+
     budget->ticked = model->now;
     budget->revision = model->revision;
-    note_size(budget, model);
-    budget->credit = MIN(budget->credit + seconds * BYTES_PER_SECOND, BURST_BYTES);
-    if (budget->knows_rate && revisions > REVISIONS_PER_SECOND * MAX(seconds, 1))
-        budget->rests_until = budget->ticked + SUSPEND_TIME;
+    if (size > 0) budget->size = size;
+    budget->credit = MIN(budget->credit + budget->seconds * WATCH_BUDGET_BYTES, BURST_BYTES);
 }
 
-bool watch_budget_is_spent(const struct watch_budget *budget)
+void watch_budget_charge(struct watch_budget *budget, size_t bytes)
 {
-    return budget->ticked < budget->rests_until;
+    /* The overhead makes no debt, or one deletion of many keys would stop the samples for a long time. */
+    budget->credit -= (double)bytes + (budget->credit > 0 ? WATCH_BUDGET_OVERHEAD : 0);
 }
 
-int64_t watch_budget_start(struct watch_budget *budget, const struct model *model, bool was_suspended)
+bool watch_budget_is_overdrawn(const struct watch_budget *budget)
 {
-    budget->started_at = model->revision;
-    return MAX(model->revision + 1 - (was_suspended ? 0 : WATCH_BUDGET_PAST), 1);
-}
-
-bool watch_budget_catch_up(struct watch_budget *budget, int64_t revision, int64_t size)
-{
-    /* Count the growth twice, because an event carries both the new and the previous value. */
-    int64_t cost = (budget->revision + 1 - revision) * EVENT_OVERHEAD + 2 * MAX(budget->size - size, 0);
-    if ((double)cost > budget->credit) return false;
-    budget->started_at = revision - 1;
-    return true;
-}
-
-void watch_budget_charge(struct watch_budget *budget, const Mvccpb__Event *event)
-{
-    size_t values = event->kv->value.len + (event->prev_kv != NULL ? event->prev_kv->value.len : 0);
-    budget->credit -= (double)(EVENT_OVERHEAD + event->kv->key.len);
-    if (event->kv->mod_revision > budget->started_at) budget->credit -= (double)values;
-    if (budget->credit < 0) budget->rests_until = budget->ticked + SUSPEND_TIME;
+    return budget->credit < -OVERDRAFT_BYTES;
 }

@@ -20,6 +20,9 @@ static inline bool position_is_before(struct position a, struct position b)
     return a.revision != b.revision ? a.revision < b.revision : a.event < b.event;
 }
 
+/* The most bytes that the server may send ahead to a sample, and so the most that are wasted when it is stopped. */
+enum { FEED_SAMPLE_WINDOW = 16 << 10 };
+
 struct feed;
 
 /* The callbacks that open and close a feed's watch. Neither may deliver events synchronously. */
@@ -60,6 +63,7 @@ struct feed {
     const struct feed_source *source;
     int64_t start_time;  /* if not 0, the source begins with the first revision after this time */
     bool omits_previous; /* events need no previous value */
+    bool is_sample;      /* the feed is likely to be stopped after a few events */
 
     enum feed_state state;
     char *why;            /* the reason, if the feed has failed */

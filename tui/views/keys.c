@@ -556,7 +556,7 @@ static void run_watch(struct view *view, struct app *app)
 {
     const struct key_node *node = keys_selected_node(keys_of(view));
     if (node == NULL) {
-        app_open(app, &view_streams);
+        app_open(app, &view_stream);
         return;
     }
     struct bytes key = key_node_path(node);

@@ -168,7 +168,7 @@ static void overview_draw(const struct view *view, const struct model *model, st
 {
     const struct overview *overview = (const struct overview *)view;
     draw_title(model, canvas);
-    draw_activity(model, (double)overview->latest.feed_count, canvas);
+    draw_activity(model, (double)latest_changes_watchers(&overview->latest), canvas);
     if (overview->table.height > 0) draw_members(overview, model, canvas);
     if (overview->findings.height > 0) panel_draw_findings(canvas, overview->findings, model);
     if (overview->changes.height > 0) panel_draw_changes(canvas, overview->changes, model, &overview->latest);
@@ -253,9 +253,7 @@ static void arrange(struct overview *overview, const struct model *model, struct
                     most(links.height, rest.height >= 3 * CHART_HEIGHT ? FACTS_HEIGHT : 0));
     int lists =
         least(most(rest.height / 5, beside > 0 ? 0 : (int)model->event_count + PANEL_FRAME), LIST_MOST);
-    int changes = model->is_playback ? 0
-                                     : least(overview->latest.is_busy ? LIST_LEAST : CHANGES_HEIGHT,
-                                             rest.height - findings - LIST_LEAST);
+    int changes = model->is_playback ? 0 : least(CHANGES_HEIGHT, rest.height - findings - LIST_LEAST);
     if (changes < LIST_LEAST) changes = 0;
     int chart_least = model->event_count > 1 ? CHART_HEIGHT_LEAST + 1 : CHART_HEIGHT;
     lists = most(least(lists, rest.height - findings - changes - chart_least), LIST_LEAST);

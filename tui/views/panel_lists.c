@@ -182,15 +182,15 @@ void panel_draw_changes(struct canvas *canvas, struct panel panel, const struct 
                         const struct latest_changes *changes)
 {
     struct panel area = panel_inside(panel);
-    const char *problem = changes->is_busy ? NULL : latest_changes_problem(changes, model);
+    const char *problem = latest_changes_problem(changes, model);
+    struct buf state = {0};
+    latest_changes_write_share(changes, &state);
+    if (problem != NULL) buf_printf(&state, "%s%s", state.size > 0 ? ", " : "", problem);
     panel_remark(canvas, panel, panel_draw(canvas, panel, STYLE_TITLE, "latest changes"), STYLE_DIM,
-                 changes->is_busy  ? "paused"
-                 : problem != NULL ? problem
-                                   : "live watch");
-    if (changes->is_busy || changes->count == 0) {
-        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM,
-                    changes->is_busy ? "too many writes to show here: press 4, then a, to open a stream"
-                                     : "none seen yet");
+                 state.size > 0 ? buf_string(&state) : "live watch");
+    buf_deinit(&state);
+    if (changes->count == 0) {
+        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "none seen yet");
         return;
     }
 

@@ -3,6 +3,7 @@
  * and life cycle; see stream_internal.h for the rest. */
 #include "tui/views/stream_internal.h"
 
+#include "api/keys.h"
 #include "tui/views/value_viewer.h"
 
 #include <inttypes.h>
@@ -25,6 +26,13 @@ const struct stream_event *stream_view_event(const struct view *view)
     return stream != NULL ? stream_window_selected(&stream->window) : NULL;
 }
 
+struct stream_prefixes *stream_view_prefixes(const struct view *view)
+{
+    struct stream *stream = stream_view_stream(view);
+    if (stream == NULL || stream_is_held(stream) || watch_feed_has_failed(&stream->feed)) return NULL;
+    return stream->prefixes.count > 0 ? &stream->prefixes : NULL;
+}
+
 struct value_options stream_view_values(const struct view *view)
 {
     const struct stream_view *own = (const struct stream_view *)view;
@@ -35,9 +43,19 @@ struct value_options stream_view_values(const struct view *view)
 
 /* ---- moving the selection ---- */
 
+static void move_in_events(struct view *view, long rows)
+{
+    struct stream *stream = stream_view_stream(view);
+    stream_window_move(&stream->window, rows);
+    if (stream_is_held(stream)) stream_make_whole(stream);
+}
+
 static void move_by(struct view *view, long rows)
 {
-    if (stream_view_stream(view) != NULL) stream_window_move(&stream_view_stream(view)->window, rows);
+    if (stream_view_prefixes(view) != NULL)
+        stream_prefixes_move(stream_view_prefixes(view), rows);
+    else if (stream_view_stream(view) != NULL)
+        move_in_events(view, rows);
 }
 
 static long page_size(const struct view *view)
@@ -54,7 +72,10 @@ static void pin_selection(struct view *view)
 static void click(struct view *view, struct app *app, int x, int y)
 {
     struct stream_view *own = view_of(view);
+    struct stream_prefixes *prefixes = stream_view_prefixes(view);
     (void)app;
+    if (prefixes != NULL && y > own->prefixes.y)
+        stream_prefixes_move(prefixes, y - panel_inside(own->prefixes).y - (long)prefixes->selected);
     for (const struct stream_table *table = own->tables; table < own->tables + own->table_count; table++) {
         const struct stream_window *window = &table->stream->window;
         struct panel panel = table->panel;
@@ -62,7 +83,7 @@ static void click(struct view *view, struct app *app, int x, int y)
         own->streams->selected = stream_list_find(own->streams, table->stream->serial);
         int row = y - panel_inside(panel).y - 1;
         if (row >= 0 && row < (int)window->height)
-            move_by(view, (long)(window->top + (size_t)row) - (long)window->selected);
+            move_in_events(view, (long)(window->top + (size_t)row) - (long)window->selected);
     }
 }
 
@@ -92,7 +113,7 @@ static bool find(struct view *view, const struct model *model, const char *text,
 
     /* If no loaded event matches, set the filter, which also searches the history on the server. */
     if (is_found)
-        move_by(view, (long)at - (long)window->selected);
+        move_in_events(view, (long)at - (long)window->selected);
     else
         set_filter(view, text);
     return true;
@@ -107,7 +128,7 @@ static struct place where(const struct view *view)
     if (stream == NULL) return (struct place){.view = view->type};
     struct place place = app_place_of_stream(stream, app_scratch(view->app));
     place.top = stream->window.top;
-    if (event != NULL)
+    if (event != NULL && stream_view_prefixes(view) == NULL)
         place.id = bytes_from_string(
             app_format(view->app, "%" PRId64 ".%" PRId64, event->at.revision, event->at.event));
     return place;
@@ -129,6 +150,7 @@ static void go(struct view *view, struct app *app, struct place place)
     if (*rest == '.') position.event = strtoll(rest + 1, NULL, 10);
     struct stream_window *window = &own->streams->items[at]->window;
     stream_window_show(window, view->filter, window->height);
+    stream_make_whole(own->streams->items[at]);
     stream_window_go_to(window, position, place.top);
 }
 
@@ -142,11 +164,13 @@ static const char *why_no_stream(const struct view *view)
 static const char *why_no_event(const struct view *view)
 {
     const struct stream_event *event = stream_view_event(view);
+    if (stream_view_prefixes(view) != NULL) return "no event is selected; Space pauses and selects one";
     return event == NULL || event->kind == STREAM_GAP ? "no event is selected" : NULL;
 }
 
 static const char *why_not_follow(const struct view *view)
 {
+    if (stream_view_prefixes(view) != NULL) return NULL;
     return pane_current(&((const struct stream_view *)view)->pane) == NULL ? "no event is selected" : NULL;
 }
 
@@ -197,9 +221,8 @@ static const char *tab_label(const struct view *view)
 
 static const char *follow_label(const struct view *view)
 {
-    const struct stream_event *event = stream_view_event(view);
-    if (event->kind == STREAM_GAP) return "run";
-    return stream_event_is_put(event) ? "key" : "open";
+    if (stream_view_prefixes(view) != NULL) return "follow";
+    return stream_event_is_put(stream_view_event(view)) ? "key" : "open";
 }
 
 static const char *pause_label(const struct view *view)
@@ -217,6 +240,7 @@ static const char *save_label(const struct view *view)
 static void run_start(struct view *view, struct app *app)
 {
     (void)app;
+    stream_make_whole(stream_view_stream(view));
     stream_window_go_to_start(&stream_view_stream(view)->window);
 }
 
@@ -251,12 +275,15 @@ static void run_pause(struct view *view, struct app *app)
 
 static void run_follow(struct view *view, struct app *app)
 {
-    const struct pane_line *line = pane_current(&view_of(view)->pane);
+    const struct stream_prefixes *prefixes = stream_view_prefixes(view);
+    if (prefixes != NULL) {
+        const struct stream_prefix *prefix = &prefixes->items[prefixes->selected];
+        struct bytes name = arena_copy(app_scratch(app), buf_bytes(&prefix->name));
+        app_watch(app, name, prefix->is_key ? BYTES_EMPTY : key_prefix_end(name, app_scratch(app)));
+        return;
+    }
     pin_selection(view);
-    if (line->is_command)
-        app_begin_command(app, bytes_from_string(line->text));
-    else
-        app_follow(app, line->target);
+    app_follow(app, pane_current(&view_of(view)->pane)->target);
 }
 
 static void run_view(struct view *view, struct app *app)
@@ -317,7 +344,7 @@ static const struct binding bindings[] = {
     {{INPUT_ENTER},
      "Enter",
      "key",
-     "show the key in the keys view or, for a deletion, among the deleted keys",
+     "go to the event's key; on a prefix, follow all its changes",
      BINDING_BOTTOM,
      run_follow,
      why_not_follow,
@@ -325,7 +352,7 @@ static const struct binding bindings[] = {
     {{' ', 'z'},
      "Space z",
      "pause",
-     "hold the stream still, or resume",
+     "hold the stream still, with every change around this point; or resume",
      BINDING_BOTTOM,
      run_pause,
      why_no_stream,
@@ -435,8 +462,8 @@ const struct view_type view_stream = {
     .legend = "new\ta put that has created the key\n"
               "lease ended\tthe key went with its lease, whether that was revoked or has run out\n"
               "gone\tthe key was deleted before the stream began, by a client or with its lease\n"
-              "gap\trevisions that were compacted, or not watched\n"
-              "resting\twhat the tab watches by itself stops for 15s after many or large writes\n"
+              "gap\trevisions that were compacted\n"
+              "20 of 3,100\tthere are more changes than the tab fetches by itself, so it shows the newest\n"
               "TIME\twhen the event arrived; earlier: before the stream began, at an unknown time\n"
               "REV\tthe revision of the change\n"
               "BY\tthe client that has made it, if the members remember\n"

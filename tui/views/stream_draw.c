@@ -1,17 +1,17 @@
 /* Lays out and draws the events view: a table for each stream that fits, and below them the selected change. */
 #include "tui/views/stream_internal.h"
 
-#include "api/keys.h"
 #include "base/array.h"
-#include "base/text.h"
 #include "tui/app/short_names.h"
 #include "tui/data/fetch_status.h"
 #include "tui/data/value_paint.h"
+#include "tui/screen/bar.h"
 #include "tui/views/stream_value.h"
 #include "tui/views/text_box.h"
 #include "tui/views/watchers.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <sys/param.h>
 
 enum {
@@ -117,33 +117,11 @@ static void place_columns(struct stream_table *table)
 
 /* ---- the details pane ---- */
 
-static void describe_gap(const struct stream *stream, const struct stream_event *gap, struct pane *pane)
+static void describe_gap(const struct stream_event *gap, struct pane *pane)
 {
     pane_title(pane, "rev %s to %s", units_grouped(gap->at.revision).text,
                units_grouped(gap->end.revision - 1).text);
-    if (!gap->is_skipped) {
-        pane_say(pane, NULL, STYLE_WARNING,
-                 "These revisions were compacted, so their events cannot be read.");
-        return;
-    }
-    pane_say(pane, NULL, STYLE_NORMAL,
-             "To spare the cluster, these revisions were skipped: the writes were too many or too large. "
-             "A watch that you ask for misses nothing.");
-
-    struct buf line = {0};
-    buf_printf(&line, "watch --rev=%" PRId64 " -- ", gap->at.revision);
-    text_go_quote(&line, buf_bytes(&stream->key));
-    if (stream->range_end.size > 0) {
-        buf_append_byte(&line, ' ');
-        text_go_quote(&line, buf_bytes(&stream->range_end));
-    }
-    if (bytes_equal(buf_bytes(&stream->key), KEY_OPEN_END) &&
-        key_is_open_end(buf_bytes(&stream->range_end))) {
-        buf_clear(&line);
-        buf_printf(&line, "watch --rev=%" PRId64 " --prefix \"\"", gap->at.revision);
-    }
-    pane_command(pane, "see them", buf_string(&line));
-    buf_deinit(&line);
+    pane_say(pane, NULL, STYLE_WARNING, "These revisions were compacted, so their events cannot be read.");
 }
 
 static void describe_change(const struct stream_event *event, const struct glyphs *glyphs, struct pane *pane)
@@ -172,11 +150,12 @@ static void describe_change(const struct stream_event *event, const struct glyph
 
 static void describe(struct stream_view *own)
 {
-    const struct stream_event *event = stream_view_event(&own->view);
+    const struct stream_event *event =
+        stream_view_prefixes(&own->view) == NULL ? stream_view_event(&own->view) : NULL;
     pane_begin(&own->pane, own->view.app,
                event != NULL ? bytes_of(&event->at, sizeof(event->at)) : BYTES_EMPTY);
     if (event != NULL && event->kind == STREAM_GAP)
-        describe_gap(stream_view_stream(&own->view), event, &own->pane);
+        describe_gap(event, &own->pane);
     else if (event != NULL)
         describe_change(event, app_glyphs(own->view.app), &own->pane);
 }
@@ -224,12 +203,17 @@ void stream_view_layout(struct view *view, const struct model *model, int width,
     struct stream *stream = stream_view_stream(view);
     own->has_summary = height >= SUMMARY_MIN_HEIGHT && model->begun != 0;
     struct panel body = {0, FRAME_TOP, width, MAX(height - FRAME_TOP - own->has_summary, 0)};
+    own->has_list = own->streams->count > 1 && height >= SUMMARY_MIN_HEIGHT;
+    panel_cut_rows(&body, own->has_list);
     own->is_sent = false;
     view->pane = &own->pane;
     if (stream != NULL) stream_window_show(&stream->window, view->filter, stream->window.height);
     /* While the details pane has the focus, pin the selection, so that new events do not replace the one
      * being read. */
     if (stream != NULL && own->pane.at.has_focus) stream->window.is_pinned = true;
+    /* A filter searches the complete history, unless the samples go on. */
+    bool searches = stream != NULL && view->filter[0] != 0 && !stream->sampler.is_sampling;
+    if (searches || (stream != NULL && stream_is_held(stream))) stream_make_whole(stream);
 
     const struct stream_event *selected = stream_view_event(view);
     if (selected == NULL || selected != own->revealed || selected->at.revision != own->revealed_revision)
@@ -241,6 +225,12 @@ void stream_view_layout(struct view *view, const struct model *model, int width,
     /* Request the full height for both the table and the value, because either can use any amount of room. */
     frame_layout(&own->frame, body, (struct frame_request){width, body.height, .value_height = body.height},
                  &own->pane);
+    own->prefixes = (struct panel){0};
+    if (stream_view_prefixes(view) != NULL) {
+        own->prefixes = body;
+        own->frame.table = panel_cut_rows(&own->prefixes, body.height - MIN(STREAM_PREFIXES_MAX + PANEL_FRAME,
+                                                                            body.height * 2 / 5));
+    }
     place_tables(own, own->frame.table);
     for (struct stream_table *table = own->tables; table < own->tables + own->table_count; table++) {
         show_events(own, table);
@@ -293,8 +283,7 @@ static void draw_events(const struct stream_table *table, const struct model *mo
         draw_event(&line, event, model);
         if (event->kind == STREAM_GAP)
             canvas_left(canvas, key.x, line.y, inside.x + inside.width - key.x, STYLE_WARNING,
-                        event->is_skipped ? "not watched, to spare the cluster"
-                                          : "earlier events were compacted and cannot be read");
+                        "earlier events were compacted and cannot be read");
         else
             short_names_draw(&names, row, canvas, key.x, line.y, key.width, STYLE_NORMAL);
     }
@@ -315,13 +304,19 @@ static const char *why_empty(const struct stream *stream)
 /* Writes what the stream is doing, and returns the style for it. */
 static enum style write_state(const struct stream *stream, const struct glyphs *glyphs, struct buf *out)
 {
-    bool is_live = stream->feed.state == FEED_LIVE && !stream->window.is_paused;
+    const struct watch_sampler *sampler = &stream->sampler;
+    bool is_between_samples = sampler->shows_part && stream->feed.state <= FEED_OPENING;
+    bool is_live = (stream->feed.state == FEED_LIVE || is_between_samples) && !stream->window.is_paused;
     if (is_live) buf_printf(out, "%s ", glyphs->good);
     buf_append_string(out, stream_state_name(stream));
-    if (stream->window.is_paused)
+    if (stream->window.is_paused && stream->whole_from.revision == 0)
         buf_printf(out, ", %s new", units_whole((double)(stream->count - stream->paused_count)).text);
-    if (is_live && ring_at(&stream->rates, 0) >= 0)
+    if (is_live && sampler->shows_part) {
+        buf_append_string(out, ": ");
+        watch_sampler_write_share(sampler->taken, sampler->rate, out);
+    } else if (is_live && ring_at(&stream->rates, 0) >= 0) {
         buf_printf(out, "  %s/s", units_whole(ring_at(&stream->rates, 0)).text);
+    }
     if (is_live && stream->window.is_pinned) buf_append_string(out, "  End follows");
     return watch_feed_has_failed(&stream->feed) ? STYLE_BAD : is_live ? STYLE_GOOD : STYLE_WARNING;
 }
@@ -362,7 +357,7 @@ static void draw_table(const struct stream_view *own, const struct stream_table 
         view_draw_empty_wrapped(canvas, inside.x, inside.y, inside.width, inside.height, &state,
                                 why_empty(stream));
     else if (inside.height > 1)
-        draw_events(table, model, canvas, has_focus);
+        draw_events(table, model, canvas, has_focus && own->prefixes.height == 0);
 }
 
 static void draw_difference(const struct stream_view *own, const struct stream_event *event,
@@ -370,6 +365,11 @@ static void draw_difference(const struct stream_view *own, const struct stream_e
 {
     struct panel area = pane_rest(&own->pane);
     if (area.height < 1) return;
+    if (event->kind == STREAM_CHANGED && event->before.version == 0) {
+        canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM,
+                    "(the previous value is not here; Right looks for it)");
+        return;
+    }
     if (stream_event_is_cut(event) &&
         bytes_equal(buf_bytes(&event->before.value), buf_bytes(&event->after.value))) {
         canvas_left(canvas, area.x, area.y, area.width, STYLE_DIM, "(both values begin alike)");
@@ -395,6 +395,65 @@ static void draw_difference(const struct stream_view *own, const struct stream_e
     text_box_deinit(&box);
 }
 
+static void draw_prefixes(const struct stream *stream, struct panel panel, struct canvas *canvas)
+{
+    enum { RATE_WIDTH = 10, NAME_WIDTH_MAX = 60, BAR_WIDTH_MAX = 40 };
+    const struct stream_prefixes *prefixes = &stream->prefixes;
+    struct panel area = panel_inside(panel);
+    if (area.height < 1) return;
+    panel_remark(canvas, panel, panel_draw(canvas, panel, STYLE_TITLE, "where they go"), STYLE_DIM,
+                 "estimated");
+
+    int name_width = MIN(area.width / 2, NAME_WIDTH_MAX), bar_x = area.x + name_width + RATE_WIDTH + GAP;
+    int bar_width = MIN(area.x + area.width - bar_x, BAR_WIDTH_MAX);
+    size_t top = (size_t)MAX((int)prefixes->selected + 1 - area.height, 0);
+    for (size_t i = top; i < prefixes->count && area.height > 0; i++) {
+        const struct stream_prefix *prefix = &prefixes->items[i];
+        struct panel row = panel_cut_rows(&area, 1);
+        canvas_middle(canvas, row.x, row.y, name_width, STYLE_NORMAL, buf_bytes(&prefix->name));
+        canvas_printf(canvas, row.x + name_width, row.y, STYLE_NORMAL, "%*s/s", RATE_WIDTH - 2,
+                      units_grouped(llround(prefix->share * stream->sampler.rate)).text);
+        if (bar_width > 0) bar_draw(canvas, bar_x, row.y, bar_width, STYLE_ACCENT, prefix->share);
+        if (i == prefixes->selected) view_draw_cursor(canvas, row.x - 1, row.y, name_width + RATE_WIDTH + 1);
+    }
+}
+
+static void write_list_entry(const struct stream_list *streams, size_t at, struct buf *out)
+{
+    const struct stream *stream = streams->items[at];
+    buf_clear(out);
+    buf_printf(out, "#%zu ", at + 1);
+    stream_name(stream, out);
+    if (watch_feed_has_failed(&stream->feed) || stream->window.is_paused)
+        buf_printf(out, " (%s)", stream_state_name(stream));
+    if (stream->file != NULL) buf_append_string(out, " (saving)");
+}
+
+/* Lists the streams in one line, from the first one that leaves room for the selected one. */
+static void draw_list(const struct stream_list *streams, struct canvas *canvas)
+{
+    enum { ENTRY_GAP = 3 };
+    struct buf entry = {0};
+    size_t first = streams->selected + 1;
+    for (int width = 0; first > 0; first--) {
+        write_list_entry(streams, first - 1, &entry);
+        width += canvas_measure(buf_bytes(&entry)) + ENTRY_GAP;
+        if (width > canvas->width && first <= streams->selected) break;
+    }
+
+    int x = 1;
+    for (size_t i = first; i < streams->count && x < canvas->width; i++) {
+        bool is_selected = i == streams->selected;
+        write_list_entry(streams, i, &entry);
+        if (is_selected) canvas_text(canvas, x - 1, FRAME_TOP, STYLE_KEY, "[");
+        x += canvas_put(canvas, x, FRAME_TOP, canvas->width - x, is_selected ? STYLE_KEY : STYLE_DIM,
+                        buf_bytes(&entry));
+        if (is_selected) canvas_text(canvas, x, FRAME_TOP, STYLE_KEY, "]");
+        x += ENTRY_GAP;
+    }
+    buf_deinit(&entry);
+}
+
 static void draw_top_line(const struct stream_view *own, const struct model *model, struct canvas *canvas)
 {
     int x = 1 + canvas_text(canvas, 1, 0, STYLE_TITLE, own->view.type->name);
@@ -413,7 +472,7 @@ static void draw_summary(const struct model *model, struct canvas *canvas, int y
 {
     struct buf text = {0};
     enum style style = watchers_summarize(model, &text);
-    canvas_printf(canvas, 1, y, style, "%s. Press 4 again to see them.", buf_string(&text));
+    canvas_printf(canvas, 1, y, style, "%s. Press ] to see them.", buf_string(&text));
     buf_deinit(&text);
 }
 
@@ -431,7 +490,12 @@ void stream_view_draw(const struct view *view, const struct model *model, struct
                         "no stream is open; a watches a prefix");
     }
 
-    pane_draw(&own->pane, canvas);
-    if (event != NULL && event->kind != STREAM_GAP) draw_difference(own, event, canvas);
+    if (own->has_list) draw_list(own->streams, canvas);
+    if (own->prefixes.height > 0) {
+        draw_prefixes(stream_view_stream(view), own->prefixes, canvas);
+    } else {
+        pane_draw(&own->pane, canvas);
+        if (event != NULL && event->kind != STREAM_GAP) draw_difference(own, event, canvas);
+    }
     if (own->has_summary) draw_summary(model, canvas, body.y + body.height);
 }

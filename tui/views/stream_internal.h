@@ -33,7 +33,9 @@ struct stream_view {
     size_t table_count;
     struct frame frame;
     struct pane pane;
-    bool has_summary; /* there is room for the line about the watchers of all programs */
+    struct panel prefixes; /* takes the place of the pane while the selected stream shows samples */
+    bool has_list;         /* there is a line that lists the streams */
+    bool has_summary;      /* there is room for the line about the watchers of all programs */
 
     /* The event whose Secret is shown, as long as it stays selected; NULL: none. */
     const struct stream_event *revealed;
@@ -57,6 +59,8 @@ struct stream_view {
  * none. */
 struct stream *stream_view_stream(const struct view *view);
 const struct stream_event *stream_view_event(const struct view *view);
+/* Returns the selected stream's prefixes if they are shown, and so have the cursor; otherwise NULL. */
+struct stream_prefixes *stream_view_prefixes(const struct view *view);
 /* Returns the options for displaying the selected event's values, including whether its Secret is
  * revealed. */
 struct value_options stream_view_values(const struct view *view);
