@@ -237,6 +237,7 @@ static void on_answer(void *context, const struct answer *answer)
     struct dashboard *dashboard = context;
     if (dashboard->recorder != NULL) recorder_answer(dashboard->recorder, answer);
     if (answer->kind == ANSWER_STATUS) route_soon(dashboard);
+    if (dashboard->frontend.rewind != NULL) rewind_note_answer(dashboard->frontend.rewind, answer);
     if (answer->kind == ANSWER_LEASES) draw_soon(dashboard);
 }
 
@@ -307,8 +308,7 @@ static void on_stream_news(void *context)
 {
     struct dashboard *dashboard = context;
     const struct app *app = dashboard->frontend.app;
-    if ((app_shows(app, &view_stream) || app_shows(app, &view_deleted)) &&
-        !loop_timer_is_set(&dashboard->frame_timer))
+    if (app_shows(app, &view_stream) && !loop_timer_is_set(&dashboard->frame_timer))
         loop_timer_set(dashboard->core.loop, &dashboard->frame_timer, clock_monotonic() + STREAM_GATHER);
 }
 
@@ -490,6 +490,8 @@ static void begin_with_stored(struct dashboard *dashboard, const struct options 
     dashboard->core.model->revision = newest;
     access_reset(&dashboard->core.model->access, ACCESS_ALL, NULL);
     app_set_stored(dashboard->frontend.app, dashboard->stored);
+    dashboard->frontend.rewind = rewind_of_stored(dashboard->frontend.app, dashboard->core.client,
+                                                  dashboard->core.model, draw_soon, dashboard);
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     client_call(dashboard->core.client, CLIENT_LEASE_LEASES, &request.base, &(struct client_call_options){0},
                 on_stored_leases, dashboard->core.model);

@@ -47,10 +47,10 @@ static void edge_keep_settings(void *context)
     (void)app_succeeds(frontend->app, MODEL_WARNING, settings_save(&frontend->options->settings));
 }
 
-static void edge_go_back(void *context, int64_t wall, int64_t step)
+static void edge_go_back(void *context, struct app_moment moment, int64_t step)
 {
     struct frontend *frontend = context;
-    rewind_go(frontend->rewind, wall, step);
+    rewind_go(frontend->rewind, moment, step);
 }
 
 static const struct app_history *edge_history(void *context, int64_t since)

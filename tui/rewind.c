@@ -7,8 +7,12 @@
 #include "tools/playback/fetch.h"
 #include "tools/playback/playback.h"
 #include "tools/playback/recall.h"
+#include "tools/triage/collect/answer.h"
+#include "tui/data/revision_lookup.h"
+#include "tui/data/status_log.h"
 #include "tui/data/timeline_job.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define FETCH_MARGIN HOUR /* extra time that is fetched on each side, so that nearby steps need no fetch */
@@ -19,9 +23,12 @@ enum { LEARNING_REFRESHES = 4 };
 struct rewind {
     struct app *app;
     struct app_history history;
-    struct model *shown; /* the model of the past on the screen; NULL while the present is shown */
+    struct model *shown; /* the model of the past on the screen; or NULL */
 
-    /* These fields are used only with a live cluster. */
+    /* These fields are used only with a cluster or stored data. */
+    bool is_stored;
+    struct status_log statuses;
+    struct revision_lookup *lookup;
     struct client *client;
     struct model *present;
     void (*on_change)(void *context);
@@ -33,20 +40,52 @@ struct rewind {
     struct timeline_job *job;
 
     /* Work that waits for a fetch to finish. */
-    int64_t wall, step; /* the time to show (0: none), and the time between the points of its charts */
+    struct app_cursor wanted; /* the cursor to show, as far as it is known */
+    bool awaits_records;      /* `wanted` lacks only its model */
+    bool was_early;           /* `wanted` replaces a time before the first record */
+    int64_t step;             /* the time between the points of its charts */
     enum { CHARTS_EMPTY, CHARTS_WANTED, CHARTS_FILLED } charts;
 };
 
 /* ---- showing a model of the past ---- */
 
+/* Shows rewind->wanted, and takes over its model, which may be NULL. */
 static void show(struct rewind *rewind, struct model *model)
 {
-    if (!app_show_past(rewind->app, model)) {
+    rewind->wanted.model = model;
+    if (!app_show_past(rewind->app, &rewind->wanted)) {
         model_free(model);
         return;
     }
     model_free(rewind->shown);
     rewind->shown = model;
+}
+
+static void stop_waiting(struct rewind *rewind)
+{
+    revision_lookup_cancel(rewind->lookup);
+    rewind->lookup = NULL;
+    rewind->awaits_records = rewind->was_early = false;
+}
+
+static void show_present(struct rewind *rewind)
+{
+    stop_waiting(rewind);
+    app_show_past(rewind->app, NULL);
+    model_free(rewind->shown);
+    rewind->shown = NULL;
+}
+
+/* Shows a moment that no flight recorder has, if at least its keys can be read. */
+static void show_only_keys(struct rewind *rewind, const char *why_no_model)
+{
+    if (rewind->wanted.revision == 0) {
+        app_message(rewind->app, MODEL_WARNING, "there is no past to go back to: %s", why_no_model);
+        return;
+    }
+    snprintf(rewind->wanted.why_no_model, sizeof(rewind->wanted.why_no_model), "%s", why_no_model);
+    app_message(rewind->app, MODEL_NOTE, "%s", "");
+    show(rewind, NULL);
 }
 
 /* Gives each member of a past model the serial that it has in `known`, because views identify members by serial. */
@@ -75,26 +114,44 @@ static bool has_recorded_member(const struct model *model)
     return false;
 }
 
-static void show_time(struct rewind *rewind, int64_t wall, int64_t step)
+static Etcdserverpb__StatusResponse *status_at(const void *statuses, uint64_t member_id, int64_t wall)
+{
+    return status_log_find(statuses, member_id, wall);
+}
+
+static void seek(struct rewind *rewind, struct app_moment moment);
+
+/* Completes rewind->wanted with a model from the flight recorders, and shows it. */
+static void show_recorded(struct rewind *rewind)
 {
     struct recorder_data *recorders = rewind->history.recorders;
+    struct app_cursor *wanted = &rewind->wanted;
     const struct span span = recorder_data_span(recorders);
     const char *lacks = rewind->history.lacks;
     if (span.end == 0) {
-        app_message(rewind->app, MODEL_WARNING, "there is no past to go back to: %s",
-                    lacks[0] != 0 ? lacks : "no flight recorder was found");
+        show_only_keys(rewind, lacks[0] != 0 ? lacks : "no flight recorder was found");
+        return;
+    }
+    if (wanted->wall < span.begin && wanted->revision > 0) {
+        show_only_keys(rewind, "The flight recorders do not reach back so far.");
+        return;
+    }
+    if (wanted->wall < span.begin) {
+        rewind->was_early = true;
+        seek(rewind, (struct app_moment){.wall = span.begin + SECOND});
         return;
     }
 
-    bool is_early = wall < span.begin;
-    if (is_early) wall = span.begin + SECOND;
-    if (rewind->client == NULL && wall > span.end) wall = span.end;
-    if (step == 0) step = playback_has_seconds(recorders, wall) ? SECOND : MINUTE;
-    struct model *model = playback_at(recorders, wall, step, &app_model(rewind->app)->intent);
+    if (rewind->client == NULL && wanted->wall > span.end) wanted->wall = wanted->moment.wall = span.end;
+    int64_t step = rewind->step;
+    if (step == 0) step = playback_has_seconds(recorders, wanted->wall) ? SECOND : MINUTE;
+    struct model *model =
+        playback_at_with_witness(recorders, wanted->wall, step, &app_model(rewind->app)->intent,
+                                 &(struct playback_witness){&rewind->statuses, status_at});
     model->program = app_model(rewind->app)->program;
     adopt_serials(model, rewind->present);
 
-    if (is_early)
+    if (rewind->was_early)
         app_message(rewind->app, MODEL_NOTE, "the records begin only at %s",
                     moment_brief(span.begin, clock_wall()).text);
     else if (lacks[0] != 0 && rewind->shown == NULL)
@@ -172,30 +229,80 @@ static void continue_pending_work(struct rewind *rewind)
         rewind->charts = CHARTS_FILLED;
     }
 
-    struct span span = chart_span(rewind->wall, rewind->step != 0 ? rewind->step : MINUTE);
-    if (rewind->wall == 0 || !ensure_fetched(rewind, span, FETCH_MARGIN)) return;
+    struct span span = chart_span(rewind->wanted.wall, rewind->step != 0 ? rewind->step : MINUTE);
+    if (!rewind->awaits_records || !ensure_fetched(rewind, span, FETCH_MARGIN)) return;
     /* If the requested time is before the oldest fetched record, also fetch the span in between. The user can then
      * be told where the records really begin. */
     span.end = recorder_data_span(recorders).begin;
-    if (span.end > rewind->wall && !ensure_fetched(rewind, span, 0)) return;
-    show_time(rewind, rewind->wall, rewind->step);
-    rewind->wall = 0;
+    if (span.end > rewind->wanted.wall && !ensure_fetched(rewind, span, 0)) return;
+    rewind->awaits_records = false;
+    show_recorded(rewind);
 }
 
-void rewind_go(struct rewind *rewind, int64_t wall, int64_t step)
+/* ---- moving the cursor ---- */
+
+static void take_revision(struct rewind *rewind, const struct revision_found *found)
 {
-    if (rewind->client != NULL && wall >= clock_wall()) {
-        rewind->wall = 0;
-        show(rewind, NULL);
+    struct app_cursor *wanted = &rewind->wanted;
+    wanted->wall = found->wall;
+    wanted->revision = found->revision;
+    wanted->is_exact = found->is_exact;
+    snprintf(wanted->why_no_revision, sizeof(wanted->why_no_revision),
+             "The revision of this time is not known: %s",
+             found->failure != NULL ? found->failure : "@ also takes a revision");
+
+    if (rewind->is_stored) {
+        show_only_keys(rewind, wanted->revision > 0
+                                   ? "Stored data has no flight recorder."
+                                   : "the revision of that time is not known; give a revision");
+    } else if (wanted->wall == 0) {
+        show_only_keys(rewind, "The time of this revision is not known.");
+    } else {
+        rewind->awaits_records = true;
+        continue_pending_work(rewind);
+    }
+}
+
+static void on_revision_found(void *context, const struct revision_found *found)
+{
+    struct rewind *rewind = context;
+    rewind->lookup = NULL;
+    take_revision(rewind, found);
+    rewind->on_change(rewind->context);
+}
+
+static void seek(struct rewind *rewind, struct app_moment moment)
+{
+    bool can_ask = rewind->is_stored || (rewind->client != NULL && rewind->present->members_up > 0);
+    rewind->wanted = (struct app_cursor){.moment = moment};
+    if (can_ask)
+        rewind->lookup = revision_lookup_start(rewind->client, rewind->present, moment.wall, moment.revision,
+                                               on_revision_found, rewind);
+    else
+        take_revision(rewind,
+                      &(struct revision_found){moment.wall, moment.revision, .failure = "no member answers"});
+}
+
+void rewind_go(struct rewind *rewind, struct app_moment moment, int64_t step)
+{
+    if (rewind->client != NULL && moment.wall >= clock_wall()) {
+        show_present(rewind);
         return;
     }
 
     /* Fetch again on leaving the present, because a member that did not answer may be back. */
     if (rewind->shown == NULL && rewind->lacks.size > 0) rewind->fetched = (struct span){0};
-    rewind->wall = wall > 0 ? wall : 1;
+    stop_waiting(rewind);
     rewind->step = step;
-    app_message(rewind->app, MODEL_NOTE, "reading the members' flight recorders");
-    continue_pending_work(rewind);
+    app_message(rewind->app, MODEL_NOTE, "reading the past");
+    seek(rewind, moment);
+}
+
+void rewind_note_answer(struct rewind *rewind, const struct answer *answer)
+{
+    if (answer->kind != ANSWER_STATUS || answer->failure.why != NULL) return;
+    status_log_add(&rewind->statuses, (const void *)answer->message, answer->wall,
+                   answer->wall + rewind->present->interval + SECOND);
 }
 
 void rewind_fill_charts(struct rewind *rewind)
@@ -243,18 +350,28 @@ struct rewind *rewind_of_cluster(struct app *app, struct client *client, struct 
     return rewind;
 }
 
+struct rewind *rewind_of_stored(struct app *app, struct client *client, struct model *present,
+                                void (*on_change)(void *context), void *context)
+{
+    struct rewind *rewind = rewind_of_cluster(app, client, present, on_change, context);
+    rewind->is_stored = true;
+    return rewind;
+}
+
 struct rewind *rewind_of_files(struct app *app, const struct app_history *history)
 {
     struct rewind *rewind = mem_alloc(sizeof(*rewind));
     *rewind = (struct rewind){.app = app, .history = *history};
-    if (recorder_data_span(history->recorders).end != 0) show_time(rewind, APP_NOW, 0);
+    if (recorder_data_span(history->recorders).end != 0)
+        seek(rewind, (struct app_moment){.wall = recorder_data_span(history->recorders).end});
     return rewind;
 }
 
 void rewind_free(struct rewind *rewind)
 {
     if (rewind == NULL) return;
-    show(rewind, NULL);
+    show_present(rewind);
+    status_log_deinit(&rewind->statuses);
     flight_fetch_cancel(rewind->fetch);
     timeline_job_free(rewind->job);
     if (rewind->client != NULL) recorder_data_free(rewind->history.recorders);

@@ -42,9 +42,7 @@ def test_a_deletion_leads_to_the_deleted_key_and_to_no_other(etcdtop, member):
     top = etcdtop(on=member.address)
     top.wait("HEALTHY")
     top.send("4").wait(like("▸.*delete +/flags/older"))
-    top.send(UP, ENTER).wait("› deleted", "/flags/older", like("▸/flags/old "), "wanted")
-    top.send("q", TAB, "j", ENTER).wait("This key does not exist now")
-    top.send("X").wait("› deleted", "/flags/older", like("▸/flags/old "), "wanted")
+    top.send(UP, ENTER).wait("╭ /flags/old ", "wanted", "deleted later")
     top.send("b").wait("[y/N]")
     top.send("y").until("it is back", lambda: member.ctl("get", "/flags/old", "--print-value-only").stdout == "wanted\n")
 

@@ -1,4 +1,4 @@
-"""Looking into the past: streams as windows onto the history, deleted keys, searches, and the viewer."""
+"""Looking into the past: streams as windows onto the history, searches, and the viewer."""
 import json
 import re
 import shutil
@@ -59,59 +59,13 @@ def test_a_paused_stream_stands_still_and_loses_nothing(etcdtop, member):
     top.send(UP, "z").wait(like("^│▸.*/app/first"), "busy00000")
 
 
-@RELEASES
-def test_deleted_keys_are_denied_only_after_reading(etcdtop, sandbox, release):
-    member = sandbox.member(release=release).start()
-    put_in_order(member.client, [(b"/app/precious", b"old"), (b"/app/precious", b"last words")])
-    member.client.delete(b"/app/precious")
-    member.client.put(b"/quiet/key", b"x")
-    member.client.put(b"/z", b"x")
+def test_a_secret_of_the_past_is_masked(etcdtop, member):
+    secret = b'{"apiVersion":"v1","kind":"Secret","metadata":{"name":"s"},"data":{"a":"%s"}}'
+    put_in_order(member.client, [(b"/registry/secrets/n/s", secret % data) for data in (b"aHVudGVy", b"bmV3ZXI=")])
     top = open_top(etcdtop, member)
-    top.send("3", "o", "/app/", ENTER, "X").wait("/app/precious", "1 of 1", "last words")
-    assert b"no deleted" not in top.raw
-
-    top.send(ENTER).wait("last words", "version 2, deleted later")
-    top.send(">").wait("- last words", "rev 4, deleted")
-    top.send("<", "<").wait(like("^│ old +│$"), "version 1")
-    top.send("b").wait("[y/N]")
-    top.send("y").wait("1 created")
-    assert member.client.get(b"/app/precious").kvs[0].value == b"old"
-    for prefix in "/quiet/", "/never/":
-        top.send("3", "o", prefix, ENTER, "X").wait(f"deleted keys under {prefix}", "no deleted keys")
-
-
-def test_the_pane_has_the_start_of_a_deleted_value_but_no_secret(etcdtop, member):
-    secret = b'{"apiVersion":"v1","kind":"Secret","metadata":{"name":"s"},"data":{"a":"aHVudGVy"}}'
-    values = {b"/registry/secrets/n/s": secret, b"/long": b"\n".join(b"line %d" % i for i in range(50))}
-    for key, value in values.items():
-        member.client.put(key, value)
-        member.client.delete(key)
-    top = open_top(etcdtop, member)
-    top.send("3", "X").wait("▸/long", "line 0", "line 5 …", absent="line 6")
-    top.send("j").wait("apiVersion", "data", absent="line 0")
-    assert b"aHVudGVy" not in top.raw and b"hunter" not in top.raw
-
-
-def test_a_new_deletion_does_not_take_the_selection(etcdtop, member):
-    member.client.fill([(b"/mine", b"v"), (b"/other", b"v")])
-    member.client.delete(b"/mine")
-    top = open_top(etcdtop, member)
-    top.send("3", "X").wait("▸/mine")
-    member.client.delete(b"/other")
-    top.wait("/other", "▸/mine")
-    top.send("b").wait("[y/N]")
-    top.send("y").wait("1 created")
-    assert [kv.key for kv in member.client.everything().kvs] == [b"/mine"]
-
-
-def test_a_filter_searches_more_deleted_keys_than_the_list_holds(etcdtop, member):
-    member.client.put(b"/app/precious", b"x")
-    member.client.delete(b"/app/precious")
-    flood(member.client, 20100)
-    member.ctl("del", "--prefix", "/app/")
-    top = open_top(etcdtop, member)
-    top.send("3", "X").wait("stopped: there are more than fit into the list; / searches")
-    top.send("/!busy", ENTER).wait("/app/precious", absent="stopped")
+    top.send(":keys", ENTER, "o", "/registry/secrets/n/", ENTER).wait("apiVersion")
+    top.send("@2", ENTER).wait("- then, + now")
+    assert not re.search(b"aHVudGVy|hunter|bmV3ZXI", top.raw)
 
 
 def test_a_search_covers_all_keys_after_a_visit_to_one_far_down(etcdtop, member):
@@ -128,9 +82,9 @@ def test_no_list_of_keys_is_empty_while_the_member_is_silent(etcdtop, member):
     member.client.delete(b"/app/gone")
     top = open_top(etcdtop, member)
     member.freeze()
-    for keys, title in ("3", " keys "), ("X", " keys › deleted "), (":watch --prefix /app/ --rev=1\r", " events "):
+    for keys, title in ("3", " keys "), (":watch --prefix /app/ --rev=1\r", " events "):
         shown = top.send(keys).wait(like(rf"\A.*{title}"), like("reading|stopped"))
-        assert not re.search("no (keys|deleted|changes)", shown)
+        assert not re.search("no (keys|changes)", shown)
     member.thaw()
     top.wait(like("delete +/app/gone"), "the whole history")
 
@@ -140,7 +94,7 @@ def test_no_list_of_replicated_things_is_empty_without_a_quorum(etcdtop, sandbox
     top = open_top(etcdtop, member, height=40)
     other.kill()
     top.wait("read NO")
-    for key, title, denial in (("3", "keys", "no keys"), ("X", "keys › deleted", "no deleted"), ("9", "leases", "no leases"),
+    for key, title, denial in (("3", "keys", "no keys"), ("9", "leases", "no leases"),
                                ("6]", "database", "● none")):
         top.send(key).wait(like(f"^ {title}"), like("stale|stopped"), absent=denial)
 

@@ -199,15 +199,3 @@ def test_a_small_terminal_opens_a_value_on_the_whole_screen(browse):
     top = browse(width=58, height=15)
     top.send("G", ENTER).wait("version 1 of 1", "text 4B", absent="▸ /app/")
     top.send(TAB).wait("all keys", like("^│▸ +plain"))
-
-
-def test_deleted_keys_are_listed_and_one_comes_back(browse, server):
-    top = browse(more=[b"/app/again"])
-    for key in b"/app/again", b"/app/name", b"/bin":
-        server.client.delete(key)
-    server.client.put(b"/app/again", b"x")
-    top.send("X").wait("deleted", like(r"^│▸/bin"), "/app/name", absent="/app/again")
-    top.send("b").wait("+ /bin", "Restore these keys")
-    top.send("y").wait("1 created")
-    assert (stored(server)[b"/bin"], b"/app/name" in stored(server)) == (KEYS[b"/bin"], False)
-    top.wait("/app/name", absent="/bin")

@@ -144,8 +144,9 @@ def delete_and_undo(visit):
 def bring_back_a_deleted_key(visit):
     visit.client.delete(b"/app/motd")
     top = visit.top()
-    top.send("3").wait("app/")
-    top.send("X").wait("AT REVISION", "/app/motd")
+    top.send(":keys", ENTER).wait("app/")
+    top.send("@", str(visit.client.revision() - 1), ENTER).wait("SINCE THEN")
+    top.send("/motd", ENTER).wait("It has been deleted since")
     confirm(top.send("b"), "1 created")
 
 

@@ -1,9 +1,10 @@
 """etcdtop on what the members' flight recorders have kept."""
+import re
 import time
 
 import pytest
 from harness import flight
-from harness.programs import OURS, SOURCE
+from harness.programs import ETCD35, OURS, SOURCE
 from harness.terminal import ENTER, like
 
 
@@ -29,11 +30,54 @@ def test_it_opens_with_full_charts_and_one_key_goes_back(etcdtop, member):
     top.send(",").wait(like(f"PAST .*{clock(then - 1)}"))
 
     top.send(":put k third", ENTER).wait("a command is not available in the past")
-    top.send("3").wait("that view is not available in the past")
+    top.send(":keys", ENTER).wait(f"all keys at {clock(then - 1)}", "- first", "+ second", "changed at rev 3")
+    top.send(":sizes", ENTER).wait("PAST", "This view has no past", "3 keys")
     top.send("6", "a").wait("add is not available in the past")
     top.send("@", "3d", ENTER).wait("the records begin only at")
     top.send("1", "z").wait("rev 3", absent=("PAST",))
     top.send("3").wait("second")
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_the_cursor_keeps_the_key_and_brings_a_prefix_back(etcdtop, sandbox, release):
+    member = sandbox.member(release=release).start()
+    member.client.fill([(b"/config/limit", b"five"), (b"/jobs/a", b"1"), (b"/jobs/b", b"2")])
+    then = member.client.revision()
+    member.client.put(b"/config/limit", b"eight")
+    member.client.put(b"/config/new", b"x")
+    member.ctl("del", "--prefix", "/jobs/")
+    top = etcdtop(on=member.address)
+    top.wait("leader m1")
+    top.send(":keys", ENTER).wait("▸▹ /config/")
+    top.send(ENTER).wait("limit")
+    top.send("j").wait("eight")
+
+    top.send("@", str(then), ENTER).wait(f"PAST rev {then}", like("▸ +limit +changed at rev"), "- five", "+ eight",
+                                         like("/config/ +1 +1 added, 1 changed"), like("/jobs/ +2 +all deleted"), absent=" new ")
+    top.send("x").wait("delete is not available in the past")
+    top.send(ENTER).wait("version 1 of 2", "five", absent="eight")
+    top.send("z").wait("version 2 of 2", "eight", absent="PAST")
+    top.send("@", str(then), ENTER).wait("version 1 of 2", "five")
+    top.send("q").wait("SINCE THEN", like("▸ +limit"), "/jobs/")
+    top.send("j", "b").wait("+ /jobs/a", "[y/N]")
+    top.send("y").wait("2 created")
+    assert {kv.key: kv.value for kv in member.client.everything().kvs} == {
+        b"/config/limit": b"eight", b"/config/new": b"x", b"/jobs/a": b"1", b"/jobs/b": b"2"}
+
+    member.ctl("compaction", member.client.revision())
+    top.send(".").wait(f"PAST rev {then + 1}", "this revision is compacted", absent="/config/")
+
+
+def test_a_member_without_a_recorder_is_shown_as_it_was_seen(etcdtop, sandbox):
+    cluster = sandbox.cluster(3).start()
+    top = etcdtop("--interval=200ms", on=cluster[0].address, width=120, height=40, TZ="UTC")
+    top.wait("HEALTHY", like("m2 .*(leader|follower)"), like("m3 .*(leader|follower)"))
+    gone = cluster[2] if re.search("m2 .*leader", top.text()) else cluster[1]
+    start = time.time()
+    top.until("three seconds have been seen", lambda: time.time() > start + 3)
+    gone.kill()
+    top.wait("DEGRADED")
+    top.send("@", clock(start + 2), ENTER).wait("PAST", like(f"{gone.name} .*follower"))
 
 
 def test_it_says_why_there_is_no_past(sandbox, etcdtop):

@@ -27,7 +27,7 @@ def test_a_snapshot_is_browsed_without_its_cluster(sandbox, terminal, member):
     assert "--from cannot be combined" in run(OURS.etcdtop, "--from", sandbox.path("s.db"), "--once", status=2).stderr
 
 
-def test_the_deleted_keys_of_an_archive_are_listed(sandbox, terminal, monkeypatch):
+def test_the_deleted_keys_of_an_archive_are_found(sandbox, terminal, monkeypatch):
     member = sandbox.member(f"--backup-dir={sandbox.path('backups')}").start()
     wait_for("the archive has begun", lambda: list(sandbox.path("backups").glob("archive/*")))
     member.client.fill([(b"kept", b"1"), (b"lost", b"2")])
@@ -37,5 +37,6 @@ def test_the_deleted_keys_of_an_archive_are_listed(sandbox, terminal, monkeypatc
     monkeypatch.chdir(sandbox.folder)
     top = terminal(OURS.etcdtop, "--from", "backups", width=120)
     top.wait("kept", f"backups  up to revision {revision}")
-    top.send("X").wait("AT REVISION", like(rf"lost +{revision}"), absent=("bring back",))
-    top.send("q", "4").wait(like(rf"events .* revision {revision} .*backups"))
+    top.send(",").wait(f"PAST rev {revision - 1}", like("lost +deleted"), absent=("bring back",))
+    top.send("z").wait("kept", absent=("lost",))
+    top.send("4").wait(like(rf"events .* revision {revision} .*backups"))

@@ -268,13 +268,14 @@ static void note_stop(void *context, const struct run *run)
 static void note_command(void *context, struct run *run, size_t columns)
 {
     (void)columns;
+    if (app_is_past(app) && strncmp(run->job.line, "revert ", strlen("revert ")) != 0) abort();
     buf_printf(&named, "%s %.*s\n", run->job.line, (int)run->job.input.size, run->job.input.data);
     note(context);
 }
 
-static void note_time(void *context, int64_t wall, int64_t step)
+static void note_time(void *context, struct app_moment moment, int64_t step)
 {
-    (void)wall, (void)step;
+    (void)moment, (void)step;
     note(context);
 }
 
@@ -685,6 +686,47 @@ static void check_references(const struct place *row, struct arena *arena)
     }
 }
 
+/* ---- The time cursor keeps the view and the selection ---- */
+
+static bool has_cursor(const void *wanted)
+{
+    return app->has_cursor == *(const bool *)wanted;
+}
+
+/* Presses a key that moves the cursor, and waits for the cursor to be set or cleared. */
+static void move_cursor(const char *typed, bool is_set)
+{
+    for (; *typed != 0; typed++) press((uint32_t)*typed);
+    if (is_set) press(INPUT_ENTER);
+    if (!await(has_cursor, &is_set)) fault("the time cursor does not move");
+    settle();
+}
+
+/* Goes to the newest revision, which has the selected row too. In the past, note_command lets only `revert` start. */
+static void check_cursor(struct arena *arena)
+{
+    const struct view_type *opened = view()->type;
+    if (opened->on_typed_key != NULL) return; /* @ is text there */
+    const struct place place = place_copy(app_place(app), arena);
+    move_cursor(arena_printf(arena, "@%lld", (long long)app->present->revision), true);
+
+    visited[index_of(view()->type)] = true;
+    if (app_opened_view(app) != opened) fault("@ leaves %s", opened->name);
+    if (app_reads_history(opened) && !bytes_equal(app_place(app).id, place.id))
+        fault("@ loses the selection");
+    check_footer();
+    check_other_keys();
+    const struct binding *bindings[APP_BINDINGS_MAX];
+    for (size_t i = 0, count = app_bindings(app, bindings); i < count; i++) {
+        draw();
+        if (app_can_run(app, bindings[i]) && effect_in_child(bindings[i], key_of(bindings[i])) < NO_EFFECT)
+            fault("%s crashes in the past, or changes the present", bindings[i]->label);
+    }
+
+    move_cursor("z", false);
+    if (view()->type != opened) fault("z does not return to %s", opened->name);
+}
+
 /* ---- The walk ---- */
 
 static void check_row(bool is_first, struct arena *arena)
@@ -721,6 +763,7 @@ static void walk_view(void)
         draw();
         has_moved = !bytes_equal(app_place(app).id, before.id);
     }
+    check_cursor(arena);
     has_row_expired = false;
     check_marks(arena);
     fprintf(report, "visited %s, %zu rows\n", view()->type->name, rows);

@@ -3,7 +3,7 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "tests/unit/history_store.h"
-#include "tui/data/deleted_keys.h"
+#include "tui/data/key_changes.h"
 #include "tui/data/keyspace.h"
 #include "tui/data/stream.h"
 #include "tui/data/version_cursor.h"
@@ -120,7 +120,12 @@ static void check_window(const struct history_store *store, const struct stream 
 static void use_stream(struct history_store *store, struct stream *stream, const struct choice **filter)
 {
     struct stream_window *window = &stream->window;
-    uint64_t action = rng_below(&store->rng, 12);
+    uint64_t action = rng_below(&store->rng, 13);
+    if (action == 12) {
+        bool is_now = rng_chance(&store->rng, 1, 3);
+        tree->cursor = is_now ? 0 : 1 + (int64_t)rng_below(&store->rng, (uint64_t)store->revision);
+        keyspace_set_revision(tree->keyspace, tree->cursor);
+    }
     if (action < 5)
         stream_window_move(window, (long)rng_below(&store->rng, 3000) / (action < 2 ? 100 : 1) *
                                        (action % 2 ? 1 : -1));
@@ -250,75 +255,13 @@ static void a_sampled_stream_is_complete_when_it_is_held(void **state)
     assert_true(samples > 0);
 }
 
-/* ---- Deleted keys ---- */
-
-static void check_deleted(const struct history_store *store, const struct deleted_keys *keys,
-                          const struct choice *filter)
-{
-    bool is_listed[STORE_KEYS] = {false};
-    for (size_t row = 0; row < keys->count; row++) {
-        const uint8_t *digits = keys->rows[row]->name + keys->rows[row]->size - 4;
-        int key = 0;
-        for (int i = 0; i < 4; i++) key = key * 10 + digits[i] - '0';
-        is_listed[key] = true;
-        CHECK(store->newest[key]->version == 0 && store->newest[key]->revision == keys->rows[row]->revision);
-        CHECK(row == 0 || keys->rows[row - 1]->revision >= keys->rows[row]->revision);
-    }
-    for (int key = 0; key < STORE_KEYS; key++) {
-        const struct change *last = store->newest[key];
-        if (last != NULL && last->version == 0 && last->revision >= store->compacted)
-            CHECK(is_listed[key] ==
-                  (history_store_is_readable(store, key) && passes(filter, key, BYTES_EMPTY)));
-    }
-}
-
-/* A live watch may be a moment behind. */
-static bool has_events_on_their_way(const struct history_store *store)
-{
-    for (const struct store_watch *watch = store->watches; watch < store->watches + STORE_WATCHES_MAX;
-         watch++)
-        if (watch->feed != NULL && watch->feed->state == FEED_LIVE && watch->next < store->count) return true;
-    return false;
-}
+/* ---- The tree and its searches ---- */
 
 static enum completeness_state best_state(const struct history_store *store)
 {
     return store->access.is_limited && store->access.range_count == 0 ? COMPLETENESS_REFUSED
                                                                       : COMPLETENESS_COMPLETE;
 }
-
-static void a_complete_list_has_every_deleted_key(void **state)
-{
-    (void)state;
-    for (seed = 0; seed < seeds; seed++) {
-        struct history_store *store = history_store_new(seed);
-        const struct choice *filter = filters;
-        struct deleted_keys keys = {.rows = NULL};
-        for (int i = 0; i < 20; i++) history_store_write(store);
-        for (int step = 0; step < 2 * STEPS; step++) {
-            uint64_t action = step % STEPS == 0 ? 0 : step < STEPS ? rng_below(&store->rng, 100) : 100;
-            store->is_faulty = step < STEPS;
-            if (action < 4) deleted_keys_open(&keys, BYTES_EMPTY, &store->feeds, &store->access);
-            if (action == 4) history_store_limit(store);
-            if (action == 5) history_store_compact(store);
-            if (action / 10 == 1) history_store_write(store);
-            if (action / 10 == 2) filter = draw_filter(store);
-            history_store_serve(store);
-
-            deleted_keys_update(&keys, filter->typed, store->revision);
-            if (deleted_keys_completeness(&keys).state != COMPLETENESS_COMPLETE ||
-                has_events_on_their_way(store))
-                continue;
-            check_deleted(store, &keys, filter);
-            if (!store->is_faulty) break;
-        }
-        CHECK(deleted_keys_completeness(&keys).state == best_state(store));
-        deleted_keys_close(&keys);
-        history_store_free(store);
-    }
-}
-
-/* ---- The tree and its searches ---- */
 
 struct tree {
     struct history_store *store;
@@ -327,11 +270,13 @@ struct tree {
     struct arena *arena;
     struct key_answer late[16]; /* answers on their way */
     size_t late_count;
+    int64_t cursor; /* the revision that is shown; 0: the present */
 };
 
 static bool belongs_in_tree(const struct tree *tree, int key)
 {
-    const struct change *last = tree->store->newest[key];
+    const struct change *last =
+        tree->cursor != 0 ? history_store_at(tree->store, key, tree->cursor) : tree->store->newest[key];
     return last != NULL && last->version > 0 && history_store_is_readable(tree->store, key) &&
            passes(tree->filter, key, keyspace_searches_values(tree->keyspace) ? last->value : BYTES_EMPTY);
 }
@@ -393,6 +338,7 @@ static void use_tree(struct tree *tree)
     if (row->kind == KEY_ROW_NODE) keyspace_open(tree->keyspace, row->node, !row->node->is_open);
 }
 
+/* The time cursor moves at random, so this also checks that the tree equals `get --rev`. */
 static void a_complete_tree_has_every_readable_key(void **state)
 {
     (void)state;
@@ -422,6 +368,58 @@ static void a_complete_tree_has_every_readable_key(void **state)
         check_tree(&tree, true);
         keyspace_free(tree.keyspace);
         arena_free(tree.arena);
+        history_store_free(store);
+    }
+}
+
+static struct key_change_counts changes_in(const struct history_store *store, struct bytes prefix,
+                                           int64_t since)
+{
+    struct key_change_counts counts = {0};
+    for (int key = 0; key < STORE_KEYS; key++) {
+        const struct change *now = store->newest[key], *then = history_store_at(store, key, since);
+        if (now == NULL || now->version == 0 || !history_store_is_readable(store, key)) continue;
+        if (!bytes_starts_with(bytes_from_string(history_store_key(key)), prefix)) continue;
+
+        bool has_survived = true;
+        for (const struct change *change = now; change != then; change = change->before)
+            has_survived &= change->version > 1;
+        counts.added += !has_survived;
+        counts.changed += has_survived && now != then;
+        counts.unchanged += now == then;
+    }
+    return counts;
+}
+
+static void the_changes_since_a_revision_add_up(void **state)
+{
+    (void)state;
+    for (seed = 0; seed < seeds; seed++) {
+        struct history_store *store = history_store_new(seed);
+        struct arena *arena = arena_new();
+        struct key_changes changes = {0};
+        store->is_faulty = false;
+        for (int i = 0; i < 10; i++) history_store_write(store);
+        if (seed % 2 == 0) history_store_limit(store);
+
+        /* All keys, a directory, and one key. */
+        const char *key = history_store_key((int)rng_below(&store->rng, (uint64_t)store->keys));
+        const struct bytes paths[] = {BYTES_EMPTY, bytes_of(key, strlen("/a/")), bytes_from_string(key)};
+        key_changes_reset(&changes, 1 + (int64_t)rng_below(&store->rng, (uint64_t)store->revision));
+        for (size_t i = 0; i < 3; i++) key_changes_want(&changes, paths[i], i < 2);
+        for (struct key_request request; key_changes_next(&changes, &store->access, &request);) {
+            const struct key_answer answer = history_store_read(store, &request, arena);
+            key_changes_answer(&changes, &store->access, &answer);
+        }
+
+        for (size_t i = 0; i < 3; i++) {
+            const struct key_change *found = key_changes_find(&changes, paths[i], i < 2);
+            const struct key_change_counts expected = changes_in(store, paths[i], changes.revision);
+            CHECK(found->state == KEY_CHANGE_KNOWN && found->counts.added == expected.added);
+            CHECK(found->counts.changed == expected.changed && found->counts.unchanged == expected.unchanged);
+        }
+        key_changes_deinit(&changes);
+        arena_free(arena);
         history_store_free(store);
     }
 }
@@ -485,8 +483,8 @@ int main(int count, char **arguments)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stream_is_a_window_onto_the_history),
         cmocka_unit_test(a_sampled_stream_is_complete_when_it_is_held),
-        cmocka_unit_test(a_complete_list_has_every_deleted_key),
         cmocka_unit_test(a_complete_tree_has_every_readable_key),
+        cmocka_unit_test(the_changes_since_a_revision_add_up),
         cmocka_unit_test(a_step_leads_to_the_neighbouring_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -69,7 +69,7 @@ struct view *app_view(struct app *app, const struct view_type *type)
     return app->views[index_of(type)];
 }
 
-enum view_source { VIEW_LIVE = 1, VIEW_PAST = 2, VIEW_STORED = 4 };
+enum view_source { VIEW_LIVE = 1, VIEW_PAST = 2, VIEW_STORED = 4, VIEW_HISTORY = 8 };
 
 static bool works_with(const struct view_type *type, enum view_source source)
 {
@@ -83,7 +83,23 @@ static bool works_with(const struct view_type *type, enum view_source source)
 
 bool app_can_show(const struct app *app, const struct view_type *type)
 {
-    return works_with(type, app_is_past(app) ? VIEW_PAST : app->stored != NULL ? VIEW_STORED : VIEW_LIVE);
+    return works_with(type, app->edges.has_no_present ? VIEW_PAST
+                            : app->stored != NULL     ? VIEW_STORED
+                                                      : VIEW_LIVE);
+}
+
+bool app_reads_history(const struct view_type *type)
+{
+    return works_with(type, VIEW_HISTORY);
+}
+
+const char *app_why_no_past(const struct app *app, const struct view_type *type)
+{
+    const struct app_cursor *cursor = &app->cursor;
+    if (!app->has_cursor) return NULL;
+    if (works_with(type, VIEW_PAST) && cursor->model != NULL) return NULL;
+    if (app_reads_history(type)) return cursor->revision > 0 ? NULL : cursor->why_no_revision;
+    return works_with(type, VIEW_PAST) ? cursor->why_no_model : "What it lists is not recorded.";
 }
 
 bool app_accepts_commands(const struct app *app)
@@ -315,12 +331,14 @@ static bool next_request_of(struct app *app, size_t which, struct key_request *r
 
 bool app_next_request(struct app *app, struct key_request *request)
 {
-    if (app_is_past(app)) return false;
+    const struct view_type *visible = app_current(app)->type;
+    if (app_is_past(app))
+        return app_reads_history(visible) && next_request_of(app, index_of(visible), request);
     if (app_complete_request(app, request)) {
         request->id = request->id * ASKERS + ASKER_COMPLETION;
         return true;
     }
-    if (next_request_of(app, index_of(app_current(app)->type), request)) return true;
+    if (next_request_of(app, index_of(visible), request)) return true;
     for (size_t i = 0; i < VIEW_COUNT; i++)
         if (view_types[i]->asks_while_hidden && next_request_of(app, i, request)) return true;
     return false;

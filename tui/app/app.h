@@ -6,6 +6,7 @@
 #ifndef TUI_APP_APP_H
 #define TUI_APP_APP_H
 
+#include "base/moment.h"
 #include "shell/base/command.h"
 #include "tui/app/view.h"
 #include "tui/data/stream.h"
@@ -29,6 +30,20 @@ enum app_place { APP_HERE, APP_TERMINAL, APP_FORM, APP_WATCH };
 #define APP_INTERVAL_MOST  INT64_C(3600000000000)
 
 #define APP_NOW INT64_MAX /* makes app_go_back return to the present */
+
+/* A moment to go back to: a time in nanoseconds since 1970, or a revision. The other field is 0. */
+struct app_moment {
+    int64_t wall, revision;
+};
+
+/* The time cursor: the moment of the past that all views show, and what is known about it. */
+struct app_cursor {
+    struct app_moment moment;  /* as the user gave it; a step counts in its unit */
+    int64_t wall, revision;    /* each is 0 if it is unknown */
+    bool is_exact;             /* `revision` is certainly the one of that time */
+    const struct model *model; /* from the flight recorders, borrowed; NULL if they lack the moment */
+    char why_no_model[MODEL_TEXT], why_no_revision[MODEL_TEXT];
+};
 
 /* The cluster's past: its flight recorders and the timeline of incidents. */
 struct app_history {
@@ -70,9 +85,9 @@ struct app_edges {
     /* Moves through a recording by `refreshes` refreshes, backwards if negative. NULL unless a recording is
      * being played. */
     void (*step)(void *context, long refreshes);
-    /* Loads the cluster's state at the time `wall`, and passes it to app_show_past, now or later. `step` is
+    /* Loads the cluster's state at the moment, and passes it to app_show_past, now or later. `step` is
      * the charts' time resolution; 0 asks for the finest available. May be NULL. */
-    void (*go_back)(void *context, int64_t wall, int64_t step);
+    void (*go_back)(void *context, struct app_moment moment, int64_t step);
     /* implements app_history; required if go_back is set */
     const struct app_history *(*history)(void *context, int64_t since);
     /* only files are shown, with no live cluster. The app's model is empty, and its time is where the files
@@ -101,6 +116,7 @@ struct app_job {
     struct bytes input;
     bool is_typed;        /* the line is in the shell's language; otherwise its words are quoted as in Go */
     bool is_for_programs; /* the command formats its output for programs, and asks nothing */
+    bool restores;        /* the command brings keys back, so it may start while the past is shown */
     bool has_page;        /* the output goes to the pager from the start, instead of the status line */
     /* when the command ends, its output and its bash equivalent are removed from the log of runs */
     bool shows_secret;
@@ -169,9 +185,9 @@ bool app_shows(const struct app *app, const struct view_type *type);
 void app_set_stored(struct app *app, const char *title);
 /* In a recording: sets the position that the bottom line shows. */
 void app_set_place(struct app *app, const char *place, bool is_paused);
-/* Shows a model of the past, which is borrowed; NULL returns to the present. If a running command prevents
+/* Sets the time cursor to a copy of `cursor`; NULL returns to the present. If a running command prevents
  * this, tells the user and returns false. */
-bool app_show_past(struct app *app, const struct model *model);
+bool app_show_past(struct app *app, const struct app_cursor *cursor);
 bool app_next_request(struct app *app, struct key_request *request);
 void app_answer(struct app *app, const struct key_answer *answer);
 /* The runner calls these when a running command prints, asks a question, or ends. */
@@ -199,6 +215,18 @@ const struct model *app_present(const struct app *app);
 /* Shows the cluster as it was at `wall`, in nanoseconds since 1970. app_model changes as soon as the flight
  * recorders have been read. */
 void app_go_back(struct app *app, int64_t wall);
+/* The revision at which keys are shown; 0: the present. */
+int64_t app_cursor_revision(const struct app *app);
+/* Names the cursor's moment for a title: "14:20:00", or "rev 88,120" if the time is not certain. */
+struct moment_text app_cursor_text(const struct app *app);
+/* Returns why the view cannot show the cursor's moment; NULL if it can, or if the present is shown. */
+const char *app_why_no_past(const struct app *app, const struct view_type *type);
+/* The view that the user has opened. view_no_past is visible in its place while it has no past. */
+const struct view_type *app_opened_view(const struct app *app);
+/* Parses a revision, which may have commas as on the screen. Returns 0 if the text is not a number. */
+int64_t app_parse_revision(struct bytes text);
+/* Runs `revert`, which shows what it would change and asks, to give a key or a prefix its values of `revision`. */
+void app_restore(struct app *app, struct bytes key, bool is_prefix, int64_t revision);
 /* Returns the cluster's past. If `since` has changed, reads the timeline again from then up to now, and frees
  * the previous one. Returns NULL for a recording and for stored data. */
 const struct app_history *app_history(const struct app *app, int64_t since);
@@ -216,7 +244,7 @@ const struct glyphs *app_glyphs(const struct app *app);
 struct stream_list *app_streams(struct app *app);
 const struct feed_source *app_feeds(const struct app *app);
 struct view *app_view(struct app *app, const struct view_type *type);
-/* Whether the view works with the present source of data. */
+/* Whether the view works with the source of data, wherever the time cursor is. */
 bool app_can_show(const struct app *app, const struct view_type *type);
 /* Whether there is a cluster to run commands on. */
 bool app_accepts_commands(const struct app *app);

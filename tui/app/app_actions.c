@@ -216,7 +216,8 @@ struct obstacle app_global_obstacle(const struct app *app, const struct binding 
     if (app->model->access.is_limited && (binding->flags & BINDING_ROOT) != 0)
         return (struct obstacle){"needs root", " needs a user with the root role", MODEL_NOTE};
     if ((binding->flags & BINDING_CHANGES) == 0) return (struct obstacle){.brief = NULL};
-    if (app_is_past(app)) return (struct obstacle){"in the past", app_past_refusal(app), MODEL_WARNING};
+    if (app_is_past(app) && (binding->flags & BINDING_RESTORES) == 0)
+        return (struct obstacle){"in the past", app_past_refusal(app), MODEL_WARNING};
     if (app->stored != NULL)
         return (struct obstacle){
             "stored data",

@@ -167,7 +167,6 @@ int64_t app_time_runs(struct app *app, int64_t now, int64_t wall)
 static bool may_start(struct app *app)
 {
     const struct run *blocking = app_blocking_run(app);
-    if (app_refuses_in_past(app, "a command")) return false;
     if (blocking != NULL) {
         app_message(app, MODEL_WARNING, "a command is still running: Ctrl-C stops it");
         return false;
@@ -181,6 +180,7 @@ static bool may_start(struct app *app)
 
 bool app_run(struct app *app, const struct app_job *job)
 {
+    if (!job->restores && app_refuses_in_past(app, "a command")) return false;
     if (!may_start(app)) return false;
     /* The page of an earlier command would look like the result of this one. */
     if (!job->has_page && app_shows(app, &view_pager)) app_leave(app);

@@ -190,7 +190,7 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     draw_view(app, canvas);
     canvas->height = app->height;
     app_draw_trail(app, canvas);
-    if (app->model != app->present) app_draw_past(app, canvas);
+    if (app->has_cursor) app_draw_past(app, canvas);
     if (app->stored != NULL)
         view_draw_stored(canvas, app->stored);
     else if (app->edges.has_no_present && app->model == app->present)

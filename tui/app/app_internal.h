@@ -71,6 +71,7 @@ enum { TRAIL_MAX = 64 }; /* beyond this, the earliest steps are forgotten */
 struct step {
     struct view *view;
     bool is_followed;    /* the user came here by following a link in a pane */
+    bool awaits_enter;   /* the view was opened while it had no past, so its `enter` is still due */
     struct arena *arena; /* holds the data of the fields below; NULL until it is needed */
     const char *crumb;   /* breadcrumb text: the object whose link led to the next step */
     /* The view's position, saved when a later step reused the same view, and restored on the way back. */
@@ -90,7 +91,10 @@ struct held_input {
 struct app {
     const struct model *model; /* the model on the screen: `present`, or one of the past */
     const struct model *present;
-    int64_t past_step; /* how far one step back in time goes, as set by the user; 0: automatic */
+    bool has_cursor;
+    struct app_cursor cursor;
+    struct app_moment aim; /* where the cursor is going, so that quick steps add up */
+    int64_t past_step;     /* how far one step back in time goes, as set by the user; 0: automatic */
     struct app_edges edges;
     struct settings *settings;
     struct arena *scratch;
@@ -162,8 +166,8 @@ void app_layout(struct app *app);
 
 /* Leaves only this view on the trail, or none for NULL. */
 void app_begin_trail(struct app *app, const struct view_type *home);
-/* Drops the views that cannot be shown any more. */
-void app_prune_trail(struct app *app);
+/* Call this after the time cursor has moved. It enters the opened view, if that is due and now possible. */
+void app_resume_trail(struct app *app);
 /* Puts the breadcrumbs before the view's name in the top line. */
 void app_draw_trail(const struct app *app, struct canvas *canvas);
 
@@ -258,6 +262,8 @@ const char *app_why_no_output(const struct view *view);
 void app_copy_settings(struct view *view, struct app *app);
 const char *app_why_no_settings(const struct view *view);
 
+/* Whether the view reads keys at the cursor's revision, and so may send requests in the past. */
+bool app_reads_history(const struct view_type *type);
 bool app_is_past(const struct app *app);
 /* Returns the end of a message such as "watch is not available in the past", to append to the feature's
  * name. */

@@ -203,7 +203,7 @@ static void set_typed_interval(struct view *view, struct app *app, const char *c
         app_message(app, MODEL_WARNING, "the interval must be between 100ms and 1h");
     else if (app_is_past(app)) {
         app->past_step = interval < SECOND ? SECOND : interval / SECOND * SECOND;
-        app_go_back(app, app->model->wall);
+        app_step_in_past(app, 0);
     } else {
         app->edges.set_interval(app->edges.context, interval);
         app_save_setting(app, "interval", answers[0]);
@@ -341,7 +341,7 @@ static const struct binding common[] = {
     {{'@'},
      "@",
      "past",
-     "go back to a time of the last week, such as 03:12",
+     "go back to a time or a revision, to see what was there and to bring back deleted keys",
      BINDING_BOTTOM,
      app_ask_for_time,
      .why_not = app_why_not_go_back},

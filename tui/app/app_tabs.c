@@ -103,7 +103,7 @@ void app_step_in_bar(struct app *app, bool goes_back)
 int app_sibling_rows(const struct app *app)
 {
     enum { HEIGHT_LEAST = 12 };
-    const struct view_type *type = app_current(app)->type;
+    const struct view_type *type = app_opened_view(app);
     size_t slot = slot_of(type);
     return app->height >= HEIGHT_LEAST && slot < SLOTS && count_views(app, slot / TAB_VIEWS) > 1;
 }

@@ -5,8 +5,14 @@
 
 #include "tui/app/list.h"
 
+const struct view_type *app_opened_view(const struct app *app)
+{
+    return app->trail[app->depth - 1].view->type;
+}
+
 struct view *app_current(const struct app *app)
 {
+    if (app_why_no_past(app, app_opened_view(app)) != NULL) return app->views[view_no_past_index];
     return app->trail[app->depth - 1].view;
 }
 
@@ -64,6 +70,19 @@ static void move_view_to(struct app *app, struct view *view, struct place place,
     view->type->go(view, app, place);
 }
 
+/* Calls `enter` of the top step's view, or postpones that while the view has no past. */
+static void enter_top(struct app *app)
+{
+    struct step *step = &app->trail[app->depth - 1];
+    step->awaits_enter = app_current(app) != step->view;
+    if (!step->awaits_enter && step->view->type->enter != NULL) step->view->type->enter(step->view, app);
+}
+
+void app_resume_trail(struct app *app)
+{
+    if (app->trail[app->depth - 1].awaits_enter) enter_top(app);
+}
+
 /* Makes the top step the visible view again. */
 static void return_to_top(struct app *app)
 {
@@ -72,10 +91,11 @@ static void return_to_top(struct app *app)
     if (step->place.view != NULL) {
         move_view_to(app, view, step->place, step->filter);
         if (view->pane != NULL) view->pane->at = step->pane;
-        if (view->type->enter != NULL) view->type->enter(view, app);
+        step->awaits_enter = true;
     }
+    app_resume_trail(app);
     arena_free(step->arena);
-    *step = (struct step){.view = view, .is_followed = step->is_followed};
+    *step = (struct step){.view = view, .is_followed = step->is_followed, .awaits_enter = step->awaits_enter};
 }
 
 /* Pushes the view onto the trail. If the view is already there, its earlier step saves the position; if the
@@ -103,13 +123,13 @@ static bool may_open(struct app *app, const struct view_type *type)
 void app_open(struct app *app, const struct view_type *type)
 {
     struct view *view = app_view(app, type);
-    if (!may_open(app, type) || app_current(app) == view) return;
+    if (!may_open(app, type) || app_opened_view(app) == type) return;
     if (view == app->trail[0].view)
         app_begin_trail(app, type);
     else
         add_step(app, view, false);
     if (type->list != NULL) list_rewind(view);
-    if (type->enter != NULL) type->enter(view, app);
+    enter_top(app);
 }
 
 void app_follow(struct app *app, struct place place)
@@ -117,6 +137,7 @@ void app_follow(struct app *app, struct place place)
     struct view *view = app_view(app, place.view);
     struct step *from = &app->trail[app->depth - 1];
     if (!may_open(app, place.view)) return;
+    if (app_why_no_past(app, place.view) != NULL && app_refuses_in_past(app, "that view")) return;
     if (from->view->pane != NULL && pane_height(from->view->pane, app->width) > 0)
         from->crumb = arena_strdup(arena_of(from), from->view->pane->title);
 
@@ -124,7 +145,7 @@ void app_follow(struct app *app, struct place place)
     add_step(app, view, true);
     if (view->type->go != NULL) move_view_to(app, view, place, "");
     if (view->pane != NULL) view->pane->at.has_focus = false;
-    if (view->type->enter != NULL) view->type->enter(view, app);
+    enter_top(app);
 }
 
 void app_leave(struct app *app)
@@ -139,14 +160,6 @@ void app_switch(struct app *app, const struct view_type *type)
     if (!may_open(app, type)) return;
     app_begin_trail(app, app->trail[0].view->type);
     app_open(app, type);
-}
-
-void app_prune_trail(struct app *app)
-{
-    const struct view *before = app_current(app);
-    for (size_t i = app->depth; i-- > 1;)
-        if (!app_can_show(app, app->trail[i].view->type)) remove_step(app, i);
-    if (app_current(app) != before) return_to_top(app);
 }
 
 /* ---- Breadcrumbs ---- */

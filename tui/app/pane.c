@@ -88,7 +88,8 @@ void pane_link(struct pane *pane, const char *label, struct place target, const 
     va_start(arguments, format);
     struct pane_line line = {label, .text = text_of(pane, format, arguments)};
     va_end(arguments);
-    if (target.view != NULL && app_can_show(pane->app, target.view))
+    if (target.view != NULL && app_can_show(pane->app, target.view) &&
+        app_why_no_past(pane->app, target.view) == NULL)
         line.target = place_copy(target, pane->arena);
     add(pane, line);
 }

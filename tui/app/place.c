@@ -22,11 +22,6 @@ struct place place_of_prefix(struct bytes prefix)
     return (struct place){&view_keys, .scope = prefix};
 }
 
-struct place place_of_deletion(struct bytes key)
-{
-    return (struct place){&view_deleted, .scope = key, .id = key};
-}
-
 struct place place_of_lease(int64_t id, struct arena *arena)
 {
     return place_in(&view_leases, arena_printf(arena, "%016" PRIx64, (uint64_t)id));

@@ -24,8 +24,6 @@ struct place place_copy(struct place place, struct arena *arena);
 /* The places of objects. A lease's id is its 16 hexadecimal digits, and a member's is its serial in the model. */
 struct place place_of_key(struct bytes key);
 struct place place_of_prefix(struct bytes prefix);
-/* The key's row among the deleted keys. Only the history under that key is read for it. */
-struct place place_of_deletion(struct bytes key);
 struct place place_of_lease(int64_t id, struct arena *arena);
 struct place place_of_member(uint64_t serial, struct arena *arena);
 struct place place_of_finding(const struct model_finding *finding, struct arena *arena);

@@ -27,13 +27,14 @@ struct settings;
 struct view;
 
 enum binding_flag {
-    BINDING_BOTTOM = 1,   /* listed in the bottom line */
-    BINDING_CHANGES = 2,  /* changes data, so --read-only disables it */
-    BINDING_ANYWHERE = 4, /* needs no selected row, so the : menu runs it from other views, too */
-    BINDING_EDITS = 8,    /* is offered by app_offer_edits */
-    BINDING_ROOT = 16,    /* needs the root role, so it is not offered to a limited user */
-    BINDING_ROW = 32,     /* is about one row; a list must have a selected one */
-    BINDING_MARKS = 64,   /* takes all marked rows; see app_actions.c for what marks do to other actions */
+    BINDING_BOTTOM = 1,     /* listed in the bottom line */
+    BINDING_CHANGES = 2,    /* changes data, so --read-only disables it */
+    BINDING_ANYWHERE = 4,   /* needs no selected row, so the : menu runs it from other views, too */
+    BINDING_EDITS = 8,      /* is offered by app_offer_edits */
+    BINDING_ROOT = 16,      /* needs the root role, so it is not offered to a limited user */
+    BINDING_ROW = 32,       /* is about one row; a list must have a selected one */
+    BINDING_MARKS = 64,     /* takes all marked rows; see app_actions.c for what marks do to other actions */
+    BINDING_RESTORES = 128, /* with BINDING_CHANGES: brings keys back, so it also works in the past */
 };
 
 enum { BINDING_KEYS_MAX = 4 };

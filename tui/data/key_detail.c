@@ -20,6 +20,7 @@ void key_detail_deinit(struct key_detail *detail)
     clear_history(detail);
     buf_deinit(&detail->key);
     buf_deinit(&detail->now.value);
+    buf_deinit(&detail->present.value);
     free(detail->failure);
 }
 
@@ -30,6 +31,9 @@ static void forget(struct key_detail *detail)
     free(detail->failure);
     detail->failure = NULL;
     detail->value_id = 0; /* an answer that is still on its way is ignored */
+    detail->present_id = 0;
+    detail->has_present = false;
+    detail->wants_present = detail->revision != 0;
     detail->answered = 0;
 }
 
@@ -50,9 +54,24 @@ void key_detail_select_nothing(struct key_detail *detail)
     detail->is_stale = false;
 }
 
+void key_detail_set_revision(struct key_detail *detail, int64_t revision)
+{
+    detail->revision = revision;
+    key_detail_select_nothing(detail);
+}
+
+bool key_detail_has_changed(const struct key_detail *detail)
+{
+    if (detail->state != KEY_DETAIL_THERE || !detail->has_present || detail->present.version == 0)
+        return false;
+    return !bytes_equal(buf_bytes(&detail->now.value), buf_bytes(&detail->present.value));
+}
+
 void key_detail_refresh(struct key_detail *detail)
 {
-    detail->is_stale = true;
+    /* A value of the past does not change. */
+    detail->is_stale |= detail->revision == 0 || detail->failure != NULL;
+    detail->wants_present = detail->revision != 0;
     if (detail->history_state == KEY_HISTORY_FAILED) detail->history_state = KEY_HISTORY_READING;
 }
 
@@ -132,16 +151,38 @@ static void handle_times(struct key_detail *detail, const Cetcdpb__RevisionTimes
     detail->timed_at = response->now;
 }
 
+static bool next_present(struct key_detail *detail, struct key_request *request)
+{
+    if (!detail->wants_present || detail->present_id != 0) return false;
+    detail->wants_present = false;
+    detail->present_id = ++detail->next_id;
+    *request = (struct key_request){.id = detail->present_id,
+                                    .kind = KEY_REQUEST_VALUE,
+                                    .key = buf_bytes(&detail->key)};
+    return true;
+}
+
+static void handle_present(struct key_detail *detail, const struct key_answer *answer)
+{
+    detail->present_id = 0;
+    detail->has_present = answer->error == NULL;
+    if (answer->kv_count > 0)
+        key_version_set(&detail->present, answer->kvs[0], SIZE_MAX);
+    else
+        key_version_copy(&detail->present, &(struct key_version){.version = 0});
+}
+
 bool key_detail_next(struct key_detail *detail, struct key_request *request)
 {
     if (detail->state == KEY_DETAIL_NONE || detail->key.size == 0) return false;
     if (!detail->is_stale || detail->value_id != 0)
-        return next_history(detail, request) || next_times(detail, request);
+        return next_present(detail, request) || next_history(detail, request) || next_times(detail, request);
     detail->is_stale = false;
     detail->value_id = ++detail->next_id;
     *request = (struct key_request){.id = detail->value_id,
                                     .kind = KEY_REQUEST_VALUE,
-                                    .key = buf_bytes(&detail->key)};
+                                    .key = buf_bytes(&detail->key),
+                                    .revision = detail->revision};
     return true;
 }
 
@@ -163,6 +204,7 @@ static void handle_value(struct key_detail *detail, const struct key_answer *ans
     if (!changed) return;
     clear_history(detail);
     key_version_set(&detail->now, answer->kvs[0], SIZE_MAX);
+    if (detail->revision != 0) detail->now.held_at = detail->revision;
     check_history_end(detail);
 }
 
@@ -189,6 +231,8 @@ void key_detail_answer(struct key_detail *detail, const struct key_answer *answe
     if (answer->id == 0) return;
     if (answer->id == detail->value_id)
         handle_value(detail, answer);
+    else if (answer->id == detail->present_id)
+        handle_present(detail, answer);
     else if (answer->id == detail->history_id)
         handle_history(detail, answer);
     else if (answer->id == detail->times_id && answer->message != NULL)

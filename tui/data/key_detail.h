@@ -1,4 +1,4 @@
-/* key_detail: the current value of one key and its earlier values. It does no I/O and reads no clock. */
+/* key_detail: the value of one key, now or at a past revision, and its earlier values. It does no I/O and reads no clock. */
 #ifndef TUI_DATA_KEY_DETAIL_H
 #define TUI_DATA_KEY_DETAIL_H
 
@@ -27,10 +27,14 @@ enum key_detail_state {
 struct key_detail {
     struct buf key;
     enum key_detail_state state;
-    struct key_version now;
+    int64_t revision;       /* at which the key is read; 0: the present */
+    struct key_version now; /* the version at that revision */
+    /* With a past revision: the key's present version, once `has_present` is set. */
+    struct key_version present;
+    bool has_present, wants_present;
     int64_t answered; /* time of the answer; 0: never */
     char *failure;    /* why the last request failed; NULL: it was answered */
-    uint64_t value_id, history_id, next_id;
+    uint64_t value_id, present_id, history_id, next_id;
     bool is_stale;     /* the current value must be requested again */
     bool with_history; /* earlier values are wanted, too */
     enum key_history_state history_state;
@@ -47,6 +51,10 @@ struct key_detail {
 void key_detail_deinit(struct key_detail *detail);
 /* Does nothing if the key is already selected. */
 void key_detail_select(struct key_detail *detail, struct bytes key);
+/* Reads keys at this revision from now on; 0: the present. Clears the selection. */
+void key_detail_set_revision(struct key_detail *detail, int64_t revision);
+/* Whether the key has a different value now than at the past revision, at which it also existed. */
+bool key_detail_has_changed(const struct key_detail *detail);
 void key_detail_select_nothing(struct key_detail *detail);
 /* Requests the value again after the current request is answered, and continues a history that has failed. */
 void key_detail_refresh(struct key_detail *detail);

@@ -38,6 +38,7 @@ struct keyspace {
     size_t in_flight;
     uint64_t next_id;
     int64_t revision;
+    int64_t past_revision; /* at which the keys are read; 0: the present */
     char *filter;
     struct filter *matcher;
     struct value_options values;
@@ -331,6 +332,26 @@ void keyspace_reopen(struct keyspace *keyspace, struct bytes written)
     keyspace->is_dirty = true;
 }
 
+/* Directories that have not been listed yet are still waiting to be reopened. */
+static bool is_any_listing(const struct key_node *node)
+{
+    bool is_listing = key_node_is_listing(node) || node->failure != NULL;
+    for (size_t i = 0; node->is_open && i < node->child_count; i++)
+        is_listing |= is_any_listing(node->children[i]);
+    return is_listing;
+}
+
+void keyspace_set_revision(struct keyspace *keyspace, int64_t revision)
+{
+    struct buf open = {0};
+    if (is_any_listing(top(keyspace))) buf_append_bytes(&open, buf_bytes(&keyspace->reopened));
+    keyspace_write_open(keyspace, &open);
+    keyspace->past_revision = revision;
+    keyspace_set_root(keyspace, key_node_path(keyspace->root));
+    keyspace_reopen(keyspace, buf_bytes(&open));
+    buf_deinit(&open);
+}
+
 /* The directory below `node`, open or closed, that contains the path. */
 static struct key_node *child_towards(const struct key_node *node, struct bytes path, bool is_directory)
 {
@@ -590,6 +611,7 @@ bool keyspace_next(struct keyspace *keyspace, struct key_request *request)
         asks = ask_for_listing(keyspace, node, request);
     for (struct key_node *node; !asks && (node = find_count(keyspace)) != NULL;)
         asks = ask_for_count(keyspace, node, request);
+    if (asks) request->revision = keyspace->past_revision;
     keyspace->in_flight += asks;
     return asks;
 }
@@ -850,6 +872,7 @@ static struct completeness own_completeness(const struct keyspace *keyspace, con
                                     : node->path_size > 0 ? "entries of "
                                                           : "entries",
                                     searches ? 0 : (int)node->path_size, node->path);
+    if (keyspace->past_revision != 0) return completeness_complete();
     if (is_fresh || revision <= node->listed_revision || node->listed_at == 0) return completeness_complete();
     return completeness_stale("F5 reloads", "%s at revision %s, %s ago",
                               node->child_count > 0 ? "read" : "nothing",

@@ -61,6 +61,9 @@ struct keyspace *keyspace_new(const struct access *access)
 void keyspace_free(struct keyspace *keyspace);
 /* Starts again below this prefix. Empty: all keys. */
 void keyspace_set_root(struct keyspace *keyspace, struct bytes prefix);
+/* Starts again with the keys as they were at this revision; 0: the present. The root, the search and the open
+ * directories are kept. */
+void keyspace_set_revision(struct keyspace *keyspace, int64_t revision);
 /* Shows the keys below the root that pass the filter (filter.h), as they are found, instead of the tree. "" returns to
  * the tree. */
 void keyspace_set_filter(struct keyspace *keyspace, const char *text);

@@ -23,7 +23,7 @@ enum {
 };
 
 /* Each source numbers its requests itself, so the ids are interleaved. */
-enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, FROM_LEASES, SOURCES };
+enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, FROM_LEASES, FROM_CHANGES, SOURCES };
 
 static const struct key_row *selected_row(const struct keys_view *keys)
 {
@@ -57,6 +57,7 @@ static void ask_for_sizes(struct keys_view *keys, int64_t now)
 {
     const struct key_node *root = keyspace_root(keys->keyspace);
     struct key_sizes *sizes = keys_sizes(keys);
+    if (keys_shows_past(keys)) return;
     if (!keys->wants_sizes || root->count < 0 || root->count > SIZES_KEYS_MAX || sizes->is_wanted) return;
     if (key_sizes_cover(sizes, key_node_path(root)) && now - sizes->answered < SIZES_REST * sizes->took)
         return;
@@ -95,7 +96,7 @@ static struct bytes selected_key(const struct keys_view *keys)
     struct bytes wanted = buf_bytes(&keys->wanted.path);
     if (node != NULL) return node->is_directory ? BYTES_EMPTY : key_node_path(node);
     if (wanted.size == 0 || keys->wanted.is_directory) return BYTES_EMPTY;
-    return access_covers(&app_model(keys->view.app)->access, wanted, BYTES_EMPTY) ? wanted : BYTES_EMPTY;
+    return access_covers(&app_present(keys->view.app)->access, wanted, BYTES_EMPTY) ? wanted : BYTES_EMPTY;
 }
 
 static void follow_selection(struct keys_view *keys)
@@ -121,7 +122,7 @@ struct value_options keys_value_options(const struct keys_view *keys)
 /* In stored data, no time passes. */
 static int64_t lease_clock(const struct keys_view *keys)
 {
-    return app_accepts_commands(keys->view.app) ? app_model(keys->view.app)->now : 0;
+    return app_accepts_commands(keys->view.app) ? app_present(keys->view.app)->now : 0;
 }
 
 struct lease_time keys_lease_time(const struct keys_view *keys, int64_t lease)
@@ -140,14 +141,17 @@ bool keys_defers(struct keys_view *keys, uint32_t key)
 /* What was listed with other permissions, or is being listed, is void. */
 static void follow_access(struct keys_view *keys)
 {
-    uint64_t generation = app_model(keys->view.app)->access.generation;
-    if (keys->access_generation != generation) keyspace_reload(keys->keyspace);
+    uint64_t generation = app_present(keys->view.app)->access.generation;
+    if (keys->access_generation == generation) return;
+    keyspace_reload(keys->keyspace);
+    key_changes_refresh(&keys->changes);
     keys->access_generation = generation;
 }
 
 struct completeness keys_completeness(const struct view *view, const struct model *model)
 {
     const struct keys_view *keys = (const struct keys_view *)view;
+    model = app_present(view->app);
     struct completeness tree = keyspace_completeness(keys->keyspace, model->revision, model->now);
     struct completeness history = key_detail_completeness(&keys->detail);
     return fetch_status_replicated(model, history.state != COMPLETENESS_COMPLETE ? history : tree);
@@ -174,6 +178,7 @@ static void show_version(struct keys_view *keys)
 static void want_leases(struct keys_view *keys)
 {
     lease_times_begin(&keys->leases);
+    if (keys_shows_past(keys)) return;
     if (keys_selected_lease(keys) != 0) lease_times_want(&keys->leases, keys_selected_lease(keys));
     for (size_t i = keys->rows.top; i < MIN(keys->rows.top + keys->rows.height, keys->rows.count); i++) {
         int64_t lease = keyspace_row(keys->keyspace, i)->node->lease;
@@ -181,10 +186,22 @@ static void want_leases(struct keys_view *keys)
     }
 }
 
+static void want_changes(struct keys_view *keys)
+{
+    if (!keys_shows_past(keys)) return;
+    key_changes_want(&keys->changes, key_node_path(keyspace_root(keys->keyspace)), true);
+    for (size_t i = keys->rows.top; i < MIN(keys->rows.top + keys->rows.height, keys->rows.count); i++) {
+        const struct key_node *node = keyspace_row(keys->keyspace, i)->node;
+        key_changes_want(&keys->changes, key_node_path(node), node->is_directory);
+    }
+    key_changes_drop_unwanted(&keys->changes);
+}
+
 static void keys_layout(struct view *view, const struct model *model, int width, int height)
 {
     struct keys_view *keys = keys_of(view);
     struct panel body = {0, FRAME_TOP, width, MAX(height - FRAME_TOP, 0)};
+    keys_follow_cursor(keys);
     follow_access(keys);
     keys_approach_wanted(keys);
     size_t count = keyspace_row_count(keys->keyspace);
@@ -197,6 +214,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
     if (keys->restored_top > 0) keys->rows.top = keys->restored_top;
     if (keys->frame.table.height > 0)
         selection_fit(&keys->rows, count, (size_t)MAX(panel_inside(keys->frame.table).height - 1, 1));
+    want_changes(keys);
     keys_measure_table(keys, keys->rows.height);
     if (keyspace_set_visible(keys->keyspace, keys->rows.top, keys->rows.height, keys->has_moved))
         keys->has_moved = false;
@@ -213,7 +231,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
 static void keys_draw(const struct view *view, const struct model *model, struct canvas *canvas)
 {
     const struct keys_view *keys = (const struct keys_view *)view;
-    keys_draw_table(keys, model, canvas);
+    keys_draw_table(keys, app_present(view->app), canvas);
     keys_draw_pane(keys, canvas);
     panel_draw_activity(canvas, keys->frame.charts, model);
 }
@@ -409,6 +427,7 @@ static void run_lease(struct view *view, struct app *app)
 
 static const char *why_no_sizes(const struct view *view)
 {
+    if (keys_shows_past((const struct keys_view *)view)) return "sizes are known only for the present";
     return app_can_show(view->app, &view_sizes) ? NULL : "this view needs a running cluster";
 }
 
@@ -456,6 +475,7 @@ static void reload_tree(struct keys_view *keys, const struct model *model)
     struct kept_row kept = keep_row(keys);
     keys->listed = model->now;
     keys->listed_revision = model->revision;
+    key_changes_refresh(&keys->changes);
     keyspace_reload(keys->keyspace);
     keys->wants_sizes = true;
     restore_row(keys, &kept);
@@ -463,7 +483,7 @@ static void reload_tree(struct keys_view *keys, const struct model *model)
 
 static void run_reload(struct view *view, struct app *app)
 {
-    reload_tree(keys_of(view), app_model(app));
+    reload_tree(keys_of(view), app_present(app));
     key_detail_refresh(&keys_of(view)->detail);
 }
 
@@ -554,23 +574,16 @@ static void run_mark(struct view *view, struct app *app)
 
 static void run_watch(struct view *view, struct app *app)
 {
-    const struct key_node *node = keys_selected_node(keys_of(view));
-    if (node == NULL) {
+    const struct place here = keys_where(view);
+    if (here.id.size == 0)
         app_open(app, &view_stream);
-        return;
-    }
-    struct bytes key = key_node_path(node);
-    app_watch(app, key, node->is_directory ? key_prefix_end(key, app_scratch(app)) : BYTES_EMPTY);
+    else
+        app_watch(app, here.id, here.is_prefix ? key_prefix_end(here.id, app_scratch(app)) : BYTES_EMPTY);
 }
 
-/* If the pane is about a key that is missing, that key stays selected, so that no other is restored in its place. */
-static void run_deleted(struct view *view, struct app *app)
+static const char *revert_label(const struct view *view)
 {
-    const struct keys_view *keys = keys_of(view);
-    struct place here = keys_where(view);
-    bool is_missing = keys_selected_node(keys) == NULL || keys->detail.state == KEY_DETAIL_GONE;
-    app_follow(app, (struct place){&view_deleted, here.scope,
-                                   .id = is_missing && !here.is_prefix ? here.id : BYTES_EMPTY});
+    return keys_shows_past((const struct keys_view *)view) ? "bring back" : "revert";
 }
 
 static const struct binding bindings[] = {
@@ -628,10 +641,11 @@ static const struct binding bindings[] = {
     {{'b'},
      "b",
      "revert",
-     "restore an earlier value of the key; shows the diff and asks first",
-     BINDING_BOTTOM | BINDING_CHANGES,
+     "restore an earlier value; after @, bring back a deleted key or prefix. Asks first",
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_RESTORES,
      .run = keys_revert,
-     .why_not = keys_why_no_value},
+     .why_not = keys_why_not_revert,
+     .relabel = revert_label},
     {{INPUT_ENTER},
      "Enter",
      "open",
@@ -651,7 +665,8 @@ static const struct binding bindings[] = {
      "watch",
      "watch changes to the key, or to all keys with the prefix",
      BINDING_BOTTOM | BINDING_ROW,
-     .run = run_watch},
+     .run = run_watch,
+     .why_not = app_why_not_watch},
     {{' ', INPUT_INSERT},
      "Space",
      "mark",
@@ -672,12 +687,6 @@ static const struct binding bindings[] = {
      "show only the keys with one prefix (empty: all)",
      BINDING_BOTTOM | BINDING_ANYWHERE,
      .run = run_open_prefix},
-    {{'X'},
-     "X",
-     "deleted",
-     "list the deleted keys, to restore one (bring back)",
-     BINDING_BOTTOM | BINDING_ANYWHERE,
-     .run = run_deleted},
     {{'l'}, "l", "lease", "go to the key's lease", BINDING_BOTTOM, .run = run_lease, .why_not = why_no_lease},
     {{INPUT_F(5), INPUT_CONTROL('R')},
      "F5 ^R",
@@ -808,13 +817,17 @@ static const char *keys_filter_text(const struct view *view)
 static bool keys_next_request(struct view *view, struct key_request *request)
 {
     struct keys_view *keys = keys_of(view);
-    if (!app_model(keys->view.app)->access.is_known) return false;
+    if (!app_present(keys->view.app)->access.is_known) return false;
+    keys_follow_cursor(keys);
     follow_access(keys);
     enum source source = deletion_next(&keys->deletion, request)   ? FROM_DELETION
                          : key_detail_next(&keys->detail, request) ? FROM_DETAIL
                                                                    : FROM_TREE;
     if (source == FROM_TREE && !keyspace_next(keys->keyspace, request)) source = FROM_LEASES;
-    if (source == FROM_LEASES && !lease_times_next(&keys->leases, lease_clock(keys), request)) return false;
+    if (source == FROM_LEASES && !lease_times_next(&keys->leases, lease_clock(keys), request))
+        source = FROM_CHANGES;
+    if (source == FROM_CHANGES && !key_changes_next(&keys->changes, &app_present(view->app)->access, request))
+        return false;
     request->id = request->id * SOURCES + source;
     return true;
 }
@@ -839,6 +852,7 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
     if (source == FROM_DELETION) keys_handle_count(keys, &own);
     if (source == FROM_DETAIL) take_detail(keys, &own);
     if (source == FROM_LEASES) lease_times_answer(&keys->leases, &own);
+    if (source == FROM_CHANGES) key_changes_answer(&keys->changes, &app_present(view->app)->access, &own);
     if (source != FROM_TREE) return;
     struct kept_row kept = keep_row(keys);
     follow_access(keys);
@@ -846,26 +860,39 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
     restore_row(keys, &kept);
 }
 
+/* A tree of the past stays as it is, and is not read again, so it outlives a compaction. */
+static void follow_changes(struct keys_view *keys, const struct model *model)
+{
+    if (!keys_shows_past(keys)) {
+        reload_tree(keys, model);
+        return;
+    }
+    keys->listed = model->now;
+    keys->listed_revision = model->revision;
+    key_changes_refresh(&keys->changes);
+}
+
 static void keys_tick(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
-    const struct model *model = app_model(app);
+    const struct model *model = app_present(app);
+    keys_follow_cursor(keys);
     bool is_cheap = keyspace_root(keys->keyspace)->count <= FOLLOWED_KEYS_MAX &&
                     keyspace_root(keys->keyspace)->count >= 0 && keyspace_filter(keys->keyspace)[0] == 0;
     if (is_cheap && model->revision != keys->listed_revision && !keyspace_is_busy(keys->keyspace) &&
         model->now - keys->listed >= FOLLOW_SECONDS * SECOND && !keys_picks_version(keys))
-        reload_tree(keys, model);
+        follow_changes(keys, model);
     /* A change starts the history anew, so it must wait while that is being read or a version is being picked. */
     if (!keys_picks_version(keys) && key_detail_completeness(&keys->detail).state != COMPLETENESS_READING)
         key_detail_refresh(&keys->detail);
     struct kept_row kept = keep_row(keys);
-    if (app_model(app)->members_up > 0) keyspace_retry(keys->keyspace);
+    if (app_present(app)->members_up > 0) keyspace_retry(keys->keyspace);
     restore_row(keys, &kept);
 }
 
 static void keys_init(struct view *view, struct app *app)
 {
-    keys_of(view)->keyspace = keyspace_new(&app_model(app)->access);
+    keys_of(view)->keyspace = keyspace_new(&app_present(app)->access);
     keyspace_set_row_writer(keys_of(view)->keyspace, keys_write_row, view);
     keys_of(view)->values = app_values(app);
     view->pane = &keys_of(view)->pane;
@@ -877,6 +904,7 @@ static void keys_deinit(struct view *view)
     keyspace_free(keys->keyspace);
     deletion_clear(&keys->deletion);
     key_detail_deinit(&keys->detail);
+    key_changes_deinit(&keys->changes);
     value_pane_deinit(&keys->lines);
     pane_deinit(&keys->pane);
     buf_deinit(&keys->revealed);
@@ -899,6 +927,7 @@ const struct view_type view_keys = {
               "LEASE LEFT\tthe time until the key's lease ends and deletes it, unless it is renewed\n"
               "TOTAL\tthe bytes of the keys and values, with their history; U shows the parts\n"
               "KEYS\tthe number of keys with the prefix\n"
+              "SINCE THEN\tafter @: what has been added, changed or deleted between then and now\n"
               "a yellow name\tis marked\n",
     .completeness = keys_completeness,
     .init = keys_init,

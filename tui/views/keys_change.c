@@ -57,7 +57,9 @@ const char *keys_why_no_value(const struct view *view)
     if (detail->state == KEY_DETAIL_NONE)
         return keys_why_no_row(view) != NULL ? keys_why_no_row(view)
                                              : "a prefix has no value; Enter opens it";
-    if (detail->state == KEY_DETAIL_GONE) return "this key does not exist; X lists the deleted ones";
+    if (detail->state == KEY_DETAIL_GONE)
+        return detail->revision != 0 ? "this key did not exist then"
+                                     : "this key does not exist; @ goes back in time";
     return detail->state == KEY_DETAIL_WAITING && detail->failure != NULL ? "the key cannot be read" : NULL;
 }
 
@@ -74,6 +76,13 @@ const char *keys_why_not_delete(const struct view *view)
     if (marked > KEYS_MARKED_MAX) return "more rows are marked than one transaction can delete";
     if (marked > 0) return NULL;
     return keys->detail.state == KEY_DETAIL_NONE ? keys_why_no_row(view) : keys_why_no_value(view);
+}
+
+const char *keys_why_not_revert(const struct view *view)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    bool is_past_prefix = keys_shows_past(keys) && keys->detail.state == KEY_DETAIL_NONE;
+    return is_past_prefix ? keys_why_no_row(view) : keys_why_no_value(view);
 }
 
 /* ---- Adding ---- */
@@ -271,28 +280,15 @@ void keys_edit(struct view *view, struct app *app)
 
 /* ---- Reverting ---- */
 
-/* Parses a revision, which may have commas as on the screen. Returns 0 if the text is not a number. */
-static int64_t revision_of(struct bytes text)
-{
-    int64_t revision = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] == ',') continue;
-        if (text.data[i] < '0' || text.data[i] > '9' || revision >= INT64_MAX / 10) return 0;
-        revision = revision * 10 + (text.data[i] - '0');
-    }
-    return revision;
-}
-
 static const char *check_revision(struct bytes answer)
 {
-    return revision_of(answer) > 0 ? NULL : "type one of the revisions in the history";
+    return app_parse_revision(answer) > 0 ? NULL : "type one of the revisions in the history";
 }
 
 static void revert(struct view *view, struct app *app, const char *const *answers)
 {
-    app_command(app, app_format(app, "revert --overwrite --rev=%" PRId64 " -- %s",
-                                revision_of(bytes_from_string(answers[0])),
-                                field_quoted(app, buf_bytes(&keys_of(view)->change_key))));
+    app_restore(app, buf_bytes(&keys_of(view)->change_key), false,
+                app_parse_revision(bytes_from_string(answers[0])));
 }
 
 void keys_revert(struct view *view, struct app *app)
@@ -300,6 +296,14 @@ void keys_revert(struct view *view, struct app *app)
     struct keys_view *keys = keys_of(view);
     struct key_detail *detail = &keys->detail;
     if (keys_defers(keys, 'b')) return;
+    if (keys_shows_past(keys) && detail->state == KEY_DETAIL_NONE) {
+        app_restore(app, key_node_path(keys_selected_node(keys)), true, keys->changes.revision);
+        return;
+    }
+    if (keys_shows_past(keys)) {
+        app_restore(app, buf_bytes(&detail->key), false, key_detail_version(detail, keys->version)->held_at);
+        return;
+    }
 
     struct unit_text before =
         units_grouped(keys->version > 0           ? detail->history[keys->version - 1].mod_revision
@@ -366,6 +370,8 @@ const char *keys_why_not_export(const struct view *view)
 {
     const struct key_node *nodes[KEYS_MARKED_MAX];
     size_t marked = keyspace_marked(((const struct keys_view *)view)->keyspace, nodes, KEYS_MARKED_MAX);
+    if (keys_shows_past((const struct keys_view *)view))
+        return "it exports the present keys; z returns to now";
     if (marked > KEYS_MARKED_MAX) return "too many rows are marked; export their prefix";
     for (size_t i = 0; marked > 1 && i < marked; i++)
         if (nodes[i]->is_directory) return "it takes one prefix, or several keys";

@@ -7,6 +7,7 @@
 #include "tui/app/app.h"
 #include "tui/app/frame.h"
 #include "tui/data/deletion.h"
+#include "tui/data/key_changes.h"
 #include "tui/data/key_detail.h"
 #include "tui/data/key_sizes.h"
 #include "tui/data/keyspace.h"
@@ -15,7 +16,7 @@
 
 enum { KEYS_MARKED_MAX = DELETION_RANGES_MAX };
 
-enum keys_column { KEYS_NAME, KEYS_LEASE, KEYS_SIZE, KEYS_COUNT, KEYS_COLUMNS };
+enum keys_column { KEYS_NAME, KEYS_LEASE, KEYS_SIZE, KEYS_COUNT, KEYS_SINCE, KEYS_COLUMNS };
 
 /* A row to select as soon as it is listed. Until then, no other row is selected. */
 struct keys_wanted {
@@ -31,6 +32,7 @@ struct keys_view {
     struct keyspace *keyspace;
     struct selection rows;
     struct key_detail detail;
+    struct key_changes changes; /* since the revision that the tree shows; that is 0 in the present */
     struct lease_times leases;
     struct value_pane lines;
     bool focus_value, with_history;
@@ -77,6 +79,11 @@ static inline struct keys_view *keys_of(struct view *view)
     return (struct keys_view *)view;
 }
 
+static inline bool keys_shows_past(const struct keys_view *keys)
+{
+    return keys->changes.revision != 0;
+}
+
 /* The selected key or directory; NULL on "more", on an error line, and while a wanted row is not listed. */
 struct key_node *keys_selected_node(const struct keys_view *keys);
 /* Whether the tree has no key or directory. */
@@ -94,6 +101,8 @@ bool keys_defers(struct keys_view *keys, uint32_t key);
 
 /* ---- keys_place.c ---- */
 
+/* Lists the keys anew if the time cursor has moved, and keeps the selection. */
+void keys_follow_cursor(struct keys_view *keys);
 void keys_open_prefix(struct keys_view *keys, struct bytes prefix);
 /* Shows all of the open prefix again, if the tree has been narrowed to a wanted key. */
 void keys_end_narrowing(struct keys_view *keys);
@@ -114,6 +123,7 @@ const char *keys_why_no_row(const struct view *view);
 const char *keys_why_no_value(const struct view *view);
 const char *keys_why_not_edit(const struct view *view);
 const char *keys_why_not_delete(const struct view *view);
+const char *keys_why_not_revert(const struct view *view);
 void keys_add(struct view *view, struct app *app);
 void keys_edit(struct view *view, struct app *app);
 void keys_revert(struct view *view, struct app *app);
@@ -130,6 +140,8 @@ void keys_handle_count(struct keys_view *keys, const struct key_answer *answer);
 /* Widens the columns to fit `height` rows around the selected one, and returns the width that the table
  * needs. */
 int keys_measure_table(struct keys_view *keys, size_t height);
+/* Appends what has happened to the node since the time cursor. */
+void keys_write_since(const struct keys_view *keys, const struct key_node *node, struct buf *out);
 /* Appends the texts of the node's cells; see keyspace_set_row_writer. */
 void keys_write_row(void *keys, const struct key_node *node, struct buf *out);
 void keys_draw_table(const struct keys_view *keys, const struct model *model, struct canvas *canvas);

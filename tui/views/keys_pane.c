@@ -19,6 +19,7 @@ enum {
 int64_t keys_selected_lease(const struct keys_view *keys)
 {
     const struct key_node *node = keys_selected_node(keys);
+    if (keys_shows_past(keys)) return 0; /* only the present state of a lease can be asked for */
     if (keys->detail.state == KEY_DETAIL_THERE) return keys->detail.now.lease;
     return keys->detail.state == KEY_DETAIL_WAITING && node != NULL ? node->lease : 0;
 }
@@ -48,7 +49,8 @@ static void describe_version(struct keys_view *keys, int width)
 {
     struct pane *pane = &keys->pane;
     const struct key_version *now = &keys->detail.now;
-    const struct size_row *size = key_sizes_find(keys_sizes(keys), buf_bytes(&keys->detail.key), false);
+    const struct size_row *size =
+        keys_shows_past(keys) ? NULL : key_sizes_find(keys_sizes(keys), buf_bytes(&keys->detail.key), false);
     const char *format =
         arena_printf(pane->arena, "%s%s %s", keys->with_history ? "history of " : "",
                      buf_string(&keys->lines.label), units_bytes((double)now->value.size).text);
@@ -67,6 +69,20 @@ static void describe_version(struct keys_view *keys, int width)
              stored);
 }
 
+/* Says how a key of the past compares with the present. */
+static void describe_fate(struct keys_view *keys)
+{
+    const struct key_detail *detail = &keys->detail;
+    if (!detail->has_present) return;
+    if (detail->present.version == 0)
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "It has been deleted since.");
+    else if (!key_detail_has_changed(detail))
+        pane_say(&keys->pane, NULL, STYLE_DIM, "It has the same value now.");
+    else if (!keys->with_history)
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "- then, + now (rev %s)",
+                 units_grouped(detail->present.mod_revision).text);
+}
+
 static void describe_key(struct keys_view *keys, int width)
 {
     const struct key_detail *detail = &keys->detail;
@@ -74,14 +90,19 @@ static void describe_key(struct keys_view *keys, int width)
     if (keys_selected_lease(keys) != 0) describe_lease(keys, keys_selected_lease(keys));
     if (detail->failure != NULL && detail->answered != 0)
         pane_say(pane, NULL, STYLE_BAD, "? %s (%s)",
-                 units_age(app_model(pane->app)->now - detail->answered).text, detail->failure);
+                 units_age(app_present(pane->app)->now - detail->answered).text, detail->failure);
     else if (detail->failure != NULL)
         pane_say(pane, NULL, STYLE_BAD, "? (%s)", detail->failure);
+    else if (detail->state == KEY_DETAIL_GONE && keys_shows_past(keys))
+        pane_say(pane, NULL, STYLE_WARNING, "This key did not exist then.");
     else if (detail->state == KEY_DETAIL_GONE)
-        pane_say(pane, NULL, STYLE_WARNING, "This key does not exist now. X lists the deleted keys.");
+        pane_say(pane, NULL, STYLE_WARNING,
+                 "This key does not exist now. @ goes back in time; w lists its changes.");
     else if (detail->state == KEY_DETAIL_WAITING)
         pane_say(pane, NULL, STYLE_DIM, "?");
-    if (detail->state == KEY_DETAIL_THERE) describe_version(keys, width);
+    if (detail->state != KEY_DETAIL_THERE) return;
+    describe_version(keys, width);
+    describe_fate(keys);
 }
 
 static void describe_directory(struct keys_view *keys, const struct key_node *node, bool is_beside)
@@ -89,7 +110,12 @@ static void describe_directory(struct keys_view *keys, const struct key_node *no
     pane_say(&keys->pane, NULL, STYLE_DIM, "%s %s with this prefix; Enter %s it, o shows only this",
              node->count < 0 ? "?" : units_grouped(node->count).text, node->count == 1 ? "key" : "keys",
              node->is_open ? "closes" : "opens");
-    if (app_can_show(keys->view.app, &view_sizes))
+    struct buf since = {0};
+    keys_write_since(keys, node, &since);
+    if (since.size > 0) pane_say(&keys->pane, NULL, STYLE_WARNING, "since then: %s", buf_string(&since));
+    buf_deinit(&since);
+
+    if (!keys_shows_past(keys) && app_can_show(keys->view.app, &view_sizes))
         view_sizes_describe(keys_sizes(keys), key_node_path(node),
                             is_beside ? LARGEST_ENTRIES_BESIDE : LARGEST_ENTRIES_BELOW, &keys->pane);
 }
@@ -100,7 +126,8 @@ static void describe_absence(struct keys_view *keys)
     if (!keys->wanted.is_missing)
         pane_say(&keys->pane, NULL, STYLE_DIM, "The keys are still being read.");
     else if (keys->wanted.is_directory)
-        pane_say(&keys->pane, NULL, STYLE_WARNING, "It is not in the tree now.");
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "It is not in the tree %s.",
+                 keys_shows_past(keys) ? "of that time" : "now");
     else
         pane_say(&keys->pane, NULL, STYLE_WARNING, "This user may not read this key.");
 }

@@ -49,6 +49,26 @@ void keys_want(struct keys_view *keys, struct bytes path, bool is_directory, boo
     keys->wanted = wanted;
 }
 
+void keys_follow_cursor(struct keys_view *keys)
+{
+    int64_t revision = app_cursor_revision(keys->view.app);
+    if (revision == keys->changes.revision) return;
+
+    const struct key_node *node = keys_selected_node(keys);
+    if (node != NULL)
+        keys_want(keys, key_node_path(node), node->is_directory, keyspace_filter(keys->keyspace)[0] == 0);
+    keys->wanted.is_missing = false;
+    keys->wanted.rows_before = keyspace_row_count(keys->keyspace);
+    keys->restored_top = keys->rows.top;
+    keys->early_key = INPUT_NONE;
+    memset(keys->widths, 0, sizeof(keys->widths));
+    deletion_clear(&keys->deletion);
+
+    keyspace_set_revision(keys->keyspace, revision);
+    key_detail_set_revision(&keys->detail, revision);
+    key_changes_reset(&keys->changes, revision);
+}
+
 /* Gives up loading towards the wanted row, because too many rows come before it. If allowed, makes the wanted
  * path the tree's root instead; otherwise stops waiting for the row. */
 static void stop_loading(struct keys_view *keys)

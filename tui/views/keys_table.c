@@ -17,7 +17,7 @@ enum {
     NUMBER_WIDTH = 5,
 };
 
-static const char *const titles[KEYS_COLUMNS] = {"KEY", "LEASE LEFT", "TOTAL", "KEYS"};
+static const char *const titles[KEYS_COLUMNS] = {"KEY", "LEASE LEFT", "TOTAL", "KEYS", "SINCE THEN"};
 
 /* ---- Cells ---- */
 
@@ -44,11 +44,24 @@ static void write_lease(const struct keys_view *keys, int64_t lease, struct cell
         cell_unknown(cell);
 }
 
+void keys_write_since(const struct keys_view *keys, const struct key_node *node, struct buf *out)
+{
+    const struct key_change *change =
+        key_changes_find(&keys->changes, key_node_path(node), node->is_directory);
+    if (change != NULL) key_change_write(change, node->count, out);
+}
+
 /* Fills a cell of any column but the name. */
 static void read_cell(const struct keys_view *keys, const struct key_node *node, enum keys_column column,
                       struct cell *cell)
 {
     buf_clear(&cell->text);
+    if (column == KEYS_SINCE) {
+        cell->style = STYLE_WARNING;
+        keys_write_since(keys, node, &cell->text);
+    }
+    /* Sizes and the time that leases have left are known only for the present. */
+    if (keys_shows_past(keys) && column != KEYS_COUNT) return;
     if (column == KEYS_LEASE && node->lease != 0) write_lease(keys, node->lease, cell);
     if (column == KEYS_COUNT && node->is_directory)
         cell_text(cell, STYLE_DIM, "%s", node->count >= 0 ? units_count((double)node->count).text : "?");
@@ -107,7 +120,7 @@ int keys_measure_table(struct keys_view *keys, size_t height)
 static void fit_columns(const struct keys_view *keys, const struct short_names *names,
                         int widths[KEYS_COLUMNS])
 {
-    static const enum keys_column dispensable[] = {KEYS_SIZE, KEYS_COUNT, KEYS_LEASE};
+    static const enum keys_column dispensable[] = {KEYS_SIZE, KEYS_COUNT, KEYS_LEASE, KEYS_SINCE};
     /* wider than most names, so that the other columns seldom move when a directory opens */
     enum { PREFERRED_NAME_WIDTH = 32 };
     int room = keys->frame.table.width, shared = short_names_width(names) - short_names_least_width(names);
@@ -129,8 +142,11 @@ static void draw_numbers(const struct keys_view *keys, const struct key_node *no
     for (enum keys_column column = KEYS_NAME + 1; column < KEYS_COLUMNS; column++) {
         if (widths[column] == 0) continue;
         if (node != NULL) read_cell(keys, node, column, &cell);
-        canvas_right(canvas, x, area.y, widths[column], cell.style,
-                     node != NULL ? buf_string(&cell.text) : titles[column]);
+        const char *text = node != NULL ? buf_string(&cell.text) : titles[column];
+        if (column == KEYS_SINCE)
+            canvas_left(canvas, x, area.y, widths[column], cell.style, text);
+        else
+            canvas_right(canvas, x, area.y, widths[column], cell.style, text);
         if (column == KEYS_COUNT && node != NULL && node->is_directory)
             canvas_live(canvas, x, area.y, widths[column]);
         x += widths[column] + GAP;
@@ -209,6 +225,7 @@ static void draw_no_rows(const struct keys_view *keys, const struct model *model
     if (prefix.size > 0)
         none = keys->is_prefix_given ? "no key has that prefix; o chooses another"
                                      : "no key has that prefix; Esc shows all";
+    if (keys_shows_past(keys)) none = "there were no keys here at that time";
     if (access_to_prefix(&model->access, prefix) != ACCESS_TO_ALL)
         none = "no keys in the ranges that you may read";
     if (keyspace_filter(keys->keyspace)[0] != 0) none = "no name matches; = searches values";
@@ -229,6 +246,11 @@ static void write_remark(const struct keys_view *keys, struct buf *out)
     buf_printf(out, "%s %s", count < 0 ? "?" : units_grouped(count).text, count == 1 ? "key" : "keys");
     if (searches && keyspace_completeness(keyspace, 0, 0).state != COMPLETENESS_COMPLETE)
         buf_append_string(out, " so far");
+
+    struct buf since = {0};
+    if (!searches) keys_write_since(keys, keyspace_root(keyspace), &since);
+    if (since.size > 0) buf_printf(out, "; since: %s", buf_string(&since));
+    buf_deinit(&since);
 }
 
 void keys_draw_table(const struct keys_view *keys, const struct model *model, struct canvas *canvas)
@@ -240,6 +262,10 @@ void keys_draw_table(const struct keys_view *keys, const struct model *model, st
     char at_right[64] = "";
     buf_append_string(&title, prefix.size > 0 ? "keys under " : "all keys");
     if (prefix.size > 0) value_format_line(prefix, &title);
+    if (keys_shows_past(keys)) {
+        buf_printf(&title, " at %s", app_cursor_text(keys->view.app).text);
+        revision = keys->changes.revision;
+    }
     write_remark(keys, &remark);
     if (revision > 0) snprintf(at_right, sizeof(at_right), "rev %s", units_grouped(revision).text);
     frame_draw(&keys->frame, &keys->view, canvas, buf_string(&title), buf_string(&remark), at_right);

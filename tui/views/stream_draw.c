@@ -8,6 +8,7 @@
 #include "tui/screen/bar.h"
 #include "tui/views/stream_value.h"
 #include "tui/views/text_box.h"
+#include "tui/views/value_viewer.h"
 #include "tui/views/watchers.h"
 
 #include <inttypes.h>
@@ -137,7 +138,9 @@ static void describe_change(const struct stream_event *event, const struct glyph
         pane_remark(pane, "version %" PRId64 ", %s", event->after.version, stream_event_size(event).text);
 
     if (!stream_event_is_put(event))
-        pane_link(pane, "deleted", place_of_deletion(buf_bytes(&event->key)), "see it, or bring it back");
+        pane_link(pane, "deleted",
+                  place_of_version(buf_bytes(&event->key), event->at.revision - 1, pane->arena),
+                  "see it, or bring it back");
     pane_key(pane, "key", buf_bytes(&event->key));
     if (event->kind == STREAM_LEASE_ENDED || event->kind == STREAM_GONE)
         pane_say(pane, "lease", STYLE_NORMAL, "%016" PRIx64 ", which has ended%s", (uint64_t)event->lease,

@@ -129,8 +129,7 @@ static void add_lease(struct transaction *transaction, struct bytes id)
 static bool is_subject(struct place place)
 {
     if (place.view == &view_keys) return place.id.size > 0 || place.scope.size > 0;
-    bool names_key = place.view == &view_value || place.view == &view_deleted;
-    return (names_key || place.view == &view_leases) && place.id.size > 0;
+    return (place.view == &view_value || place.view == &view_leases) && place.id.size > 0;
 }
 
 static void add_subject(struct transaction *transaction, struct place place)

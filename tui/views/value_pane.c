@@ -80,18 +80,24 @@ static void make_value(struct value_pane *pane, const struct key_detail *detail,
     value_write_label(value, &pane->label);
     pane->is_masked = value_is_masked(value);
     pane->is_object = value_form(value) == VALUE_KUBERNETES;
-    if (!detail->with_history) value_paint(&pane->box.text, value, look->columns);
+    if (!detail->with_history && key_detail_has_changed(detail))
+        value_paint_diff(&pane->box.text, buf_bytes(&detail->key), buf_bytes(&detail->now.value),
+                         buf_bytes(&detail->present.value), look);
+    else if (!detail->with_history)
+        value_paint(&pane->box.text, value, look->columns);
     value_free(value);
 }
 
 void value_pane_update(struct value_pane *pane, const struct key_detail *detail,
                        const struct value_look *look)
 {
+    int64_t compared_revision = key_detail_has_changed(detail) ? detail->present.mod_revision : 0;
     bool same_page = bytes_equal(buf_bytes(&pane->built_from.key), buf_bytes(&detail->key)) &&
                      pane->built_from.with_history == detail->with_history;
     bool same_value = same_page && pane->built_from.state == detail->state &&
                       value_look_equal(&pane->built_from.look, look) &&
                       pane->built_from.revision == detail->now.mod_revision &&
+                      pane->built_from.compared_revision == compared_revision &&
                       pane->built_from.timed_at == detail->timed_at &&
                       pane->built_from.versions <= detail->history_count;
     if (same_value && pane->built_from.versions == detail->history_count &&
@@ -111,6 +117,7 @@ void value_pane_update(struct value_pane *pane, const struct key_detail *detail,
     pane->built_from.state = detail->state;
     pane->built_from.revision = detail->now.mod_revision;
     pane->built_from.timed_at = detail->timed_at;
+    pane->built_from.compared_revision = compared_revision;
     pane->built_from.look = *look;
     pane->built_from.with_history = detail->with_history;
     pane->built_from.versions = detail->history_count;

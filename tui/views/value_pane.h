@@ -17,6 +17,7 @@ struct value_pane {
     bool is_masked, is_object;
     struct {
         int64_t revision, timed_at;
+        int64_t compared_revision; /* of the present version, if the text is a diff to it; otherwise 0 */
         struct value_look look;
         size_t versions;
         bool with_history;

@@ -17,7 +17,8 @@
 struct viewer {
     struct view view;
     struct version_cursor cursor;
-    bool follows_own_changes;
+    bool follows_own_changes; /* it shows the value at the time cursor, not a chosen version */
+    int64_t cursor_revision;  /* of the time cursor, when the viewer last followed it */
     struct value_look look;
     bool shows_diff, cuts_lines, is_revealed;
 
@@ -62,12 +63,27 @@ static struct place where(const struct view *view)
                             viewer->follows_own_changes ? 0 : revision_shown(viewer), app_scratch(view->app));
 }
 
+/* Opens the key at `revision` or, if that is 0, at the time cursor. */
+static void open_key(struct viewer *viewer, struct bytes key, int64_t revision,
+                     const struct key_version *shown, const struct key_version *before)
+{
+    viewer->cursor_revision = app_cursor_revision(viewer->view.app);
+    viewer->follows_own_changes = revision == 0;
+    version_cursor_open(&viewer->cursor, key, revision != 0 ? revision : viewer->cursor_revision, shown,
+                        before);
+}
+
+static void follow_time_cursor(struct viewer *viewer)
+{
+    if (viewer->cursor_revision != app_cursor_revision(viewer->view.app))
+        open_key(viewer, buf_bytes(&viewer->cursor.key), 0, NULL, NULL);
+}
+
 static void go(struct view *view, struct app *app, struct place place)
 {
     struct viewer *viewer = viewer_of(view);
     int64_t revision = strtoll(arena_string(app_scratch(app), place.scope), NULL, 10);
-    version_cursor_open(&viewer->cursor, place.id, revision, NULL, NULL);
-    viewer->follows_own_changes = revision == 0;
+    open_key(viewer, place.id, revision, NULL, NULL);
     viewer->look.options = app_values(app);
     viewer->is_revealed = viewer->shows_diff = false;
     viewer->is_search_new = true;
@@ -79,7 +95,7 @@ void value_viewer_open(struct app *app, const struct viewer_start *start)
 {
     struct viewer *viewer = viewer_of(app_view(app, &view_value));
     app_follow(app, place_of_version(start->key, start->revision, app_scratch(app)));
-    version_cursor_open(&viewer->cursor, start->key, start->revision, start->shown, start->before);
+    open_key(viewer, start->key, start->revision, start->shown, start->before);
     view_set_filter(&viewer->view, start->search != NULL ? start->search : "");
     viewer->look.options = start->values;
     viewer->is_revealed = start->values.shows_secrets && !app_values(app).shows_secrets;
@@ -216,6 +232,7 @@ static void layout(struct view *view, const struct model *model, int width, int 
     struct viewer *viewer = viewer_of(view);
     struct text_box *box = &viewer->box;
     (void)model;
+    follow_time_cursor(viewer);
     view->tells_completeness = true;
     viewer->look.glyphs = app_glyphs(view->app);
     viewer->panel = (struct panel){0, FRAME_TOP, width, MAX(height - FRAME_TOP, 0)};
@@ -325,11 +342,13 @@ static void draw(const struct view *view, const struct model *model, struct canv
     const struct viewer *viewer = (const struct viewer *)view;
     struct panel inside = panel_inside(viewer->panel);
     struct buf place = {0};
+    (void)model;
     if (inside.height == 0) return;
     panel_draw(canvas, viewer->panel, STYLE_TITLE, "");
     draw_title(viewer, canvas);
 
-    if (viewer->cursor.shown_state == VERSION_KNOWN) write_history_position(viewer, model->wall, &place);
+    if (viewer->cursor.shown_state == VERSION_KNOWN)
+        write_history_position(viewer, app_present(view->app)->wall, &place);
     canvas_fill(canvas, inside.x, inside.y, inside.width, STYLE_BORDER, canvas->glyphs->horizontal);
     canvas_put(canvas, inside.x - 1, inside.y, inside.width + 2, STYLE_NORMAL, buf_bytes(&place));
     buf_deinit(&place);
@@ -545,8 +564,7 @@ static void run_reload(struct view *view, struct app *app)
 {
     struct viewer *viewer = viewer_of(view);
     (void)app;
-    if (viewer->follows_own_changes)
-        version_cursor_open(&viewer->cursor, buf_bytes(&viewer->cursor.key), 0, NULL, NULL);
+    if (viewer->follows_own_changes) open_key(viewer, buf_bytes(&viewer->cursor.key), 0, NULL, NULL);
     version_cursor_refresh(&viewer->cursor);
 }
 
@@ -576,14 +594,13 @@ static void run_revert(struct view *view, struct app *app)
 {
     struct viewer *viewer = viewer_of(view);
     const struct version_cursor *cursor = &viewer->cursor;
-    if (cursor->shown.version > 0 && version_cursor_is_newest(cursor)) {
+    if (viewer->cursor_revision == 0 && cursor->shown.version > 0 && version_cursor_is_newest(cursor)) {
         forward_key_to_keys_view(viewer, app, 'b');
         return;
     }
 
     int64_t revision = cursor->shown.version > 0 ? cursor->shown.held_at : cursor->shown.mod_revision - 1;
-    const char *key = app_word(app, buf_bytes(&cursor->key));
-    app_command(app, app_format(app, "revert --overwrite --rev=%" PRId64 " -- %s", revision, key));
+    app_restore(app, buf_bytes(&cursor->key), false, revision);
 }
 
 static const struct binding bindings[] = {
@@ -630,7 +647,7 @@ static const struct binding bindings[] = {
      "b",
      "revert",
      "restore this version; shows the diff and asks first",
-     BINDING_BOTTOM | BINDING_CHANGES,
+     BINDING_BOTTOM | BINDING_CHANGES | BINDING_RESTORES,
      .run = run_revert,
      .why_not = why_no_version},
     {{'\\', INPUT_CONTROL('W')},
@@ -662,7 +679,7 @@ static const struct binding bindings[] = {
      0,
      .run = run_fold,
      .why_not = why_not_fold},
-    {{'w'}, "w", "watch", "watch changes to the key", 0, .run = run_watch},
+    {{'w'}, "w", "watch", "watch changes to the key", 0, .run = run_watch, .why_not = app_why_not_watch},
     {{'h'},
      "h",
      "history",

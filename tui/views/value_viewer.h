@@ -8,7 +8,7 @@
 /* What the viewer shows when it opens. value_viewer_open copies all of it. */
 struct viewer_start {
     struct bytes key;
-    int64_t revision;                         /* 0: the current value, reloaded when the user changes it */
+    int64_t revision; /* 0: the value at the time cursor, reloaded when the user changes it */
     const struct key_version *shown, *before; /* the version to show, and its predecessor; NULL: fetch them */
     bool shows_diff;
     const char *search; /* the text to search for, or NULL */

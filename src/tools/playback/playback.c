@@ -50,6 +50,7 @@ struct playback {
     struct player *players;
     size_t count;
     int64_t tick;
+    const struct playback_witness *witness; /* or NULL */
 };
 
 #define EACH_PLAYER(player, playback)                                                                        \
@@ -240,6 +241,19 @@ static void feed_reports(struct playback *playback, struct model_member *member)
     member->report = member->last_report;
 }
 
+/* Feeds the status that the witness saw. Returns false if there is none. */
+static bool feed_witnessed_status(struct playback *playback, struct model_member *member)
+{
+    const struct playback_witness *witness = playback->witness;
+    Etcdserverpb__StatusResponse *status =
+        witness == NULL ? NULL : witness->status_at(witness->context, member->id, playback->tick);
+    if (status == NULL) return false;
+    member->is_unseen = false;
+    model_apply_status(playback->model, member->serial, status, 0, playback->tick);
+    protobuf_c_message_free_unpacked(&status->base, NULL);
+    return true;
+}
+
 static void feed_status_and_metrics(struct playback *playback, struct model_member *member,
                                     const Cetcdpb__FlightSample *ahead)
 {
@@ -247,8 +261,9 @@ static void feed_status_and_metrics(struct playback *playback, struct model_memb
     struct player *player = player_of(playback, member);
     const struct model_failure failure = failure_of(playback, member, player);
     if (player == NULL || ahead == NULL || failure.why != NULL) {
-        model_fail_status(model, member->serial, failure);
         model_fail_metrics(model, member->serial, failure);
+        if (!member->is_unseen || !feed_witnessed_status(playback, member))
+            model_fail_status(model, member->serial, failure);
         return;
     }
 
@@ -418,9 +433,11 @@ static void show_peaks(struct model *model)
 }
 
 static struct model *play_until(struct recorder_data *recorders, int64_t last, int64_t step,
-                                const struct model_intent *intent, int judged_steps)
+                                const struct model_intent *intent, const struct playback_witness *witness,
+                                int judged_steps)
 {
     struct playback playback = playback_of(recorders, SECOND, intent);
+    playback.witness = witness;
     for (int64_t left = RING_SIZE; left >= 0; left--) {
         int64_t tick = last - left * step;
         if (!advance(&playback, tick) && playback.model->generation == 0 && left > 0) continue;
@@ -432,11 +449,18 @@ static struct model *play_until(struct recorder_data *recorders, int64_t last, i
     return playback.model;
 }
 
+struct model *playback_at_with_witness(struct recorder_data *recorders, int64_t wall, int64_t step,
+                                       const struct model_intent *intent,
+                                       const struct playback_witness *witness)
+{
+    return play_until(recorders, clamp_int64(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
+                      witness, JUDGED_STEPS);
+}
+
 struct model *playback_at(struct recorder_data *recorders, int64_t wall, int64_t step,
                           const struct model_intent *intent)
 {
-    return play_until(recorders, clamp_int64(wall, 0, TIME_MAX) / SECOND * SECOND + TICK_DELAY, step, intent,
-                      JUDGED_STEPS);
+    return playback_at_with_witness(recorders, wall, step, intent, NULL);
 }
 
 /* ---- Filling a live model's charts with recorded values ---- */
@@ -479,7 +503,7 @@ static void fill_model(struct model *to, const struct model *from)
 
 void playback_fill_charts(struct recorder_data *recorders, struct model *model)
 {
-    struct model *recorded = play_until(recorders, model->wall, model->interval, NULL, 0);
+    struct model *recorded = play_until(recorders, model->wall, model->interval, NULL, NULL, 0);
     if (recorded->cluster_id == model->cluster_id) fill_model(model, recorded);
     model_free(recorded);
 }

@@ -32,4 +32,17 @@ void playback_fill_charts(struct recorder_data *recorders, struct model *model);
  * minute. */
 bool playback_has_seconds(struct recorder_data *recorders, int64_t wall);
 
+/* A second source for the members that have no recording: somebody who was watching at the time. */
+struct playback_witness {
+    const void *context;
+    /* Returns the member's status at `wall`, unpacked with the default allocator, or NULL. The caller frees it. */
+    Etcdserverpb__StatusResponse *(*status_at)(const void *context, uint64_t member_id, int64_t wall);
+};
+
+/* Like playback_at, but asks the witness about each member that would be unseen. */
+struct model *playback_at_with_witness(struct recorder_data *recorders, int64_t wall, int64_t step,
+                                       const struct model_intent *intent,
+                                       const struct playback_witness *witness)
+    __attribute__((returns_nonnull, warn_unused_result));
+
 #endif
