@@ -31,7 +31,7 @@ def test_it_opens_with_full_charts_and_one_key_goes_back(etcdtop, member):
 
     top.send(":put k third", ENTER).wait("a command is not available in the past")
     top.send(":keys", ENTER).wait(f"all keys at {clock(then - 1)}", "- first", "+ second", "changed at rev 3")
-    top.send(":sizes", ENTER).wait("PAST", "This view has no past", "3 keys")
+    top.send(":du", ENTER).wait("PAST", "This view has no past", "3 keys")
     top.send("6", "a").wait("add is not available in the past")
     top.send("@", "3d", ENTER).wait("the records begin only at")
     top.send("1", "z").wait("rev 3", absent=("PAST",))
@@ -48,7 +48,7 @@ def test_the_cursor_keeps_the_key_and_brings_a_prefix_back(etcdtop, sandbox, rel
     member.ctl("del", "--prefix", "/jobs/")
     top = etcdtop(on=member.address)
     top.wait("leader m1")
-    top.send(":keys", ENTER).wait("▸▹ /config/")
+    top.send(":keys", ENTER).wait("▸▸ /config/")
     top.send(ENTER).wait("limit")
     top.send("j").wait("eight")
 

@@ -120,12 +120,7 @@ static void check_window(const struct history_store *store, const struct stream 
 static void use_stream(struct history_store *store, struct stream *stream, const struct choice **filter)
 {
     struct stream_window *window = &stream->window;
-    uint64_t action = rng_below(&store->rng, 13);
-    if (action == 12) {
-        bool is_now = rng_chance(&store->rng, 1, 3);
-        tree->cursor = is_now ? 0 : 1 + (int64_t)rng_below(&store->rng, (uint64_t)store->revision);
-        keyspace_set_revision(tree->keyspace, tree->cursor);
-    }
+    uint64_t action = rng_below(&store->rng, 12);
     if (action < 5)
         stream_window_move(window, (long)rng_below(&store->rng, 3000) / (action < 2 ? 100 : 1) *
                                        (action % 2 ? 1 : -1));
@@ -319,7 +314,12 @@ static void use_tree(struct tree *tree)
 {
     struct history_store *store = tree->store;
     size_t rows = keyspace_row_count(tree->keyspace);
-    uint64_t action = rng_below(&store->rng, 12);
+    uint64_t action = rng_below(&store->rng, 13);
+    if (action == 12) {
+        bool is_now = rng_chance(&store->rng, 1, 3);
+        tree->cursor = is_now ? 0 : 1 + (int64_t)rng_below(&store->rng, (uint64_t)store->revision);
+        keyspace_set_revision(tree->keyspace, tree->cursor);
+    }
     if (action == 0) history_store_write(store);
     if (action == 1) history_store_limit(store);
     if (action == 1 || action == 2) keyspace_reload(tree->keyspace);

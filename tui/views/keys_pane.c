@@ -75,11 +75,11 @@ static void describe_fate(struct keys_view *keys)
     const struct key_detail *detail = &keys->detail;
     if (!detail->has_present) return;
     if (detail->present.version == 0)
-        pane_say(&keys->pane, NULL, STYLE_WARNING, "It has been deleted since.");
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "It has been deleted since; b brings it back.");
     else if (!key_detail_has_changed(detail))
         pane_say(&keys->pane, NULL, STYLE_DIM, "It has the same value now.");
     else if (!keys->with_history)
-        pane_say(&keys->pane, NULL, STYLE_WARNING, "- then, + now (rev %s)",
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "- then, + now (rev %s); b brings the old value back",
                  units_grouped(detail->present.mod_revision).text);
 }
 
@@ -112,7 +112,9 @@ static void describe_directory(struct keys_view *keys, const struct key_node *no
              node->is_open ? "closes" : "opens");
     struct buf since = {0};
     keys_write_since(keys, node, &since);
-    if (since.size > 0) pane_say(&keys->pane, NULL, STYLE_WARNING, "since then: %s", buf_string(&since));
+    if (since.size > 0)
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "since then: %s; b brings the old keys back",
+                 buf_string(&since));
     buf_deinit(&since);
 
     if (!keys_shows_past(keys) && app_can_show(keys->view.app, &view_sizes))
