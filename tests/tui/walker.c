@@ -713,7 +713,7 @@ static void check_cursor(struct arena *arena)
     visited[index_of(view()->type)] = true;
     if (app_opened_view(app) != opened) fault("@ leaves %s", opened->name);
     if (app_reads_history(opened) && !bytes_equal(app_place(app).id, place.id))
-        fault("@ loses the selection");
+        fault("@ loses the selection of %.*s", (int)place.id.size, place.id.data);
     check_footer();
     check_other_keys();
     const struct binding *bindings[APP_BINDINGS_MAX];

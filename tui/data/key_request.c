@@ -27,7 +27,7 @@ struct key_request key_request_times(uint64_t id, Cetcdpb__RevisionTimesRequest 
 struct completeness key_answer_failure(const struct key_answer *answer)
 {
     if (answer->is_compacted)
-        return completeness_stopped(":revert KEY --from BACKUP has older keys", "this revision is compacted");
+        return completeness_stopped("etcdtop --from BACKUP has older ones", "this revision is compacted");
     return answer->is_refused ? completeness_refused("%s", answer->error)
                               : completeness_stopped(COMPLETENESS_RETRY, "%s", answer->error);
 }

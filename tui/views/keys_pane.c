@@ -127,6 +127,8 @@ static void describe_absence(struct keys_view *keys)
 {
     if (!keys->wanted.is_missing)
         pane_say(&keys->pane, NULL, STYLE_DIM, "The keys are still being read.");
+    else if (keyspace_root(keys->keyspace)->failure != NULL)
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "The keys cannot be read.");
     else if (keys->wanted.is_directory)
         pane_say(&keys->pane, NULL, STYLE_WARNING, "It is not in the tree %s.",
                  keys_shows_past(keys) ? "of that time" : "now");
