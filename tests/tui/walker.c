@@ -707,6 +707,7 @@ static void check_cursor(struct arena *arena)
 {
     const struct view_type *opened = view()->type;
     if (opened->on_typed_key != NULL) return; /* @ is text there */
+    settle();
     const struct place place = place_copy(app_place(app), arena);
     move_cursor(arena_printf(arena, "@%lld", (long long)app->present->revision), true);
 
