@@ -144,17 +144,23 @@ static bool has_earlier_answers(const void *context)
     return pending_count == 0 || pending[0].round == round_now;
 }
 
-/* Waits for a refresh and for the view's answers. Some requests are only sent when another has been answered. */
-static void settle(void)
+/* Waits for the view's answers. Some requests are only sent when another has been answered. */
+static void await_answers(void)
 {
     enum { ROUNDS = 3 };
-    for (int64_t ticked = app->ticked; app->ticked == ticked;) run_for(5 * MILLISECOND);
     for (int i = 0; i < ROUNDS; i++) {
         frontend->terminal.handler.draw(frontend);
         round_now++;
         if (!await(has_earlier_answers, NULL)) fault("a request gets no answer");
     }
     if (!await(is_read, NULL)) fault("it is read for ever");
+}
+
+/* Waits for a refresh, and then for the view's answers. */
+static void settle(void)
+{
+    for (int64_t ticked = app->ticked; app->ticked == ticked;) run_for(5 * MILLISECOND);
+    await_answers();
 }
 
 static bool is_at(const void *context)
@@ -758,6 +764,7 @@ static void walk_view(void)
     for (bool has_moved = true; has_moved && rows < ROWS_MAX; rows++) {
         settle();
         check_row(rows == 0, arena);
+        await_answers(); /* after a filter, the next row may not be listed yet */
         struct place before = place_copy(app_place(app), arena);
         if (before.id.size == 0) break;
         press(INPUT_DOWN);
