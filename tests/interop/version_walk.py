@@ -12,7 +12,7 @@ from harness.waiting import wait_for
 
 ETCD = {4: ETCD34, 5: ETCD35, 6: ETCD36, 7: ETCD37}  # by minor version
 FLAGS = "--bcrypt-cost=4", "--strict-reconfig-check=false", "--pre-vote=true"
-VIEWS = "triage", "keys", "sizes", "clients", "raft", "watches", "leases", "members", "database", "metrics", "users"
+VIEWS = "triage", "keys", "du", "clients", "raft", "watchers", "leases", "members", "database", "metrics", "users"
 
 
 def versions(member):

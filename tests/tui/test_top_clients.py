@@ -130,7 +130,7 @@ def test_a_rule_is_made_for_a_client_or_a_prefix_and_removed(etcdtop, member):
     top.send(":rules\r").wait("throttle address:127.0.0.77", "0 refused")
     top.send("x").wait("rule remove throttle-")
     top.send("\r").wait("no rules")
-    top.send("]").wait("Put /reports/")
+    top.send("5]").wait("Put /reports/")
     top.send("/reports\r", "Q").wait("rule throttle prefix:/reports/ --requests=1")
 
 

@@ -32,7 +32,7 @@ def test_the_tab_opens_on_events_and_each_leads_to_its_key_and_lease(etcdtop, sa
     top.send("q").wait(like("▸.*put +/app/limits"), "/app/later", "End follows")
     top.send(TAB, "j", ENTER).wait(like(f"▸.* {lease:016x}"))
     top.send("q", ESCAPE).wait(like("▸.*put +/app/limits"))
-    top.send("4").wait("WATCHERS", "none is behind")
+    top.send("4]").wait("WATCHERS", "none is behind")
 
 
 def test_a_deletion_leads_to_the_deleted_key_and_to_no_other(etcdtop, member):

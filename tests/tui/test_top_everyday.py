@@ -117,7 +117,7 @@ def test_a_lease_is_granted_and_gets_keys(etcdtop, server):
     top = etcdtop("-d", "10s")  # what is made shows without a refresh
     top.wait("rev ")
     top.send(":grant lease", ENTER, "soon", ENTER).wait("not a duration")
-    top.send(CLEAR, "1h", ENTER).wait("granted with TTL(3600s)", like(r"▸\w+ +(59|60)m"))
+    top.send(CLEAR, "1h", ENTER).wait("granted with TTL(3600s)", like(r"▸\S+ \(etcdtop\S+ +(59|60)m"))
     top.send("+", "new", ENTER).wait("value:")
     top.send("v", ENTER).wait("→ new")
     top.send("+", "old", ENTER).wait("Delete it when this lease expires?")

@@ -44,7 +44,7 @@ def test_the_members_urls_are_never_cut(etcdtop, sandbox):
     top.send("6").wait("not started", member.endpoint, member.peer_url, "version")
     top.send("j").wait(url)
     top.resize(240, 36)
-    top.send("k").wait("PEER", url, member.endpoint)
+    top.send("k").wait("ADDRESS", url.removeprefix("unix://"), member.endpoint)
 
 
 def test_a_setting_that_all_members_share_is_written_once(etcdtop, sandbox):
