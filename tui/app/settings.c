@@ -83,7 +83,7 @@ static void replace_part(struct buf *text, size_t at, const char *old, const cha
     free(rest);
 }
 
-/* Earlier releases wrote other names for four views and two columns. */
+/* Earlier releases wrote other names for some views and columns. */
 static void upgrade_setting(struct buf *name, struct buf *value)
 {
     static const struct {
@@ -94,7 +94,10 @@ static void upgrade_setting(struct buf *name, struct buf *value)
                  {"watches.", "watchers."}};
     static const struct {
         const char *view, *old, *new;
-    } columns[] = {{"leases.", "GRANTED", "TTL"}, {"database.", "%", "USED"}};
+    } columns[] = {{"leases.", "GRANTED", "TTL"},
+                   {"leases.", "FIRST KEY", "KEY OR HOLDER"},
+                   {"members.", "PEER", "ADDRESS"},
+                   {"database.", "%", "USED"}};
 
     for (size_t i = 0; i < ARRAY_COUNT(views); i++)
         if (string_starts_with(buf_string(name), views[i].old))
@@ -105,6 +108,18 @@ static void upgrade_setting(struct buf *name, struct buf *value)
         if (found != NULL && string_starts_with(buf_string(name), columns[i].view))
             replace_part(value, (size_t)(found - text), columns[i].old, columns[i].new);
     }
+}
+
+/* Returns whether an earlier release wrote this setting for a view or a column that has no successor. */
+static bool is_obsolete(const char *name, const char *value)
+{
+    static const char *const watchers_columns[] = {"MEMBER", "STREAMS", "SLOW", "PENDING", "EVENTS/s"};
+
+    if (string_starts_with(name, "streams.") || string_starts_with(name, "deleted.")) return true;
+    if (!string_starts_with(name, "watchers.")) return false;
+    for (size_t i = 0; i < ARRAY_COUNT(watchers_columns); i++)
+        if (strcasestr(value, watchers_columns[i]) != NULL) return true;
+    return false;
 }
 
 static void read_line(struct settings *settings, struct bytes line)
@@ -122,7 +137,8 @@ static void read_line(struct settings *settings, struct bytes line)
     for (size_t i = 0; i < name.size; i++) name.data[i] = (uint8_t)tolower(name.data[i]);
     buf_append_bytes(&value, bare_value(trim(bytes_of(line.data + size + 1, line.size - size - 1))));
     upgrade_setting(&name, &value);
-    settings_set(settings, buf_string(&name), buf_string(&value));
+    if (!is_obsolete(buf_string(&name), buf_string(&value)))
+        settings_set(settings, buf_string(&name), buf_string(&value));
     buf_deinit(&name);
     buf_deinit(&value);
 }
