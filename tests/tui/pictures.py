@@ -157,7 +157,7 @@ def take_pictures_of_objects(sandbox, folder):
     top.send(ESCAPE).pump(10)
     take("leases")
     top.resize(100, 16)
-    top.send("9").wait("WAITING", "billing")
+    top.send("]").wait("WAITING", "billing")
     take("locks")
 
     for line in ("role add app", "role grant-permission app readwrite /services/ --prefix", "role add viewer",
