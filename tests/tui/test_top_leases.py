@@ -203,7 +203,7 @@ def test_the_keys_of_a_lease_are_sorted(etcdtop, sandbox):
         member.client.put(b"/k%03d" % number, lease=5)
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("9").wait(like("300 +/k000"), like(r"/k000.*\n.*/k001.*\n.*/k002"))
+    top.send("9").wait(like("▸/k000 .* 300 "), like(r"/k000.*\n.*/k001.*\n.*/k002"))
 
 
 def test_leases_keep_their_order_whatever_order_a_member_lists_them_in(etcdtop, sandbox):
