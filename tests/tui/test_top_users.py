@@ -161,7 +161,7 @@ def test_a_grant_offers_to_create_the_role_or_the_user(etcdtop, member):
     top.send("8").wait(like("▸web +no roles"))
     top.send("+", "new", ENTER).wait("There is no role new. Create it, and grant it to web?")
     top.send("y").wait(like("▸web +new "))
-    top.send("8").wait("role new")
+    top.send("]").wait("role new")
     top.send(":grant to user", ENTER, "ann", ENTER).wait("There is no user ann. Create it, with the role new?")
     top.send("y")
     answer(top, "Password of ann:", "made-up")
