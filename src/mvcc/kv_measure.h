@@ -17,13 +17,15 @@ enum { KV_RESPONSE_BYTES_PER_REQUEST_BYTE = 16 };
 /* The caller sets the limits. The measure ends early once it has passed one of them. */
 struct kv_measure {
     uint64_t max_bytes, max_work;
-    uint64_t bytes;
-    uint64_t work; /* keys visited */
+    uint64_t work_per_key; /* each key of the response raises max_work by this much */
+    uint64_t bytes, keys;  /* of the response */
+    uint64_t work;         /* keys visited */
 };
 
 static inline bool kv_measure_is_over(const struct kv_measure *measure)
 {
-    return measure->bytes > measure->max_bytes || measure->work > measure->max_work;
+    uint64_t allowed_work = measure->max_work + measure->keys * measure->work_per_key;
+    return measure->bytes > measure->max_bytes || measure->work > allowed_work;
 }
 
 void kv_measure_delete(struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request,

@@ -62,7 +62,7 @@ struct kv_range_job {
     struct backend_copy **later; /* NULL: the job fills its pieces itself */
 
     bool only_measures;
-    uint64_t measured;                /* bytes that were counted instead of written */
+    uint64_t measured, measured_keys; /* bytes and keys that were counted instead of written */
     const struct kv_overlay *overlay; /* NULL: the job sees the store as it is */
     size_t first_put, end_put;        /* the overlay's puts that the walk has yet to take */
 };
@@ -304,6 +304,7 @@ static struct error *measure_item(struct kv_range_job *job, const struct item *i
         if (!job->in_slices && !mvcc_want(job->kv->store, &item->entry)) return NULL;
         TRY(mvcc_read(job->kv->store, &item->entry, &row));
     }
+    job->measured_keys++;
     job->measured +=
         wire_bytes_field_size(RANGE_KVS, parsed != NULL ? mvcc_key_value_size(parsed) : row.size);
     return NULL;
@@ -828,6 +829,7 @@ void kv_range_measure(struct kv *kv, const Etcdserverpb__RangeRequest *request,
     while (is_readable && job.phase != PHASE_DONE && !kv_measure_is_over(measure)) {
         is_readable = call_succeeds(job_step(&job, KEYS_PER_STEP));
         measure->bytes = before.bytes + job.measured;
+        measure->keys = before.keys + job.measured_keys;
         measure->work = before.work + job.looked_at + job.compared_bytes / MVCC_WORK_BYTES;
     }
     job_deinit(&job);

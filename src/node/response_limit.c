@@ -14,6 +14,10 @@ enum {
     UNMEASURED_KEYS = 32,
     /* Admission may run on an I/O thread, so it visits only this many keys. */
     ADMISSION_WORK_MAX = 4096,
+    /* No stand-in keeps raft running while a write is measured before its proposal. So that measure gives up on a write
+     * that visits many more keys than it returns, and leaves it to the check when it is applied. */
+    PROPOSAL_WORK_MAX = 1 << 18,
+    PROPOSAL_WORK_PER_KEY = 2,
     HEADER_BYTES_MAX = 64,
 };
 
@@ -68,9 +72,11 @@ static bool database_proves_fit(struct node *node, const struct node_request *re
 }
 
 static struct kv_measure measure_response(struct node *node, const struct node_request *request,
-                                          uint64_t max_work)
+                                          uint64_t max_work, uint64_t work_per_key)
 {
-    struct kv_measure measure = {.max_bytes = node->config.limits.max_response_bytes, .max_work = max_work};
+    struct kv_measure measure = {.max_bytes = node->config.limits.max_response_bytes,
+                                 .max_work = max_work,
+                                 .work_per_key = work_per_key};
     if (request->operation == NODE_TXN)
         kv_measure_txn(&node->kv, request->message, &measure);
     else
@@ -91,7 +97,7 @@ static bool fits_at_first_sight(struct node *node, struct node_request *request)
     uint64_t compared = request->operation == NODE_TXN ? node_compare_rows(node, request->message) : 0;
     if (compared <= ADMISSION_WORK_MAX) {
         node_cached_begin(node);
-        const struct kv_measure measure = measure_response(node, request, ADMISSION_WORK_MAX);
+        const struct kv_measure measure = measure_response(node, request, ADMISSION_WORK_MAX, 0);
         if (!node_dry_run_end(node, NULL) && !kv_measure_is_over(&measure)) {
             request->node.sizing = NODE_SIZING_DONE;
             request->node.response_bytes = measure.bytes;
@@ -123,7 +129,8 @@ bool node_measure_write(struct node *node, struct node_request *request)
 {
     struct kv_measure measure = {0};
     node_cached_begin(node);
-    if (node_expects_to_accept(node, request)) measure = measure_response(node, request, UINT64_MAX);
+    if (node_expects_to_accept(node, request))
+        measure = measure_response(node, request, PROPOSAL_WORK_MAX, PROPOSAL_WORK_PER_KEY);
     bool is_too_large = measure.bytes > node->config.limits.max_response_bytes;
     bool can_wait = !is_too_large && request->node.missed.fetches < NODE_FETCHES_IN_A_ROW;
     bool has_missed = node_dry_run_end(node, can_wait ? &request->node.missed : NULL);
@@ -160,7 +167,7 @@ bool node_prepare_response(struct node *node, const struct node_application *app
 {
     const struct node_request *request = application->waiter;
     if (!may_return_much(node, request)) return true;
-    uint64_t bytes = measure_response(node, request, UINT64_MAX).bytes;
+    uint64_t bytes = measure_response(node, request, UINT64_MAX, 0).bytes;
     if (bytes > node->config.limits.max_response_bytes || !has_memory_for(node, request, bytes)) return false;
 
     /* A buffer that grows by itself doubles, and is copied each time. */

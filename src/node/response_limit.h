@@ -4,8 +4,9 @@
  *
  *     a read                  once it looks as if it might pass the limit (jobs.c). It is then refused.
  *     a write, on admission   It is refused, or reserves the memory for its response.
- *     a write, when applied   The data may have grown meanwhile. The write takes effect in any case, as it does on the
- *                             other members, which build no response. Its client is told so.
+ *     a write, when applied   The data may have grown meanwhile, or measuring took too long before. The write takes
+ *                             effect in any case, as it does on the other members, which build no response. Its client
+ *                             is told so.
  */
 #ifndef NODE_RESPONSE_LIMIT_H
 #define NODE_RESPONSE_LIMIT_H
@@ -15,8 +16,8 @@
 /* Returns whether a client's write may be proposed. If not, it waits to be served by node_measure_write. Call it once
  * the write is admitted, so that the work of measuring is shared fairly. */
 bool node_response_limit_passes(struct node *node, struct node_request *request);
-/* Measures a write whose `sizing` is NODE_SIZING_PENDING, which may take long. Returns true if it is to be admitted
- * again; otherwise it was refused, or waits for pages. */
+/* Measures a write whose `sizing` is NODE_SIZING_PENDING, in a time that follows the size of its response. Returns true
+ * if it is to be admitted again; otherwise it was refused, or waits for pages. */
 bool node_measure_write(struct node *node, struct node_request *request);
 /* Makes room in application->response, which is empty. Returns false if the response must not be built. */
 bool node_prepare_response(struct node *node, const struct node_application *application);
