@@ -200,7 +200,7 @@ static void errors_name_the_damaged_page_and_the_reason(void **state)
     fs_sim_free(good);
 }
 
-/* If two subtrees are swapped, each page is still valid. The cursor must notice the wrong order. */
+/* If two subtrees are swapped, each page is still valid. The open and the cursor must notice the wrong order. */
 static void iteration_notices_keys_out_of_order(void **state)
 {
     (void)state;
@@ -214,7 +214,8 @@ static void iteration_notices_keys_out_of_order(void **state)
     patch(sim, offset + PAGE_ELEMENT_SIZE, first, 8);
     struct bolt *db;
     struct bolt_tx *tx;
-    must(bolt_open(fs_sim_fs(sim), path, NULL, &db));
+    expect_corrupt_open(fs_sim_clone(sim), "is out of order");
+    must(bolt_open(fs_sim_fs(sim), path, &(struct bolt_options){.any_rows = true}, &db));
     must(bolt_begin_read(db, &tx));
     struct bolt_bucket bucket = must_open_bucket(tx, "key");
     for (int direction = 0; direction < 2; direction++) {
@@ -251,7 +252,8 @@ static void a_branch_with_a_wrong_first_key_is_detected(void **state)
     struct bolt *db;
     struct bolt_tx *tx;
     struct bolt_cursor cursor;
-    must(bolt_open(fs_sim_fs(sim), path, NULL, &db));
+    expect_corrupt_open(fs_sim_clone(sim), "is out of order");
+    must(bolt_open(fs_sim_fs(sim), path, &(struct bolt_options){.any_rows = true}, &db));
     must(bolt_begin_read(db, &tx));
     struct bolt_bucket bucket = must_open_bucket(tx, "key");
     bolt_cursor_init(&cursor, &bucket);
