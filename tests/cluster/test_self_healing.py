@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 import pytest
-from harness.client import grpc, put_op, range_op, refusal, rpc
+from harness.client import grpc, put_op, refusal, rpc
 from harness.programs import ETCD34, ETCD35, LAST_RELEASE, OURS, built, installed, run
 from harness.waiting import wait_for
 from probing import probes, with_metrics_ports
@@ -538,7 +538,8 @@ def test_members_without_a_sound_donor_stop_with_the_way_out(sandbox, size):
     for member in cluster:
         commit(member)
         damage(member)
-    refusal(pay, cluster[0].client, range_op(b"debt", range_end=b"debu"))
+    forgive = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"debt", range_end=b"debu"))
+    refusal(pay, cluster[0].client, forgive)
     for member in cluster:
         assert member.ended() == 1
         assert f"etcdutl doctor {member.data}" in member.log()
