@@ -16,7 +16,7 @@ enum {
     ADMISSION_WORK_MAX = 4096,
     /* No stand-in keeps raft running while a write is measured before its proposal. So that measure gives up on a write
      * that visits many more keys than it returns, and leaves it to the check when it is applied. */
-    PROPOSAL_WORK_MAX = 1 << 18,
+    PROPOSAL_WORK_MAX = 1 << 14,
     PROPOSAL_WORK_PER_KEY = 2,
     HEADER_BYTES_MAX = 64,
 };
@@ -163,11 +163,21 @@ static bool has_memory_for(const struct node *node, const struct node_request *r
            account->budget->limit + request->memory.size + limits->max_response_bytes;
 }
 
+/* A full measure doubles the time of a write that sorts or filters many keys, so it is made only if needed. */
+static uint64_t measure_when_applied(struct node *node, const struct node_request *request)
+{
+    const struct kv_measure measure =
+        measure_response(node, request, PROPOSAL_WORK_MAX, PROPOSAL_WORK_PER_KEY);
+    bool has_given_up = kv_measure_is_over(&measure) && measure.bytes <= measure.max_bytes;
+    if (!has_given_up || database_proves_fit(node, request)) return measure.bytes;
+    return measure_response(node, request, UINT64_MAX, 0).bytes;
+}
+
 bool node_prepare_response(struct node *node, const struct node_application *application)
 {
     const struct node_request *request = application->waiter;
     if (!may_return_much(node, request)) return true;
-    uint64_t bytes = measure_response(node, request, UINT64_MAX, 0).bytes;
+    uint64_t bytes = measure_when_applied(node, request);
     if (bytes > node->config.limits.max_response_bytes || !has_memory_for(node, request, bytes)) return false;
 
     /* A buffer that grows by itself doubles, and is copied each time. */
