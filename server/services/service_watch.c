@@ -18,8 +18,8 @@
  *
  * While a rule throttles a client's watches, its next requests wait, but not the events of its other watchers.
  *
- * While the member's disk hangs, a new watch ends its stream, so that the client turns to another member. Other streams
- * stay, unless their client has said that it has other endpoints.
+ * While the member's disk hangs, a stream is refused at its first watch, if its client would open it at another member.
+ * A stream that has watches stays, unless its client has said that it has other endpoints.
  *
  * A session outlives its call. It is freed once the node has closed the stream and no more messages can
  * arrive.
@@ -87,7 +87,6 @@ struct session {
 
     /* loop thread; armed if the client has other endpoints, to look whether it should go there */
     struct loop_timer hang_check;
-    bool has_no_choice; /* loop thread; the client has come back to the hung member again and again */
 
     struct engine_task open, delivered, close;
     struct loop_task wake, reported, closed;
@@ -414,20 +413,13 @@ static void on_hang_check(struct loop *loop, struct loop_timer *timer)
         check_for_hang_later(session);
 }
 
-/* Whether a request for a new watch should end the stream. That must not cost a client its earlier watches, nor shut
- * out one with no other endpoint. The watch of a Lock or Campaign call stays, because that call has written its key. */
-static bool refuses_new_watch(struct session *session)
+/* Whether a request for a new watch should end the stream. A client that may have no other endpoint keeps a stream that
+ * has watches, because resuming them is not free: Go's client may get an event from before a watch began. */
+static bool refuses_new_watch(const struct session *session)
 {
-    const struct grpc_call *call = session->call;
-    if (!watches_hang(session) || grpc_call_is_for_another(call)) {
-        session->has_no_choice = false;
-        return false;
-    }
-    if (has_other_endpoints(call)) return true;
-    if (session->requests > 0) return turn_away_resumes_watches(call) && !session->has_no_choice;
-
-    session->has_no_choice = turn_away_watch_keeps_coming(call);
-    return !session->has_no_choice;
+    if (!watches_hang(session)) return false;
+    if (has_other_endpoints(session->call)) return true;
+    return session->requests == 0 && turn_away_watch_may_move(session->call);
 }
 
 static void on_open(struct grpc_call *call)

@@ -95,12 +95,8 @@ int64_t turn_away_greeting_delay(void)
 
 /* ---- watches ---- */
 
-bool turn_away_resumes_watches(const struct grpc_call *call)
-{
-    return is_from_go(call);
-}
-
-bool turn_away_watch_keeps_coming(const struct grpc_call *call)
+/* Counts an attempt to create a watch. Returns whether its connection can have no other endpoint. */
+static bool watch_keeps_coming(const struct grpc_call *call)
 {
     static const char key;
     struct attempts {
@@ -116,6 +112,11 @@ bool turn_away_watch_keeps_coming(const struct grpc_call *call)
     if (row->kind != kind) return false; /* it gets the row once the other watch has come to rest */
     row->last_at = now;
     return ++row->count >= WATCH_ATTEMPTS && now - row->first_at >= WATCH_ATTEMPTS_TIME;
+}
+
+bool turn_away_watch_may_move(const struct grpc_call *call)
+{
+    return is_from_go(call) && !watch_keeps_coming(call);
 }
 
 /* ---- all calls ---- */

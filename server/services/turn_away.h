@@ -21,15 +21,14 @@
 /* Finishes the call with API_ERROR_UNFIT, with a text that its client acts on. The call must not have had any
  * effect. */
 void turn_away(struct grpc_call *call);
-/* Whether the client reopens its watches by itself. */
-bool turn_away_resumes_watches(const struct grpc_call *call);
 
 /* Whether the call repeats a server stream that was just sent back. It is known by its request and its deadline, so
  * one without a deadline never counts. */
 bool turn_away_stream_is_back(const struct grpc_call *call);
-/* Counts an attempt to create the watch in the call's last message. Returns whether its connection has made that
- * attempt so often, without a break, that it can have no other endpoint. */
-bool turn_away_watch_keeps_coming(const struct grpc_call *call);
+/* Whether a refusal may move the watch in the call's last message to another member. It does not if the client is not
+ * known to reopen watches, or has brought this one so often, without a break, that it can have no other endpoint. Each
+ * call of this function counts as one such attempt. */
+bool turn_away_watch_may_move(const struct grpc_call *call);
 
 /* Implements grpc_server_config.greeting_delay. */
 int64_t turn_away_greeting_delay(void);

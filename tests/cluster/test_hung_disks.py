@@ -3,6 +3,7 @@ are real."""
 import contextlib
 import json
 import queue
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -58,6 +59,8 @@ def test_a_client_with_one_endpoint_keeps_what_needs_no_disk_and_never_has_to_ba
     client.channel.subscribe(states.append)
     hang_until_unfit(cluster, victim)
     assert probes(victim) == [503, 503, 503]
+    new_watch = client.watch([rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"meanwhile"))], 120)
+    assert next(new_watch).created
 
     def gets_what_etcd_would_give():
         assert is_turned_away(client.put, b"turned away") and is_turned_away(client.get, b"meanwhile")
@@ -65,7 +68,7 @@ def test_a_client_with_one_endpoint_keeps_what_needs_no_disk_and_never_has_to_ba
     holds_for("it is answered", gets_what_etcd_would_give, 8, pause=0.1)
 
     delay_syncs(victim, 0, 0)
-    assert next(watch).events
+    assert next(watch).events and next(new_watch).events
     victim.wait_for_log(FIT)
     assert client.put(b"afterwards") and not client.get(b"turned away").kvs
     assert grpc.ChannelConnectivity.TRANSIENT_FAILURE not in states
@@ -94,9 +97,15 @@ def test_a_go_client_with_one_endpoint_loses_neither_a_watch_nor_a_patient_read(
     cluster = with_slow_disks(sandbox, sandbox.cluster(3))
     victim, leader = cluster.followers()[0], cluster.leader()
     victim.client.put(b"meanwhile", b"from before the watch")
-    watcher = sandbox.spawn(*victim.ctl_command("watch", "meanwhile", release=ETCD35))
-    wait_for("it watches", lambda: victim.metric("etcd_debugging_mvcc_watcher_total"))
+    watcher = sandbox.spawn(*victim.ctl_command("watch", "--interactive", release=ETCD35), stdin=subprocess.PIPE, bufsize=0)
+    sandbox.defer(watcher.process.stdin.close)
+
+    def add_watch(key, total):
+        watcher.process.stdin.write(b"watch %s\n" % key)
+        wait_for("it watches", lambda: victim.metric("etcd_debugging_mvcc_watcher_total") == total)
+    add_watch(b"meanwhile", 1)
     hang_until_unfit(cluster, victim)
+    add_watch(b"added", 2)
     leader.client.fill((b"other", b"") for _ in range(3))
     leader.client.compact(leader.client.revision())
 
@@ -143,7 +152,8 @@ def test_streams_leave_a_hung_member_if_they_can_and_otherwise_wait_for_it(sandb
     hang_until_unfit(cluster, victim)
     wait_for("the proxy has left", lambda: not watchers_at_victim())
 
-    assert is_turned_away(lambda: next(victim.client.watch_once(create)))
+    like_go = victim.connect(options=[("grpc.primary_user_agent", "grpc-go/1")])
+    assert is_turned_away(lambda: next(like_go.watch_once(create)))
     alone = sandbox.spawn(*victim.ctl_command("watch", "flag", release=ETCD35))
     wait_for("the client without a choice is let in", watchers_at_victim)
     choosers = [sandbox.spawn(ETCD35.etcdctl, f"--endpoints={','.join(endpoints)}", "watch", "flag") for _ in range(6)]
