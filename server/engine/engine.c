@@ -88,14 +88,13 @@ struct stand_in {
     struct worker worker;
     /* held during a run of the node, except while the node lets the stand-in use raft */
     pthread_mutex_t lock;
-    atomic_size_t run;      /* counts the beginnings and ends of the node's runs, so it is odd during one */
-    atomic_size_t long_run; /* the value of `run` during the latest run that took long */
-    _Atomic int64_t began;  /* when the latest run began */
-    pthread_t runner;       /* the thread of the latest run; guarded by `lock` */
-    struct timespec runner_time; /* its processor time at the stand-in's last step */
-    struct alarm_clock alarm;    /* wakes the stand-in to check whether the current run takes long */
-    int64_t alarm_at;            /* the time for which `alarm` is set; guarded by `lock` */
-    struct mail *held, **end;    /* tasks that wait for the next run, oldest first; under `lock` */
+    atomic_size_t run;        /* counts the beginnings and ends of the node's runs, so it is odd during one */
+    atomic_size_t long_run;   /* the value of `run` during the latest run that took long */
+    _Atomic int64_t began;    /* when the latest run began */
+    pthread_t runner;         /* the thread of the latest run; guarded by `lock` */
+    struct alarm_clock alarm; /* wakes the stand-in to check whether the current run takes long */
+    int64_t alarm_at;         /* the time for which `alarm` is set; guarded by `lock` */
+    struct mail *held, **end; /* tasks that wait for the next run, oldest first; under `lock` */
     atomic_size_t held_count;
 };
 
@@ -627,14 +626,13 @@ static void hold_task(struct stand_in *stand_in, struct mail *mail)
     atomic_fetch_add_explicit(&stand_in->held_count, 1, memory_order_relaxed);
 }
 
-/* Whether the long run has got further since the last call. A run waits for the disk only in page faults, where its
- * thread sleeps until the read is complete. So it has got further if and only if it has used the processor. */
-static bool run_has_progressed(struct stand_in *stand_in)
+/* The processor time of the thread that is in the long run. Needs the stand-in's lock. */
+static int64_t runner_time(const struct stand_in *stand_in)
 {
-    struct timespec before = stand_in->runner_time, *now = &stand_in->runner_time;
+    struct timespec time;
     clockid_t clock;
-    if (pthread_getcpuclockid(stand_in->runner, &clock) != 0 || clock_gettime(clock, now) != 0) return false;
-    return now->tv_nsec != before.tv_nsec || now->tv_sec != before.tv_sec;
+    if (pthread_getcpuclockid(stand_in->runner, &clock) != 0 || clock_gettime(clock, &time) != 0) return 0;
+    return time.tv_sec * SECOND + time.tv_nsec;
 }
 
 /* Runs one step of raft, with the tasks that the stand-in may run, and holds back the other tasks. Returns
@@ -643,7 +641,7 @@ static int64_t step_stand_in(struct engine *engine)
 {
     struct node_ready ready;
     node_stand_in_begin(engine->node, clock_monotonic());
-    if (run_has_progressed(&engine->stand_in)) node_stand_in_saw_progress(engine->node);
+    node_stand_in_observe_run(engine->node, runner_time(&engine->stand_in));
     for (struct mail *mail = mailbox_take(&engine->node_worker.mailbox); mail != NULL;) {
         struct engine_task *task = (struct engine_task *)mail;
         mail = mail->next;

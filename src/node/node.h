@@ -631,8 +631,8 @@ void node_collect(struct node *node, struct node_ready *ready);
  * node_needs_peer_view, node_learn_peer_view, node_log_persisted and node_stand_in_refers may be called. Other inputs wait
  * for the next node_tick. */
 void node_stand_in_begin(struct node *node, int64_t now);
-/* Within a step: the long run has got further since the last step, so it does not wait for a disk that hangs. */
-void node_stand_in_saw_progress(struct node *node);
+/* Within a step: reports the processor time that the thread of the long run has used since it was created. */
+void node_stand_in_observe_run(struct node *node, int64_t processor_time);
 /* Returns true if the request is answered: with for_leader if it renews a lease, because the leader may not have this long
  * work and would let the lease expire; with API_ERROR_UNFIT once the work counts as hung. Otherwise it is unchanged. */
 bool node_stand_in_refers(struct node *node, struct node_request *request, int64_t now);

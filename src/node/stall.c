@@ -1,6 +1,7 @@
 #include "node/stall.h"
 
 #include "api/method.h"
+#include "base/duration.h"
 #include "node/gossip.h"
 #include "node/healing.h"
 #include "node/lost_files.h"
@@ -17,6 +18,9 @@ enum {
     COMMIT_TIMEOUTS = 2, /* request timeouts after which a database commit is not expected to end soon */
 };
 
+/* The processor time after which a single run is taken for an endless loop. */
+#define RUN_TIME_MAX (300 * SECOND)
+
 /* How long something has made no progress. Ticks are counted instead of time, so that a paused process does not blame
  * its disk. */
 struct standstill {
@@ -29,6 +33,10 @@ struct node_stall {
 
     struct standstill log, commit, fetch; /* log writes, database commits and page fetches */
     uint64_t stand_in_ticks;              /* ticks that the node's current long run has lasted */
+
+    struct run_time {
+        int64_t first, latest;
+    } run_time; /* the processor time of the long run's thread, as the stand-in has seen it; 0: not yet */
 
     struct {
         uint64_t commit, fetch, run;
@@ -413,13 +421,20 @@ void node_stall_stand_in_tick(struct node *node)
     }
 }
 
-void node_stand_in_saw_progress(struct node *node)
+/* A run waits for the disk only in page faults, where its thread sleeps until the read is complete. So a run that uses
+ * the processor is getting further, unless it has used more than any entry or read should need. */
+void node_stand_in_observe_run(struct node *node, int64_t processor_time)
 {
-    node->stall->idle.run = 0;
+    struct run_time *time = &node->stall->run_time;
+    if (time->first == 0) time->first = processor_time;
+    bool is_endless = processor_time - time->first >= RUN_TIME_MAX;
+    if (processor_time > time->latest && !is_endless) node->stall->idle.run = 0;
+    time->latest = processor_time;
 }
 
 void node_stall_end_long_run(struct node *node)
 {
+    node->stall->run_time = (struct run_time){0};
     if (node->stall->stand_in_ticks == 0) return;
     node->stall->stand_in_ticks = node->stall->idle.run = 0;
     node_stall_tick(node);

@@ -203,6 +203,36 @@ static void a_busy_follower_raises_its_fence_at_once(void **state)
     assert_true(node_is_rejoining(story_node(story, busy)));
 }
 
+/* Lets the long run go on, while its thread uses this much processor time in each second. Returns whether /livez fails. */
+static bool needs_restart_after(struct story *story, size_t busy, int seconds, int64_t per_second,
+                                int64_t *used)
+{
+    for (int i = 0; i < seconds; i++) {
+        *used += per_second;
+        node_stand_in_observe_run(story_node(story, busy), *used);
+        story_run(story, SECOND);
+    }
+    assert_true(is_busy(story, &busy));
+    return metric_gauge_read(&node_metrics(story_node(story, busy))->needs_restart) != 0;
+}
+
+static void a_run_needs_a_restart_if_it_sleeps_or_computes_without_end(void **state)
+{
+    (void)state;
+    struct story *story =
+        story_of(&(const struct sim_cluster_options){.seed = 1, .members = MEMBERS, .repairs = true});
+    story_run(story, 10 * SECOND);
+    size_t leader = story_leader(story), busy = (leader + 1) % MEMBERS;
+    int64_t used = 1000 * SECOND;
+    keep_busy(story, busy, leader, 1000 * SECOND);
+    story_put(story, leader, "meanwhile", "v", 0);
+    assert_false(needs_restart_after(story, busy, 320, MILLISECOND, &used)); /* a slow disk */
+    assert_true(needs_restart_after(story, busy, 10, 0, &used));
+    assert_false(needs_restart_after(story, busy, 290, SECOND, &used));
+    assert_true(needs_restart_after(story, busy, 20, SECOND, &used));
+    story_free(story);
+}
+
 /* Renewals are forwarded to the leader that the metrics name. */
 static void a_busy_follower_shows_a_new_leader(void **state)
 {
@@ -330,6 +360,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_busy_follower_refers_no_renewal_that_it_cannot_check, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_raises_its_fence_at_once, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_shows_a_new_leader, begin, end),
+        cmocka_unit_test(a_run_needs_a_restart_if_it_sleeps_or_computes_without_end),
         cmocka_unit_test(a_member_is_unfit_only_while_its_current_run_hangs),
         cmocka_unit_test_setup_teardown(a_brief_run_swaps_a_key_but_leaves_ranges, begin, end),
     };
