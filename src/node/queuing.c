@@ -216,10 +216,14 @@ void node_admit_write(struct node *node, struct node_request *request)
     request->node.ticket.work = node_write_cost(node, request->node.demand);
     request->node.ticket.bytes = (uint32_t)request->raw.size;
     if (admission_admit_at_once(node->queuing->admission, &request->node.ticket) ||
-        admission_queue(node->queuing->admission, &request->node.ticket, flow_of(node, request)))
+        admission_queue(node->queuing->admission, &request->node.ticket, flow_of(node, request))) {
         propose(node, request);
-    else
-        node_queue_put(&node->queues[QUEUE_FAIR_WRITES], request);
+        return;
+    }
+
+    /* Once it is admitted, it is too late to hold up the writes that have been queued behind it. */
+    if (node_may_wait_for_measure(node, request)) node_keep_turn(node, request);
+    node_queue_put(&node->queues[QUEUE_FAIR_WRITES], request);
 }
 
 /* The applied bytes that wait for a database commit. Returns 0 unless a commit is in flight or about to

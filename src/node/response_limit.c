@@ -14,10 +14,12 @@ enum {
     UNMEASURED_KEYS = 32,
     /* Admission may run on an I/O thread, so it visits only this many keys. */
     ADMISSION_WORK_MAX = 4096,
-    /* No stand-in keeps raft running while a write is measured before its proposal. So that measure gives up on a write
-     * that visits many more keys than it returns, and leaves it to the check when it is applied. */
-    PROPOSAL_WORK_MAX = 1 << 14,
-    PROPOSAL_WORK_PER_KEY = 2,
+    /* A quick measure gives up on a write that visits many more keys than it returns. */
+    QUICK_WORK_MAX = 1 << 14,
+    QUICK_WORK_PER_KEY = 2,
+    /* The default of --max-txn-ops. A full measure of more reads could take minutes, so it is not made before the
+     * proposal. */
+    FULL_MEASURE_READS_MAX = 128,
     HEADER_BYTES_MAX = 64,
 };
 
@@ -25,8 +27,7 @@ enum {
 
 static const char write_refused[] =
     "etcdserver: the response would be larger than the 2 GiB that gRPC can deliver, so nothing was written; "
-    "ask for "
-    "fewer keys or not for their previous values, and read the keys separately, in pages";
+    "ask for fewer keys or not for their previous values, and read the keys separately, in pages";
 
 enum api_error node_read_too_large(struct node_request *request)
 {
@@ -54,13 +55,18 @@ static enum api_method_id method_of(const struct node_request *request)
     return request->operation == NODE_TXN ? API_METHOD_TXN : API_METHOD_DELETE_RANGE;
 }
 
+/* Whether that many keys would be too much, if each were as large as a request can make it. */
+static bool could_pass_limit(const struct node *node, uint64_t keys)
+{
+    const struct node_limits *limits = &node->config.limits;
+    return keys > 0 && limits->max_request_bytes > limits->max_response_bytes / keys;
+}
+
 static bool may_return_much(const struct node *node, const struct node_request *request)
 {
     if (request->operation != NODE_TXN && request->operation != NODE_DELETE_RANGE) return false;
-    const struct node_limits *limits = &node->config.limits;
     uint64_t keys = response_max_keys(method_of(request), request->message);
-    return keys > UNMEASURED_KEYS ||
-           (keys > 0 && limits->max_request_bytes > limits->max_response_bytes / keys);
+    return keys > UNMEASURED_KEYS || could_pass_limit(node, keys);
 }
 
 /* No operation returns more than the whole database. */
@@ -82,6 +88,21 @@ static struct kv_measure measure_response(struct node *node, const struct node_r
     else
         kv_measure_delete(&node->kv, request->message, &measure);
     return measure;
+}
+
+static struct kv_measure measure_quickly(struct node *node, const struct node_request *request)
+{
+    return measure_response(node, request, QUICK_WORK_MAX, QUICK_WORK_PER_KEY);
+}
+
+/* Decides for certain whether the response fits. A full measure takes as long as a write that sorts or filters many
+ * keys, so it is made only if nothing else tells. */
+static struct kv_measure measure_surely(struct node *node, const struct node_request *request)
+{
+    const struct kv_measure measure = measure_quickly(node, request);
+    bool has_given_up = kv_measure_is_over(&measure) && measure.bytes <= measure.max_bytes;
+    if (!has_given_up || database_proves_fit(node, request)) return measure;
+    return measure_response(node, request, UINT64_MAX, 0);
 }
 
 /* ---- before a write is proposed ---- */
@@ -107,6 +128,11 @@ static bool fits_at_first_sight(struct node *node, struct node_request *request)
     return database_proves_fit(node, request);
 }
 
+bool node_may_wait_for_measure(struct node *node, const struct node_request *request)
+{
+    return may_return_much(node, request) && (!can_measure(node) || !database_proves_fit(node, request));
+}
+
 bool node_response_limit_passes(struct node *node, struct node_request *request)
 {
     if (request->node.sizing == NODE_SIZING_DONE || !may_return_much(node, request)) return true;
@@ -125,12 +151,20 @@ bool node_response_limit_passes(struct node *node, struct node_request *request)
     return false;
 }
 
+static struct kv_measure measure_before_proposal(struct node *node, const struct node_request *request)
+{
+    enum api_method_id method = method_of(request);
+    bool is_affordable = response_read_count(method, request->message) <= FULL_MEASURE_READS_MAX;
+    if (is_affordable && could_pass_limit(node, response_max_keys(method, request->message)))
+        return measure_surely(node, request);
+    return measure_quickly(node, request);
+}
+
 bool node_measure_write(struct node *node, struct node_request *request)
 {
     struct kv_measure measure = {0};
     node_cached_begin(node);
-    if (node_expects_to_accept(node, request))
-        measure = measure_response(node, request, PROPOSAL_WORK_MAX, PROPOSAL_WORK_PER_KEY);
+    if (node_expects_to_accept(node, request)) measure = measure_before_proposal(node, request);
     bool is_too_large = measure.bytes > node->config.limits.max_response_bytes;
     bool can_wait = !is_too_large && request->node.missed.fetches < NODE_FETCHES_IN_A_ROW;
     bool has_missed = node_dry_run_end(node, can_wait ? &request->node.missed : NULL);
@@ -163,21 +197,11 @@ static bool has_memory_for(const struct node *node, const struct node_request *r
            account->budget->limit + request->memory.size + limits->max_response_bytes;
 }
 
-/* A full measure doubles the time of a write that sorts or filters many keys, so it is made only if needed. */
-static uint64_t measure_when_applied(struct node *node, const struct node_request *request)
-{
-    const struct kv_measure measure =
-        measure_response(node, request, PROPOSAL_WORK_MAX, PROPOSAL_WORK_PER_KEY);
-    bool has_given_up = kv_measure_is_over(&measure) && measure.bytes <= measure.max_bytes;
-    if (!has_given_up || database_proves_fit(node, request)) return measure.bytes;
-    return measure_response(node, request, UINT64_MAX, 0).bytes;
-}
-
 bool node_prepare_response(struct node *node, const struct node_application *application)
 {
     const struct node_request *request = application->waiter;
     if (!may_return_much(node, request)) return true;
-    uint64_t bytes = measure_when_applied(node, request);
+    uint64_t bytes = measure_surely(node, request).bytes;
     if (bytes > node->config.limits.max_response_bytes || !has_memory_for(node, request, bytes)) return false;
 
     /* A buffer that grows by itself doubles, and is copied each time. */

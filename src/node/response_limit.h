@@ -16,8 +16,10 @@
 /* Returns whether a client's write may be proposed. If not, it waits to be served by node_measure_write. Call it once
  * the write is admitted, so that the work of measuring is shared fairly. */
 bool node_response_limit_passes(struct node *node, struct node_request *request);
-/* Measures a write whose `sizing` is NODE_SIZING_PENDING, in a time that follows the size of its response. Returns true
- * if it is to be admitted again; otherwise it was refused, or waits for pages. */
+/* Whether node_response_limit_passes may let this write wait. It does not look at any key. */
+bool node_may_wait_for_measure(struct node *node, const struct node_request *request);
+/* Measures a write whose `sizing` is NODE_SIZING_PENDING. Lend raft for it. Returns true if the write is to be admitted
+ * again; otherwise it was refused, or waits for pages. */
 bool node_measure_write(struct node *node, struct node_request *request);
 /* Makes room in application->response, which is empty. Returns false if the response must not be built. */
 bool node_prepare_response(struct node *node, const struct node_application *application);

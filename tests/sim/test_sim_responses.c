@@ -198,12 +198,57 @@ static void a_write_keeps_its_turn_while_it_is_measured(void **state)
     assert_int_equal(deletion.request.error, API_OK);
 }
 
+enum { SEARCHES = 125 };
+
+/* Fills in SEARCHES operations that each visit all keys, and return little. */
+static void add_searches(Etcdserverpb__RequestOp **operations)
+{
+    static Etcdserverpb__RangeRequest range;
+    static Etcdserverpb__RequestOp search;
+    range = *OP_RANGE(KEYS, .limit = 1, .keys_only = true)->request_range;
+    range.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    range.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    search = *OP(RANGE, OF(request_op), .request_range = &range);
+    for (size_t i = 0; i < SEARCHES; i++) operations[i] = &search;
+}
+
+/* Both wait in the same flow of the fair queue, and only then does the first one turn out to need a measure. */
+static void a_queued_write_keeps_its_turn_while_it_is_measured(void **state)
+{
+    enum { FLOOD = 2000 };
+    static struct call flood[FLOOD], first, second;
+    Etcdserverpb__RequestOp *operations[SEARCHES + 1] = {[SEARCHES] = OP_MARK};
+    add_searches(operations);
+    const Etcdserverpb__TxnRequest *small = DOING(OP_RANGE(KEYS, .limit = 1), OP_MARK);
+    const Etcdserverpb__TxnRequest *large =
+        TXN(OF(txn_request), .success = operations, .n_success = SEARCHES + 1);
+
+    for (size_t i = 0; i < FLOOD; i++) submit(*state, &flood[i], NODE_TXN, small);
+    assert_false(flood[FLOOD - 1].request.was_proposed);
+    submit(*state, &first, NODE_TXN, large);
+    submit(*state, &second, NODE_TXN, small);
+    await(*state, &second);
+    await(*state, &first);
+    assert_in_range(first.request.node.id, 1, second.request.node.id);
+}
+
+static void a_write_that_sorts_many_keys_is_measured_to_its_end(void **state)
+{
+    Etcdserverpb__RequestOp *operations[SEARCHES + 2] = {[SEARCHES] = OP_RANGE(KEYS), OP_MARK};
+    add_searches(operations);
+    put_keys(*state, 300);
+    assert_refused(*state, NODE_TXN, TXN(OF(txn_request), .success = operations, .n_success = SEARCHES + 2),
+                   API_ERROR_WRITE_ANSWER_TOO_LARGE);
+}
+
 int main(void)
 {
 #define TEST(test) cmocka_unit_test_setup_teardown(test, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(a_write_is_refused_before_it_is_proposed),
         TEST(a_write_keeps_its_turn_while_it_is_measured),
+        TEST(a_queued_write_keeps_its_turn_while_it_is_measured),
+        TEST(a_write_that_sorts_many_keys_is_measured_to_its_end),
         TEST(a_read_is_refused_only_if_it_is_too_large),
         TEST(keys_that_a_write_has_deleted_count_only_once),
         TEST(a_write_whose_response_has_grown_is_applied_without_it),
