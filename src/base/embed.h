@@ -7,6 +7,7 @@
 /*
  * Defines `name` as the content of the file, followed by a zero byte and aligned for any type. List the file as a
  * prerequisite of the object in the makefile: dependency tracking misses files that the assembler reads.
+ * So does ccache in its depend mode. It reuses no object whose source mentions __TIME__, as this comment does.
  */
 #define EMBED(name, path)                                                                                    \
     extern const char name[] __attribute__((visibility("hidden")));                                          \

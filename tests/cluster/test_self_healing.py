@@ -13,7 +13,7 @@ from harness.waiting import wait_for
 from probing import probes, with_metrics_ports
 from restoring import restore, save
 
-pytestmark = pytest.mark.hostile
+pytestmark = [pytest.mark.hostile, pytest.mark.long]
 
 UNFIT, FIT, REPLACED = "this member is unfit", "this member is fit again", "has replaced its database"
 NO_SCRUB, FAST_SCRUB = "--scrub-rate=0", f"--scrub-rate={256 << 20}"
