@@ -76,19 +76,15 @@ static bool was_answered(struct http1_client_request *request, const struct erro
 static bool parse_time(const char *text, int64_t *at)
 {
     struct tm parts = {0};
-    int offset_hours = 0, offset_minutes = 0, used = 0;
-    char sign = '+';
-    if (sscanf(text, "%4d-%2d-%2dT%2d:%2d:%2d%n", &parts.tm_year, &parts.tm_mon, &parts.tm_mday,
-               &parts.tm_hour, &parts.tm_min, &parts.tm_sec, &used) != 6)
-        return false;
-    parts.tm_year -= 1900;
-    parts.tm_mon -= 1;
-    text += used;
+    text = strptime(text, "%Y-%m-%dT%H:%M:%S", &parts);
+    if (text == NULL) return false;
+
     int64_t fraction = 0, unit = SECOND / 10;
     if (*text == '.')
         for (text++; *text >= '0' && *text <= '9'; text++, unit /= 10) fraction += (*text - '0') * unit;
-    if (*text != 'Z' && sscanf(text, "%c%2d:%2d", &sign, &offset_hours, &offset_minutes) != 3) return false;
-    int64_t offset = (int64_t)(offset_hours * 3600 + offset_minutes * 60) * (sign == '-' ? -1 : 1);
+    if (strptime(text, "%z", &parts) == NULL) return false;
+
+    int64_t offset = parts.tm_gmtoff; /* timegm clears it */
     *at = ((int64_t)timegm(&parts) - offset) * SECOND + fraction;
     return true;
 }

@@ -1,6 +1,7 @@
 #include "http/web_pages.h"
 
 #include "base/buf.h"
+#include "base/url.h"
 #include "net/transport.h"
 
 #include <arpa/inet.h>
@@ -32,15 +33,6 @@ static bool is_listed(const char *list, struct bytes wanted)
     return false;
 }
 
-/* Turns "http://host:2379/path" into "host:2379". */
-static struct bytes authority_of(struct bytes url)
-{
-    const struct bytes separator = BYTES_LITERAL("://");
-    const uint8_t *found = bytes_find(url, separator);
-    if (found != NULL) url = bytes_skip(url, (size_t)(found - url.data) + separator.size);
-    return bytes_before(url, '/');
-}
-
 /* Removes the port from "host:2379" or "[::1]:2379", and also the brackets. */
 static struct bytes without_port(struct bytes host)
 {
@@ -53,7 +45,7 @@ static struct bytes without_port(struct bytes host)
 static bool is_advertised(const char *urls, struct bytes host)
 {
     for (struct bytes url; next_item(&urls, &url);)
-        if (is_same_name(without_port(authority_of(url)), host)) return true;
+        if (is_same_name(url_split(url).host, host)) return true;
     return false;
 }
 
@@ -103,7 +95,8 @@ static bool is_from_foreign_page(const struct web_pages *pages, const struct htt
     struct bytes origin = BYTES_EMPTY, protocol;
     (void)http_request_header(exchange, "origin", &origin);
     if (web_pages_allow_origin(pages, origin)) return false;
-    if (origin.size > 0 && !is_same_name(authority_of(origin), http_request(exchange)->host)) return true;
+    if (origin.size > 0 && !is_same_name(url_split(origin).authority, http_request(exchange)->host))
+        return true;
     if (!may_be_rebound(pages, exchange)) return false;
 
     /* Browsers leave out the Origin only in a GET or HEAD. Remote monitors often call themselves browsers, and must pass. */
