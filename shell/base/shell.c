@@ -596,8 +596,12 @@ bool shell_read_line(struct shell *shell, struct buf *line)
     bool is_complete = take_line(shell, line);
 
     struct bytes text = buf_bytes(line);
-    if (!utf8_text_begin(&text) && shell->input_problem == NULL) {
-        shell->input_problem = "the input " UTF8_TEXT_REFUSAL;
+    const char *refusal = NULL;
+    /* As in etcd, a line that ends in LF may have a carriage return in a value. */
+    if (!is_complete && utf8_text_find_bare_cr(text) != NULL) refusal = "a line " UTF8_TEXT_BARE_CR_REFUSAL;
+    if (!utf8_text_begin(&text)) refusal = "the input " UTF8_TEXT_REFUSAL;
+    if (refusal != NULL && shell->input_problem == NULL) {
+        shell->input_problem = refusal;
         buf_clear(line);
         return false;
     }

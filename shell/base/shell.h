@@ -314,7 +314,8 @@ const char *shell_input_path(struct shell *shell, const char *path);
 /* Reads the rest of the input. Returns false after an interrupt, or if there are more than 64 MiB. */
 bool shell_read_all(struct shell *shell, struct buf *content);
 /* Reads one line of text (base/utf8_text.h) with its "\n". Returns false if the input ended first, or the line has more
- * than 64 MiB; *line then holds what came before. Also returns false, with an empty *line, if it is not UTF-8. */
+ * than 64 MiB; *line then holds what came before. Also returns false, with an empty *line, if it is not UTF-8, or
+ * if the lines end in carriage returns alone. */
 bool shell_read_line(struct shell *shell, struct buf *line);
 /* Like shell_fail, for use after shell_read_all or shell_read_line has returned false. Prints `message`, or
  * the reason why the input was refused. */

@@ -44,6 +44,18 @@ static struct error *read_more(struct text_file *file)
     return NULL;
 }
 
+/* Removes a byte order mark from the first line. Files that iconv would not help with get their own advice. */
+static struct error *begin_text(const struct text_file *file, struct bytes *line)
+{
+    if (bytes_starts_with(*line, BYTES_LITERAL("\0\0\0\0")))
+        return error_new(ERROR_INVALID, "%s is not a text file; if it is a snapshot, read it with --from",
+                         file->name);
+    if (bytes_starts_with(*line, BYTES_LITERAL("\x1f\x8b")) ||
+        bytes_starts_with(*line, BYTES_LITERAL("\x28\xb5\x2f\xfd")))
+        return error_new(ERROR_INVALID, "%s is compressed with gzip or zstd: unpack it first", file->name);
+    return utf8_text_begin(line) ? NULL : error_new(ERROR_INVALID, "%s " UTF8_TEXT_REFUSAL, file->name);
+}
+
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
 {
     *line = BYTES_EMPTY;
@@ -53,8 +65,7 @@ struct error *text_file_read_line(struct text_file *file, struct bytes *line)
         if (end != NULL || file->ended) {
             *line = end != NULL ? bytes_of(rest.data, (size_t)(end - rest.data) + 1) : rest;
             file->used += line->size;
-            if (file->line == 0 && !utf8_text_begin(line))
-                return error_new(ERROR_INVALID, "%s " UTF8_TEXT_REFUSAL, file->name);
+            if (file->line == 0) TRY(begin_text(file, line));
             if (line->size > 0) file->line++;
             return NULL;
         }

@@ -2,6 +2,8 @@
 
 #include "base/cgroup.h"
 #include "base/memory.h"
+#include "base/text.h"
+#include "base/utf8_text.h"
 #include "shell/base/text_file.h"
 
 #include <inttypes.h>
@@ -81,25 +83,31 @@ struct error *whole_file_refuse(const char *what, uint64_t limit)
                      what, limit >> 20);
 }
 
-/* Fails if the file uses bare carriage returns as line breaks, so that `line`, which was just read, is the
- * whole file. */
-static struct error *check_line_breaks(const struct text_file *file, struct bytes line)
+/* Fails if the line that the file has just counted would be misread. */
+static struct error *check_line(const struct text_file *file, struct bytes line)
 {
-    bool is_whole = file->line == 1 && line.size > 0 && line.data[line.size - 1] != '\n';
-    if (!is_whole || memchr(line.data, '\r', line.size - 1) == NULL) return NULL;
-    return error_new(ERROR_INVALID, "the lines of %s end in a bare CR: save it with LF or CRLF", file->name);
+    if (!text_is_utf8(line))
+        return error_new(ERROR_INVALID, "%s, line %zu: the text " UTF8_TEXT_REFUSAL, file->name, file->line);
+    if (utf8_text_find_bare_cr(line) != NULL)
+        return error_new(ERROR_INVALID, "%s, line %zu: the line " UTF8_TEXT_BARE_CR_REFUSAL, file->name,
+                         file->line);
+    return NULL;
 }
 
-/* Like text_file_read_line, but returns all complete lines that are already in the buffer. */
+/* Like text_file_read_line, but returns all complete lines that are already in the buffer, and checks them. */
 static struct error *read_lines(struct text_file *file, struct bytes *lines)
 {
     TRY(text_file_read_line(file, lines));
-    TRY(check_line_breaks(file, *lines));
+    TRY(check_line(file, *lines));
     struct bytes rest = bytes_skip(buf_bytes(&file->text), file->used);
     while (rest.size > 0 && rest.data[rest.size - 1] != '\n') rest.size--;
-    for (size_t i = 0; i < rest.size; i++) file->line += rest.data[i] == '\n';
     lines->size += rest.size;
     file->used += rest.size;
+
+    while (rest.size > 0) {
+        file->line++;
+        TRY(check_line(file, bytes_split(&rest, '\n')));
+    }
     return NULL;
 }
 

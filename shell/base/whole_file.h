@@ -17,8 +17,8 @@ struct error *whole_file_refuse(const char *what, uint64_t limit)
 
 /* Checks the first lines of a long text, about 1 MiB, before the rest is read. */
 typedef struct error *whole_file_check_fn(const char *name, struct bytes lines);
-/* Reads the text into the arena; `path` and `start` are as for text_file_open. Also fails if its lines end in a carriage
- * return alone, and as soon as it is known to exceed the limit. `check` may be NULL. */
+/* Reads the text into the arena; `path` and `start` are as for text_file_open. Also fails if any line is not UTF-8 or
+ * ends in a carriage return alone, and as soon as the text is known to exceed the limit. `check` may be NULL. */
 struct error *whole_file_read(const char *path, struct bytes start, whole_file_check_fn *check,
                               struct arena *arena, struct bytes *text) __attribute__((warn_unused_result));
 

@@ -555,10 +555,6 @@ static struct error *read_text(struct reader *reader)
 {
     struct bytes start = json_skip_blanks(reader->text);
     if (start.size == 0) return NULL;
-    if (start.data[0] == 0)
-        return error_new(ERROR_INVALID,
-                         "%s is not a text file; only diff reads a snapshot, and not from a pipe",
-                         reader->name);
     return is_json(start) ? read_json(reader) : read_yaml(reader);
 }
 

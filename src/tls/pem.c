@@ -78,7 +78,9 @@ bool pem_next_block(struct bytes *text, struct bytes *type, struct buf *content)
 
 const char *pem_encoding_remark(struct bytes text)
 {
-    return utf8_text_begin(&text) ? "" : "; the file " UTF8_TEXT_REFUSAL;
+    if (!utf8_text_begin(&text)) return "; the file " UTF8_TEXT_REFUSAL;
+    bool is_pem = bytes_contains(text, "-----BEGIN "); /* DER has carriage returns, too */
+    return is_pem && utf8_text_find_bare_cr(text) != NULL ? "; a line " UTF8_TEXT_BARE_CR_REFUSAL : "";
 }
 
 /* ---- keys ---- */

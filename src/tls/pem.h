@@ -20,7 +20,8 @@ bool pem_next_block(struct bytes *text, struct bytes *type, struct buf *content)
  */
 EVP_PKEY *pem_private_key(struct bytes text);
 EVP_PKEY *pem_public_key(struct bytes text);
-/* What to append to an error about a file in which nothing was found: "", unless the cause is its encoding. */
+/* What to append to an error about a file in which nothing was found: "", unless the cause is its encoding or its
+ * line ends. */
 const char *pem_encoding_remark(struct bytes text);
 /* Erases and frees the buffer, so that no key remains in freed memory. */
 void pem_forget(struct buf *secret);

@@ -65,10 +65,11 @@ def test_an_authority_is_known_by_its_content(sandbox, certificates, release):
 
 @pytest.mark.parametrize("flag", ["--cert-file=", "--key-file=", "--trusted-ca-file=", "--client-crl-file=",
                                   "--auth-token=jwt,sign-method=ES256,priv-key="])
-def test_a_file_in_utf16_is_refused_as_such(sandbox, certificates, flag):
-    sandbox.path("wide").write_text(new_key(sandbox, "ES256").read_text(), encoding="utf-16")
+@pytest.mark.parametrize(("form", "cause"), [({"encoding": "utf-16"}, "is not UTF-8"), ({"newline": "\r"}, "ends in a bare CR")])
+def test_a_file_in_utf16_or_with_bare_carriage_returns_is_refused_as_such(sandbox, certificates, flag, form, cause):
+    sandbox.path("saved").write_text("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", **form)
     member = sandbox.member(security=certificates.security(mutual=True))
-    assert "is not UTF-8" in run(*member.command(f"{flag}{sandbox.path('wide')}"), "--check-config", status=1).stderr
+    assert cause in run(*member.command(f"{flag}{sandbox.path('saved')}"), "--check-config", status=1).stderr
 
 
 def signed(secret=b"secret", method="HS256", **claims):

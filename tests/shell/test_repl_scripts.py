@@ -25,7 +25,6 @@ def test_every_failure_shows_in_the_exit_status(server, sandbox):
     server.ctl("--keep-going", input="get none --raw; put a 1", status=1)
     assert server.ctl(input="get none --raw && put a 1; put b 1\n", status=1).stdout == ""
     server.ctl(input="get none --raw || put a 1; put b 1\n")
-    server.ctl(input="# comment\rput a 1\r", status=1)
     server.ctl("-f", sandbox.folder, status=1)
 
 
@@ -36,10 +35,35 @@ def test_a_file_may_have_a_byte_order_mark_but_no_other_encoding(start_shell, sa
     start_shell("-f", path, prompts=False).expect(f"{path}{said}")
 
 
+@pytest.mark.parametrize("line", ["put a Zürich", "put a “b”", "del a\xa0--prefix"])
+def test_a_script_in_a_windows_code_page_is_not_run(server, line):
+    done = server.ctl(input=f"put a 1\n\n{line}\n".encode("cp1252"), text=False, status=1)
+    assert b"line 3: the text is not UTF-8" in done.stderr and done.stdout == b""
+
+
 def test_a_piped_transaction_may_have_a_byte_order_mark_but_no_other_encoding(server):
     text = "\r\nput a 1\r\n\r\n\r\n"
     assert server.ctl("txn", input=text.encode("utf-8-sig"), text=False).stdout.startswith(b"SUCCESS")
     assert b"is not UTF-8" in server.ctl("txn", input=text.encode("utf-16"), text=False, status=3).stderr
+
+
+@pytest.mark.parametrize(("words", "text", "status", "said"), [
+    ([], "# comment\rput a 1\r", 1, "line 1: the line"),
+    ([], "# comment\rput a 1\r\n", 1, "line 1: the line"),
+    ([], "put a 1\r\n\n# comment\rput a 2\rput a 3\nget a\n", 1, "line 3: the line"),
+    (["import", "-"], "- key: a\n  value: b\r- key: c\r  value: d\n", 3, "line 2: the line"),
+    (["txn"], "\rput a 1\r\r\r", 3, "a line"),
+    (["watch", "-i"], "watch a\rwatch b\r", 3, "a line"),
+])
+def test_lines_that_end_in_a_bare_carriage_return_are_refused_as_such(server, words, text, status, said):
+    assert f"{said} ends in a bare CR" in server.ctl(*words, input=text, status=status).stderr
+    assert server.ctl("get", "a").stdout == ""
+
+
+def test_a_carriage_return_that_joins_no_lines_is_accepted(server):
+    server.ctl(input='put a "1\\r2"\r\r\nput b 1\r \nput c 1\r')
+    server.ctl("txn", input='\nput d "1\r2"\n\n\n')
+    assert server.ctl("get", "a", "e", "--print-value-only", text=False).stdout == b"1\r2\n1\n1\n1\r2\n"
 
 
 def test_the_lines_of_a_transaction_stay_together(server):

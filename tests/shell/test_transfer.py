@@ -1,5 +1,6 @@
 """export, import, diff and bundle: keys of every kind must be the same after they were saved to a file."""
 import base64
+import gzip
 import hashlib
 import json
 import random
@@ -127,6 +128,12 @@ def test_import_reads_every_record(server, text):
 ], ids=["key-twice", "nested", "null", "empty-key", "two-forms", "utf-16"])
 def test_import_refuses_a_doubtful_file(server, text):
     server.ctl("import", "-", input=text, text=False, status=3)
+
+
+def test_import_says_what_a_file_is_that_is_not_text(server, sandbox):
+    server.ctl("snapshot", "save", sandbox.path("saved.db"))
+    assert "if it is a snapshot" in server.ctl("import", sandbox.path("saved.db"), status=3).stderr
+    assert b"is compressed" in server.ctl("import", "-", input=gzip.compress(JSON_LINES.encode()), text=False, status=3).stderr
 
 
 @pytest.mark.parametrize(("text", "reason"), [
