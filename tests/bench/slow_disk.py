@@ -15,14 +15,14 @@ READ_AHEAD = 128 * 1024  # as Linux sets it for most disks; a loop device may ge
 class SlowDisk:
     """An ext4 file system in `folder`, on a loop device whose file is behind slow_reads.c. It takes only the space that it uses."""
 
-    def __init__(self, folder: Path, size: int, read_milliseconds: float) -> None:
+    def __init__(self, folder: Path, size: int, read_milliseconds: float, reads_at_once: int = 64) -> None:
         self.folder, self.image = folder, folder.with_suffix(".image")
         with open(self.image, "wb") as file:
             file.truncate(size)
         folder.mkdir()
 
         with contextlib.ExitStack() as undo:
-            delay = subprocess.Popen([os.path.join(PROGRAMS, "slow_reads"), str(read_milliseconds), self.image],
+            delay = subprocess.Popen([os.path.join(PROGRAMS, "slow_reads"), str(read_milliseconds), str(reads_at_once), self.image],
                                      stdout=subprocess.PIPE, start_new_session=True)  # it must outlive a Ctrl-C
             if not delay.stdout or not delay.stdout.readline():
                 raise Failure("slow_reads cannot make a slow disk; it needs root and FUSE")

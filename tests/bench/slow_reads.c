@@ -1,6 +1,6 @@
-/* slow_reads MILLISECONDS FILE: makes every read of the file take that long, as on a disk in a network. Many reads may
- * wait at the same time, and writes are not delayed. A loop device on the file is then a slow disk for a real file
- * system, whose page faults and read-ahead work as usual.
+/* slow_reads MILLISECONDS AT_ONCE FILE: makes every read of the file take that long, as on a disk in a network. It
+ * serves AT_ONCE reads at the same time, at most 64, and does not delay writes. A loop device on the file is then a
+ * slow disk for a real file system, whose page faults and read-ahead work as usual.
  *
  * It mounts a FUSE file system over the file, prints a line, and ends when that is unmounted. It needs root. Nothing
  * goes through the page cache, so offsets and sizes must be multiples of 4096. */
@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@ static struct {
     int device, file;
     uint64_t size;
     int64_t read_time;
+    sem_t read_slots;
 } disk;
 
 static _Noreturn void fail(const char *what)
@@ -70,9 +72,11 @@ static void answer_attributes(const struct fuse_in_header *request)
 static void answer_read(const struct fuse_in_header *request, uint8_t *data)
 {
     const struct fuse_read_in *wanted = (const void *)(request + 1);
+    sem_wait(&disk.read_slots);
     int64_t due = clock_monotonic() + disk.read_time;
     ssize_t count = pread(disk.file, data, wanted->size, (off_t)wanted->offset);
     clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &(struct timespec){due / SECOND, due % SECOND}, NULL);
+    sem_post(&disk.read_slots);
     answer(request, data, count);
 }
 
@@ -153,19 +157,20 @@ static void *serve_requests(void *argument)
 int main(int count, char **words)
 {
     char options[128];
-    if (count != 3) {
-        fprintf(stderr, "usage: slow_reads MILLISECONDS FILE\n");
+    if (count != 4) {
+        fprintf(stderr, "usage: slow_reads MILLISECONDS AT_ONCE FILE\n");
         return 2;
     }
     disk.read_time = (int64_t)(strtod(words[1], NULL) * MILLISECOND);
-    disk.file = open(words[2], O_RDWR | O_DIRECT);
-    if (disk.file < 0) fail(words[2]);
+    sem_init(&disk.read_slots, 0, (unsigned)strtoul(words[2], NULL, 10));
+    disk.file = open(words[3], O_RDWR | O_DIRECT);
+    if (disk.file < 0) fail(words[3]);
     disk.size = (uint64_t)lseek(disk.file, 0, SEEK_END);
 
     disk.device = open("/dev/fuse", O_RDWR);
     if (disk.device < 0) fail("/dev/fuse");
     snprintf(options, sizeof(options), "fd=%d,rootmode=%o,user_id=0,group_id=0", disk.device, S_IFREG);
-    if (mount("slow_reads", words[2], "fuse", 0, options) != 0) fail("mount");
+    if (mount("slow_reads", words[3], "fuse", 0, options) != 0) fail("mount");
     puts("mounted");
     fflush(stdout);
 
