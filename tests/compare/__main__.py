@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from harness.programs import ETCD35, ETCD36, ETCD37, LAST_RELEASE, OURS, Release
+from servers import Failure
 
 from . import scenario, trial
 from .verdict import figures_of, judge, pair_up
@@ -63,7 +64,7 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=1, help="how many")
     parser.add_argument("--ours", type=release_in, default=OURS, metavar="FOLDER", help="judge the etcd in this folder instead")
     parser.add_argument("--control", type=release_in, action="append", metavar="FOLDER",
-                        help="may be repeated; by default our two newest releases and the newest etcd at hand")
+                        help="may be repeated; by default our last release and the newest etcd at hand")
     parser.add_argument("--kubernetes", action="store_true", help="add a real API server as a client; it cannot log in, so no seed has users")
     parser.add_argument("--verbose", action="store_true", help="print all figures, not only the losses")
     options = parser.parse_args()
@@ -78,7 +79,7 @@ def main() -> int:
         print(f"seed {seed}: {chosen}", flush=True)
         try:
             compare(chosen, options, counts)
-        except (AssertionError, pytest.fail.Exception, threading.BrokenBarrierError) as error:
+        except (AssertionError, Failure, pytest.fail.Exception, threading.BrokenBarrierError) as error:
             print(f"  broken off: {error!r}", flush=True)
             broken += 1
     for control, count in counts.items():

@@ -28,6 +28,13 @@ class Application(NamedTuple):
         return f"{self.role} ({self.count} x {self.size} B) at {self.route}"
 
 
+class ColdData(NamedTuple):
+    """Objects that lie far apart in the database, and the disk of each member that loses its cache."""
+    objects: int
+    read_ms: int
+    reads_at_once: int
+
+
 class Event(NamedTuple):
     at: int
     action: str  # a method of Trial, or a key of CONDITIONS or DISK_FAULTS
@@ -43,6 +50,7 @@ class Scenario(NamedTuple):
     applications: tuple[Application, ...]
     events: tuple[Event, ...]
     has_api_server: bool = False
+    cold_data: ColdData | None = None
 
     @property
     def faults_end(self) -> int | None:
@@ -54,6 +62,7 @@ class Scenario(NamedTuple):
 
     def __str__(self) -> str:
         settings = self.conditions | {name: value for name, value in self._asdict().items() if isinstance(value, int)}
+        settings |= self.cold_data._asdict() if self.cold_data else {}
         return (" ".join(f"{name}={value}" for name, value in settings.items()) + "\n  " +
                 "; ".join(f"{event.at} s: {event.action} {event.value}" for event in self.events))
 
@@ -79,6 +88,18 @@ def _choose_events(rng: random.Random, busy: int) -> tuple[Event, ...]:
     return tuple(_choose_event(rng, at, busy) for at in (2, 6, 15)) if rng.random() < 0.4 else _choose_faults(rng)
 
 
+def _with_cold_data(rng: random.Random, chosen: Scenario, busy: int) -> Scenario:
+    """Replaces the events: some members lose their cache, and then the objects go. The disks work, so /livez must not fail."""
+    cold = sorted({busy, *rng.sample(range(MEMBERS), rng.choice((0, 0, 1, MEMBERS)))})
+    events = (*(Event(2, "lose_cache", member) for member in cold),
+              Event(5, rng.choice(("delete_objects", "revoke_objects")), rng.randrange(MEMBERS)),
+              _choose_event(rng, rng.choice((8, 22, 22)), busy))
+    applications = *chosen.applications, Application("informer", rng.choice(cold)), *(Application("prober", member) for member in cold)
+    data = ColdData(objects=rng.choice((200, 700, 700)), read_ms=rng.choice((2, 20, 20, 20)), reads_at_once=rng.choice((1, 1, 1, 8, 64)))
+    # On the slowest disk, a restart with the longest list would outlast the run.
+    return chosen._replace(events=events, applications=applications, cold_data=data, list_mb=min(chosen.list_mb, 20))
+
+
 def choose(seed: int) -> Scenario:
     rng = random.Random(seed)
     busy = rng.randrange(MEMBERS)  # it has the most clients, and the most events
@@ -89,12 +110,16 @@ def choose(seed: int) -> Scenario:
                     Application("watcher", busy, count=rng.choice((10, 3000))),
                     Application("lister", SLOW_LINK),
                     Application("grpc", rng.choice((ALL, rng.randrange(MEMBERS)))),
-                    Application("json", BALANCER))
+                    Application("json", BALANCER),
+                    Application("pipeliner", busy, size=rng.choice((100, 20000))),
+                    *(Application(role, rng.choice((ALL, ALL, busy))) for role in ("streamer", "newcomer")))
     chosen = Scenario(conditions={name: rng.choice(values) for name, values in CONDITIONS.items()},
                       processors=rng.choice((2, 32)), is_secured=rng.random() < 0.3, budget_mb=rng.choice((0, 0, 32)),
                       list_mb=rng.choice((1, 20, 120)), applications=applications, events=_choose_events(rng, busy))
+    if rng.random() < 0.3:
+        chosen = _with_cold_data(rng, chosen, busy)
 
     # Keeping a nearby cluster busy all the time would take more processors than the builds have to share.
     if chosen.conditions["round_trip_ms"] >= 70 and rng.random() < 0.4:
-        return chosen._replace(applications=(*applications, Application("importer", (busy + 1) % MEMBERS, count=250)))
+        return chosen._replace(applications=(*chosen.applications, Application("importer", (busy + 1) % MEMBERS, count=250)))
     return chosen

@@ -1,4 +1,4 @@
-"""Runs one scenario on several builds. The data are in memory, so that the syncs take only as long as the scenario says."""
+"""Runs one scenario on several builds. The data are in memory, so that syncs and reads take only as long as the scenario says."""
 import contextlib
 import mmap
 import re
@@ -12,21 +12,23 @@ from pathlib import Path
 
 from harness import users
 from harness.certificates import Certificates
-from harness.client import Client, grpc
+from harness.client import Client, grpc, put_op
 from harness.control_plane import start_api_server
 from harness.member import Member, Process
 from harness.programs import OURS, Release, built
 from harness.programs import run as run_program
 from harness.sandbox import Sandbox
 from harness.waiting import wait_for
+from slow_disk import SlowDisk, cached_bytes, small_cache
 from torture.relays import HOST, Network
 
-from .application import CONFIG
-from .scenario import ALL, BALANCER, CONDITIONS, DISK_FAULTS, MEMBERS, SLOW_LINK, Application, Scenario
+from .application import CONFIG, ROLES
+from .scenario import ALL, BALANCER, CONDITIONS, DISK_FAULTS, MEMBERS, SLOW_LINK, Application, ColdData, Scenario
 from .verdict import PERIOD, Call, Figures, figures_of, read_streams
 
 PASSWORD, WARM_UP, DOWNTIME = "rootpw", 5, 1
 STOP_PATIENCE = 10  # as in Docker
+OBJECTS_LEASE = 1
 
 
 def _create_objects(ask: Callable[..., tuple[int, str]], until: float, calls: list[Call]) -> None:
@@ -53,6 +55,7 @@ class Trial:
         self.balancer = f"{HOST}:{sandbox.port()}"
         self.conditions = dict.fromkeys(CONDITIONS, 0)
         self.spinners: list[Process] = []
+        self.removal: grpc.Future | None = None  # of the objects; gRPC cancels a call that nobody holds
 
     # ---- conditions and events ----
 
@@ -112,6 +115,17 @@ class Trial:
         with contextlib.suppress(grpc.RpcError):
             self.readers[member].get(b"/config", serializable=True)
 
+    def lose_cache(self, member: Member) -> None:
+        with small_cache(member.db, 0, member.pid):
+            wait_for(f"{member} loses its cache", lambda: cached_bytes(member.db) < member.db.stat().st_size / 10)
+
+    def delete_objects(self, member: Member) -> None:
+        self.removal = self.readers[member].later("delete_range", key=b"/objects/", range_end=b"/objects0")
+
+    def revoke_objects(self, member: Member) -> None:
+        """The members apply the same entry as when the lease expires."""
+        self.removal = self.readers[member].later("revoke_", ID=OBJECTS_LEASE)
+
     def _as_root(self, member: Member) -> Client:
         return member.connect(metadata=users.as_user(member, "root", PASSWORD).metadata if self.security else ())
 
@@ -127,8 +141,29 @@ class Trial:
 
     # ---- the run ----
 
+    def _mount_slow_disks(self, data: ColdData) -> None:
+        for member in (self.cluster[event.value] for event in self.scenario.events if event.action == "lose_cache"):
+            disk = SlowDisk(self.sandbox.path(f"{member}-disk"), 4 << 30, data.read_ms, data.reads_at_once)
+            self.sandbox.defer(disk.close)
+            member.flags.append(f"--wal-dir={member.data}/member/wal")
+            member.data = disk.folder / "data"
+
+    def _write_objects(self, data: ColdData) -> None:
+        """The padding makes each of the informer's objects, and each of the pipeliner's settings, cost a read of its own."""
+        client = self.cluster[0].client
+        client.grant(3600, OBJECTS_LEASE)
+        for first in range(0, data.objects, 10):
+            puts = []
+            for number in range(first, first + 10):
+                for key, lease in (b"/objects/%d" % number, OBJECTS_LEASE), (b"/settings/%d" % number, 0):
+                    puts.append(put_op(key, bytes(2000), lease=lease))
+                    puts += (put_op(b"/padding%s/%d" % (key, part), bytes(9000)) for part in range(4))
+            client.txn(success=puts)
+
     def _bootstrap(self) -> None:
         self.set_conditions({})
+        if self.scenario.cold_data:
+            self._mount_slow_disks(self.scenario.cold_data)
         for member in self.cluster:
             member.wrapper = [built("tests/bench/slow_sync"), self.sandbox.path(f"{member}.syncs")]
             member.relay_port = self.sandbox.port()
@@ -145,6 +180,8 @@ class Trial:
         first.client.put(b"/config", CONFIG)
         for number in range(self.scenario.list_mb):
             first.client.put(b"/list/%d" % number, bytes(1000000))
+        if self.scenario.cold_data:
+            self._write_objects(self.scenario.cold_data)
         if self.security:
             users.enable(first, PASSWORD)
         self.readers = {member: self._as_root(member) for member in self.cluster}
@@ -155,7 +192,7 @@ class Trial:
         routes: dict[int | str, list[str]] = {ALL: [member.address for member in self.cluster], BALANCER: [self.balancer],
                                               SLOW_LINK: [f"{HOST}:{self.slow_link.port}"]}
         addresses = routes.get(application.route) or [self.cluster[application.route].address]
-        is_python = application.role in ("grpc", "json")
+        is_python = application.role in ROLES
         program = [sys.executable, Path(__file__).with_name("application.py")] if is_python else [built("tests/bench/application")]
         login = [f"--ca={self.security.authority.certificate}", f"--password={PASSWORD}"] if self.security else []
         with self.sandbox.path(str(application)).open("w") as calls:
@@ -175,6 +212,10 @@ class Trial:
         others.wait()
         self.set_conditions(self.scenario.conditions)
         processes |= {application: self._start(application) for application in self.scenario.applications if application != watcher}
+        # On a busy machine, the clients in Python would otherwise start too late to meet the faults.
+        for application in (application for application in processes if application.role in ROLES):
+            wait_for(f"{application} has made a call", self.sandbox.path(str(application)).read_text, pause=0.1, limit=60)
+        others.wait()
         start = time.time() + WARM_UP
         end, faults_end = start + self.scenario.seconds, self.scenario.faults_end and start + self.scenario.faults_end
         creations: list[Call] = []

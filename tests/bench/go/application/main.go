@@ -21,7 +21,7 @@ import (
 const period, timeout, leaseSeconds = 100 * time.Millisecond, 10 * time.Second, 10
 
 var (
-	role     = flag.String("role", "", "writer, importer, locker, watcher or lister")
+	role     = flag.String("role", "", "writer, importer, locker, watcher, informer, newcomer, lister or streamer")
 	count    = flag.Int("count", 1, "how many writers, or watches of keys that never change")
 	size     = flag.Int("size", 100, "bytes of a value")
 	ca       = flag.String("ca", "", "file with the authority; empty: no TLS")
@@ -45,7 +45,8 @@ func main() {
 		log.Print(err)
 		time.Sleep(period)
 	}
-	roles := map[string]func(*clientv3.Client){"writer": write, "importer": importKeys, "locker": lock, "watcher": watch, "lister": list}
+	roles := map[string]func(*clientv3.Client){"writer": write, "importer": importKeys, "locker": lock, "watcher": watch,
+		"informer": inform, "newcomer": beginWatches, "lister": list, "streamer": streamLists}
 	roles[*role](client)
 	select {}
 }
@@ -93,9 +94,7 @@ func watch(client *clientv3.Client) {
 	for i := range *count {
 		client.Watch(client.Ctx(), fmt.Sprint("/quiet/", i))
 	}
-	go repeat("puts", period, timeout, func(limited context.Context) (any, error) {
-		return client.Put(limited, "/clock", time.Now().Format(time.RFC3339Nano))
-	})
+	go writeClock(client, "/clock")
 	for ; ; time.Sleep(period) {
 		followClock(client)
 		report("events", "ended-watch", time.Now())
@@ -121,11 +120,71 @@ func followClock(client *clientv3.Client) {
 					others[other] = events[len(events)-1].Kv.ModRevision
 				}
 			}
-			written, err := time.Parse(time.RFC3339Nano, string(event.Kv.Value))
-			check(err)
-			report("events", "ok", written)
+			reportAge(event)
 		}
 	}
+}
+
+// inform watches many keys with their previous values, as Kubernetes does. A clock among them shows how far it lags.
+func inform(client *clientv3.Client) {
+	go writeClock(client, "/objects/clock")
+	for ; ; time.Sleep(period) {
+		for answer := range client.Watch(client.Ctx(), "/objects/", clientv3.WithPrefix(), clientv3.WithPrevKV()) {
+			for _, event := range answer.Events {
+				if event.Type == clientv3.EventTypePut {
+					reportAge(event)
+				}
+			}
+		}
+		report("events", "ended-watch", time.Now())
+	}
+}
+
+func writeClock(client *clientv3.Client, key string) {
+	repeat("puts", period, timeout, func(limited context.Context) (any, error) {
+		return client.Put(limited, key, time.Now().Format(time.RFC3339Nano))
+	})
+}
+
+func reportAge(tick *clientv3.Event) {
+	written, err := time.Parse(time.RFC3339Nano, string(tick.Kv.Value))
+	check(err)
+	report("events", "ok", written)
+}
+
+// beginWatches opens one watch after the other, each on a new stream, and waits until it has seen a put.
+func beginWatches(client *clientv3.Client) {
+	repeat("watches", streamInterval(), timeout, func(limited context.Context) (any, error) {
+		watcher := clientv3.NewWatcher(client)
+		defer watcher.Close()
+		answers := watcher.Watch(limited, "/flag")
+		if _, err := client.Put(limited, "/flag", "up"); err != nil {
+			return nil, err
+		}
+		if len((<-answers).Events) == 0 {
+			return nil, context.Canceled
+		}
+		return nil, nil
+	})
+}
+
+// streamLists calls RangeStream, which the client never repeats. etcd has it since 3.7.
+func streamLists(client *clientv3.Client) {
+	repeat("lists", streamInterval(), timeout, func(limited context.Context) (any, error) {
+		chunks, err := client.GetStream(limited, "/config", clientv3.WithPrefix())
+		if err != nil {
+			return nil, err
+		}
+		return clientv3.GetStreamToGetResponse(chunks)
+	})
+}
+
+// streamInterval is longer with a password, because the client logs in again for each stream, which is costly.
+func streamInterval() time.Duration {
+	if *password != "" {
+		return time.Second
+	}
+	return period
 }
 
 // list reads many keys, and makes small calls on the same connection meanwhile.
