@@ -389,6 +389,11 @@ void backend_file_unref(struct backend_file *file)
     pthread_mutex_unlock(&backend->file_lock);
 }
 
+static void close_device(struct backend_file *file)
+{
+    if (file->device != NULL) error_free(fs_file_close(file->device)); /* it was only read */
+}
+
 bool backend_close_replaced(struct backend *backend)
 {
     pthread_mutex_lock(&backend->file_lock);
@@ -398,6 +403,7 @@ bool backend_close_replaced(struct backend *backend)
     while (file != NULL) {
         struct backend_file *next = file->next;
         /* errors do not matter: the file is no longer used */
+        close_device(file);
         error_free(file->is_durably_replaced ? bolt_discard(file->bolt) : bolt_close(file->bolt));
         free(file);
         atomic_fetch_sub(&backend->open_files, 1);
@@ -649,6 +655,7 @@ struct error *backend_close(struct backend *backend)
     backend_read_end(&backend->view);
     backend_close_replaced(backend);
     assert(atomic_load(&backend->file->users) == 1);
+    close_device(backend->file);
     struct error *error = bolt_close(backend->file->bolt);
     free(backend->file);
     if (backend->unusable != NULL) error_free(fs_file_close(backend->unusable));

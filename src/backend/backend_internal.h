@@ -53,6 +53,7 @@ struct backend_batch {
 struct backend_file {
     struct backend *backend;
     struct bolt *bolt;
+    struct fs_file *device; /* the scrub's handle, which bypasses the page cache; NULL until its first step */
     atomic_uint users;
     bool
         is_durably_replaced; /* the file was durably replaced: even a power failure cannot give it its path back */

@@ -7,6 +7,7 @@
 #include "tests/unit/backend_fixture.h"
 #include "wal/snap.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
@@ -291,6 +292,28 @@ static void a_file_that_took_the_path_is_not_replaced(void **state)
     fs_sim_free(disk);
 }
 
+/* On FUSE, each open empties the file's page cache. */
+static void the_scrub_opens_each_file_once(void **state)
+{
+    (void)state;
+    struct fs_sim *disk = new_disk(1);
+    struct fs *fs = fs_sim_fs(disk);
+    struct backend *backend = new_backend(fs, path, "own", OWN_INDEX, 5);
+    uint64_t offset = 0, bytes = 0;
+    must(backend_scrub(backend, &offset, &bytes));
+    fs_sim_add_fault(disk, &(struct fs_sim_fault){.operations = FS_SIM_OPEN, .system = EMFILE});
+    must(backend_scrub(backend, &offset, &bytes));
+    fs_sim_clear_faults(disk);
+
+    make_received(fs, 500);
+    must(backend_install(backend, received, RECEIVED_INDEX, NULL, NULL));
+    must(backend_scrub(backend, &offset, &bytes));
+    must(fs_remove(fs, path));
+    must_fail(backend_scrub(backend, &offset, &bytes), ERROR_CORRUPT, "was removed or moved");
+    must(backend_close(backend));
+    fs_sim_free(disk);
+}
+
 /* Either the previous file is intact and the image is still there, or the image has replaced the file. */
 static void must_be_one_or_the_other(struct fs *fs)
 {
@@ -403,6 +426,7 @@ int main(void)
         cmocka_unit_test(the_installed_file_is_locked),
         cmocka_unit_test(an_image_at_another_index_is_not_installed),
         cmocka_unit_test(a_file_that_took_the_path_is_not_replaced),
+        cmocka_unit_test(the_scrub_opens_each_file_once),
         cmocka_unit_test(a_power_cut_leaves_the_old_or_the_new_file),
         cmocka_unit_test(a_running_defragmentation_starts_over),
     };
