@@ -16,8 +16,8 @@
  * Threads. Only one thread at a time may be between bolt_begin_write and bolt_commit or bolt_rollback, or
  * call bolt_close: the writer's thread. bolt_begin_read, bolt_end_read and bolt_stats can be called from any
  * thread at any time. They hold a mutex briefly and never wait for the writer. Threads may share a read
- * transaction, but each needs its own cursors. Use everything that belongs to a write transaction on the
- * writer's thread only.
+ * transaction unless the file is read-only, but each needs its own cursors. Use everything that belongs to a write
+ * transaction on the writer's thread only.
  *
  * Long readers. A freed page is reused once no open reader sees it. So a reader that stays open for long makes
  * the file grow by at most the size of its own state, and never blocks the writer.
@@ -326,5 +326,12 @@ struct error *bolt_scrub(const struct bolt_tx *tx, struct fs_file *device, uint6
  */
 struct error *bolt_check(const struct bolt_tx *tx, void (*report)(void *context, const char *violation),
                          void *context, uint64_t *violations) __attribute__((warn_unused_result));
+/* The same, and visits all rows in key order. Those of a bucket follow the row that names it; `nesting` is 0 in the
+ * root bucket. After a violation, they must not be used. */
+typedef void bolt_visit_checked(void *context, unsigned nesting, struct bytes key, struct bytes value);
+struct error *bolt_check_and_visit(const struct bolt_tx *tx,
+                                   void (*report)(void *context, const char *violation),
+                                   bolt_visit_checked *visit, void *context, uint64_t *violations)
+    __attribute__((warn_unused_result));
 
 #endif

@@ -16,10 +16,12 @@ struct range {
 struct check {
     const struct bolt_tx *tx;
     void (*report)(void *context, const char *violation);
+    bolt_visit_checked *visit; /* may be NULL */
     void *context;
     uint64_t violations;
     uint64_t *seen; /* one bit per page */
     uint32_t rows;  /* checksum of the rows visited so far */
+    size_t last_page_size;
 };
 
 static void violation(struct check *check, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -77,6 +79,7 @@ static void check_child(struct check *check, const struct page *page, uint32_t i
     struct element next = {0};
     if (index + 1 < page->count && page_locate(page, index + 1, &next)) below.high = next.key;
     check_tree(check, element->child, below, depth + 1, nesting);
+    bolt_read_ahead(check->tx, page, index, check->last_page_size);
 }
 
 static void check_elements(struct check *check, const struct page *page, struct range range, unsigned depth,
@@ -114,6 +117,8 @@ static void check_elements(struct check *check, const struct page *page, struct 
             violation(check, "page %" PRIu64 ": key %" PRIu32 " is too large", page->id, i);
         previous = element.key;
         if (page->leaf) check->rows += row_checksum(element.key, element.value, element.is_bucket);
+        if (page->leaf && check->visit != NULL)
+            check->visit(check->context, nesting, element.key, element.value);
         if (!page->leaf)
             check_child(check, page, i, &element, range, depth, nesting);
         else if (element.is_bucket && page->id == 0)
@@ -135,6 +140,7 @@ static void check_tree(struct check *check, uint64_t id, struct range range, uns
         return;
     }
     if (is_violation(check, bolt_tx_page(check->tx, id, &page)) || !first_reference(check, &page)) return;
+    check->last_page_size = page.size;
 
     struct bolt_extents borrowed = {0};
     if (check->tx->db->is_passing && !page.leaf) bolt_fetch_leaves(check->tx, &page, &borrowed);
@@ -227,7 +233,14 @@ static struct error *check_meta(struct check *check)
 struct error *bolt_check(const struct bolt_tx *tx, void (*report)(void *context, const char *violation),
                          void *context, uint64_t *violations)
 {
-    struct check check = {.tx = tx, .report = report, .context = context};
+    return bolt_check_and_visit(tx, report, NULL, context, violations);
+}
+
+struct error *bolt_check_and_visit(const struct bolt_tx *tx,
+                                   void (*report)(void *context, const char *violation),
+                                   bolt_visit_checked *visit, void *context, uint64_t *violations)
+{
+    struct check check = {.tx = tx, .report = report, .visit = visit, .context = context};
     size_t words = (size_t)(tx->meta.high_water / 64 + 1);
     check.seen = mem_zalloc(words, sizeof(uint64_t));
     struct error *error = check_meta(&check);

@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <sys/param.h>
 
 /* How cursors handle damaged files. At every depth, the keys that a cursor passes must move in its direction,
  * across pages as well as within one. A page that is reached twice violates this, so a cursor cannot loop,
@@ -11,7 +10,10 @@
 
 static struct error *open_page(const struct bolt_tx *tx, uint64_t id, bool is_unchecked, struct page *page)
 {
-    if (tx->residency != NULL) TRY(bolt_require_cached(tx, id, 1));
+    if (tx->residency != NULL) {
+        tx->residency->has_missed = false;
+        TRY(bolt_require_cached(tx, id, 1));
+    }
     struct error *error = page_open(page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id);
     if (error != NULL && id < tx->meta.high_water && call_succeeds(bolt_check_mapped(tx, id, 1))) {
         error_free(error); /* the check may have read the page again */
@@ -196,18 +198,6 @@ static struct error *pass(struct bolt_cursor *cursor, struct bolt_cursor_frame *
     return NULL;
 }
 
-/* A cursor has missed a leaf below this frame. The next leaves may lie anywhere in the file, so only here can they be
- * fetched along with it. */
-static void miss_next_leaves(const struct bolt_cursor *cursor, const struct bolt_cursor_frame *frame)
-{
-    const struct bolt_tx *tx = cursor->bucket.tx;
-    struct page page = frame_page(frame);
-    struct element element = {0};
-    uint32_t last = MIN(frame->index + tx->residency->pages_ahead, frame->count - 1);
-    for (uint32_t i = frame->index + 1; i <= last && page_locate(&page, i, &element); i++)
-        bolt_want_page(tx, element.child);
-}
-
 /* Descends from the lowest frame, whose index is set, to the first row below it (or the last one, when moving
  * backward). The leaf may be empty. */
 static struct error *descend(struct bolt_cursor *cursor)
@@ -235,8 +225,10 @@ static struct error *descend(struct bolt_cursor *cursor)
             return out_of_order(frame);
         bool follows_leaf = cursor->direction > 0 && below->bound.size > 0 && below->leaf;
         struct error *error = load_child(&cursor->bucket, &element, child, below);
-        if (error != NULL && error->kind == ERROR_WOULD_BLOCK && follows_leaf)
-            miss_next_leaves(cursor, frame);
+        if (follows_leaf) {
+            struct page branch = frame_page(frame);
+            bolt_read_ahead(cursor->bucket.tx, &branch, frame->index, below->page_size);
+        }
         if (error != NULL) return error;
         low = element.key;
         below->index = cursor->direction > 0 || below->count == 0 ? 0 : below->count - 1;

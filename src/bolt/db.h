@@ -34,9 +34,10 @@ struct bolt_tx {
     struct meta meta; /* the state on which it began; a commit uses txid meta.txid + 1 */
     struct bolt_map *map;
     bool writable;
-    struct bolt_residency *residency; /* NULL: the kernel reads what is missing */
-    _Atomic uint64_t *progress;       /* see bolt_report_progress; NULL: nobody looks */
-    TAILQ_ENTRY(bolt_tx) link;        /* list of readers, oldest first */
+    struct bolt_residency *residency;     /* NULL: the kernel reads what is missing */
+    struct bolt_residency *own_residency; /* NULL unless the file is read-only */
+    _Atomic uint64_t *progress;           /* see bolt_report_progress; NULL: nobody looks */
+    TAILQ_ENTRY(bolt_tx) link;            /* list of readers, oldest first */
 
     /* For reading its image */
     struct bolt_extents borrowed; /* in the page cache only for that */
@@ -140,15 +141,20 @@ struct error *bolt_read_pages(const struct bolt_tx *tx, struct fs_file *file, ui
 
 /* ---- residency.c ---- */
 
+/* Returns the residency for a transaction of a read-only file. */
+struct bolt_residency *bolt_residency_new_own(const struct bolt *db)
+    __attribute__((returns_nonnull, warn_unused_result));
 /* Whether so many pages from `id` on are cached, for a reader that can do without them. Unless tx->residency
  * waits, it records a miss. */
 bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages);
-/* Records a page as missed unless it is cached, without reading ahead. Requires tx->residency. */
-void bolt_want_page(const struct bolt_tx *tx, uint64_t id);
 /* For a reader that needs them. If they are not cached, it returns ERROR_WOULD_BLOCK, or begins to read them if
  * tx->residency waits. */
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
     __attribute__((warn_unused_result));
+/* For a walk in key order that has just opened child `index` of a branch, or tried to. If that page was not cached, asks
+ * for the next children too. They may lie anywhere in the file, so only the branch tells what to read.
+ * `child_bytes` is the size of any recent child. */
+void bolt_read_ahead(const struct bolt_tx *tx, const struct page *branch, uint32_t index, size_t child_bytes);
 /* Fetches the children of a branch if they are leaves, and otherwise does nothing. */
 void bolt_fetch_leaves(const struct bolt_tx *tx, const struct page *branch, struct bolt_extents *borrowed);
 /* Like bolt_fetch, but does not wait. */

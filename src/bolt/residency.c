@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+enum { OWN_PAGES_AHEAD = 32 };
+
 /* These sizes are in blocks of FS_BLOCK bytes. */
 enum {
     SECTION_BLOCKS = FS_SECTION / FS_BLOCK,
@@ -23,7 +25,8 @@ struct bolt_section {
     uint32_t cached;
     uint32_t epoch; /* `cached` is out of date unless this equals bolt_residency.epoch */
     uint32_t asked; /* the blocks that the kernel was asked about; those that are not `cached` are missing */
-    uint32_t attempt; /* `asked` is out of date unless this equals bolt_residency.attempt */
+    uint32_t attempt;    /* `asked` is out of date unless this equals bolt_residency.attempt */
+    uint32_t was_cached; /* in any epoch */
 };
 
 static uint64_t end_of(struct bolt_extent extent)
@@ -56,8 +59,18 @@ static struct bytes mapped(const struct bolt_tx *tx, struct bolt_extent extent)
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency)
 {
     assert(!tx->writable);
-    tx->residency = residency;
+    tx->residency = residency != NULL ? residency : tx->own_residency;
     if (residency != NULL) residency->attempt++;
+}
+
+struct bolt_residency *bolt_residency_new_own(const struct bolt *db)
+{
+    const struct bolt_residency own = {
+        .waits = true,
+        .pages_ahead = OWN_PAGES_AHEAD,
+        .has_seen_eviction = db->is_passing, /* it evicts pages itself */
+    };
+    return mem_dup(&own, sizeof(own));
 }
 
 static uint32_t bit_of(uint64_t block)
@@ -80,7 +93,8 @@ static struct bolt_section *section_of(struct bolt_residency *residency, uint64_
     if (index >= residency->section_count) grow_sections(residency, index + index / 4 + 1);
 
     struct bolt_section *section = &residency->sections[index];
-    if (section->epoch != residency->epoch) *section = (struct bolt_section){.epoch = residency->epoch};
+    if (section->epoch != residency->epoch)
+        *section = (struct bolt_section){.epoch = residency->epoch, .was_cached = section->was_cached};
     if (section->attempt != residency->attempt) section->asked = 0;
     section->attempt = residency->attempt;
     return section;
@@ -132,6 +146,8 @@ static void ask_kernel(const struct bolt_tx *tx, struct bolt_section *section, u
     uint32_t cached;
     tx->residency->questions++;
     if (query_cached_blocks(tx, block, &cached)) {
+        if ((section->was_cached & ~cached) != 0) tx->residency->has_seen_eviction = true;
+        section->was_cached = cached;
         section->asked = UINT32_MAX;
         section->cached |= cached & ~leaving_blocks(tx->residency, block);
     } else {
@@ -192,12 +208,20 @@ static void note_miss(struct bolt_residency *residency, struct bolt_extent neede
         ARRAY_ADD(residency->missed.items, residency->missed.count, with_read_ahead(residency, needed));
 }
 
-/* Appends a child page's extent, and merges it with the previous one across a small gap. A branch page does
- * not say how long its children are, so the gap is probably the rest of the previous child. */
-static void append_child(struct bolt_extents *extents, struct bolt_extent child)
+/* A branch page does not say how long its children are. Returns the most blocks that a child probably has, given the
+ * size of one of them. */
+static uint64_t likely_blocks(size_t child_bytes)
+{
+    enum { LEAST = 3 };
+    return MIN(MAX(howmany(child_bytes, FS_BLOCK) + 1, LEAST), GAP_MAX);
+}
+
+/* Appends a child page's first block, and merges it with the previous extent if the gap is probably the rest of the
+ * previous child. In an aged file, a longer gap holds leaves that are not needed until much later. */
+static void append_child(struct bolt_extents *extents, struct bolt_extent child, uint64_t child_blocks)
 {
     struct bolt_extent *last = extents->count > 0 ? &extents->items[extents->count - 1] : NULL;
-    if (last != NULL && child.first >= end_of(*last) && child.first < end_of(*last) + GAP_MAX)
+    if (last != NULL && child.first >= end_of(*last) && child.first < end_of(*last) + child_blocks)
         last->count = end_of(child) - last->first;
     else
         ARRAY_ADD(extents->items, extents->count, child);
@@ -207,6 +231,23 @@ static void begin_reading(const struct bolt_tx *tx, struct bolt_extent extent)
 {
     size_t size = mapped(tx, extent).size;
     if (size > 0) fs_file_advise(tx->db->file, extent.first * FS_BLOCK, size, FS_WILL_NEED);
+}
+
+/* Touches the pages through the memory map, so that the reader has no page faults later. */
+static void touch(const struct bolt_tx *tx, struct bolt_extent extent)
+{
+    struct bytes part = mapped(tx, extent);
+    for (size_t at = 0; at < part.size; at += FS_BLOCK) {
+        (void)((const volatile uint8_t *)part.data)[at];
+        bolt_note_progress(tx);
+    }
+}
+
+/* Has a page fault read the block and its neighbors, and remembers the block in order to notice its eviction. */
+static void leave_to_kernel(const struct bolt_tx *tx, uint64_t block)
+{
+    touch(tx, (struct bolt_extent){block, 1});
+    section_of(tx->residency, block)->was_cached |= bit_of(block);
 }
 
 /* Starts reading the missed blocks for a reader that will wait for them. Its page fault then finds the read
@@ -237,21 +278,19 @@ bool bolt_may_touch(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
     return needed.count == 0;
 }
 
-void bolt_want_page(const struct bolt_tx *tx, uint64_t id)
-{
-    struct bolt_residency *residency = tx->residency;
-    struct bolt_extents *missed = &residency->missed;
-    struct bolt_extent needed = uncached_blocks(tx, id, 1), *run = &residency->runs[0];
-    if (!is_worth_noting(residency, needed)) return;
-
-    append_child(missed, needed);
-    if (continues_run(*run, needed.first)) run->count = end_of(needed) - run->first;
-}
-
 struct error *bolt_require_cached(const struct bolt_tx *tx, uint64_t id, uint64_t pages)
 {
     struct bolt_extent needed = uncached_blocks(tx, id, pages);
     if (needed.count == 0) return NULL;
+
+    bool is_own = tx->residency == tx->own_residency;
+    if (is_own) bolt_residency_expire(tx->residency); /* any read may evict other pages */
+    if (is_own && !tx->residency->has_seen_eviction) {
+        leave_to_kernel(tx, needed.first);
+        return NULL;
+    }
+
+    tx->residency->has_missed = true;
     if (tx->residency->waits) {
         prepare_to_wait(tx, needed);
         return NULL;
@@ -308,16 +347,6 @@ static void complete_page(const struct bolt_tx *tx, struct bolt_extent *extent, 
     extent->count = count;
 }
 
-/* Touches the pages through the memory map, so that the reader has no page faults later. */
-static void touch(const struct bolt_tx *tx, struct bolt_extent extent)
-{
-    struct bytes part = mapped(tx, extent);
-    for (size_t at = 0; at < part.size; at += FS_BLOCK) {
-        (void)((const volatile uint8_t *)part.data)[at];
-        bolt_note_progress(tx);
-    }
-}
-
 void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct bolt_extents *borrowed)
 {
     enum { AT_A_TIME = 64 }; /* extents in flight, so that a large fetch does not fill the disk's queue */
@@ -332,23 +361,90 @@ void bolt_fetch(const struct bolt_tx *tx, struct bolt_extents *extents, struct b
     }
 }
 
-static bool is_leaf(const struct bolt_tx *tx, uint64_t id)
+/* ---- the next leaves of a walk in key order ---- */
+
+/* Lists the children after child `index` that are not cached, as far as the residency looks ahead. */
+static struct bolt_extents next_children(const struct bolt_tx *tx, const struct page *branch, uint32_t index,
+                                         uint64_t child_blocks)
 {
-    struct page page;
+    struct bolt_extents spans = {0};
+    struct element child = {0};
+    uint32_t last = MIN(index + tx->residency->pages_ahead, branch->count - 1);
+    for (uint32_t i = index + 1; i <= last && page_locate(branch, i, &child); i++) {
+        struct bolt_extent needed = uncached_blocks(tx, child.child, 1);
+        if (needed.count > 0) append_child(&spans, needed, child_blocks);
+    }
+    return spans;
+}
+
+/* Leaves that lie side by side count towards the latest run, so that a file in key order is read in large pieces. */
+static void lengthen_run(struct bolt_residency *residency, struct bolt_extent span, uint64_t child_blocks)
+{
+    struct bolt_extent *run = &residency->runs[0];
+    bool is_adjacent = span.first >= run->first && span.first < end_of(*run) + child_blocks;
+    if (is_adjacent && end_of(span) > end_of(*run)) run->count = end_of(span) - run->first;
+}
+
+/* The beginning of the span's last leaf, which tells how far that leaf goes on. */
+static struct bolt_extent last_leaf_of(const struct bolt_tx *tx, struct bolt_extent span)
+{
+    return blocks_of(tx, (end_of(span) - 1) * FS_BLOCK / tx->meta.page_size, 1);
+}
+
+static void note_missed_leaves(const struct bolt_tx *tx, const struct bolt_extents *spans)
+{
+    struct bolt_extents *missed = &tx->residency->missed;
+    for (size_t i = 0; i < spans->count && missed->count + 2 <= BOLT_MISSED_MAX; i++) {
+        struct bolt_extent span = spans->items[i], last = last_leaf_of(tx, span);
+        ARRAY_ADD(missed->items, missed->count, span);
+        if (last.first > span.first) ARRAY_ADD(missed->items, missed->count, last);
+    }
+}
+
+static void begin_reading_leaves(const struct bolt_tx *tx, const struct bolt_extents *spans)
+{
+    for (size_t i = 0; i < spans->count; i++) begin_reading(tx, spans->items[i]);
+    for (size_t i = 0; i < spans->count; i++) {
+        struct bolt_extent last = last_leaf_of(tx, spans->items[i]);
+        complete_page(tx, &last, NULL);
+        bolt_residency_add(tx->residency, spans->items[i]);
+        bolt_residency_add(tx->residency, last);
+    }
+}
+
+void bolt_read_ahead(const struct bolt_tx *tx, const struct page *branch, uint32_t index, size_t child_bytes)
+{
+    struct bolt_residency *residency = tx->residency;
+    if (residency == NULL || !residency->has_missed || residency->pages_ahead == 0) return;
+
+    uint64_t child_blocks = likely_blocks(child_bytes);
+    struct bolt_extents spans = next_children(tx, branch, index, child_blocks);
+    for (size_t i = 0; i < spans.count; i++) lengthen_run(residency, spans.items[i], child_blocks);
+    if (residency->waits)
+        begin_reading_leaves(tx, &spans);
+    else
+        note_missed_leaves(tx, &spans);
+    residency->has_missed = false;
+    free(spans.items);
+}
+
+static bool open_leaf(const struct bolt_tx *tx, uint64_t id, struct page *page)
+{
     if (id >= tx->meta.high_water) return false;
     begin_reading(tx, blocks_of(tx, id, 1));
-    return call_succeeds(page_open(&page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id)) &&
-           page.leaf;
+    return call_succeeds(page_open(page, tx->map->data, tx->meta.page_size, tx->meta.high_water, id)) &&
+           page->leaf;
 }
 
 void bolt_fetch_leaves(const struct bolt_tx *tx, const struct page *branch, struct bolt_extents *borrowed)
 {
     struct bolt_extents spans = {0}, leaves = {0};
     struct element child = {0};
-    if (!page_locate(branch, 0, &child) || !is_leaf(tx, child.child)) return;
+    struct page first;
+    if (!page_locate(branch, 0, &child) || !open_leaf(tx, child.child, &first)) return;
     for (uint32_t i = 0; i < branch->count && page_locate(branch, i, &child); i++) {
         if (child.child >= tx->meta.high_water) break;
-        append_child(&spans, blocks_of(tx, child.child, 1));
+        append_child(&spans, blocks_of(tx, child.child, 1), likely_blocks(first.size));
         ARRAY_ADD(leaves.items, leaves.count, blocks_of(tx, child.child, 1));
     }
 

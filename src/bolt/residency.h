@@ -6,7 +6,11 @@
  *
  *     read ─▶ ERROR_WOULD_BLOCK ─▶ bolt_fetch(missed), on another thread ─▶ bolt_residency_add ─▶ read again
  *
- * A miss asks for a few blocks. Only while misses follow each other in the file does the amount grow.
+ * A miss asks for a few blocks. Only while misses follow each other in the file does the amount grow. A walk in key
+ * order also asks for its next leaves, wherever updates have scattered them.
+ *
+ * Each transaction of a read-only file has a residency of its own, which waits. It leaves the reading to the kernel,
+ * whose large reads are the fastest while the cache keeps them. Once it sees that a page was evicted, it reads as above.
  *
  * The kernel's answers are remembered, so most reads need no system call. They become wrong when pages are evicted or
  * the file is replaced. Then a read waits after all, but its result is still right. That a page is missing is remembered
@@ -54,12 +58,14 @@ struct bolt_residency {
     struct bolt_section *sections;
     size_t section_count;
     uint32_t epoch, attempt;
+    bool has_missed; /* the page that was opened last */
+    bool has_seen_eviction;
     struct bolt_extents leaving;        /* see bolt_residency_expect_give_back */
     struct bolt_extent runs[BOLT_RUNS]; /* runs of sequential misses, the most recent first */
 };
 
-/* Makes a read transaction use `residency`. With NULL, the default, it leaves the reading to the kernel, which suits a
- * pass over the whole file. Each call begins a new attempt. A cursor that has returned ERROR_WOULD_BLOCK must seek
+/* Makes a read transaction use `residency`. With NULL, the default, it uses its own, or else leaves the reading to the
+ * kernel. Each call begins a new attempt. A cursor that has returned ERROR_WOULD_BLOCK must seek
  * again. */
 void bolt_set_residency(struct bolt_tx *tx, struct bolt_residency *residency);
 /* Marks the extent as cached without asking the kernel, so that a retried read makes progress. */

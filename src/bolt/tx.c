@@ -11,6 +11,7 @@ struct error *bolt_begin_read(struct bolt *db, struct bolt_tx **result)
 {
     struct bolt_tx *tx = mem_zalloc(1, sizeof(*tx));
     tx->db = db;
+    if (db->read_only) tx->residency = tx->own_residency = bolt_residency_new_own(db);
     pthread_mutex_lock(&db->mutex);
     tx->meta = db->meta;
     tx->map = db->map;
@@ -52,6 +53,8 @@ void bolt_end_read(struct bolt_tx *tx)
     db->open_readers--;
     bolt_map_release(db, tx->map);
     pthread_mutex_unlock(&db->mutex);
+    if (tx->own_residency != NULL) bolt_residency_clear(tx->own_residency);
+    free(tx->own_residency);
     free(tx->borrowed.items);
     free(tx->own_pages);
     free(tx);

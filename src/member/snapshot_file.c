@@ -3,6 +3,7 @@
 #include "backend/backend.h"
 #include "base/arena.h"
 #include "base/buf.h"
+#include "base/container.h"
 #include "base/crc32c.h"
 #include "base/error_combine.h"
 #include "base/list.h"
@@ -40,15 +41,15 @@ static void complain(void *context, const char *violation)
     if (complaints->shown++ < VIOLATIONS_SHOWN) buf_printf(&complaints->text, "\n%s", violation);
 }
 
-static struct error *check(const struct bolt_tx *tx)
+/* `visit` may be NULL; its context is `complaints`. */
+static struct error *check(const struct bolt_tx *tx, bolt_visit_checked *visit, struct complaints *complaints)
 {
-    struct complaints complaints = {0};
     uint64_t violations = 0;
-    struct error *error = bolt_check(tx, complain, &complaints, &violations);
+    struct error *error = bolt_check_and_visit(tx, complain, visit, complaints, &violations);
     if (error == NULL && violations > 0)
         error = error_new(ERROR_CORRUPT, "snapshot file integrity check failed. %" PRIu64 " errors found.%s",
-                          violations, buf_string(&complaints.text));
-    buf_deinit(&complaints.text);
+                          violations, buf_string(&complaints->text));
+    buf_deinit(&complaints->text);
     return error;
 }
 
@@ -72,7 +73,7 @@ static struct error *close_image(struct bolt *bolt, struct bolt_tx *tx, struct e
 
 /* ---- status ---- */
 
-/* A key that is alive after the rows read so far. It points into the file. */
+/* A key that is alive after the rows read so far. It is a copy, because its page may leave the cache. */
 struct live_key {
     struct bytes key;
     UT_hash_handle hh;
@@ -82,6 +83,9 @@ struct survey {
     struct snapshot_status *status;
     struct arena *arena;
     struct live_key *live;
+    struct complaints complaints;
+    bool is_in_key, is_in_meta; /* the bucket whose rows come next */
+    struct error *error;
 };
 
 static struct error *survey_row(struct survey *survey, struct bytes row, struct bytes value)
@@ -97,48 +101,36 @@ static struct error *survey_row(struct survey *survey, struct bytes row, struct 
     if (deleted && found != NULL) HASH_DEL(survey->live, found);
     if (deleted || found != NULL) return NULL;
     found = arena_zalloc(survey->arena, sizeof(*found));
-    found->key = key_value.key;
+    found->key = arena_copy(survey->arena, key_value.key);
     HASH_ADD_KEYPTR(hh, survey->live, found->key.data, found->key.size, found);
     return NULL;
 }
 
-static struct error *survey_bucket(struct survey *survey, const struct bolt_tx *tx, struct bytes name)
+static void visit_for_survey(void *complaints, unsigned nesting, struct bytes key, struct bytes value)
 {
+    struct survey *survey = CONTAINER(complaints, struct survey, complaints);
     struct snapshot_status *status = survey->status;
-    bool found, is_key = bytes_equal(name, bytes_from_string(backend_bucket_name(BUCKET_KEY)));
-    bool is_meta = bytes_equal(name, bytes_from_string(backend_bucket_name(BUCKET_META)));
-    struct bolt_bucket bucket;
-    struct bolt_cursor cursor;
-    TRY(bolt_bucket(tx, name, &bucket, &found));
-    status->hash = crc32c(status->hash, name.data, name.size);
-    bolt_cursor_init(&cursor, &bucket);
-    TRY(bolt_cursor_first(&cursor));
-    while (cursor.valid) {
-        status->hash = crc32c(status->hash, cursor.key.data, cursor.key.size);
-        status->hash = crc32c(status->hash, cursor.value.data, cursor.value.size);
-        if (is_key) TRY(survey_row(survey, cursor.key, cursor.value));
-        if (is_meta && bytes_equal(cursor.key, BYTES_LITERAL("storageVersion")) &&
-            cursor.value.size < sizeof(status->version))
-            bytes_copy(status->version, cursor.value);
-        TRY(bolt_cursor_next(&cursor));
+    if (nesting > 1 || survey->error != NULL) return;
+
+    status->hash = crc32c(status->hash, key.data, key.size);
+    if (nesting == 0) {
+        survey->is_in_key = bytes_equal(key, bytes_from_string(backend_bucket_name(BUCKET_KEY)));
+        survey->is_in_meta = bytes_equal(key, bytes_from_string(backend_bucket_name(BUCKET_META)));
+        return;
     }
-    return NULL;
+
+    status->hash = crc32c(status->hash, value.data, value.size);
+    if (survey->is_in_key) survey->error = survey_row(survey, key, value);
+    bool is_version = survey->is_in_meta && bytes_equal(key, BYTES_LITERAL("storageVersion"));
+    if (is_version && value.size < sizeof(status->version)) bytes_copy(status->version, value);
 }
 
 static struct error *survey_all(struct survey *survey, const struct bolt_tx *tx)
 {
-    struct bolt_bucket root = bolt_root(tx);
-    struct bolt_cursor cursor;
-    TRY(check(tx));
+    struct error *error = check(tx, visit_for_survey, &survey->complaints);
     survey->status->size = bolt_size(tx);
-    bolt_cursor_init(&cursor, &root);
-    TRY(bolt_cursor_first(&cursor));
-    while (cursor.valid) {
-        TRY(survey_bucket(survey, tx, cursor.key));
-        TRY(bolt_cursor_next(&cursor));
-    }
     survey->status->keys = HASH_COUNT(survey->live);
-    return NULL;
+    return error_first(error, survey->error);
 }
 
 struct error *snapshot_file_status(struct fs *fs, const char *path, struct snapshot_status *status)
@@ -253,7 +245,7 @@ static struct error *check_pages(struct fs *fs, const char *path, bool is_passin
     struct bolt *bolt;
     struct bolt_tx *tx;
     TRY(open_image(fs, path, is_passing, &bolt, &tx));
-    return close_image(bolt, tx, check(tx));
+    return close_image(bolt, tx, check(tx, NULL, &(struct complaints){0}));
 }
 
 struct error *snapshot_file_copy(struct fs *fs, const char *from, const char *to, bool skip_digest)
@@ -275,6 +267,11 @@ struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool sk
     if (error == NULL) error = fs_file_sync(file);
     error_free(fs_file_close(file)); /* it is synced or of no use */
     return error;
+}
+
+struct error *snapshot_file_check_digest(struct fs *fs, const char *path)
+{
+    return copy_file(fs, path, NULL, false);
 }
 
 struct error *snapshot_file_verify(struct fs *fs, const char *path, bool skip_digest)

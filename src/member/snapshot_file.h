@@ -36,7 +36,10 @@ struct error *snapshot_file_copy(struct fs *fs, const char *from, const char *to
 struct error *snapshot_file_to_database(struct fs *fs, const char *path, bool skip_digest)
     __attribute__((warn_unused_result));
 
-/* Makes the same checks without copying. Does not change the file. */
+/* Compares only the digest, for a caller that is going to check the pages as it reads them. */
+struct error *snapshot_file_check_digest(struct fs *fs, const char *path) __attribute__((warn_unused_result));
+
+/* Makes the checks of snapshot_file_copy without copying. Does not change the file. */
 struct error *snapshot_file_verify(struct fs *fs, const char *path, bool skip_digest)
     __attribute__((warn_unused_result));
 

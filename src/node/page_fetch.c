@@ -393,6 +393,7 @@ void node_fetched(struct node *node, struct node_fetch *fetch)
     note_progress(node->cache, slot);
     if (fetch->pages.is_passing) end_give_back(node->cache, &fetch->pages);
     expire_residency(node);
+    if (node->config.is_offline) node_forget_residency(node); /* its clock stands still */
     for (size_t i = 0; i < extents->count; i++)
         bolt_residency_add(&node->cache->residency, extents->items[i]);
     extents->count = 0;

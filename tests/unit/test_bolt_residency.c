@@ -1,6 +1,7 @@
 /* What the storage engine has the disk read, and what it leaves in the page cache. The cache is a model, which follows
  * the advice that the file gets. */
 #include "base/error_combine.h"
+#include "base/rng.h"
 #include "bolt/db.h"
 #include "tests/bolt/support.h"
 
@@ -15,6 +16,8 @@ static struct {
     struct fs_file_vtable vtable;
     bool is_cached[FILE_BLOCKS];
     size_t blocks_read, fetches;
+    bool is_small;                 /* it holds only the blocks in `latest` */
+    uint64_t latest[MEGABYTE * 2]; /* that were read, as a ring */
 } disk;
 
 static bool survey(struct fs_file *file, const uint8_t *data, size_t size, uint32_t *cached)
@@ -26,13 +29,28 @@ static bool survey(struct fs_file *file, const uint8_t *data, size_t size, uint3
     return true;
 }
 
+static void count_read(uint64_t block)
+{
+    uint64_t *oldest = &disk.latest[disk.blocks_read++ % (sizeof(disk.latest) / sizeof(disk.latest[0]))];
+    if (disk.is_small) disk.is_cached[*oldest] = false;
+    *oldest = block;
+}
+
 static void advise(struct fs_file *file, uint64_t offset, uint64_t size, enum fs_advice advice)
 {
     (void)file;
     for (uint64_t block = offset / FS_BLOCK; block * FS_BLOCK < offset + size; block++) {
-        disk.blocks_read += advice == FS_WILL_NEED && !disk.is_cached[block];
+        if (advice == FS_WILL_NEED && !disk.is_cached[block]) count_read(block);
         disk.is_cached[block] = advice == FS_WILL_NEED;
     }
+}
+
+static void use_model(void)
+{
+    disk.vtable = *disk.db->file->vtable;
+    disk.vtable.survey = survey;
+    disk.vtable.advise = advise;
+    disk.db->file->vtable = &disk.vtable;
 }
 
 /* The database begins with nothing in the cache. */
@@ -56,11 +74,7 @@ static int set_up(void **state)
         bucket = must_open_bucket(tx, "key");
     }
     must(bolt_commit(tx));
-
-    disk.vtable = *disk.db->file->vtable;
-    disk.vtable.survey = survey;
-    disk.vtable.advise = advise;
-    disk.db->file->vtable = &disk.vtable;
+    use_model();
     return 0;
 }
 
@@ -272,6 +286,61 @@ static void a_passing_check_keeps_few_pages(void **state)
     assert_in_range(disk.blocks_read, file_blocks() * 9 / 10, file_blocks() * 11 / 10);
 }
 
+/* Scatters the leaves by updates, and opens the file read-only with a small and empty cache. */
+static void age(void)
+{
+    static const uint8_t value[2 * VALUE];
+    uint8_t key[REVISION_KEY_SIZE];
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (unsigned round = 0; round < 40; round++) {
+        struct bolt_tx *tx;
+        must(bolt_begin_write(disk.db, &tx));
+        const struct bolt_bucket bucket = must_open_bucket(tx, "key");
+        for (unsigned i = 0; i < ROWS / 40; i++) {
+            struct bytes row = revision_key((unsigned)rng_below(&rng, ROWS), key);
+            must(bolt_put(&bucket, row, bytes_of(value, (size_t)rng_below(&rng, sizeof(value)))));
+        }
+        must(bolt_commit(tx));
+    }
+
+    must(bolt_close(disk.db));
+    must(bolt_open(fs_sim_fs(disk.sim), "/db", &(struct bolt_options){.read_only = true}, &disk.db));
+    use_model();
+    memset(disk.is_cached, false, sizeof(disk.is_cached));
+    disk.blocks_read = 0;
+    disk.is_small = true;
+}
+
+/* The model does not see page faults. So too few reads mean that the kernel would have read pages with their neighbors. */
+static void expect_one_pass(void)
+{
+    assert_in_range(disk.blocks_read, file_blocks() * 8 / 10, file_blocks() * 102 / 100);
+    disk.blocks_read = 0;
+}
+
+static void walks_in_key_order_read_an_aged_file_about_once(void **state)
+{
+    struct bolt_residency residency = {.pages_ahead = 32};
+    struct bolt_tx *tx;
+    uint64_t violations;
+    (void)state;
+    age();
+
+    must(bolt_begin_read(disk.db, &tx));
+    const struct bolt_bucket bucket = must_open_bucket(tx, "key");
+    must(read_some(&bucket, &(unsigned){0}, ROWS));
+    expect_one_pass();
+    must(bolt_check(tx, fail_at_violation, NULL, &violations));
+    expect_one_pass();
+    bolt_end_read(tx);
+
+    for (unsigned next = 0; next < ROWS; bolt_residency_expire(&residency))
+        read_until_miss(&residency, &next, ROWS, NULL);
+    expect_one_pass();
+    bolt_residency_clear(&residency);
+}
+
 /* The number of resident pages of mapped files in this process. */
 static long resident_file_pages(void)
 {
@@ -350,6 +419,7 @@ int main(void)
         test(an_image_leaves_the_cache_as_it_was),
         test(a_pass_gives_back_what_it_has_borrowed),
         test(a_passing_check_keeps_few_pages),
+        test(walks_in_key_order_read_an_aged_file_about_once),
         cmocka_unit_test(forgotten_pages_leave_memory_and_come_back),
         test(readers_do_not_wait_while_pages_are_forgotten),
     };

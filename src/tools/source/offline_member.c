@@ -53,7 +53,7 @@ static struct error *find_files(struct data_files *found)
 
 static struct error *check_digest(struct fs *fs, const char *path)
 {
-    return snapshot_file_has_digest(fs_size_or_zero(fs, path)) ? snapshot_file_verify(fs, path, false) : NULL;
+    return snapshot_file_has_digest(fs_size_or_zero(fs, path)) ? snapshot_file_check_digest(fs, path) : NULL;
 }
 
 static struct error *open_database(const struct data_files *found, struct backend **backend)
