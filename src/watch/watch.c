@@ -387,6 +387,7 @@ void watcher_set_state(struct watcher *watcher, enum watcher_state state)
     leave_state(watcher);
     enter_state(watcher, state);
     if (!is_unsynced(state)) watcher_stop_sparing(watcher);
+    if (!is_unsynced(state) || state == WATCHER_BLOCKED) watcher_release_revision(watcher);
     end_throttling_if_synced(watcher->stream);
 }
 
@@ -401,6 +402,7 @@ static void drop_group(struct watcher *watcher)
 static void watcher_free(struct watcher *watcher)
 {
     assert(watcher->batch == NULL);
+    watcher_release_revision(watcher);
     leave_state(watcher);
     watcher_stop_sparing(watcher);
     if (watcher->group != NULL) drop_group(watcher);
@@ -479,6 +481,8 @@ static struct error *read_previous(struct watch_hub *hub, const struct watch_eve
 
     /* If a transaction changes a key twice, the second change replaces a row of the same revision. */
     if (replaced > 0 && replaced <= before) return mvcc_read_replaced(hub->store, event->replaced, key_value);
+    *key_value = event->held_previous;
+    if (key_value->size > 0) return NULL;
     return mvcc_get(hub->store, event->key, before, found, &entry, key_value);
 }
 

@@ -131,9 +131,10 @@ struct error *watch_hub_run(struct watch_hub *hub, int64_t now, size_t max_rows,
  * revision, so a caller that must not wait for the disk calls this first, under backend_set_residency. It
  * chooses the slice's watchers, and ends the slice before the first revision that needs an uncached page. If
  * that leaves nothing, the watchers that lack a page are set aside until watch_hub_fetched, and other watchers go on.
+ * What the fetches bring of that revision is copied, so its pages need not be cached at the same time.
  *
- * `fetches_max` limits how often in a row the same watcher is set aside; with 0, this call does not count
- * towards the limit. After WATCH_NO_SLICE, call watch_hub_run with `max_rows` 0. Otherwise call watch_hub_run
+ * `fetches_max` limits how often in a row a watcher is set aside without getting further; with 0, this call does not
+ * count towards the limit. After WATCH_NO_SLICE, call watch_hub_run with `max_rows` 0. Otherwise call watch_hub_run
  * next, with the same `max_rows`. */
 enum watch_dry_run { WATCH_NO_SLICE, WATCH_SLICE_CACHED, WATCH_SLICE_UNCACHED };
 enum watch_dry_run watch_hub_dry_run(struct watch_hub *hub, size_t max_rows, unsigned fetches_max);

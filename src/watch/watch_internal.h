@@ -18,6 +18,8 @@ enum {
     WATCH_CATCH_UP_REVISIONS = 1000, /* the most revisions in one response */
 };
 
+struct held_revision;
+
 enum watcher_state {
     WATCHER_SYNCED,    /* in group->synced */
     WATCHER_QUEUED,    /* unsynced, in hub->unsynced */
@@ -45,7 +47,7 @@ struct watcher {
     bool no_delete;
     bool batch_is_open; /* the batch can still grow, and is counted in stream->batch_count */
     bool had_events;    /* the watcher got events since the stream's last progress notification */
-    uint8_t fetches;    /* how often in a row the watcher was set aside to wait for uncached pages */
+    uint8_t fetches;    /* how often in a row the watcher has waited for pages without getting further */
 
     /* The response that is being built. Its bytes are included in stream->unsent_bytes. */
     struct watch_message *batch;
@@ -62,14 +64,16 @@ struct watcher {
     TAILQ_ENTRY(watcher) waiting_link;
 
     int64_t id;
-    struct watch_group *group; /* NULL once compacted */
-    int64_t start;             /* requested start; no progress is reported before it */
-    int64_t began_at;          /* the start, or without one the store's revision at the creation */
-    int64_t left_out;          /* first revision that did not fit into the batch; 0: none */
-    bool was_synced;           /* at any time, so it is not just reading history */
-    bool lacks_page;           /* the current dry run has missed a page that it needs */
-    struct heap_node spared;   /* hub->spared, keyed by the oldest revision whose state it needs */
-    const void *fetch;         /* that it awaits while it is set aside; NULL: not known yet */
+    struct watch_group *group;  /* NULL once compacted */
+    int64_t start;              /* requested start; no progress is reported before it */
+    int64_t began_at;           /* the start, or without one the store's revision at the creation */
+    int64_t left_out;           /* first revision that did not fit into the batch; 0: none */
+    bool was_synced;            /* at any time, so it is not just reading history */
+    bool lacks_page;            /* the current dry run has missed a page that it needs */
+    struct heap_node spared;    /* hub->spared, keyed by the oldest revision whose state it needs */
+    const void *fetch;          /* that it awaits while it is set aside; NULL: not known yet */
+    struct held_revision *held; /* the copy of min_revision; NULL: none */
+    size_t held_rows_ready; /* so many of its first rows have the previous values that the watcher wants */
     TAILQ_ENTRY(watcher)
     queue_link; /* hub->unsynced, stream->blocked, stream->compacted or the list of a slice */
     TAILQ_ENTRY(watcher) batch_link; /* list of watchers with a batch, while events are distributed */
@@ -133,7 +137,8 @@ TAILQ_HEAD(watch_stream_list, watch_stream);
 struct watch_plan {
     struct watcher_list watchers;
     size_t count;
-    int64_t from, to; /* from is 0: no watchers are chosen */
+    int64_t from, to;                 /* from is 0: no watchers are chosen */
+    const struct held_revision *held; /* to read instead of the store, or NULL */
 };
 
 struct watch_hub {
@@ -149,6 +154,9 @@ struct watch_hub {
     struct watcher_list unsynced, deferred, fetching;
     struct watch_plan next_slice; /* from watch_hub_dry_run */
     size_t prev_kv_count;         /* watchers with a group that want previous values */
+    /* By revision; iterated oldest first. Watchers that wait for their memory have this field's address as `fetch`. */
+    struct held_revision *held;
+    size_t held_bytes;
     int64_t deferred_until;
     int64_t now; /* of the last watch_hub_run */
     struct heap spared;
@@ -172,6 +180,7 @@ struct watch_event {
     struct bytes key;
     struct bytes key_value;        /* as encoded in the event */
     struct mvcc_replaced replaced; /* zeroed if it is not known, as for a row of the history */
+    struct bytes held_previous;    /* the previous value, if it need not be read from the store */
     struct blob *plain, *previous; /* both encodings: without and with the previous value */
 };
 void watch_event_deinit(struct watch_event *event);
@@ -213,6 +222,8 @@ void watcher_compacted(struct watcher *watcher);
 
 /* Feeds unsynced watchers for one slice. */
 struct error *watch_catch_up(struct watch_hub *hub, size_t max_rows) __attribute__((warn_unused_result));
+/* Does nothing unless the watcher holds a revision. */
+void watcher_release_revision(struct watcher *watcher);
 
 /* ---- watch_spared.c ---- */
 

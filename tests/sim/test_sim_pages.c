@@ -677,6 +677,30 @@ static struct write some_write(struct maker *maker)
     return kv_txn_is_read_only(txn) ? some_write(maker) : (struct write){NODE_TXN, txn};
 }
 
+/* It has no clock by which its knowledge of the cache could expire. */
+static void an_offline_node_asks_again_after_each_fetch(void **state)
+{
+    struct host host;
+    struct call call;
+    const Etcdserverpb__RangeRequest first = range_of(0, 1), other = range_of(20, 21);
+    (void)state;
+    start(&host);
+    evict(&host);
+    ask(&host, NODE_RANGE, &first.base);
+
+    host.node->config.is_offline = true;
+    uint64_t misses = metric_read(&host.node->metrics.cache_misses);
+    submit(&host, &call, NODE_RANGE, &other.base, true);
+    while (!call.answered && metric_read(&host.node->metrics.cache_misses) < misses + 2) run_once(&host);
+    host.node->config.is_offline = false;
+    complete(&host, &call);
+
+    misses = metric_read(&host.node->metrics.cache_misses);
+    ask(&host, NODE_RANGE, &first.base);
+    assert_true(metric_read(&host.node->metrics.cache_misses) > misses);
+    stop(&host);
+}
+
 /* ---- watchers that need uncached previous values ---- */
 
 static void compact_all(struct host *host)
@@ -803,6 +827,104 @@ static void a_watcher_whose_window_was_full_for_a_moment_is_spared_too(void **st
     while (is_compacting(&host)) run_once(&host);
     assert_int_equal(watcher.events, MORE_THAN_A_WINDOW + 1);
     node_watch_close(host.node, watcher.stream);
+    stop(&host);
+}
+
+enum { LARGE_KEYS = 1000, LARGE_REVISIONS = 3, SMALL_CACHE_BLOCKS = 768 };
+
+/* A page cache that keeps the blocks that were fetched last. */
+struct small_cache {
+    struct bolt_residency residency;
+    uint64_t blocks[SMALL_CACHE_BLOCKS];
+    size_t fetched;
+};
+
+static void fetch_into(struct small_cache *cache, struct backend *backend)
+{
+    struct backend_fetch fetch = {.extents = cache->residency.missed};
+    must(backend_fetch(backend, &fetch));
+    for (size_t i = 0; i < fetch.extents.count; i++)
+        for (uint64_t j = 0; j < fetch.extents.items[i].count; j++)
+            cache->blocks[cache->fetched++ % SMALL_CACHE_BLOCKS] = fetch.extents.items[i].first + j;
+    cache->residency.missed.count = 0;
+
+    bolt_residency_expire(&cache->residency);
+    for (size_t i = 0; i < SMALL_CACHE_BLOCKS; i++)
+        bolt_residency_add(&cache->residency, (struct bolt_extent){cache->blocks[i], 1});
+}
+
+/* Writes, overwrites and deletes many keys. Each revision needs several times the pages that the small cache holds. */
+static void write_large_revisions(struct mvcc_store *store)
+{
+    static const uint8_t value[5000];
+    size_t changes;
+    for (unsigned round = 1; round < LARGE_REVISIONS; round++) {
+        mvcc_txn_begin(store);
+        for (unsigned i = 0; i < LARGE_KEYS; i++) {
+            char key[16];
+            snprintf(key, sizeof(key), "large/%04u", round == 1 ? i : i * 7 % LARGE_KEYS);
+            mvcc_txn_put(store, bytes_from_string(key), bytes_of(value, sizeof(value) - i), 0);
+        }
+        mvcc_txn_end(store, &changes);
+    }
+    mvcc_txn_begin(store);
+    mvcc_txn_delete(store, &(const struct mvcc_span){.from = BYTES_LITERAL("large/"), .open = true});
+    mvcc_txn_end(store, &changes);
+}
+
+/* Has a watcher catch up from each large revision, without any wait for the disk. Returns a checksum of their events. */
+static uint32_t catch_up(struct node *node, struct small_cache *cache, size_t memory_bytes)
+{
+    struct watch_hub *hub =
+        watch_hub_new(node->store, &(const struct watch_options){.memory_bytes = memory_bytes});
+    struct watcher watchers[LARGE_REVISIONS] = {0};
+    for (int64_t i = 0; i < LARGE_REVISIONS; i++) {
+        const struct watch_create create = {BYTES_LITERAL("large/"), BYTES_LITERAL("large0"),
+                                            mvcc_revision(node->store) - i, .prev_kv = true};
+        watchers[i].stream = watch_stream_open(hub, &watchers[i], 0);
+        watch_create(watchers[i].stream, &create, NULL);
+    }
+
+    for (unsigned steps = 0; watch_hub_is_behind(hub); steps++) {
+        bool more;
+        assert_in_range(steps, 0, 2 * LARGE_KEYS);
+        backend_set_residency(node->backend, &cache->residency);
+        enum watch_dry_run slice = watch_hub_dry_run(hub, LARGE_KEYS, NODE_FETCHES_IN_A_ROW);
+        watch_hub_await(hub, cache);
+        must(watch_hub_run(hub, 0, slice == WATCH_NO_SLICE ? 0 : LARGE_KEYS, &more));
+        backend_set_residency(node->backend, NULL);
+        fetch_into(cache, node->backend);
+        watch_hub_fetched(hub, cache);
+
+        for (struct mail *mail = watch_hub_take(hub), *next; mail != NULL; mail = next) {
+            next = mail->next;
+            on_watch(NULL, (struct watch_message *)mail);
+        }
+    }
+
+    uint32_t checksum = 0;
+    for (size_t i = 0; i < LARGE_REVISIONS; i++) {
+        assert_int_equal(watchers[i].events, (i + 1) * LARGE_KEYS);
+        checksum = crc32c(checksum, &watchers[i].checksum, sizeof(watchers[i].checksum));
+    }
+    watch_hub_free(hub);
+    bolt_residency_clear(&cache->residency);
+    return checksum;
+}
+
+static void watchers_get_revisions_that_are_larger_than_the_cache(void **state)
+{
+    static struct small_cache warm, cold, short_of_memory;
+    struct host host;
+    (void)state;
+    start(&host);
+    write_large_revisions(host.node->store);
+    uint32_t expected = catch_up(host.node, &warm, 0);
+    sim_member_wake(host.member);
+    evict(&host);
+
+    assert_int_equal(catch_up(host.node, &cold, 0), expected);
+    assert_int_equal(catch_up(host.node, &short_of_memory, 1), expected);
     stop(&host);
 }
 
@@ -1061,10 +1183,12 @@ int main(void)
         cmocka_unit_test(a_member_counts_as_cold_for_longer_after_more_misses),
         cmocka_unit_test(a_miss_of_maintenance_does_not_make_a_member_cold),
         cmocka_unit_test(a_cold_member_asks_again_sooner_which_pages_are_cached),
+        cmocka_unit_test(an_offline_node_asks_again_after_each_fetch),
         cmocka_unit_test(a_cold_member_answers_like_a_warm_one),
         cmocka_unit_test(no_write_waits_for_a_watcher_and_no_compaction_overtakes_it),
         cmocka_unit_test(a_watcher_does_not_wait_for_the_previous_values_of_another),
         cmocka_unit_test(a_watcher_whose_window_was_full_for_a_moment_is_spared_too),
+        cmocka_unit_test(watchers_get_revisions_that_are_larger_than_the_cache),
         cmocka_unit_test(a_watcher_holds_up_a_compaction_only_for_a_while),
         cmocka_unit_test(a_write_that_waits_for_a_page_is_passed_only_by_writes_that_do_not_concern_it),
         cmocka_unit_test(a_refused_write_reads_no_row),
