@@ -170,6 +170,7 @@ static void configure_node(struct server *server)
     struct node_limits limits = node_limits_default();
     inflight_budget_init(&server->budget, options->max_inflight_bytes, server->logger);
     limits.watch_memory_bytes = server->budget.for_events;
+    limits.max_response_bytes = MIN(limits.max_response_bytes, server->budget.responses.largest);
     limits.absent_log_bytes = MIN(cgroup_memory(""), uv_get_total_memory()) / 8;
     limits.max_request_bytes = options->max_request_bytes;
     limits.max_txn_operations = options->max_txn_ops;

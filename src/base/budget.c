@@ -37,14 +37,29 @@ static bool fits_in_allowance(const struct budget_account *account, size_t size)
     return account->held + size < BUDGET_ALLOWANCE;
 }
 
+bool budget_covers(const struct budget_claim *claim, size_t size)
+{
+    size_t slack = MAX(claim->size / 8, MIN(claim->size, claim->account->budget->limit));
+    return size <= claim->size + slack;
+}
+
+/* A claim may be an estimate that exceeds `largest`. It must not wait forever. */
+bool budget_can_hold(const struct budget *budget, size_t more)
+{
+    size_t largest = budget->largest;
+    return largest == 0 || budget->held + MIN(more, largest) <= 2 * budget->limit + largest;
+}
+
 static bool has_room(const struct budget_account *account, size_t size)
 {
     size_t limit = account->budget->limit, client = account->client->held, all = account->budget->all.held;
+    bool fits_reserve = size <= limit / 4;
+    if (!fits_reserve && !budget_can_hold(account->budget, size)) return false;
     if (account->held + client + all < limit) return true;
 
     /* Otherwise, a client that holds nothing may use the reserve. Claims granted by the test above add up to
      * less than 1.5 times the limit, so they cannot take it. */
-    return client == 0 && size <= limit / 4 && all < limit + limit / 2 + limit / 8;
+    return client == 0 && fits_reserve && all < limit + limit / 2 + limit / 8;
 }
 
 /* Updates the counters and the queue of accounts after the claim has left its account's fair queue. */

@@ -15,6 +15,9 @@
  *   - Beyond the limit, there is a reserve for each client that holds nothing: one claim of up to a quarter of the
  *     limit. So slow readers of huge lists do not keep other clients from reading ordinary lists.
  *
+ * Those rules alone would admit several huge claims at once. So a claim that is too large for the reserve also waits
+ * while it would take all claims together beyond the ceiling: twice the limit, plus `largest`.
+ *
  * A huge claim still stops its own connection for as long as it lasts. So a connection may have a second account, in a
  * budget that is only for small claims.
  *
@@ -48,6 +51,7 @@ struct budget {
     size_t limit;
     atomic_size_t held; /* the bytes that all connections hold; see budget_held */
     struct budget_share all, clients[BUDGET_CLIENTS];
+    size_t largest; /* the largest claim that the process has memory for; 0: there is no ceiling */
 };
 
 /* The memory that one connection holds. The account must outlive its claims. */
@@ -89,6 +93,11 @@ bool budget_claim(struct budget_queue *queue, struct budget_claim *claim, size_t
 /* Like budget_claim, for memory that is already in use, so the claim never waits. Size 0 releases or
  * withdraws the claim. Does nothing if the claim has no account. */
 void budget_set(struct budget_claim *claim, size_t size);
+/* Whether `size` bytes are close enough to what the claim holds that they may be used without a new claim. The claim
+ * must have an account. */
+bool budget_covers(const struct budget_claim *claim, size_t size);
+/* Whether the budget would stay below its ceiling if `more` bytes were added. */
+bool budget_can_hold(const struct budget *budget, size_t more);
 /* Grants the waiting claims for which there is room. `granted` must not make or withdraw claims. */
 void budget_grant(struct budget_queue *queue, void (*granted)(void *context, struct budget_claim *claim),
                   void *context);

@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <sys/resource.h>
 
 enum {
     DEFAULT_BYTES = 384 << 20,
@@ -47,19 +48,31 @@ struct inflight {
      * for stalls. */
     size_t arriving; /* number of requests that have memory but have not fully arrived */
     struct budget_claim unsent, small_unsent;
+    size_t in_pieces; /* the bytes of responses that have not been passed to the connection in full */
     bool is_polled;
     LIST_ENTRY(inflight) link;
     unsigned polls;
     struct progress before; /* the progress at the previous stall check */
 };
 
+static uint64_t resource_limit(unsigned resource)
+{
+    struct rlimit limit;
+    return getrlimit(resource, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
+}
+
+static uint64_t usable_memory(void)
+{
+    uint64_t host = uv_get_total_memory(); /* 0: unknown */
+    uint64_t memory = MIN(cgroup_memory(""), MIN(resource_limit(RLIMIT_DATA), resource_limit(RLIMIT_AS)));
+    return host == 0 ? memory : MIN(memory, host);
+}
+
 void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const struct logger *logger)
 {
-    if (bytes == 0) {
-        uint64_t group = cgroup_memory(""), host = uv_get_total_memory(); /* 0: unknown */
-        uint64_t memory = host == 0 ? group : MIN(group, host);
-        bytes = MIN(memory / 4, DEFAULT_BYTES);
-    }
+    uint64_t memory = usable_memory();
+    if (bytes == 0) bytes = MIN(memory / 4, DEFAULT_BYTES);
+    budget->responses.largest = (size_t)MIN(memory / 2, SIZE_MAX / 4);
     budget->requests.limit = budget->for_events = (size_t)MIN(MAX(bytes, LEAST_BYTES), SIZE_MAX / 4) / 4;
     budget->small_responses.limit = budget->requests.limit / 2;
     budget->responses.limit = 2 * budget->requests.limit - budget->small_responses.limit;
@@ -107,9 +120,23 @@ static void update_polling(struct inflight *inflight)
     update_timer(inflight->poller);
 }
 
-static size_t unsent_bytes(const struct transport *transport)
+static size_t unsent_bytes(const struct inflight *inflight)
 {
-    return transport_pending(transport) + (transport->queued == NULL ? 0 : *transport->queued);
+    const struct transport *transport = inflight->transport;
+    size_t queued = transport->queued == NULL ? 0 : *transport->queued;
+    return transport_pending(transport) + queued + inflight->in_pieces;
+}
+
+/* A response may be a single allocation, which is freed only after its last byte. So one that exceeds the whole budget
+ * counts in full until then. */
+static void count_unsent(struct inflight *inflight)
+{
+    const struct transport *transport = inflight->transport;
+    size_t of_responses = transport->queued == NULL ? transport_pending(transport) : *transport->queued;
+    bool is_huge = inflight->unsent.size > inflight->budget->responses.limit;
+    size_t unsent = unsent_bytes(inflight);
+    if (is_huge && of_responses >= BUDGET_ALLOWANCE) unsent = MAX(unsent, inflight->unsent.size);
+    release_sent(inflight, unsent);
 }
 
 static void evict(struct inflight *inflight, const char *reason)
@@ -139,7 +166,7 @@ static void check_progress(struct inflight *inflight)
 
 static void poll_connection(struct inflight *inflight)
 {
-    release_sent(inflight, unsent_bytes(inflight->transport));
+    count_unsent(inflight);
     update_polling(inflight);
     if (!inflight->is_polled) return;
     if (inflight->polls % STALL_POLLS == 0) check_progress(inflight);
@@ -282,11 +309,21 @@ struct budget_account *inflight_responses(struct inflight *inflight)
 void inflight_send(struct inflight *inflight, size_t size)
 {
     if (inflight->transport == NULL) return;
-    size_t unsent = unsent_bytes(inflight->transport);
-    if (unsent + size < BUDGET_ALLOWANCE) return;
-    release_sent(inflight, unsent);
+    if (unsent_bytes(inflight) + size < BUDGET_ALLOWANCE) return;
+    count_unsent(inflight);
     struct budget_claim *claim =
         budget_is_small(&inflight->responses, size) ? &inflight->small_unsent : &inflight->unsent;
     budget_set(claim, claim->size + size);
     update_polling(inflight);
+}
+
+void inflight_begin_pieces(struct inflight *inflight, size_t size)
+{
+    inflight->in_pieces += size;
+}
+
+void inflight_end_pieces(struct inflight *inflight, size_t size)
+{
+    assert(size <= inflight->in_pieces);
+    inflight->in_pieces -= size;
 }

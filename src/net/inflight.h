@@ -31,7 +31,7 @@ struct inflight_budget {
 };
 
 /* Divides `bytes` among the parts of `budget`, which must be zeroed. If `bytes` is 0, the size follows from
- * the memory of the host and of the cgroup. */
+ * the memory that the process may use. Half of that memory is the largest response (responses.largest). */
 void inflight_budget_init(struct inflight_budget *budget, uint64_t bytes, const struct logger *logger);
 
 /* Returns a reference to the connection's state, which outlives the transport. The first call decides who its client
@@ -75,5 +75,9 @@ bool inflight_widen(struct inflight *inflight, size_t window) __attribute__((war
 struct budget_account *inflight_responses(struct inflight *inflight) __attribute__((returns_nonnull));
 /* Counts a response of `size` bytes that is being passed to the connection, until it has been sent. */
 void inflight_send(struct inflight *inflight, size_t size);
+/* A response that was counted by inflight_send, but is passed to the connection piece by piece, stays counted between
+ * these two calls. */
+void inflight_begin_pieces(struct inflight *inflight, size_t size);
+void inflight_end_pieces(struct inflight *inflight, size_t size);
 
 #endif

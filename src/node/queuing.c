@@ -66,7 +66,8 @@ static struct admission_flow flow_of(struct node *node, const struct node_reques
 bool node_reserve_answer(struct node *node, struct node_request *request, uint64_t size)
 {
     struct budget_claim *claim = &request->memory;
-    if (size <= SMALL_ANSWER_BYTES || claim->account == NULL || size / 2 <= claim->size) return true;
+    if (size <= SMALL_ANSWER_BYTES || claim->account == NULL || budget_covers(claim, (size_t)size))
+        return true;
     budget_choose(claim, request->identity.origin.responses, (size_t)size);
     if (budget_claim(&node->queuing->claims, claim, (size_t)size, node_demand_of(node, request).kind))
         return true;

@@ -26,15 +26,15 @@ enum {
 /* ---- errors ---- */
 
 static const char write_refused[] =
-    "etcdserver: the response would be larger than the 2 GiB that gRPC can deliver, so nothing was written; "
-    "ask for fewer keys or not for their previous values, and read the keys separately, in pages";
+    "etcdserver: the response would be larger than 2 GiB or half of this member's memory, so nothing was "
+    "written; ask for fewer keys or not for their previous values, and read the keys separately, in pages";
 
 enum api_error node_read_too_large(struct node_request *request)
 {
     request->error_text =
         request->is_trial
             ? write_refused
-            : "etcdserver: the response would be larger than the 2 GiB that gRPC can deliver; ask "
+            : "etcdserver: the response would be larger than 2 GiB or half of this member's memory; ask "
               "for the keys in pages or as a stream";
     return API_ERROR_RANGE_TOO_LARGE;
 }
@@ -70,11 +70,23 @@ static bool may_return_much(const struct node *node, const struct node_request *
 }
 
 /* No operation returns more than the whole database. */
-static bool database_proves_fit(struct node *node, const struct node_request *request)
+static uint64_t largest_possible_response(struct node *node, const struct node_request *request)
 {
     uint64_t stored = node_backend_size(node) + backend_pending_bytes(node->backend) + request->raw.size;
-    return stored * response_read_count(method_of(request), request->message) <=
-           node->config.limits.max_response_bytes;
+    return stored * response_read_count(method_of(request), request->message);
+}
+
+static bool database_proves_fit(struct node *node, const struct node_request *request)
+{
+    return largest_possible_response(node, request) <= node->config.limits.max_response_bytes;
+}
+
+/* Whether the write may reserve its memory by an estimate, because even a wrong one does little harm. */
+static bool database_proves_modest(struct node *node, const struct node_request *request)
+{
+    const struct budget_account *account = request->identity.origin.responses;
+    if (account != NULL && largest_possible_response(node, request) > account->budget->limit) return false;
+    return database_proves_fit(node, request);
 }
 
 static struct kv_measure measure_response(struct node *node, const struct node_request *request,
@@ -125,12 +137,12 @@ static bool fits_at_first_sight(struct node *node, struct node_request *request)
             return true;
         }
     }
-    return database_proves_fit(node, request);
+    return database_proves_modest(node, request);
 }
 
 bool node_may_wait_for_measure(struct node *node, const struct node_request *request)
 {
-    return may_return_much(node, request) && (!can_measure(node) || !database_proves_fit(node, request));
+    return may_return_much(node, request) && (!can_measure(node) || !database_proves_modest(node, request));
 }
 
 bool node_response_limit_passes(struct node *node, struct node_request *request)
@@ -184,17 +196,14 @@ bool node_measure_write(struct node *node, struct node_request *request)
 
 /* ---- when it is applied ---- */
 
-/* Many writes may be proposed before the data grow under all of them. Together, their responses may exceed the memory
- * budget only by the size of the largest response. */
+/* Many writes may be proposed before the data grow under all of them. They cannot wait any more, but their responses
+ * must stay below the ceiling of the memory budget. */
 static bool has_memory_for(const struct node *node, const struct node_request *request, uint64_t bytes)
 {
-    const struct node_limits *limits = &node->config.limits;
     const struct budget_account *account = request->identity.origin.responses;
-    bool is_expected =
-        bytes / 2 <= request->memory.size || bytes / UNMEASURED_KEYS <= limits->max_request_bytes;
-    if (account == NULL || is_expected) return true;
-    return budget_held(account->budget) + bytes <=
-           account->budget->limit + request->memory.size + limits->max_response_bytes;
+    if (account == NULL || bytes / UNMEASURED_KEYS <= node->config.limits.max_request_bytes) return true;
+    return budget_covers(&request->memory, (size_t)bytes) ||
+           budget_can_hold(account->budget, (size_t)bytes - request->memory.size);
 }
 
 bool node_prepare_response(struct node *node, const struct node_application *application)

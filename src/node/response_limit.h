@@ -1,4 +1,4 @@
-/* response_limit: keeps a member from building a response that gRPC cannot deliver. Private to src/node.
+/* response_limit: keeps a member from building a response that it cannot hold or deliver. Private to src/node.
  *
  * A small request can ask for a response of terabytes, so large responses are measured before they are built:
  *

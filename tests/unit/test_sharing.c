@@ -157,6 +157,26 @@ static void no_number_of_large_claims_takes_the_reserve(void **state)
     assert_false(gets(bank, 0, MIB));
 }
 
+static void huge_claims_take_turns_below_the_ceiling(void **state)
+{
+    struct bank *bank = *state;
+    const size_t huge = (size_t)10 * LIMIT;
+    bank->budget.largest = huge + huge / 2;
+    assert_true(gets(bank, 0, huge));
+    assert_false(gets(bank, 10, huge));
+    assert_true(budget_shortage(&bank->accounts[0]) > 0);
+    assert_true(gets(bank, 1, LIMIT));
+
+    budget_set(&bank->claims[0], 0);
+    budget_grant(&bank->queue, on_granted, bank);
+    assert_null(bank->claims[1].queue);
+    assert_true(budget_covers(&bank->claims[1], huge + LIMIT));
+    assert_false(budget_covers(&bank->claims[1], 2 * huge));
+
+    budget_set(&bank->claims[1], 0);
+    assert_true(gets(bank, 10, 2 * huge)); /* an estimate that is too high */
+}
+
 static void random_claims_stay_within_the_limit(void **state)
 {
     struct bank *bank = *state;
@@ -179,6 +199,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_claim_beyond_the_limit_leaves_room_for_other_connections, open_bank,
                                         close_bank),
         cmocka_unit_test_setup_teardown(no_number_of_large_claims_takes_the_reserve, open_bank, close_bank),
+        cmocka_unit_test_setup_teardown(huge_claims_take_turns_below_the_ceiling, open_bank, close_bank),
         cmocka_unit_test_setup_teardown(random_claims_stay_within_the_limit, open_bank, close_bank),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
