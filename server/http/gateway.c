@@ -54,6 +54,14 @@ static size_t line(void *context, struct bytes bytes)
     return http_send(context, bytes);
 }
 
+static size_t send_piece(void *context, struct bytes bytes, bool is_first, bool is_last)
+{
+    (void)is_last;
+    if (!http_exchange_is_live(context)) return SIZE_MAX;
+    if (is_first) begin(context, GRPC_OK, true);
+    return http_send(context, bytes);
+}
+
 static void end(void *context)
 {
     http_end(context);
@@ -71,6 +79,7 @@ static const struct gateway_carrier http_carrier = {
     .respond = respond,
     .begin = begin,
     .line = line,
+    .piece = send_piece,
     .end = end,
     .pause = set_paused,
 };

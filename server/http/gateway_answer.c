@@ -1,26 +1,19 @@
 #include "server/http/gateway_answer.h"
 
 #include "api/message.h"
-#include "base/container.h"
 #include "base/memory.h"
+#include "net/chain.h"
 #include "net/inflight.h"
 
-#include <assert.h>
 #include <stdlib.h>
-
-/* Memory to reserve for a conversion, in multiples of the encoded size. It covers the encoded answer, the
- * decoded answer, and the JSON, which is longer. */
-enum { COPIES = 4 };
+#include <sys/param.h>
 
 struct gateway_conversion {
-    uv_work_t work;
-    struct grpc_call *call; /* a reference, so that the loop does not end before the work */
-    struct budget_claim memory;
-    struct gateway_answer answer;
-    struct buf encoded, json;
-    struct error *error;
-    gateway_converted *done; /* the callback for the result; NULL: the conversion was canceled */
-    void *context;
+    struct chain encoded;      /* what has not been converted yet */
+    size_t size;               /* of the whole encoded response */
+    struct inflight *inflight; /* a reference; NULL: there is no memory budget */
+    struct json_converter *converter;
+    struct buf piece;
 };
 
 struct error *gateway_answer_write(struct buf *out, const struct gateway_answer *answer)
@@ -33,54 +26,53 @@ struct error *gateway_answer_write(struct buf *out, const struct gateway_answer 
     return error;
 }
 
-static void convert(uv_work_t *work)
+static void read_encoded(void *context, void *to, size_t size)
 {
-    struct gateway_conversion *conversion = CONTAINER(work, struct gateway_conversion, work);
-    conversion->error = gateway_answer_write(&conversion->json, &conversion->answer);
-    buf_deinit(&conversion->encoded);
+    struct chain *encoded = context;
+    while (size > 0) {
+        struct bytes front = chain_front(encoded);
+        size_t part = MIN(front.size, size);
+        to = mempcpy(to, front.data, part);
+        chain_consume(encoded, part);
+        size -= part;
+    }
 }
 
-static void on_converted(uv_work_t *work, int status)
+struct gateway_conversion *gateway_conversion_new(struct grpc_call *call,
+                                                  const ProtobufCMessageDescriptor *type,
+                                                  enum json_dialect dialect, const struct grpc_part *parts,
+                                                  size_t count, size_t size)
 {
-    struct gateway_conversion *conversion = CONTAINER(work, struct gateway_conversion, work);
-    struct inflight *inflight = grpc_call_inflight(conversion->call);
-    (void)status;
-    if (conversion->done != NULL) {
-        if (inflight != NULL) inflight_send(inflight, conversion->json.size);
-        conversion->done(conversion->context, buf_bytes(&conversion->json), conversion->error);
+    struct gateway_conversion *conversion = mem_zalloc(1, sizeof(*conversion));
+    for (size_t i = 0; i < count; i++) {
+        if (parts[i].blob == NULL)
+            chain_append(&conversion->encoded, parts[i].bytes);
+        else
+            chain_append_blob(&conversion->encoded, parts[i].blob, parts[i].bytes);
     }
-
-    budget_set(&conversion->memory, 0);
-    buf_deinit(&conversion->encoded);
-    buf_deinit(&conversion->json);
-    error_free(conversion->error);
-    grpc_call_unref(conversion->call);
-    free(conversion);
-}
-
-struct gateway_conversion *gateway_conversion_begin(struct grpc_call *call,
-                                                    const struct gateway_answer *answer,
-                                                    gateway_converted *done, void *context)
-{
-    struct gateway_conversion *conversion = mem_alloc(sizeof(*conversion));
-    *conversion = (struct gateway_conversion){.call = grpc_call_ref(call),
-                                              .answer = *answer,
-                                              .done = done,
-                                              .context = context};
-    if (grpc_call_inflight(call) != NULL) {
-        conversion->memory.account = inflight_responses(grpc_call_inflight(call));
-        budget_set(&conversion->memory, COPIES * answer->encoded.size);
-    }
-    buf_append_bytes(&conversion->encoded, answer->encoded);
-    conversion->answer.encoded = buf_bytes(&conversion->encoded);
-
-    int failure = uv_queue_work(loop_uv(grpc_call_loop(call)), &conversion->work, convert, on_converted);
-    assert(failure == 0);
+    conversion->size = size;
+    conversion->converter = json_converter_new(type, size, dialect, read_encoded, &conversion->encoded);
+    conversion->inflight = inflight_ref(grpc_call_inflight(call));
+    if (conversion->inflight != NULL) inflight_begin_pieces(conversion->inflight, size);
     return conversion;
 }
 
-void gateway_conversion_cancel(struct gateway_conversion *conversion)
+struct bytes gateway_conversion_next(struct gateway_conversion *conversion, bool *is_last)
 {
-    conversion->done = NULL;
-    uv_cancel((uv_req_t *)&conversion->work);
+    enum { PIECE_BYTES = 128 * 1024 };
+    buf_clear(&conversion->piece);
+    if (!call_succeeds(json_converter_step(conversion->converter, &conversion->piece, PIECE_BYTES, is_last)))
+        *is_last = true;
+    return buf_bytes(&conversion->piece);
+}
+
+void gateway_conversion_free(struct gateway_conversion *conversion)
+{
+    if (conversion == NULL) return;
+    json_converter_free(conversion->converter);
+    chain_deinit(&conversion->encoded);
+    buf_deinit(&conversion->piece);
+    if (conversion->inflight != NULL) inflight_end_pieces(conversion->inflight, conversion->size);
+    inflight_unref(conversion->inflight);
+    free(conversion);
 }

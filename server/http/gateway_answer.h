@@ -1,5 +1,5 @@
-/* gateway_answer: turns a response into JSON. A list of many megabytes takes so long that it would hold up all other
- * connections of its loop, so it can also be done on a thread of libuv's pool. */
+/* gateway_answer: turns a response into JSON. A large one is converted piece by piece, as fast as its client reads. So
+ * it needs no more memory than with gRPC, and does not hold up the other connections of its loop. */
 #ifndef SERVER_HTTP_GATEWAY_ANSWER_H
 #define SERVER_HTTP_GATEWAY_ANSWER_H
 
@@ -19,16 +19,17 @@ struct error *gateway_answer_write(struct buf *out, const struct gateway_answer 
     __attribute__((warn_unused_result));
 
 struct gateway_conversion;
-/* Receives the result of a conversion. `json` and `error` are borrowed; `error` is NULL on success. */
-typedef void gateway_converted(void *context, struct bytes json, const struct error *error);
 
-/* Starts converting a copy of `answer` on libuv's pool. The copy counts toward the memory budget of `call`.
- * `done` runs on the call's loop. */
-struct gateway_conversion *gateway_conversion_begin(struct grpc_call *call,
-                                                    const struct gateway_answer *answer,
-                                                    gateway_converted *done, void *context)
-    __attribute__((returns_nonnull));
-/* Cancels a conversion whose `done` has not been called yet. `done` will then never be called. */
-void gateway_conversion_cancel(struct gateway_conversion *conversion);
+/* Takes over the references of the parts, which have `size` bytes in all. They count toward the memory budget of `call`
+ * until the conversion is freed. */
+struct gateway_conversion *
+gateway_conversion_new(struct grpc_call *call, const ProtobufCMessageDescriptor *type,
+                       enum json_dialect dialect, const struct grpc_part *parts, size_t count, size_t size)
+    __attribute__((returns_nonnull, warn_unused_result));
+/* Returns the next piece of the JSON, which is valid until the next call. If the response cannot be decoded, the JSON
+ * ends early, so that the client cannot parse it. */
+struct bytes gateway_conversion_next(struct gateway_conversion *conversion, bool *is_last);
+/* Accepts NULL. */
+void gateway_conversion_free(struct gateway_conversion *conversion);
 
 #endif

@@ -27,6 +27,7 @@ struct gateway_call {
     struct buf request;                    /* other methods: the request, until the method is called */
     struct buf answer;                     /* response of a unary method */
     struct gateway_conversion *conversion; /* makes it instead, if it is large */
+    struct loop_timer next_piece;          /* lets the loop serve others between its pieces */
     struct error *refused;                 /* why the body is invalid */
     bool has_value;                        /* the only value of a non-streaming request is complete */
     bool body_over;                        /* ignore further input */
@@ -127,14 +128,46 @@ static void send_line(struct gateway_call *call, struct buf *line)
     if (waiting >= HTTP_SEND_HIGH && call->call != NULL) grpc_local_call_stop(call->call);
 }
 
-static void on_converted(void *context, struct bytes json, const struct error *error)
+static void ask_for_piece(struct gateway_call *call)
+{
+    loop_timer_set(call->config.loop, &call->next_piece, loop_now(call->config.loop));
+}
+
+static void drop_conversion(struct gateway_call *call)
+{
+    loop_timer_clear(call->config.loop, &call->next_piece);
+    gateway_conversion_free(call->conversion);
+    call->conversion = NULL;
+}
+
+static void send_piece(struct loop *loop, struct loop_timer *timer)
+{
+    struct gateway_call *call = CONTAINER(timer, struct gateway_call, next_piece);
+    const struct gateway_carrier *carrier = call->config.carrier;
+    bool is_last = false;
+    (void)loop;
+    struct bytes piece = gateway_conversion_next(call->conversion, &is_last);
+    size_t waiting = carrier->piece(call->config.context, piece, !call->begun, is_last);
+    call->begun = true;
+
+    if (is_last) {
+        drop_conversion(call);
+        call->over = true;
+        carrier->end(call->config.context);
+    } else if (waiting < HTTP_SEND_HIGH) {
+        ask_for_piece(call);
+    }
+}
+
+static bool take_large_answer(void *context, const struct grpc_part *parts, size_t count, size_t size)
 {
     struct gateway_call *call = context;
-    call->conversion = NULL;
-    if (error != NULL)
-        respond_failure(call, GRPC_INTERNAL, bytes_from_string(error->text));
-    else
-        respond_success(call, json);
+    const struct gateway_call_config *config = &call->config;
+    if (config->method->kind != GRPC_UNARY || size < GATEWAY_ANSWER_LARGE) return false;
+    call->conversion =
+        gateway_conversion_new(call->call, config->method->response, config->dialect, parts, count, size);
+    ask_for_piece(call);
+    return true;
 }
 
 static void on_message(void *context, struct bytes bytes)
@@ -149,10 +182,8 @@ static void on_message(void *context, struct bytes bytes)
         buf_append_string(&line, "}\n");
         if (error == NULL) send_line(call, &line);
         buf_deinit(&line);
-    } else if (bytes.size < GATEWAY_ANSWER_LARGE) {
-        error = gateway_answer_write(&call->answer, &answer);
     } else {
-        call->conversion = gateway_conversion_begin(call->call, &answer, on_converted, call);
+        error = gateway_answer_write(&call->answer, &answer);
     }
     if (error != NULL) give_up(call, GRPC_INTERNAL, bytes_from_string(error->text));
     error_free(error);
@@ -169,7 +200,10 @@ static void on_finish(void *context, enum grpc_code code, struct bytes text)
 
 void gateway_call_writable(struct gateway_call *call)
 {
-    if (call->call != NULL) grpc_local_call_continue(call->call);
+    if (call->conversion != NULL)
+        ask_for_piece(call);
+    else if (call->call != NULL)
+        grpc_local_call_continue(call->call);
 }
 
 /* ---- the request ---- */
@@ -180,6 +214,7 @@ static const struct grpc_local_handler handler = {
     .on_message = on_message,
     .on_finish = on_finish,
     .on_ready = on_ready,
+    .take_parts = take_large_answer,
 };
 
 static void call_method(struct gateway_call *call)
@@ -425,6 +460,7 @@ struct gateway_call *gateway_call_new(const struct gateway_call_config *config)
         };
     call->config.metadata = metadata;
     call->patience.run = on_deadline;
+    call->next_piece.run = send_piece;
     if (config->method->kind == GRPC_BIDI) start(call);
     return call;
 }
@@ -434,7 +470,7 @@ void gateway_call_free(struct gateway_call *call)
     if (call == NULL) return;
     call->over = true;
     give_up(call, GRPC_CANCELED, BYTES_EMPTY);
-    if (call->conversion != NULL) gateway_conversion_cancel(call->conversion);
+    drop_conversion(call);
     buf_deinit(&call->value);
     buf_deinit(&call->held);
     drop_slot(call);

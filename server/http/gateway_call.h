@@ -20,6 +20,8 @@ struct gateway_carrier {
     void (*begin)(void *context, enum grpc_code code, bool has_lines);
     /* Sends one line, including its newline. Returns the number of unsent bytes. */
     size_t (*line)(void *context, struct bytes line);
+    /* Sends a piece of a large, successful response; `end` follows the last. Returns the number of unsent bytes. */
+    size_t (*piece)(void *context, struct bytes piece, bool is_first, bool is_last);
     void (*end)(void *context);
     /* Pauses or resumes the request body. */
     void (*pause)(void *context, bool paused);
@@ -50,7 +52,7 @@ void gateway_call_free(struct gateway_call *call);
 
 void gateway_call_body(struct gateway_call *call, struct bytes piece);
 void gateway_call_body_end(struct gateway_call *call);
-/* Call this when little output is left unsent, after `line` has returned at least HTTP_SEND_HIGH. */
+/* Call this when little output is left unsent, after `line` or `piece` has returned at least HTTP_SEND_HIGH. */
 void gateway_call_writable(struct gateway_call *call);
 
 /* Writes an error such as {"code":5,"message":"..."}. */

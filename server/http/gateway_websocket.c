@@ -36,9 +36,10 @@ struct gateway_websocket {
 
 /* ---- output ---- */
 
-static void send_frame(struct gateway_websocket *socket, enum opcode opcode, struct bytes payload)
+static void send_fragment(struct gateway_websocket *socket, enum opcode opcode, struct bytes payload,
+                          bool is_final)
 {
-    uint8_t header[HEADER_MAX] = {(uint8_t)(FINAL | opcode)};
+    uint8_t header[HEADER_MAX] = {(uint8_t)(is_final ? FINAL | opcode : opcode)};
     size_t size = 2;
     if (payload.size <= CONTROL_MAX) {
         header[1] = (uint8_t)payload.size;
@@ -51,6 +52,11 @@ static void send_frame(struct gateway_websocket *socket, enum opcode opcode, str
     chain_append(transport_output(socket->transport), bytes_of(header, size));
     chain_append(transport_output(socket->transport), payload);
     transport_flush_later(socket->transport);
+}
+
+static void send_frame(struct gateway_websocket *socket, enum opcode opcode, struct bytes payload)
+{
+    send_fragment(socket, opcode, payload, true);
 }
 
 static void finish(struct gateway_websocket *socket, unsigned code)
@@ -87,6 +93,14 @@ static size_t line(void *context, struct bytes bytes)
     return send_text(context, bytes);
 }
 
+static size_t send_piece(void *context, struct bytes bytes, bool is_first, bool is_last)
+{
+    struct gateway_websocket *socket = context;
+    if (socket->closing) return SIZE_MAX;
+    send_fragment(socket, is_first ? OPCODE_TEXT : OPCODE_MORE, bytes, is_last);
+    return transport_pending(socket->transport);
+}
+
 static void end(void *context)
 {
     finish(context, CLOSE_NORMAL);
@@ -105,6 +119,7 @@ static const struct gateway_carrier carrier = {
     .respond = respond,
     .begin = begin,
     .line = line,
+    .piece = send_piece,
     .end = end,
     .pause = set_paused,
 };

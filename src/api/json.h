@@ -43,6 +43,22 @@ void json_write(struct buf *out, const ProtobufCMessage *message, enum json_dial
  * whether anything was written. */
 bool json_write_members(struct buf *out, const ProtobufCMessage *message, enum json_dialect dialect);
 
+/* Converts an encoded message piece by piece, so that neither the decoded message nor its JSON is ever in memory as a
+ * whole. The result is that of json_write, if the fields are encoded in the order of their numbers. */
+struct json_converter;
+/* Copies the next `size` bytes of the encoded message. */
+typedef void json_converter_read(void *context, void *to, size_t size);
+
+/* `size` is that of the encoded message. */
+struct json_converter *json_converter_new(const ProtobufCMessageDescriptor *descriptor, size_t size,
+                                          enum json_dialect dialect, json_converter_read *read, void *context)
+    __attribute__((returns_nonnull, warn_unused_result));
+void json_converter_free(struct json_converter *converter);
+/* Appends JSON until `out` has at least `enough` bytes, or until it is complete, which sets *done. Fails if the message
+ * cannot be decoded. */
+struct error *json_converter_step(struct json_converter *converter, struct buf *out, size_t enough,
+                                  bool *done) __attribute__((warn_unused_result));
+
 /* Parses a JSON object into a message in `arena`; `dialect` is JSON_GATEWAY or JSON_READABLE. *used (may be
  * NULL) is its size; anything after it is ignored, so a stream of objects can be read one by one. Empty or
  * blank input is an empty message. Returns NULL and sets *error (may be NULL) if the input is invalid; the

@@ -1,11 +1,15 @@
 #include "api/json.h"
 #include "api/json_internal.h"
 #include "api/message.h"
+#include "base/array.h"
 #include "base/json_writer.h"
+#include "base/memory.h"
 #include "base/text.h"
+#include "base/wire.h"
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 static const struct {
     const char *message;
@@ -252,4 +256,193 @@ void json_write(struct buf *out, const ProtobufCMessage *message, enum json_dial
     buf_append_byte(out, '{');
     json_write_members(out, message, dialect);
     buf_append_byte(out, '}');
+}
+
+/* ---- converting an encoded message piece by piece ---- */
+
+/* A nested message of up to this size is decoded as a whole. A larger one is entered, and converted field by field. */
+enum { DECODED_BYTES_MAX = 16 * 1024 };
+
+/* A message whose JSON object is open. */
+struct open_message {
+    const ProtobufCMessageDescriptor *descriptor;
+    size_t end;                           /* its end in the input */
+    const ProtobufCFieldDescriptor *last; /* the last field that was written; NULL: none */
+    bool is_wrapped;                      /* it is in Go's wrapper struct of a oneof */
+};
+
+struct json_converter {
+    enum json_dialect dialect;
+    json_converter_read *read;
+    void *context;
+    size_t position;
+    struct open_message *open; /* the outermost first */
+    size_t depth, capacity;
+    struct buf field; /* the encoding of the current field */
+};
+
+static void enter_message(struct json_converter *converter, struct open_message message)
+{
+    ARRAY_RESERVE(converter->open, converter->capacity, converter->depth + 1);
+    converter->open[converter->depth++] = message;
+}
+
+struct json_converter *json_converter_new(const ProtobufCMessageDescriptor *descriptor, size_t size,
+                                          enum json_dialect dialect, json_converter_read *read, void *context)
+{
+    struct json_converter *converter = mem_alloc(sizeof(*converter));
+    *converter = (struct json_converter){.dialect = dialect, .read = read, .context = context};
+    enter_message(converter, (struct open_message){.descriptor = descriptor, .end = size});
+    return converter;
+}
+
+void json_converter_free(struct json_converter *converter)
+{
+    buf_deinit(&converter->field);
+    free(converter->open);
+    free(converter);
+}
+
+static struct open_message *innermost(const struct json_converter *converter)
+{
+    return &converter->open[converter->depth - 1];
+}
+
+static bool has_input(const struct json_converter *converter, uint64_t size)
+{
+    return size <= innermost(converter)->end - converter->position;
+}
+
+/* Moves input to converter->field. */
+static void take_bytes(struct json_converter *converter, size_t size)
+{
+    converter->read(converter->context, buf_reserve(&converter->field, size), size);
+    converter->field.size += size;
+    converter->position += size;
+}
+
+static bool take_varint(struct json_converter *converter, uint64_t *value)
+{
+    *value = 0;
+    for (unsigned shift = 0; shift < 64 && has_input(converter, 1); shift += 7) {
+        take_bytes(converter, 1);
+        uint8_t byte = converter->field.data[converter->field.size - 1];
+        *value |= (uint64_t)(byte & 0x7f) << shift;
+        if (byte < 0x80) return true;
+    }
+    return false;
+}
+
+/* Takes a field's tag, and the varint after it if there is one. *rest is the number of bytes that follow. */
+static bool take_field_start(struct json_converter *converter, uint64_t *tag, uint64_t *rest)
+{
+    uint64_t value = 0;
+    buf_clear(&converter->field);
+    if (!take_varint(converter, tag)) return false;
+    uint64_t type = *tag & 7;
+    if ((type == WIRE_VARINT || type == WIRE_LENGTH) && !take_varint(converter, &value)) return false;
+
+    *rest = 0;
+    if (type == WIRE_LENGTH) *rest = value;
+    if (type == WIRE_FIXED64) *rest = sizeof(uint64_t);
+    if (type == WIRE_FIXED32) *rest = sizeof(uint32_t);
+    return has_input(converter, *rest);
+}
+
+static void close_array(struct buf *out, const struct open_message *message)
+{
+    if (message->last != NULL && message->last->label == PROTOBUF_C_LABEL_REPEATED) buf_append_byte(out, ']');
+}
+
+/* Writes what comes between the previous value and one of `field`, except for the name of a single field. */
+static void separate(struct buf *out, struct open_message *message, const ProtobufCFieldDescriptor *field)
+{
+    bool is_new = field != message->last;
+    if (is_new) close_array(out, message);
+    if (message->last != NULL) buf_append_byte(out, ',');
+    if (is_new && field->label == PROTOBUF_C_LABEL_REPEATED) buf_printf(out, "\"%s\":[", field->name);
+    message->last = field;
+}
+
+static void enter_field(struct json_converter *converter, struct buf *out,
+                        const ProtobufCFieldDescriptor *field, size_t size)
+{
+    bool is_wrapped = converter->dialect != JSON_GATEWAY && (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
+    separate(out, innermost(converter), field);
+    if (is_wrapped) {
+        buf_append_byte(out, '"');
+        write_go_oneof_name(out, innermost(converter)->descriptor);
+        buf_append_string(out, "\":{");
+    }
+    if (field->label != PROTOBUF_C_LABEL_REPEATED) buf_printf(out, "\"%s\":", field->name);
+    buf_append_byte(out, '{');
+    enter_message(converter, (struct open_message){.descriptor = field->descriptor,
+                                                   .end = converter->position + size,
+                                                   .is_wrapped = is_wrapped});
+}
+
+static void leave_message(struct json_converter *converter, struct buf *out)
+{
+    close_array(out, innermost(converter));
+    buf_append_string(out, innermost(converter)->is_wrapped ? "}}" : "}");
+    converter->depth--;
+}
+
+/* Writes the field of a message that has no other. */
+static void write_only_field(struct json_converter *converter, struct buf *out,
+                             const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
+{
+    if (field->label != PROTOBUF_C_LABEL_REPEATED) {
+        separate(out, innermost(converter), field);
+        write_member(out, message, field, converter->dialect);
+        return;
+    }
+    size_t count = LOAD(size_t, member_of(message, field->quantifier_offset));
+    const uint8_t *elements = LOAD(const uint8_t *, member_of(message, field->offset));
+    for (size_t i = 0; i < count; i++) {
+        separate(out, innermost(converter), field);
+        write_value(out, field, elements + i * message_element_size(field->type), converter->dialect);
+    }
+}
+
+static struct error *convert_field(struct json_converter *converter, struct buf *out, struct arena *arena)
+{
+    const ProtobufCMessageDescriptor *descriptor = innermost(converter)->descriptor;
+    uint64_t tag = 0, rest = 0;
+    if (!take_field_start(converter, &tag, &rest))
+        return error_new(ERROR_INVALID, "proto: %s: cannot parse invalid wire-format data",
+                         descriptor->short_name);
+
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field(descriptor, (unsigned)(tag >> 3));
+    bool is_message = field != NULL && field->type == PROTOBUF_C_TYPE_MESSAGE;
+    if (is_message && (rest > DECODED_BYTES_MAX || (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)) {
+        enter_field(converter, out, field, (size_t)rest);
+        return NULL;
+    }
+
+    struct error *error = NULL;
+    take_bytes(converter, (size_t)rest);
+    const ProtobufCMessage *message = message_unpack(descriptor, buf_bytes(&converter->field), arena, &error);
+    if (message != NULL && field != NULL && is_present(message, field))
+        write_only_field(converter, out, message, field);
+    return error;
+}
+
+struct error *json_converter_step(struct json_converter *converter, struct buf *out, size_t enough,
+                                  bool *done)
+{
+    struct arena *arena = arena_new();
+    struct error *error = NULL;
+    if (converter->position == 0) buf_append_byte(out, '{');
+    do {
+        if (has_input(converter, 1))
+            error = convert_field(converter, out, arena);
+        else
+            leave_message(converter, out);
+    } while (error == NULL && converter->depth > 0 && out->size < enough);
+
+    arena_free(arena);
+    *done = converter->depth == 0;
+    return error;
 }

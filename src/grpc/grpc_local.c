@@ -51,8 +51,10 @@ void local_finish(struct grpc_call *call)
 void local_send(struct grpc_call *call, const struct grpc_part *parts, size_t count, size_t size)
 {
     struct local_call *local = call->local;
+    const struct grpc_local_handler *handler = local->handler;
+    if (handler->take_parts != NULL && handler->take_parts(local->context, parts, count, size)) return;
     if (count == 1 && !local->stopped) {
-        local->handler->on_message(local->context, parts[0].bytes);
+        handler->on_message(local->context, parts[0].bytes);
         blob_unref(parts[0].blob);
         return;
     }

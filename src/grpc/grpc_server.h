@@ -259,6 +259,9 @@ struct grpc_local_handler {
     /* Optional; the method's handler had paused the call and accepts messages again
      * (grpc_local_call_takes). */
     void (*on_ready)(void *context);
+    /* Optional; is offered each message of `size` bytes before it is copied for on_message. Returns true if it has
+     * taken the message, and with it the references of the parts. */
+    bool (*take_parts)(void *context, const struct grpc_part *parts, size_t count, size_t size);
 };
 
 /* A handler for a call whose responses and status nobody needs. */

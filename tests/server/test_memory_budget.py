@@ -17,6 +17,7 @@ from harness.client import Client, grpc, put_op, range_op, rpc
 from harness.programs import installed, run
 from harness.waiting import LIMIT, wait_for
 from http2_calls import NO_WINDOW, begin, call, window
+from json_calls import WebSocket
 
 pytestmark = pytest.mark.hostile
 
@@ -240,6 +241,59 @@ def test_large_json_answers_are_whole_and_may_be_abandoned(member):
 
     with ThreadPoolExecutor(4) as pool:
         assert all(values == [bytes(VALUE)] * KEYS for values in pool.map(ask, range(20)))
+
+
+def json_txn(*operations):
+    return json.dumps({"success": operations})
+
+
+def json_range(**fields):
+    return {"request_range": {name: base64.b64encode(key).decode() for name, key in LIST.items()} | fields}
+
+
+@pytest.mark.parametrize("query", ["", "?readable"])
+def test_json_that_is_converted_in_pieces_equals_json_that_is_not(member, query):
+    def responses(*operations):
+        if query:
+            keys = {name: key.decode() for name, key in LIST.items()}
+            operations = [{"request_range": operation["request_range"] | keys} for operation in operations]
+        body = json_txn(*operations)
+        return json.loads(member.http("/v3/kv/txn" + query, body).text)["responses"]
+
+    member.client.fill([(b"data/!", b"\xff" * VALUE), (b"data/#", b""), (b"data/$", b'"small"')])
+    operations = [json_range(limit=6), json_range(count_only=True), json_range(keys_only=True)] * 3
+    assert responses(*operations) == [responses(operation)[0] for operation in operations]
+
+
+def test_a_large_json_answer_is_one_message_of_a_websocket(member):
+    body = json_txn(*[json_range()] * 20)
+    with WebSocket(member, "kv/txn") as socket:
+        socket.send(body.encode())
+        frames = list(itertools.takewhile(lambda frame: frame[0] != socket.CLOSE, iter(socket.receive, None)))
+    assert [opcode for opcode, _ in frames] == [socket.TEXT] + [socket.CONTINUATION] * (len(frames) - 1)
+    assert b"".join(payload for _, payload in frames).decode() == member.http("/v3/kv/txn", body).text
+
+
+def test_a_large_json_answer_needs_no_more_memory_than_its_encoding(member):
+    member.client.fill((b"data/large/%d" % number, bytes(1000000)) for number in range(2))
+    size, before = 2500000 * 40, member.memory("VmHWM")
+    body = json_txn({"request_put": {"key": "eA=="}}, *[json_range()] * 40)
+    with h2.Raw(member, preface=False) as raw:
+        raw.send(f"POST /v3/kv/txn HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        assert select.select([raw.socket], [], [], LIMIT)[0] and raw.socket.recv(12) == b"HTTP/1.1 200"
+        assert member.memory("VmHWM") - before < 3 * size
+        assert size <= member.metric("etcd_server_inflight_bytes") + 65536 < 1.2 * size
+
+
+def test_a_member_refuses_a_response_of_more_than_half_its_memory(sandbox):
+    limited = ["prlimit", f"--data={2 << 30}"]
+    if run(*limited, *sandbox.member().command("--version"), status=None).returncode != 0:
+        pytest.skip("a sanitizer needs more address space")
+    member = sandbox.member(wrapper=limited).start()
+    member.client.fill((b"data/%d" % number, bytes(1000000)) for number in range(10))
+    with pytest.raises(grpc.RpcError, match="half of this member's memory"):
+        member.client.txn(success=[put_op(b"mark"), *[range_op(**LIST)] * 120])
+    assert not member.client.range(key=b"mark").kvs
 
 
 def test_answers_that_a_throttle_delays_stay_in_the_budget(member):
