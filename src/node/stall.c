@@ -403,14 +403,26 @@ void node_stall_tick(struct node *node)
     turn_away_watchers(node);
 }
 
+/* Whether the long run spends its time on the processor. One that waits for page after page uses hardly any. */
+static bool run_computes(const struct node *node)
+{
+    enum { LEAST_SHARE = 20 }; /* a twentieth of the time, because the host may be busy */
+    const struct node_stall *stall = node->stall;
+    int64_t elapsed = (int64_t)stall->stand_in_ticks * node->config.tick;
+    int64_t used = stall->run_time.latest - stall->run_time.first;
+    return stall->idle.run < stall_ticks(node) && used >= elapsed / LEAST_SHARE;
+}
+
 /* The node's run itself may hang, on a page that was evicted at the last moment. The node then answers nobody
- * and cannot hand over its leadership, so the stand-in thread judges the disk and hands over for it. */
+ * and cannot hand over its leadership, so the stand-in thread judges the disk and hands over for it. A run that
+ * computes gives up the leadership, too, but its member is not hung: calls wait for it. */
 void node_stall_stand_in_tick(struct node *node)
 {
     uint64_t ticks = ++node->stall->stand_in_ticks;
     node->stall->idle.run++;
     if (!node->config.repairs || ticks < stall_ticks(node)) return;
-    judge(node, ticks, "it does not finish an entry or a read, while other members go on");
+    judge(node, run_computes(node) ? stall_ticks(node) : ticks,
+          "it does not finish an entry or a read, while other members go on");
 
     if (ticks % node->config.election_ticks != 0) return;
     for (const struct node_peer *peer = node->peers; peer < node->peers + node->peer_count; peer++) {

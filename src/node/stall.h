@@ -11,6 +11,7 @@
  * Calls also time out on a disk that is only slow. But a restart would not help then, and watchers get their events in
  * the end. So /livez fails, and watches are sent away, only if the disk is frozen: some work has not got a single page
  * or sync further for as long as it takes to count as hung. A run that has computed for minutes counts as frozen, too.
+ * Until then, a member whose run computes is only stalled.
  */
 #ifndef NODE_STALL_H
 #define NODE_STALL_H

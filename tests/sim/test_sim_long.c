@@ -1,6 +1,7 @@
 /* Long work on the applied state: raft goes on, leases do not end because of it, and a thread that raft needs
  * never does it. */
 #include "api/message.h"
+#include "node/node_internal.h"
 #include "story.h"
 #include "tests/unit/expect.h"
 
@@ -233,6 +234,25 @@ static void a_run_needs_a_restart_if_it_sleeps_or_computes_without_end(void **st
     story_free(story);
 }
 
+static void a_member_that_computes_is_not_hung_until_it_sleeps(void **state)
+{
+    (void)state;
+    struct story *story =
+        story_of(&(const struct sim_cluster_options){.seed = 1, .members = MEMBERS, .repairs = true});
+    story_run(story, 10 * SECOND);
+    size_t busy = story_leader(story), other = (busy + 1) % MEMBERS;
+    int64_t used = SECOND;
+    keep_busy(story, busy, busy, 100 * SECOND);
+    story_put(story, other, "meanwhile", "v", 0);
+    assert_false(needs_restart_after(story, busy, 20, SECOND / 2, &used));
+    assert_true(node_is(story_node(story, busy), FITNESS_DISK_STALLED));
+    assert_int_not_equal(raft_of(story, other).soft_state.lead, raft_of(story, busy).id);
+
+    needs_restart_after(story, busy, 10, 0, &used);
+    assert_true(node_is(story_node(story, busy), FITNESS_DISK_HUNG));
+    story_free(story);
+}
+
 /* Renewals are forwarded to the leader that the metrics name. */
 static void a_busy_follower_shows_a_new_leader(void **state)
 {
@@ -361,6 +381,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_busy_follower_raises_its_fence_at_once, begin, end),
         cmocka_unit_test_setup_teardown(a_busy_follower_shows_a_new_leader, begin, end),
         cmocka_unit_test(a_run_needs_a_restart_if_it_sleeps_or_computes_without_end),
+        cmocka_unit_test(a_member_that_computes_is_not_hung_until_it_sleeps),
         cmocka_unit_test(a_member_is_unfit_only_while_its_current_run_hangs),
         cmocka_unit_test_setup_teardown(a_brief_run_swaps_a_key_but_leaves_ranges, begin, end),
     };
