@@ -18,7 +18,7 @@ from harness.member import Member, Process
 from harness.programs import OURS, Release, built
 from harness.programs import run as run_program
 from harness.sandbox import Sandbox
-from harness.waiting import wait_for
+from harness.waiting import LIMIT, wait_for
 from slow_disk import SlowDisk, cached_bytes, small_cache
 from torture.relays import HOST, Network
 
@@ -28,6 +28,7 @@ from .verdict import PERIOD, Call, Figures, figures_of, read_streams
 
 PASSWORD, WARM_UP, DOWNTIME = "rootpw", 5, 1
 STOP_PATIENCE = 10  # as in Docker
+COLD_START_LIMIT = 120  # seconds; the clients' figures show how long a start on a slow disk took
 OBJECTS_LEASE = 1
 
 
@@ -89,7 +90,7 @@ class Trial:
         self.go_down(member)
         time.sleep(DOWNTIME)
         self.come_up(member)
-        member.wait_until_ready()
+        member.wait_until_ready(COLD_START_LIMIT if self.scenario.cold_data else LIMIT)
 
     def go_down(self, member: Member) -> None:
         member.kill()
@@ -205,17 +206,15 @@ class Trial:
         if self.scenario.has_api_server:
             others_too = ",".join(member.endpoint for member in self.cluster[1:])
             ask = start_api_server(self.sandbox, self.cluster[0], Certificates(str(self.sandbox.folder)), f"--etcd-servers={others_too}")
-        # Creating thousands of watches takes longer than the warm-up on a busy machine.
-        [watcher] = (application for application in self.scenario.applications if application.role == "watcher")
-        processes = {watcher: self._start(watcher)}
-        wait_for("the watches are created", self.sandbox.path(str(watcher)).read_text, pause=0.1, limit=60)
+        # On a busy machine, creating thousands of watches takes longer than the warm-up, and so does starting Python.
+        processes = {}
+        for application in self.scenario.applications:
+            if application.role in ("watcher", *ROLES):
+                processes[application] = self._start(application)
+                wait_for(f"{application} has made a call", self.sandbox.path(str(application)).read_text, pause=0.1, limit=60)
         others.wait()
         self.set_conditions(self.scenario.conditions)
-        processes |= {application: self._start(application) for application in self.scenario.applications if application != watcher}
-        # On a busy machine, the clients in Python would otherwise start too late to meet the faults.
-        for application in (application for application in processes if application.role in ROLES):
-            wait_for(f"{application} has made a call", self.sandbox.path(str(application)).read_text, pause=0.1, limit=60)
-        others.wait()
+        processes |= {application: self._start(application) for application in self.scenario.applications if application not in processes}
         start = time.time() + WARM_UP
         end, faults_end = start + self.scenario.seconds, self.scenario.faults_end and start + self.scenario.faults_end
         creations: list[Call] = []
