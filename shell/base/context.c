@@ -43,21 +43,18 @@ static const char *find_path(struct arena *arena, char **environment)
                                           : arena_printf(arena, "%s/.config/etcdctl/contexts.yaml", home);
 }
 
-static struct error *read_document(const char *path, struct arena *arena, const struct document_value **root)
+static struct error *read_text(const char *path, struct buf *text)
 {
     struct text_file file;
-    struct buf text = {0};
     struct bytes line = BYTES_EMPTY;
     TRY(text_file_open(&file, path, BYTES_EMPTY));
     struct error *error;
     do {
-        buf_append_bytes(&text, line);
-        error = text.size > FILE_MAX ? error_new(ERROR_LIMIT, "it is larger than %d bytes", FILE_MAX)
-                                     : text_file_read_line(&file, &line);
+        buf_append_bytes(text, line);
+        error = text->size > FILE_MAX ? error_new(ERROR_LIMIT, "%s is larger than %d bytes", path, FILE_MAX)
+                                      : text_file_read_line(&file, &line);
     } while (error == NULL && line.size > 0);
     text_file_close(&file);
-    if (error == NULL) error = document_read(arena, buf_bytes(&text), root);
-    buf_deinit(&text);
     return error;
 }
 
@@ -119,20 +116,34 @@ static struct error *read_entry(const struct document_entry *entry, struct arena
     return NULL;
 }
 
+static struct error *parse_text(struct bytes text, struct arena *arena, struct contexts *contexts)
+{
+    const struct document_value *root = NULL;
+    TRY(document_read(arena, text, &root));
+    if (root->kind != DOCUMENT_MAPPING && root->kind != DOCUMENT_NULL)
+        return error_new(ERROR_INVALID, "it is not a contexts file");
+    for (size_t i = 0; i < root->count; i++) TRY(read_entry(&root->entries[i], arena, contexts));
+    contexts->is_whole = !document_has_sequel(text);
+    return NULL;
+}
+
 struct error *contexts_read(struct contexts *contexts, struct arena *arena, char **environment)
 {
     *contexts = (struct contexts){.path = find_path(arena, environment),
                                   .current = "",
                                   .items = arena_alloc(arena, sizeof(*contexts->items))};
     /* Treat an unreachable file as missing: after su, HOME may still be another user's directory. */
-    if (contexts->path == NULL || access(contexts->path, F_OK) != 0) return NULL;
-    const struct document_value *root = NULL;
-    struct error *error = read_document(contexts->path, arena, &root);
-    if (error == NULL && root->kind != DOCUMENT_MAPPING && root->kind != DOCUMENT_NULL)
-        error = error_new(ERROR_INVALID, "it is not a contexts file");
-    for (size_t i = 0; error == NULL && i < root->count; i++)
-        error = read_entry(&root->entries[i], arena, contexts);
-    return error == NULL ? NULL : error_wrap(error, "%s", contexts->path);
+    contexts->is_whole = contexts->path == NULL || access(contexts->path, F_OK) != 0;
+    if (contexts->is_whole) return NULL;
+
+    struct buf text = {0};
+    struct error *error = read_text(contexts->path, &text);
+    if (error == NULL) {
+        error = parse_text(buf_bytes(&text), arena, contexts);
+        if (error != NULL) error = error_wrap(error, "%s", contexts->path);
+    }
+    buf_deinit(&text);
+    return error;
 }
 
 static void write_entry(struct buf *out, const char *name, const char *value)
@@ -146,6 +157,10 @@ struct error *contexts_write(const struct contexts *contexts)
 {
     if (contexts->path == NULL)
         return error_new(ERROR_IO, "HOME is not set, so there is nowhere to store contexts");
+    if (!contexts->is_whole)
+        return error_new(ERROR_INVALID,
+                         "%s has more than one YAML document, and only the first is read: join them",
+                         contexts->path);
     struct buf text = {0};
     buf_append_string(&text, "version: 1\n");
     write_entry(&text, "current", contexts->current);

@@ -56,6 +56,7 @@ struct contexts {
     const char *current;   /* the name of the current context, or "" */
     struct context *items; /* has room for one more context */
     size_t count;
+    bool is_whole; /* all of the file was read, or there is none; otherwise contexts_write refuses */
 };
 
 /* Reads contexts.yaml. A missing file counts as empty. */

@@ -53,7 +53,11 @@ static struct error *begin_text(const struct text_file *file, struct bytes *line
     if (bytes_starts_with(*line, BYTES_LITERAL("\x1f\x8b")) ||
         bytes_starts_with(*line, BYTES_LITERAL("\x28\xb5\x2f\xfd")))
         return error_new(ERROR_INVALID, "%s is compressed with gzip or zstd: unpack it first", file->name);
-    return utf8_text_begin(line) ? NULL : error_new(ERROR_INVALID, "%s " UTF8_TEXT_REFUSAL, file->name);
+    if (utf8_text_begin(line)) return NULL;
+
+    struct error *error = error_new(ERROR_INVALID, "%s " UTF8_TEXT_REFUSAL, file->name);
+    error->system = EILSEQ;
+    return error;
 }
 
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)

@@ -21,7 +21,8 @@ struct error *text_file_open(struct text_file *file, const char *path, struct by
     __attribute__((warn_unused_result));
 void text_file_close(struct text_file *file);
 /* Reads a line including its line break. It is valid until the next call, and empty at the end. Fails on
- * another encoding, a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. */
+ * UTF-16 or UTF-32 (with EILSEQ), a line longer than LINE_SIZE_MAX, and a read that fails or is interrupted. Errors
+ * name the file. */
 struct error *text_file_read_line(struct text_file *file, struct bytes *line)
     __attribute__((warn_unused_result));
 

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/text.h"
+#include "base/utf8_text.h"
 
 #include <ctype.h>
 #include <math.h>
@@ -48,6 +49,7 @@ struct document_fault document_fault_of(const yaml_parser_t *parser, struct byte
     if (parser->error == YAML_READER_ERROR) { /* of a wrong byte, libyaml knows only the offset */
         for (size_t i = 0; i < parser->problem_offset && i < text.size; i++)
             fault.line += text.data[i] == '\n';
+        if (!text_is_utf8(text)) fault.problem = "the text " UTF8_TEXT_REFUSAL;
         return fault;
     }
 
@@ -379,4 +381,24 @@ struct error *document_read(struct arena *arena, struct bytes text, const struct
     yaml_parser_delete(&reader.parser);
     *root = value;
     return error;
+}
+
+bool document_has_sequel(struct bytes text)
+{
+    struct reader reader = {.arena = arena_new(), .text = text};
+    bool has_ended = false, has_sequel = yaml_parser_initialize(&reader.parser) == 0;
+    if (!has_sequel)
+        yaml_parser_set_input_string(&reader.parser, text.size == 0 ? (const uint8_t *)"" : text.data,
+                                     text.size);
+
+    while (!has_sequel && reader.event.type != YAML_STREAM_END_EVENT) {
+        bool is_read = call_succeeds(advance(&reader));
+        bool is_text = reader.event.type == YAML_SCALAR_EVENT && reader.event.data.scalar.length > 0;
+        has_sequel = !is_read || (has_ended && is_text);
+        has_ended |= reader.event.type == YAML_DOCUMENT_END_EVENT;
+    }
+    yaml_event_delete(&reader.event);
+    yaml_parser_delete(&reader.parser);
+    arena_free(reader.arena);
+    return has_sequel;
 }

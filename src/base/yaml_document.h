@@ -44,6 +44,9 @@ struct document_entry {
  * cycle. Any thread may call it. */
 struct error *document_read(struct arena *arena, struct bytes text, const struct document_value **root)
     __attribute__((warn_unused_result));
+/* Whether anything but empty documents and comments follows the first document, which is all that document_read
+ * reads. */
+bool document_has_sequel(struct bytes text);
 
 /* Why libyaml has stopped. */
 struct document_fault {

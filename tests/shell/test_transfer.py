@@ -130,6 +130,11 @@ def test_import_refuses_a_doubtful_file(server, text):
     server.ctl("import", "-", input=text, text=False, status=3)
 
 
+def test_import_names_the_encoding_of_yaml_in_latin_1(server):
+    text = "- key: k\n  value: grün\n".encode("latin-1")
+    assert b"line 2: the text is not UTF-8" in server.ctl("import", "-", input=text, text=False, status=3).stderr
+
+
 def test_import_says_what_a_file_is_that_is_not_text(server, sandbox):
     server.ctl("snapshot", "save", sandbox.path("saved.db"))
     assert "if it is a snapshot" in server.ctl("import", sandbox.path("saved.db"), status=3).stderr

@@ -801,6 +801,19 @@ def test_the_list_warns_of_a_current_context_that_does_not_exist(sandbox, ctl):
     assert ctl("context", "list").stderr == ""
 
 
+@pytest.mark.parametrize(("encoding", "rest", "message"), [
+    ("utf-16", "", "is not UTF-8: save it as UTF-8"), ("latin-1", "", "line 1: the text is not UTF-8: save it as UTF-8"),
+    ("utf-8", "---\ncontexts:\n  test:\n    endpoints: b:1\n", "more than one YAML document")])
+def test_contexts_that_were_not_read_whole_are_not_replaced(sandbox, ctl, encoding, rest, message):
+    sandbox.path("etcdctl").mkdir()
+    path = sandbox.path("etcdctl/contexts.yaml")
+    content = f"# für\ncontexts:\n  prod:\n    endpoints: a:1\n{rest}".encode(encoding)
+    path.write_bytes(content)
+    said = ctl("context", "set", "b", "--endpoints=x", status=1).stderr
+    assert message in said and said.count(str(path)) == 1
+    assert path.read_bytes() == content
+
+
 def test_an_empty_file_has_no_contexts(sandbox, ctl):
     sandbox.path("etcdctl").mkdir()
     sandbox.path("etcdctl/contexts.yaml").touch()

@@ -42,6 +42,7 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     (tmp_path / "other-start").write_text(good.replace("put x=1 S1", "put y=1 S1"))
     (tmp_path / "odd\x1b[2J").write_text("members 3\nfly \x1b[31m\n")
     (tmp_path / "class.zip").write_bytes(b"PK\0")
+    (tmp_path / "wide").write_text(good, encoding="utf-16")
     (tmp_path / "bo/week-1").mkdir(parents=True)
     (tmp_path / "bo/week-1/run").write_text(good)
     (tmp_path / "bo/circle").symlink_to(tmp_path)
@@ -53,6 +54,7 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     assert re.fullmatch(r"lose-an-entry passed 2 \S+ 1/1", rows["ada"])
     assert rows["bo/week-1/run"] == rows["di/run"] == rows["ada"]
     assert rows["class.zip"].startswith("failed it is not a run")
+    assert "is not UTF-8: save it as UTF-8" in rows["wide"]
     assert rows["cy"] == "failed the folder is empty"
     assert "events into the future" in rows["a-far-end"]
     assert rows["played-on"].startswith("lose-an-entry passed 2 ")
@@ -61,7 +63,7 @@ def test_homework_is_saved_and_graded(lab, tmp_path):
     assert "does not start from the homework's setup" in rows["other-start"]
     assert "names no homework" in rows["peeked"]
     assert "\x1b" not in printed
-    assert printed.endswith("4 of 12 passed\n")
+    assert printed.endswith("4 of 13 passed\n")
     assert run_lab("--grade", tmp_path / "ada").stdout.endswith("1 of 1 passed\n")
 
 

@@ -90,6 +90,17 @@ def test_settings_may_have_a_byte_order_mark(etcdtop, sandbox):
     top.send("6").wait("NAME▴")
 
 
+@pytest.mark.parametrize("content", ["theme = dark\n".encode("utf-16"), b"theme = dark\nsecond\0\n", b"theme dark\n"])
+def test_settings_that_were_not_read_whole_are_not_replaced(etcdtop, sandbox, content):
+    sandbox.path("etcdtop").mkdir()
+    path = sandbox.path("etcdtop/settings")
+    path.write_bytes(content)
+    top = etcdtop(width=240)
+    assert top.wait("settings: ", str(path)).count(str(path)) == 1
+    top.send(":theme light", ENTER).wait("the file was not read whole")
+    assert path.read_bytes() == content
+
+
 def test_a_pause_holds_the_picture(etcdtop, server):
     top = etcdtop("-d", "300ms")
     top.wait("● HEALTHY")

@@ -524,7 +524,7 @@ static void values_in_a_file_are_type_checked(void **state)
     refuses_file("\tname: x\n", "error converting YAML to JSON: yaml: line 1: ");
     refuses_file("a:\n \tb: x\n", "indent with spaces, not tabs");
     refuses_file("name:\xc2\xa0x\ndebug: true\n", "replace the no-break space");
-    refuses_file("name: x\n\n# M\xfcller\n", "line 3: invalid leading UTF-8");
+    refuses_file("name: x\n\n# M\xfcller\n", "line 3: the text is not UTF-8: save it as UTF-8");
     refuses_file("- a\n", "expected keys and values");
     refuses_file("initial-cluster-state: old\n", "unexpected clusterState \"old\"");
     refuses_file("client-transport-security: x\n", "expected a YAML mapping");

@@ -239,8 +239,8 @@ void app_change_theme(struct app *app, const char *name)
         return;
     }
     app->edges.set_theme(theme);
-    app_save_setting(app, "theme", theme->name);
     app_message(app, MODEL_NOTE, "theme %s: %s", theme->name, theme->description);
+    app_save_setting(app, "theme", theme->name);
 }
 
 static const char *why_not_shell(const struct view *view)

@@ -150,13 +150,14 @@ static void remember_sort(struct list *list, struct app *app)
     const char *value = list->sort == 0 ? NULL
                                         : app_format(app, "%s%s", list->columns[list->sort - 1].title,
                                                      list->descends ? " down" : "");
-    /* Do not save a sort by columns that exist only for this cluster: the next start would report the setting
-     * as invalid. */
-    remember(list, "sort", list->columns == list->view.type->list->columns ? value : NULL);
     if (value == NULL)
         app_message(app, MODEL_NOTE, "not sorted");
     else
         app_message(app, MODEL_NOTE, "sorted by %s", value);
+
+    /* Do not save a sort by columns that exist only for this cluster: the next start would report the setting
+     * as invalid. */
+    remember(list, "sort", list->columns == list->view.type->list->columns ? value : NULL);
 }
 
 static void run_sort(struct view *view, struct app *app)

@@ -137,7 +137,9 @@ static void read_line(struct settings *settings, struct bytes line)
     for (size_t i = 0; i < name.size; i++) name.data[i] = (uint8_t)tolower(name.data[i]);
     buf_append_bytes(&value, bare_value(trim(bytes_of(line.data + size + 1, line.size - size - 1))));
     upgrade_setting(&name, &value);
-    if (!is_obsolete(buf_string(&name), buf_string(&value)))
+    if (find(settings, buf_string(&name)) == SETTINGS_MAX)
+        settings_note_problem(settings, "there are more than %d", SETTINGS_MAX);
+    else if (!is_obsolete(buf_string(&name), buf_string(&value)))
         settings_set(settings, buf_string(&name), buf_string(&value));
     buf_deinit(&name);
     buf_deinit(&value);
@@ -161,9 +163,10 @@ void settings_load(struct settings *settings)
     if (settings->path == NULL) return;
     struct buf text = {0};
     struct error *error = access(settings->path, F_OK) == 0 ? plain_text_read(settings->path, &text) : NULL;
-    if (error != NULL) settings_note_problem(settings, "%s", error->text);
+    if (error != NULL) settings->problem = mem_printf("settings: %s", error->text);
     error_free(error);
     settings_read(settings, buf_bytes(&text));
+    settings->is_partial = settings->problem != NULL;
     buf_deinit(&text);
 }
 
@@ -171,6 +174,11 @@ struct error *settings_save(const struct settings *settings)
 {
     if (settings->path == NULL)
         return error_new(ERROR_IO, "HOME is not set, so the settings cannot be saved");
+    if (settings->is_partial)
+        return error_new(ERROR_INVALID,
+                         "not saved, because the file was not read whole: correct or remove %s",
+                         settings->path);
+
     output_file_make_folders(settings->path);
     struct output_file file;
     struct error *error = output_file_open(&file, settings->path, 0);

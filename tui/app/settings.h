@@ -17,8 +17,9 @@ struct settings {
         char *name, *value;
     } items[SETTINGS_MAX];
     size_t count;
-    char *path;    /* the settings file; NULL if the environment names no home */
-    char *problem; /* the first mistake in the file, to be shown at the start; or NULL */
+    char *path;      /* the settings file; NULL if the environment names no home */
+    char *problem;   /* the first mistake in the file, to be shown at the start; or NULL */
+    bool is_partial; /* some of the file was not read, so saving would destroy that */
 };
 
 /* Reads the settings file from the path described above. */
@@ -29,7 +30,7 @@ const char *settings_get(const struct settings *settings, const char *name);
 /* A value of NULL removes the setting. Newlines become blanks. Settings beyond the maximum number are
  * ignored. */
 void settings_set(struct settings *settings, const char *name, const char *value);
-/* Writes all settings to the file, replacing it. */
+/* Writes all settings to the file, replacing it. Fails if the file was not read whole. */
 struct error *settings_save(const struct settings *settings) __attribute__((warn_unused_result));
 
 void settings_note_problem(struct settings *settings, const char *format, ...)

@@ -7,6 +7,7 @@
 #include "tui/lab/frame/condition.h"
 #include "tui/lab/frame/narration.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,7 +37,8 @@ static bool is_lesson(const char *text)
 static struct error *read_text(const char *path, struct buf *text)
 {
     struct error *error = plain_text_read(path, text);
-    if (error != NULL && !error_is(error, ERROR_INVALID)) return error;
+    bool is_other_format = error_is(error, ERROR_INVALID) && error->system != EILSEQ;
+    if (error != NULL && !is_other_format) return error;
     const char *lines = buf_string(text);
     bool is_run =
         error == NULL &&
