@@ -17,6 +17,7 @@
 #include "tools/triage/report/report.h"
 #include "tui/app/requester.h"
 #include "tui/app/runner.h"
+#include "tui/archive_reader.h"
 #include "tui/data/feed_client.h"
 #include "tui/data/host_reader.h"
 #include "tui/data/recording.h"
@@ -46,6 +47,7 @@ struct core {
     struct model *model;
     struct collector *collector;
     struct requester *requester;
+    struct archive_reader *archive_reader;
     int64_t interval;
 };
 
@@ -83,6 +85,8 @@ static struct error *core_open(struct core *core, const struct options *options,
     host_set_metrics_endpoints(getenv(HOST_ROOT_VARIABLE), core->model);
     core->collector = collector_new(core->loop, core->client, core->model, handler);
     core->requester = requester_new(core->client, core->model, core->collector, answers);
+    core->archive_reader = archive_reader_new(core->loop, core->client, getenv(HOST_ROOT_VARIABLE),
+                                              answers->on_answer, answers->context);
     return NULL;
 }
 
@@ -90,7 +94,9 @@ static void core_close(struct core *core)
 {
     requester_close(core->requester);
     collector_close(core->collector);
+    archive_reader_close(core->archive_reader);
     client_free(core->client);
+    archive_reader_free(core->archive_reader);
     requester_free(core->requester);
     collector_free(core->collector);
     model_free(core->model);
@@ -103,6 +109,7 @@ static void core_close(struct core *core)
 static void send_requests(struct dashboard *dashboard)
 {
     struct key_request request;
+    archive_reader_set_cursor(dashboard->core.archive_reader, app_cursor_revision(dashboard->frontend.app));
     if (dashboard->route.size == 0) return;
     while (app_next_request(dashboard->frontend.app, &request))
         requester_send(dashboard->core.requester, &request);
@@ -268,6 +275,13 @@ static void on_key_answer(void *context, const struct key_answer *answer)
     struct dashboard *dashboard = context;
     app_answer(dashboard->frontend.app, answer);
     draw_soon(dashboard);
+}
+
+static bool on_compacted(void *context, const Etcdserverpb__RangeRequest *range,
+                         const struct key_answer *refusal)
+{
+    struct core *core = &((struct dashboard *)context)->core;
+    return core->source == NULL && archive_reader_take(core->archive_reader, range, refusal);
 }
 
 static void on_command_end(void *context, struct run *run, struct repl_outcome outcome)
@@ -500,7 +514,7 @@ static void begin_with_stored(struct dashboard *dashboard, const struct options 
 static struct error *open_core(struct dashboard *dashboard, const struct options *options, struct core *core)
 {
     const struct collect_handler collect = {dashboard, on_round, on_answer};
-    const struct requester_handler answers = {dashboard, on_key_answer};
+    const struct requester_handler answers = {dashboard, on_key_answer, on_compacted};
     return core_open(core, options, &collect, &answers);
 }
 

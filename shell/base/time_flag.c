@@ -1,7 +1,13 @@
 #include "shell/base/time_flag.h"
 
 #include "api/keys.h"
+#include "api/message.h"
+#include "base/duration.h"
+#include "client/endpoint.h"
 #include "net/loop.h"
+#include "shell/base/environment.h"
+#include "tools/host/host.h"
+#include "tools/source/source.h"
 
 /* The timeout used if --command-timeout has not been read yet, as when a background watch is the first
  * command of a session. */
@@ -73,12 +79,17 @@ struct error *time_flag_resolve(struct shell *shell, const struct invocation *li
     return time_choice_refuse(shell, line, &choice);
 }
 
+static struct times_source source_of(const struct shell *shell, struct blocking_client *client)
+{
+    return (struct times_source){client,
+                                 shell->command_timeout > 0 ? shell->command_timeout : BACKGROUND_TIMEOUT};
+}
+
 int time_flag_ask(struct shell *shell, const struct invocation *line, struct blocking_client *client,
                   struct time_flags flags, int64_t *revision)
 {
     struct times_found found;
-    const struct times_source source = {client, shell->command_timeout > 0 ? shell->command_timeout
-                                                                           : BACKGROUND_TIMEOUT};
+    const struct times_source source = source_of(shell, client);
     struct error *error =
         moment_parse(flag_string(&line->flags, flags.time), clock_wall(), &(struct moment){0});
     if (error != NULL) return fail(shell, flags.time, error);
@@ -110,4 +121,117 @@ int time_flag_start_revision(struct shell *shell, const struct invocation *line,
                              struct blocking_client *client, struct time_keys keys, int64_t *revision)
 {
     return read_time_or_revision(shell, line, client, (struct time_flags){"at", "rev", 1, keys}, revision);
+}
+
+/* ---- Compacted revisions ---- */
+
+static const void *ask_cluster(void *client, enum client_rpc rpc, const ProtobufCMessage *request,
+                               const struct client_call_options *options, struct arena *arena,
+                               enum grpc_code *code)
+{
+    ProtobufCMessage *response = NULL;
+    struct client_error *error = blocking_call(client, rpc, request, options, arena, &response);
+    if (error != NULL) *code = error->code;
+    client_error_free(error);
+    return response;
+}
+
+/* The cluster checks permissions first, so this is false for keys that the user may not read. */
+static bool is_compacted(struct shell *shell, struct times_source cluster, struct time_keys keys,
+                         int64_t revision)
+{
+    const struct client_call_options options = {.deadline = client_deadline_after(cluster.timeout)};
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = message_binary(keys.key.size > 0 ? keys.key : KEY_OPEN_END);
+    request.range_end = message_binary(keys.range_end);
+    request.revision = revision;
+    request.count_only = request.serializable = true;
+    struct client_error *error =
+        blocking_call(cluster.client, CLIENT_RANGE, &request.base, &options, shell->arena, NULL);
+    bool is_gone = client_error_is(error, API_ERROR_COMPACTED);
+    client_error_free(error);
+    return is_gone;
+}
+
+struct error *time_flag_open_archive(struct shell *shell, struct times_source cluster, struct time_keys keys,
+                                     int64_t revision, struct found_archive *archive)
+{
+    bool is_stored = endpoint_file(blocking_endpoint(cluster.client, 0)) != NULL;
+    if (is_stored || revision <= 0 || !is_compacted(shell, cluster, keys, revision)) return NULL;
+
+    const struct archive_search search = {.revision = revision,
+                                          .key = keys.key,
+                                          .range_end = keys.range_end,
+                                          .host_root =
+                                              environment_get(shell->environment, HOST_ROOT_VARIABLE),
+                                          .ask = ask_cluster,
+                                          .context = cluster.client};
+    struct error *error = archive_find(&search, archive);
+    if (error == NULL) {
+        shell_print_error(shell, "The history is compacted, so this reads the backup archive in %s\n%s",
+                          archive->directory, source_take_remark(archive->source));
+    } else if (!error_is(error, ERROR_NOT_FOUND)) {
+        return error_wrap(
+            error,
+            "revision %lld has been compacted, and no backup archive can be read here; run this "
+            "where one is, or use --from with a copy",
+            (long long)revision);
+    }
+    error_free(error);
+    return NULL;
+}
+
+struct error *time_flag_find_past(struct shell *shell, const struct invocation *line,
+                                  struct times_source cluster, struct time_flags flags, int64_t *revision,
+                                  struct found_archive *archive)
+{
+    struct times_found found;
+    struct error *doubt = time_flag_resolve(shell, line, &cluster, 1, flags, &found);
+    *revision = found.answer.lower.revision;
+    struct error *error = time_flag_open_archive(shell, cluster, flags.keys, *revision, archive);
+    if (doubt == NULL) return error;
+    error_free(error);
+    if (archive->client == NULL) return doubt;
+
+    /* Members thin out old times, but the archive keeps them. */
+    const struct times_source both[] = {cluster, {archive->client, HOUR}};
+    error_free(doubt);
+    TRY(time_flag_resolve(shell, line, both, 2, flags, &found));
+    *revision = found.answer.lower.revision;
+    return NULL;
+}
+
+/* Lets the archive replace the cluster until the command ends, as --from would. */
+static void read_from_archive(struct shell *shell, struct found_archive *archive)
+{
+    shell->interruptible = archive->client;
+    if (shell->client_is_own)
+        blocking_free(shell->client);
+    else
+        blocking_clear_interrupt(shell->client);
+    shell->client = archive->client;
+    shell->client_is_own = true;
+    shell->source = archive->source;
+    shell->command_timeout = HOUR;
+    archive->client = NULL;
+    archive->source = NULL;
+    if (shell->interrupted) blocking_interrupt(shell->client);
+}
+
+int time_flag_read_past(struct shell *shell, const struct invocation *line, struct time_keys keys,
+                        int64_t *revision)
+{
+    int64_t time;
+    int status = time_flag_read(shell, line, "at", "rev", &time, revision);
+    if (status != SHELL_OK || time == 0) return status;
+
+    struct found_archive archive = {0};
+    struct error *error =
+        time_flag_find_past(shell, line, source_of(shell, shell->client),
+                            (struct time_flags){"at", "rev", .keys = keys}, revision, &archive);
+    if (error == NULL && archive.client != NULL) read_from_archive(shell, &archive);
+    found_archive_close(&archive);
+    if (error != NULL) return shell_fail_error(shell, SHELL_FAILED, error_wrap(error, "--at"));
+    shell_note(shell, "revision %lld", (long long)*revision);
+    return SHELL_OK;
 }

@@ -1,10 +1,12 @@
 /* time_flag: turns --at TIME into a revision, for commands that also take --rev REVISION. base/moment.h parses the time,
- * and the cluster says which revision it had then.
+ * and the cluster says which revision it had then. Commands that read keys take a compacted revision from the backup
+ * archive.
  *
  * Most functions return SHELL_OK, or an exit code after printing the error. */
 #ifndef SHELL_BASE_TIME_FLAG_H
 #define SHELL_BASE_TIME_FLAG_H
 
+#include "shell/base/archive_finder.h"
 #include "shell/base/time_choice.h"
 
 #define AT_FLAG(name, help)                                                                                  \
@@ -46,6 +48,21 @@ int time_flag_ask(struct shell *shell, const struct invocation *line, struct blo
 /* The revision that --at or --rev names for the command's client; 0 if neither is given. */
 int time_flag_revision(struct shell *shell, const struct invocation *line, struct time_keys keys,
                        int64_t *revision) __attribute__((warn_unused_result));
+
+/* Like time_flag_revision, for a command that only reads keys. If the revision of --at is compacted, the command's client
+ * reads the backup archive from now on. */
+int time_flag_read_past(struct shell *shell, const struct invocation *line, struct time_keys keys,
+                        int64_t *revision) __attribute__((warn_unused_result));
+/* Like time_flag_resolve for one cluster, but also calls time_flag_open_archive. The caller closes *archive, even after an
+ * error. */
+struct error *time_flag_find_past(struct shell *shell, const struct invocation *line,
+                                  struct times_source cluster, struct time_flags flags, int64_t *revision,
+                                  struct found_archive *archive) __attribute__((warn_unused_result));
+/* Opens the backup archive, and tells the user so, if the cluster has compacted `revision`. Leaves *archive closed if it has
+ * not, or if no member keeps an archive. */
+struct error *time_flag_open_archive(struct shell *shell, struct times_source cluster, struct time_keys keys,
+                                     int64_t revision, struct found_archive *archive)
+    __attribute__((warn_unused_result));
 
 /* For watches: the revision of --rev, or the first one after --at. */
 int time_flag_start_revision(struct shell *shell, const struct invocation *line,

@@ -145,6 +145,7 @@ static int open_second_cluster(struct shell *shell, const struct invocation *lin
 struct stored_side {
     struct source *source;
     struct blocking_client *client;
+    struct found_archive archive; /* of the cluster, if that has compacted the side's time */
 };
 
 /* If origin->file is a snapshot, a data directory or an archive, replaces it by a client that serves its keys. */
@@ -170,17 +171,18 @@ static struct error *open_stored(struct shell *shell, struct key_reader_origin *
 static const struct time_flags side_flags[2] = {{"at", .revision = "rev"}, {"to-at", .revision = "to-rev"}};
 
 static struct error *find_revision(struct shell *shell, const struct invocation *line,
-                                   struct time_flags flags, struct key_reader_origin *origin)
+                                   struct time_flags flags, struct key_reader_origin *origin,
+                                   struct found_archive *archive)
 {
-    struct times_found found;
     const struct times_source source = {origin->bulk.client, origin->bulk.timeout};
     if (flag_string(&line->flags, flags.time)[0] == 0) return NULL;
     if (origin->file != NULL)
         return error_new(ERROR_INVALID, "%s is an export, which has no timestamps", origin->file);
 
     flags.keys = time_keys_of_prefix(origin->prefix, shell->arena);
-    TRY(time_flag_resolve(shell, line, &source, 1, flags, &found));
-    origin->revision = found.answer.lower.revision;
+    TRY(time_flag_find_past(shell, line, source, flags, &origin->revision, archive));
+    if (archive->client != NULL)
+        origin->bulk = (struct bulk_client){.client = archive->client, .timeout = HOUR};
     return NULL;
 }
 
@@ -194,7 +196,8 @@ static struct error *compare_origins(struct comparison *comparison, const struct
     for (size_t i = 0; i < 2 && error == NULL; i++) {
         comparison->shell->wal_directory = comparison->wal_directories[i];
         error = open_stored(comparison->shell, &origins[i], &stored[i]);
-        if (error == NULL) error = find_revision(comparison->shell, line, side_flags[i], &origins[i]);
+        if (error == NULL)
+            error = find_revision(comparison->shell, line, side_flags[i], &origins[i], &stored[i].archive);
         if (error == NULL) error = key_reader_open(&origins[i], &sides[i]);
     }
     if (error == NULL) error = compare(comparison, sides);
@@ -202,6 +205,7 @@ static struct error *compare_origins(struct comparison *comparison, const struct
         key_reader_close(sides[i]);
         blocking_free(stored[i].client);
         source_close(stored[i].source);
+        found_archive_close(&stored[i].archive);
     }
     return error;
 }

@@ -161,8 +161,8 @@ static int run_du(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK)
         status =
-            time_flag_revision(shell, line, time_keys_of_prefix(message_bytes(request.prefix), shell->arena),
-                               &request.revision);
+            time_flag_read_past(shell, line, time_keys_of_prefix(message_bytes(request.prefix), shell->arena),
+                                &request.revision);
     if (status == SHELL_OK) status = read_since(shell, line, &request);
     if (status != SHELL_OK) return status;
 

@@ -184,7 +184,7 @@ static int run_export(struct shell *shell, const struct invocation *line)
     struct time_keys keys =
         time_keys_of_prefix(line->words.count > 0 ? line->words.items[0] : BYTES_EMPTY, shell->arena);
     if (flag_bool(&line->flags, "exact")) keys.range_end = BYTES_EMPTY;
-    if (status == SHELL_OK) status = time_flag_revision(shell, line, keys, &revision);
+    if (status == SHELL_OK) status = time_flag_read_past(shell, line, keys, &revision);
     if (status != SHELL_OK) return status;
 
     static const struct bytes single_key = {NULL, 0};

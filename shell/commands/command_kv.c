@@ -246,7 +246,7 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     const struct time_keys keys = {message_bytes(request.key), message_bytes(request.range_end)};
-    if (flag_changed(&line->flags, "at")) status = time_flag_revision(shell, line, keys, &request.revision);
+    if (flag_changed(&line->flags, "at")) status = time_flag_read_past(shell, line, keys, &request.revision);
     if (status != SHELL_OK) return status;
     bool has_default_limit = shell->style.on_terminal && !flag_changed(&line->flags, "limit");
     if (has_default_limit) request.limit = KEYS_ON_TERMINAL;

@@ -123,8 +123,7 @@ static struct error *find_revision(struct revert *revert, struct bulk_client bul
     const struct times_source sources[] = {{bulk.client, bulk.timeout},
                                            {shell->client, shell->command_timeout}};
     struct times_found found;
-    TRY(time_flag_resolve(shell, revert->line, sources, bulk.client == shell->client ? 1 : 2,
-                          time_flags_of(revert), &found));
+    TRY(time_flag_resolve(shell, revert->line, sources, ARRAY_COUNT(sources), time_flags_of(revert), &found));
     revert->revision = found.answer.lower.revision;
     *asks_cluster = found.asked > 1;
     return NULL;
@@ -148,14 +147,10 @@ static struct error *offer_nearest_stored_states(const struct revert *revert, st
     return error;
 }
 
-static struct error *read_old_keys(struct revert *revert, struct bulk_client bulk)
+static struct error *read_old_keys(struct revert *revert, struct bulk_client bulk, bool asks_cluster)
 {
     struct shell *shell = revert->plan.shell;
     struct error *error = NULL;
-    bool asks_cluster = false;
-    revert->revision = flag_int(&revert->line->flags, "rev");
-    if (flag_changed(&revert->line->flags, "at")) TRY(find_revision(revert, bulk, &asks_cluster));
-
     bool chooses_revision = revert->kube.space.size > 0 && revert->revision == 0;
     if (revert->kube.space.size > 0)
         error = kube_revert_find_revision(&revert->kube, bulk, &revert->revision);
@@ -191,10 +186,34 @@ static struct error *read_stored(struct revert *revert, const char *path)
     struct client_error *no_login = NULL;
     TRY(shell_open_stored(revert->plan.shell, path, &source, &options));
     struct error *error = blocking_new(&options, &client, &no_login);
-    if (error == NULL) error = read_old_keys(revert, (struct bulk_client){.client = client, .timeout = HOUR});
+
+    const struct bulk_client bulk = {.client = client, .timeout = HOUR};
+    bool asks_cluster = false;
+    if (error == NULL && flag_changed(&revert->line->flags, "at"))
+        error = find_revision(revert, bulk, &asks_cluster);
+    if (error == NULL) error = read_old_keys(revert, bulk, asks_cluster);
     blocking_free(client);
     source_close(source);
     return error == NULL ? NULL : error_wrap(error, "%s", path);
+}
+
+/* Reads the cluster's history, or its backup archive if the revision is compacted. */
+static struct error *read_history(struct revert *revert)
+{
+    struct shell *shell = revert->plan.shell;
+    const struct times_source cluster = {shell->client, shell->command_timeout};
+    const struct time_flags flags = time_flags_of(revert);
+    struct found_archive archive = {0};
+    struct error *error =
+        flag_changed(&revert->line->flags, "at")
+            ? time_flag_find_past(shell, revert->line, cluster, flags, &revert->revision, &archive)
+            : time_flag_open_archive(shell, cluster, flags.keys, revert->revision, &archive);
+
+    const struct bulk_client archived = {.client = archive.client, .timeout = HOUR};
+    if (error == NULL)
+        error = read_old_keys(revert, archive.client != NULL ? archived : plan_client(shell), false);
+    found_archive_close(&archive);
+    return error;
 }
 
 /* Called when the keys did not exist at the requested time. If they were deleted recently, suggests the
@@ -419,7 +438,7 @@ static int run_revert(struct shell *shell, const struct invocation *line)
     if (status != SHELL_OK) return status;
 
     struct bytes space = bytes_from_string(flag_string(&line->flags, "namespace"));
-    struct revert revert = {.plan = plan_of(shell), .line = line};
+    struct revert revert = {.plan = plan_of(shell), .line = line, .revision = flag_int(&line->flags, "rev")};
     revert.key = space.size > 0 ? kubernetes_prefix(line, shell->arena) : line->words.items[0];
     if (space.size > 0 || flag_bool(&line->flags, "prefix"))
         revert.range_end = key_prefix_end(revert.key, shell->arena);
@@ -431,8 +450,7 @@ static int run_revert(struct shell *shell, const struct invocation *line)
     revert.plan.conflicts = PLAN_SKIP;
     revert.plan.extent = PLAN_ATOMIC_IF_IT_FITS;
     const char *from = flag_string(&line->flags, "from");
-    struct error *error =
-        from[0] != 0 ? read_stored(&revert, from) : read_old_keys(&revert, plan_client(shell));
+    struct error *error = from[0] != 0 ? read_stored(&revert, from) : read_history(&revert);
     if (error == NULL) error = space.size > 0 ? plan_namespace(&revert) : make_plan(&revert);
     if (error != NULL) {
         bool has_missed = error_is(error, ERROR_NOT_FOUND) && from[0] == 0 && space.size == 0;
@@ -469,7 +487,9 @@ const struct command command_revert = {
                 "# Undo a change\n"
                 "revert /app/mode --rev 2 --overwrite",
     .description =
-        "Reads keys from the cluster's history or, after a compaction, from --from. Shows the differences "
+        "Reads keys from the cluster's history, from its backup archive on this host after a compaction, or "
+        "from "
+        "--from. Shows the differences "
         "first, and asks for confirmation on a terminal. By default it restores only missing keys. A key "
         "that someone changes after it was shown is left alone. Keys whose lease has ended are left out, as "
         "are the locks under a prefix. "

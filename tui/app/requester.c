@@ -20,8 +20,9 @@ struct pending {
     enum key_request_kind kind;
     enum client_rpc rpc;
     int64_t sent_at;
-    struct buf name;          /* the user or role that the request is about */
-    int64_t revision;         /* the revision that a range request asked for */
+    struct buf name;                  /* the user or role that the request is about */
+    Etcdserverpb__RangeRequest range; /* if that is the request; `key` and `range_end` hold its keys */
+    struct buf key, range_end;
     bool may_lack_leases;     /* the request is a keys-only range, whose response may omit the leases */
     bool is_for_leases;       /* the request repeats a keys-only range, to get the leases */
     struct key_answer listed; /* the answer to the first range, without its keys */
@@ -73,6 +74,8 @@ static void pending_free(struct pending *pending)
 {
     pending->requester->pending_count--;
     buf_deinit(&pending->name);
+    buf_deinit(&pending->key);
+    buf_deinit(&pending->range_end);
     free(pending);
 }
 
@@ -83,7 +86,11 @@ static void deliver(struct pending *pending, struct key_answer answer)
     answer.id = pending->id;
     answer.kind = pending->kind;
     answer.now = clock_monotonic();
-    if (!requester->closed) requester->handler.on_answer(requester->handler.context, &answer);
+
+    const struct requester_handler *handler = &requester->handler;
+    bool is_offered = !requester->closed && answer.is_compacted && pending->range.revision != 0;
+    bool is_taken = is_offered && handler->on_compacted(handler->context, &pending->range, &answer);
+    if (!requester->closed && !is_taken) handler->on_answer(handler->context, &answer);
     pending_free(pending);
 }
 
@@ -200,7 +207,7 @@ static bool ask_for_leases(struct pending *pending, const struct key_answer *ans
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
     range.key = answer->kvs[0]->key;
     if (answer->kv_count > 1) range.range_end = message_binary(buf_bytes(&end));
-    range.revision = pending->revision != 0 ? pending->revision : answer->revision;
+    range.revision = pending->range.revision != 0 ? pending->range.revision : answer->revision;
     range.keys_only = true;
     range.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
     range.serializable = requester->model->leader == 0;
@@ -211,9 +218,13 @@ static bool ask_for_leases(struct pending *pending, const struct key_answer *ans
 
 static void send_range(struct requester *requester, const struct key_request *request)
 {
+    struct pending *pending = pending_new(requester, request);
+    buf_append_bytes(&pending->key, request->key);
+    buf_append_bytes(&pending->range_end, request->range_end);
+
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    range.key = message_binary(request->key);
-    range.range_end = message_binary(request->range_end);
+    range.key = message_binary(buf_bytes(&pending->key));
+    range.range_end = message_binary(buf_bytes(&pending->range_end));
     range.limit = request->limit;
     range.revision = request->revision;
     range.keys_only = request->kind == KEY_REQUEST_LIST && !request->with_values;
@@ -221,8 +232,7 @@ static void send_range(struct requester *requester, const struct key_request *re
     /* Without a leader a linearizable read would fail, so read the member's local data. */
     range.serializable = requester->model->leader == 0;
 
-    struct pending *pending = pending_new(requester, request);
-    pending->revision = request->revision;
+    pending->range = range;
     pending->may_lack_leases = range.keys_only;
     call(pending, CLIENT_RANGE, &range.base, REQUESTER_RANGE_TIMEOUT_SECONDS, NULL);
 }

@@ -15,6 +15,9 @@ struct requester;
 struct requester_handler {
     void *context;
     void (*on_answer)(void *context, const struct key_answer *answer);
+    /* Offers a range whose revision is compacted. Returns true if the handler answers it, and on_answer is not to. */
+    bool (*on_compacted)(void *context, const Etcdserverpb__RangeRequest *range,
+                         const struct key_answer *refusal);
 };
 
 /* The client, the model and the collector must outlive the requester. */

@@ -139,7 +139,9 @@ void view_draw_empty(struct canvas *canvas, int x, int y, int width, const struc
 void view_draw_empty_wrapped(struct canvas *canvas, int x, int y, int width, int height,
                              const struct completeness *completeness, const char *none)
 {
-    if (completeness->state != COMPLETENESS_REFUSED) {
+    bool is_long_failure =
+        completeness->state == COMPLETENESS_STOPPED && (int)strlen(completeness->text) > width;
+    if (completeness->state != COMPLETENESS_REFUSED && !is_long_failure) {
         view_draw_empty(canvas, x, y, width, completeness, none);
         return;
     }

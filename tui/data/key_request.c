@@ -26,6 +26,9 @@ struct key_request key_request_times(uint64_t id, Cetcdpb__RevisionTimesRequest 
 
 struct completeness key_answer_failure(const struct key_answer *answer)
 {
+    if (answer->archive_problem != NULL)
+        return completeness_stopped("etcdtop --from DIR reads a copy", "this revision is compacted; %s",
+                                    answer->archive_problem);
     if (answer->is_compacted)
         return completeness_stopped("etcdtop --from BACKUP has older ones", "this revision is compacted");
     return answer->is_refused ? completeness_refused("%s", answer->error)

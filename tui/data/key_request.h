@@ -53,6 +53,9 @@ struct key_answer {
     const char *error; /* NULL: the request succeeded */
     bool is_refused;   /* the error is that the user lacks a permission or a valid login */
     bool is_compacted; /* the error is that the revision was compacted */
+    bool is_archived;  /* the backup archive has answered, because the revision was compacted */
+    /* With is_compacted: where the backup archive is, and why it was not read. NULL if there is none. */
+    const char *archive_problem;
     Mvccpb__KeyValue *const *kvs;
     size_t kv_count;
     bool more;

@@ -854,6 +854,7 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
     if (source == FROM_LEASES) lease_times_answer(&keys->leases, &own);
     if (source == FROM_CHANGES) key_changes_answer(&keys->changes, &app_present(view->app)->access, &own);
     if (source != FROM_TREE) return;
+    if (own.is_archived && own.revision == keys->changes.revision) keys->is_archived = true;
     struct kept_row kept = keep_row(keys);
     follow_access(keys);
     keyspace_answer(keys->keyspace, &own);

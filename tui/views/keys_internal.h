@@ -33,6 +33,7 @@ struct keys_view {
     struct selection rows;
     struct key_detail detail;
     struct key_changes changes; /* since the revision that the tree shows; that is 0 in the present */
+    bool is_archived;           /* the tree at that revision comes from the backup archive */
     struct lease_times leases;
     struct value_pane lines;
     bool focus_value, with_history;

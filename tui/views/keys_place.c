@@ -64,6 +64,7 @@ void keys_follow_cursor(struct keys_view *keys)
     memset(keys->widths, 0, sizeof(keys->widths));
     deletion_clear(&keys->deletion);
 
+    keys->is_archived = false;
     keyspace_set_revision(keys->keyspace, revision);
     key_detail_set_revision(&keys->detail, revision);
     key_changes_reset(&keys->changes, revision);

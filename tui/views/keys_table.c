@@ -230,7 +230,7 @@ static void draw_no_rows(const struct keys_view *keys, const struct model *model
         none = "no keys in the ranges that you may read";
     if (keyspace_filter(keys->keyspace)[0] != 0) none = "no name matches; = searches values";
     if (keyspace_searches_values(keys->keyspace)) none = "no value matches; Esc shows all";
-    view_draw_empty(canvas, area.x, area.y, area.width, &completeness, none);
+    view_draw_empty_wrapped(canvas, area.x, area.y, area.width, area.height, &completeness, none);
 }
 
 /* ---- The frame ---- */
@@ -264,6 +264,7 @@ void keys_draw_table(const struct keys_view *keys, const struct model *model, st
     if (prefix.size > 0) value_format_line(prefix, &title);
     if (keys_shows_past(keys)) {
         buf_printf(&title, " at %s", app_cursor_text(keys->view.app).text);
+        if (keys->is_archived) buf_append_string(&title, ", from the backup archive");
         revision = keys->changes.revision;
     }
     write_remark(keys, &remark);
