@@ -204,10 +204,12 @@ struct node_request {
         uint64_t auth_revision; /* reads: revision of the users and roles that allowed it; 0: not checked */
         void *job;              /* a range, transaction or hash that is read in slices */
         struct node_miss {
-            struct bolt_extent extent; /* the first part of the database that it lacks; count 0: none */
-            struct node_fetch *fetch;  /* that it waits for; NULL: none was idle */
-            unsigned fetches;          /* how many it has waited for */
-            bool is_passing;           /* see backend_fetch */
+            struct bolt_extent extent;   /* the first part of the database that it lacks; count 0: none */
+            struct bolt_extents extents; /* all that it lacks, if it gets them in turns */
+            size_t fetched;              /* how many of these have come */
+            struct node_fetch *fetch;    /* that it waits for; NULL: it waits for its turn */
+            unsigned fetches;            /* how often it has been set aside */
+            bool is_passing;             /* see backend_fetch */
         } missed;
         uint64_t quantum_end;      /* a large range stays first until it has done this much work */
         int64_t page_time;         /* for how long it has waited for fetches */

@@ -77,7 +77,7 @@ enum node_queue {
     QUEUE_READS_LOCAL,     /* serializable reads and local calls: served in the next run */
     QUEUE_SETTLING,        /* hashes and snapshots, until the backend is committed */
     QUEUE_JOBS,            /* the first one runs next */
-    QUEUE_PAGES_MISSED,    /* reads and writes, until a fetch is idle */
+    QUEUE_PAGES_MISSED,    /* reads and writes, until their next turn */
     QUEUE_PAGES_FETCHING,  /* until their fetch has ended */
     QUEUE_TRANSFERS,       /* until another member leads */
     QUEUE_UNIDENTIFIED,    /* their user is unknown until more entries are applied */

@@ -1,13 +1,18 @@
 /* Handles pages that are not in the page cache. If the node waited for the disk, all requests and heartbeats would
  * wait with it. So it sets the work aside and lets the caller fetch the pages:
  *
- *     a miss ─▶ pages_fetching, node_ready.fetches ─▶ node_fetched ─▶ the work is tried again
- *        └─▶ pages_missed, while all fetches are in use ─┘
+ *     a miss ─▶ pages_missed ─▶ pages_fetching, node_ready.fetches ─▶ node_fetched ─▶ the work is tried again
+ *                    ▲                                                     │
+ *                    └────────────── the request lacks more ───────────────┘
  *
  * A read can stop at any row. An entry and a slice of watchers cannot, so they get a dry run first (prefetch.c).
  *
  * Several fetches run at a time, so that a slow fetch holds up only the work that needs its pages. Each enum node_scan
- * has a fetch of its own. Requests share the remaining fetches, and get one each as long as there are enough.
+ * has a fetch of its own. Requests share the remaining fetches, and take turns.
+ *
+ * A read that the disk has been given can be neither overtaken nor withdrawn. So a request that lacks many pages keeps
+ * the list, and each turn gives the disk only a few of them. A small request then finds an idle fetch and a short queue
+ * at the disk, and a request that ends leaves at most one turn behind.
  */
 #include "node/page_fetch.h"
 
@@ -30,7 +35,14 @@ enum {
 };
 
 enum {
-    REQUESTS_PER_FETCH = 32, /* how many requests that found no idle fetch are combined into the next one */
+    READ_BLOCKS = 32,                     /* a longer extent counts as several reads */
+    SMALL_READS = 2,                      /* a request is large if it lacks more at once, */
+    SMALL_WORK = 16,                      /* or if it has read more keys already */
+    LARGE_TURNS = SHARED_FETCHES / 2 + 1, /* at a time; the other fetches are kept for small requests */
+    /* How many reads those turns share; each gets at least one. From 12 reads under way on, FUSE drops read-ahead, and
+     * page faults then read the same blocks in pieces. */
+    LARGE_READS = 8,
+    COMBINED_READS = 32, /* small requests share the last idle fetch, up to this many reads */
     SCAN_PAGES_AHEAD = 32,
     BORROWED_KEPT = 8 << 20, /* bytes from earlier fetches that a full scan may not have reached yet */
 };
@@ -40,13 +52,13 @@ enum {
 #define READING_TIME       SECOND
 
 struct slot {
-    struct node_fetch fetch; /* belongs to the node's caller while the fetch runs */
+    struct node_fetch fetch; /* the node's caller has it while it runs, and may lengthen its extents */
     bool is_running;
     bool is_for_watchers;
-    uint64_t first_block, extent_count; /* identify the extents that the fetch began with */
-    uint64_t ticks;                     /* ticks since the fetch began or ended */
-    uint64_t awaited_ticks;             /* ticks since a client began to wait for the fetch; 0: none has */
-    uint64_t progress;                  /* fetch.pages.progress at the last tick */
+    uint64_t large_reads;   /* how many reads it makes for a large request */
+    uint64_t ticks;         /* ticks since the fetch began or ended */
+    uint64_t awaited_ticks; /* ticks since a client began to wait for the fetch; 0: none has */
+    uint64_t progress;      /* fetch.pages.progress at the last tick */
 };
 
 /* Which pages are in the page cache, and which work waits for missing pages. */
@@ -100,12 +112,8 @@ static void end_give_back(struct node_cache *cache, const struct backend_fetch *
 /* Marks the slot as running, and queues its fetch for the node's caller. The extents must be set. */
 static void start_fetch(struct node *node, struct slot *slot)
 {
-    const struct bolt_extents *extents = &slot->fetch.pages.extents;
     if (slot->fetch.pages.is_passing) plan_give_back(node->cache, &slot->fetch.pages);
-    *slot = (struct slot){.fetch = slot->fetch,
-                          .is_running = true,
-                          .first_block = extents->count > 0 ? extents->items[0].first : 0,
-                          .extent_count = extents->count};
+    *slot = (struct slot){.fetch = slot->fetch, .is_running = true};
     slot->fetch.pages.progress = 0;
     node_outbox_put(&node->cache->begun, &slot->fetch.mail);
 }
@@ -121,26 +129,38 @@ static struct slot *idle_slot(struct node_cache *cache, size_t spared)
     return count > spared ? first : NULL;
 }
 
-/* Returns a running fetch for the same pages that were just missed, or NULL. Many requests that need the same
- * slow page must not use up all fetches. */
-static struct slot *slot_with_same_pages(struct node_cache *cache)
+static const struct bolt_extent *extent_at(const struct slot *slot, uint64_t block)
 {
-    const struct bolt_extents *missed = &cache->residency.missed;
-    for (struct slot *slot = cache->slots; slot < cache->slots + SHARED_FETCHES; slot++)
-        if (slot->is_running && slot->first_block == missed->items[0].first &&
-            slot->extent_count == missed->count)
-            return slot;
+    const struct bolt_extents *extents = &slot->fetch.pages.extents;
+    for (size_t i = 0; i < extents->count; i++)
+        if (extents->items[i].first == block) return &extents->items[i];
     return NULL;
 }
 
+/* Returns the running shared fetch with the fewest extents that has one at `block`, or NULL. */
+static struct slot *slot_reading(struct node_cache *cache, uint64_t block)
+{
+    struct slot *best = NULL;
+    for (struct slot *slot = cache->slots; slot < cache->slots + SHARED_FETCHES; slot++) {
+        if (!slot->is_running || extent_at(slot, block) == NULL) continue;
+        if (best == NULL || slot->fetch.pages.extents.count < best->fetch.pages.extents.count) best = slot;
+    }
+    return best;
+}
+
+/* Returns the fetch for the pages that were just missed. NULL: a request must wait for its turn, and other work goes
+ * without. */
 static struct slot *choose_slot(struct node_cache *cache, const struct node_miss *missed)
 {
     for (enum node_scan i = 0; i < NODE_SCANS; i++)
         if (missed == &cache->scans[i]) return &cache->slots[FIRST_SCAN_FETCH + i];
-    if (missed != NULL && missed->is_passing) return &cache->slots[FULL_SCAN_FETCH];
+    if (missed != NULL) return missed->is_passing ? &cache->slots[FULL_SCAN_FETCH] : NULL;
 
-    struct slot *slot = slot_with_same_pages(cache);
-    return slot != NULL ? slot : idle_slot(cache, missed == NULL ? SHARED_FETCHES / 2 : 0);
+    /* Repeated attempts at one slow page must not use up the fetches. */
+    const struct bolt_extents *extents = &cache->residency.missed;
+    struct slot *slot = slot_reading(cache, extents->items[0].first);
+    bool is_repeated = slot != NULL && slot->fetch.pages.extents.count == extents->count;
+    return is_repeated ? slot : idle_slot(cache, SHARED_FETCHES / 2);
 }
 
 /* Records when a page was last missed, and for what kind of work. */
@@ -157,9 +177,16 @@ static void record_miss(struct node *node, const struct node_miss *missed)
     if (is_awaited) cache->clients_read_until = node->now + READING_TIME;
 }
 
-/* Starts a fetch for the pages that were just missed, and notes it in *missed. If the chosen fetch is running
- * already, it may bring other pages; the work then misses again, and gets the next fetch. Returns the chosen
- * slot, or NULL if there is none. */
+static void move_extents(struct bolt_extents *to, struct bolt_extents *from)
+{
+    free(to->items);
+    *to = *from;
+    *from = (struct bolt_extents){0};
+}
+
+/* Starts a fetch for the pages that were just missed, or leaves them to a request's turns, and notes that in *missed.
+ * If the chosen fetch is running already, it may bring other pages; the work then misses again, and gets the next
+ * fetch. Returns the chosen slot, or NULL if there is none. */
 static struct slot *fetch_misses(struct node *node, struct node_miss *missed)
 {
     struct bolt_extents *extents = &node->cache->residency.missed;
@@ -168,13 +195,13 @@ static struct slot *fetch_misses(struct node *node, struct node_miss *missed)
     if (missed != NULL) {
         missed->extent = extents->items[0];
         missed->fetch = slot == NULL ? NULL : &slot->fetch;
+        missed->fetched = 0;
+        if (slot == NULL) move_extents(&missed->extents, extents);
         metric_add(&node->metrics.cache_misses, 1);
     }
     if (slot == NULL || slot->is_running) return slot;
 
-    free(slot->fetch.pages.extents.items);
-    slot->fetch.pages.extents = *extents;
-    *extents = (struct bolt_extents){0};
+    move_extents(&slot->fetch.pages.extents, extents);
     start_fetch(node, slot);
     return slot;
 }
@@ -307,6 +334,12 @@ bool node_waits_for_fetch(struct node *node, struct node_request *request)
     return true;
 }
 
+void node_forget_misses(struct node_request *request)
+{
+    free(request->node.missed.extents.items);
+    request->node.missed.extents = (struct bolt_extents){0};
+}
+
 struct node_miss *node_scan_missed(struct node *node, enum node_scan scan)
 {
     return &node->cache->scans[scan];
@@ -317,8 +350,15 @@ bool node_scan_waits(const struct node *node, enum node_scan scan)
     return node->cache->scans[scan].extent.count > 0;
 }
 
+static void add_to_residency(struct node_cache *cache, const struct bolt_extents *extents)
+{
+    for (size_t i = 0; i < extents->count; i++) bolt_residency_add(&cache->residency, extents->items[i]);
+}
+
 static void resume(struct node *node, struct node_request *request)
 {
+    add_to_residency(node->cache, &request->node.missed.extents); /* earlier turns may have been forgotten */
+    node_forget_misses(request);
     node_wait_for(node, request, WAIT_PROCESSOR);
     request->node.missed.extent.count = 0;
     if (request->node.job != NULL)
@@ -329,45 +369,132 @@ static void resume(struct node *node, struct node_request *request)
         node_queue_put(&node->queues[QUEUE_READS_LOCAL], request);
 }
 
-/* Resumes the requests that wait for `fetch`. They are first moved to a local queue, because a request that
- * misses again may get the same fetch. */
-static void resume_requests(struct node *node, const struct node_fetch *fetch)
+/* Steps over the request's next extents that the fetch has brought. Returns whether the request has them all. */
+static bool end_turn(struct node_miss *missed, const struct slot *slot)
+{
+    for (; missed->fetched < missed->extents.count; missed->fetched++) {
+        struct bolt_extent *wanted = &missed->extents.items[missed->fetched];
+        const struct bolt_extent *brought = extent_at(slot, wanted->first);
+        if (brought == NULL) return false;
+        *wanted = *brought;
+    }
+    return true;
+}
+
+/* Ends the turns of the requests that wait for the slot's fetch, and empties the slot. Those that have all their pages
+ * are resumed only then, because a request that misses again may get the same fetch. */
+static void resume_requests(struct node *node, struct slot *slot)
 {
     struct node_request_queue due = TAILQ_HEAD_INITIALIZER(due);
     struct node_request *request, *next;
     for (request = TAILQ_FIRST(&node->queues[QUEUE_PAGES_FETCHING]); request != NULL; request = next) {
         next = TAILQ_NEXT(request, node.link);
-        if (request->node.missed.fetch != fetch) continue;
+        if (request->node.missed.fetch != &slot->fetch) continue;
+        request->node.missed.fetch = NULL;
         node_queue_remove(request);
-        node_queue_put(&due, request);
+        node_queue_put(end_turn(&request->node.missed, slot) ? &due : &node->queues[QUEUE_PAGES_MISSED],
+                       request);
     }
+    slot->fetch.pages.extents.count = 0;
+    *slot = (struct slot){.fetch = slot->fetch};
+
     while ((request = TAILQ_FIRST(&due)) != NULL) {
         node_queue_remove(request);
         resume(node, request);
     }
 }
 
-/* ---- handing out and timing fetches ---- */
+/* ---- taking turns ---- */
 
-static void fetch_for_queued_requests(struct node *node, struct slot *slot)
+static uint64_t reads_of(struct bolt_extent extent)
+{
+    return howmany(extent.count, READ_BLOCKS);
+}
+
+static bool is_large(const struct node_request *request)
+{
+    const struct node_miss *missed = &request->node.missed;
+    uint64_t reads = 0;
+    for (size_t i = 0; i < missed->extents.count && reads <= SMALL_READS; i++)
+        reads += reads_of(missed->extents.items[i]);
+    return reads > SMALL_READS || request->read_work > SMALL_WORK;
+}
+
+/* How many reads the next turn of a large request may make; 0: it must wait. */
+static uint64_t large_turn_reads(const struct node_cache *cache)
+{
+    uint64_t turns = 0, reads = 0;
+    for (const struct slot *slot = cache->slots; slot < cache->slots + SHARED_FETCHES; slot++) {
+        turns += slot->large_reads > 0;
+        reads += slot->large_reads;
+    }
+    return turns < LARGE_TURNS ? MAX(LARGE_READS - MIN(reads, LARGE_READS), 1) : 0;
+}
+
+/* Adds the request's next extents to the fetch, until they amount to `wanted_reads`, and returns their reads. It stops
+ * before a further extent that is being read already, so that a page that never comes does not catch one fetch after
+ * the other. */
+static uint64_t add_turn(struct node_cache *cache, struct slot *slot, const struct node_miss *missed,
+                         uint64_t wanted_reads)
 {
     struct bolt_extents *extents = &slot->fetch.pages.extents;
-    struct node_request *request;
-    while (extents->count < REQUESTS_PER_FETCH &&
-           (request = TAILQ_FIRST(&node->queues[QUEUE_PAGES_MISSED])) != NULL) {
-        ARRAY_ADD(extents->items, extents->count, request->node.missed.extent);
+    uint64_t reads = 0;
+    for (size_t i = missed->fetched; i < missed->extents.count && reads < wanted_reads; i++) {
+        struct bolt_extent extent = missed->extents.items[i];
+        if (reads > 0 && slot_reading(cache, extent.first) != NULL) break;
+        ARRAY_ADD(extents->items, extents->count, extent);
+        reads += reads_of(extent);
+    }
+    return reads;
+}
+
+/* Returns the fetch that brings the request's next pages, or NULL if it must wait. `idle` is the next idle fetch, which
+ * may be left with the extents of small requests, for more to join. */
+static struct slot *begin_turn(struct node *node, const struct node_request *request, struct slot *idle)
+{
+    const struct node_miss *missed = &request->node.missed;
+    struct node_cache *cache = node->cache;
+    const struct bolt_extents *combined = &idle->fetch.pages.extents;
+    bool is_small = !is_large(request);
+    uint64_t allowed_reads = is_small ? SMALL_READS : large_turn_reads(cache);
+    if (allowed_reads == 0) return NULL;
+
+    /* All who want one page wait for one fetch. It must have no other page, which might never come. If it has, the
+     * page gets a second fetch to itself, which the kernel serves by the same read. */
+    struct slot *reading = slot_reading(cache, missed->extents.items[missed->fetched].first);
+    if (reading != NULL && reading->fetch.pages.extents.count == 1) return reading;
+
+    bool can_combine = is_small && reading == NULL;
+    if (combined->count > 0 && !can_combine) return NULL;
+    uint64_t reads = add_turn(cache, idle, missed, reading != NULL ? 1 : allowed_reads);
+
+    bool is_last_idle = idle_slot(cache, 1) == NULL;
+    if (can_combine && is_last_idle && combined->count < COMBINED_READS) return idle;
+    start_fetch(node, idle);
+    if (!is_small) idle->large_reads = reads;
+    return idle;
+}
+
+static void begin_turns(struct node *node)
+{
+    struct node_request *request = TAILQ_FIRST(&node->queues[QUEUE_PAGES_MISSED]), *next;
+    struct slot *idle = NULL;
+    for (; request != NULL && (idle = idle_slot(node->cache, 0)) != NULL; request = next) {
+        next = TAILQ_NEXT(request, node.link);
+        struct slot *slot = begin_turn(node, request, idle);
+        if (slot == NULL) continue;
         request->node.missed.fetch = &slot->fetch;
         node_queue_remove(request);
         node_queue_put(&node->queues[QUEUE_PAGES_FETCHING], request);
     }
-    start_fetch(node, slot);
+    if (idle != NULL && !idle->is_running && idle->fetch.pages.extents.count > 0) start_fetch(node, idle);
 }
+
+/* ---- handing out and timing fetches ---- */
 
 struct mail *node_take_fetches(struct node *node)
 {
-    struct slot *slot;
-    while (!TAILQ_EMPTY(&node->queues[QUEUE_PAGES_MISSED]) && (slot = idle_slot(node->cache, 0)) != NULL)
-        fetch_for_queued_requests(node, slot);
+    begin_turns(node);
 
     /* Drop the fetches if the node has stopped: its caller takes no more work, and no request is left to wait
      * for them. */
@@ -388,22 +515,18 @@ static void note_progress(struct node_cache *cache, struct slot *slot)
 void node_fetched(struct node *node, struct node_fetch *fetch)
 {
     struct slot *slot = CONTAINER(fetch, struct slot, fetch);
-    struct bolt_extents *extents = &fetch->pages.extents;
     assert(slot->is_running);
     note_progress(node->cache, slot);
     if (fetch->pages.is_passing) end_give_back(node->cache, &fetch->pages);
     expire_residency(node);
     if (node->config.is_offline) node_forget_residency(node); /* its clock stands still */
-    for (size_t i = 0; i < extents->count; i++)
-        bolt_residency_add(&node->cache->residency, extents->items[i]);
-    extents->count = 0;
+    add_to_residency(node->cache, &fetch->pages.extents);
     if (slot->is_for_watchers)
         watch_hub_fetched(node->watches, fetch->number < SHARED_FETCHES ? fetch : NULL);
-    *slot = (struct slot){.fetch = *fetch};
 
     if (fetch->number >= FIRST_SCAN_FETCH)
         node->cache->scans[fetch->number - FIRST_SCAN_FETCH].extent.count = 0;
-    resume_requests(node, fetch);
+    resume_requests(node, slot);
 }
 
 /* Starts counting how long clients wait for a running fetch. The count goes on after the client has given up,

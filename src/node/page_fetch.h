@@ -54,6 +54,8 @@ void node_forget_residency(struct node *node);
 /* If the request has missed a page, this lets it wait and returns true. Afterwards its job continues, or it is
  * served or admitted again. */
 bool node_waits_for_fetch(struct node *node, struct node_request *request);
+/* Frees the request's list of missed pages. Those that are not being read yet will not be fetched. */
+void node_forget_misses(struct node_request *request);
 /* Returns the scan's record of missed pages, to pass to node_cached_end. */
 struct node_miss *node_scan_missed(struct node *node, enum node_scan scan);
 bool node_scan_waits(const struct node *node, enum node_scan scan);

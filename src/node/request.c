@@ -6,6 +6,7 @@
 #include "node/founding.h"
 #include "node/healing.h"
 #include "node/jobs.h"
+#include "node/page_fetch.h"
 #include "node/propose.h"
 #include "node/queuing.h"
 #include "node/stall.h"
@@ -76,6 +77,7 @@ static void request_leaves(struct node *node, struct node_request *request)
     node_observe_answer(node, request);
     if (request->node.guarded != NULL)
         node->config.guard->on_leave(node->config.guard->context, node, request);
+    node_forget_misses(request);
     node_outbox_put(&node->replies, &request->mail);
 }
 

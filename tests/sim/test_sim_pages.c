@@ -309,6 +309,105 @@ static void many_requests_for_one_slow_page_leave_fetches_for_others(void **stat
     stop(&host);
 }
 
+enum { SCATTERED_KEYS = 400 };
+
+struct scattered_range {
+    char from[8], to[8];
+    Etcdserverpb__RangeRequest request;
+};
+
+static const ProtobufCMessage *scattered_range(struct scattered_range *range, unsigned from, unsigned count)
+{
+    snprintf(range->from, sizeof(range->from), "s%03u", from % 1000);
+    snprintf(range->to, sizeof(range->to), "s%03u", (from + count) % 1000);
+    range->request = range_of(0, 1);
+    range->request.key = message_binary(bytes_from_string(range->from));
+    range->request.range_end = message_binary(bytes_from_string(range->to));
+    return &range->request.base;
+}
+
+/* Neighboring keys lie far apart in the file. The branch pages are cached, and the values are not. */
+static void start_with_scattered_keys(struct host *host)
+{
+    enum { STRIDE = 173 };
+    struct scattered_range range;
+    start(host);
+    host->node->config.limits.range_slice = 10000;
+    for (unsigned i = 0; i < SCATTERED_KEYS; i++) {
+        Etcdserverpb__PutRequest put = put_of(0, i);
+        scattered_range(&range, i * STRIDE % SCATTERED_KEYS, 1);
+        put.key = range.request.key;
+        ask(host, NODE_PUT, &put.base);
+    }
+    evict(host);
+    for (unsigned i = 0; i < SCATTERED_KEYS; i += 40)
+        ask(host, NODE_RANGE, scattered_range(&range, i * STRIDE % SCATTERED_KEYS, 1));
+}
+
+static void a_get_passes_any_number_of_lists(void **state)
+{
+    enum { LISTS = 2 * NODE_FETCHES, KEYS_PER_LIST = SCATTERED_KEYS / LISTS };
+    static struct call lists[LISTS];
+    struct scattered_range ranges[LISTS];
+    struct host host;
+    const Etcdserverpb__RangeRequest get = range_of(10, 11);
+    (void)state;
+    start_with_scattered_keys(&host);
+    for (unsigned i = 0; i < LISTS; i++)
+        submit(&host, &lists[i], NODE_RANGE, scattered_range(&ranges[i], i * KEYS_PER_LIST, KEYS_PER_LIST),
+               true);
+    int64_t began = host.now;
+    run_with_slow_fetches(&host, 2 * SECOND);
+
+    ask(&host, NODE_RANGE, &get.base);
+    assert_true(host.now - began < SECOND);
+    for (unsigned i = 0; i < LISTS; i++) {
+        complete(&host, &lists[i]);
+        assert_int_equal(lists[i].request.response_count, KEYS_PER_LIST);
+    }
+    stop(&host);
+}
+
+static void a_list_that_has_ended_leaves_its_later_pages_unread(void **state)
+{
+    struct host host;
+    struct call list;
+    struct scattered_range range;
+    (void)state;
+    start_with_scattered_keys(&host);
+    submit(&host, &list, NODE_RANGE, scattered_range(&range, 0, 32), true);
+    run_with_slow_fetches(&host, SECOND);
+    node_cancel(host.node, &list.request);
+    run_until(&host, host.now + 2 * SECOND);
+
+    uint64_t misses = metric_read(&host.node->metrics.cache_misses);
+    ask(&host, NODE_RANGE, scattered_range(&range, 10, 6));
+    assert_true(metric_read(&host.node->metrics.cache_misses) > misses);
+    stop(&host);
+}
+
+/* The lists begin with different pages, and all come to a slow one. */
+static void lists_that_share_a_slow_page_leave_turns_for_other_lists(void **state)
+{
+    enum { SLOW_KEY = 101 };
+    static struct call lists[NODE_FETCHES];
+    struct scattered_range ranges[NODE_FETCHES], other;
+    struct host host;
+    (void)state;
+    start_with_scattered_keys(&host);
+    int64_t began = host.now;
+    submit(&host, &lists[0], NODE_RANGE, scattered_range(&ranges[0], SLOW_KEY, 1), true);
+    run_with_slow_fetches(&host, 2 * SECOND);
+    for (unsigned i = 1; i < NODE_FETCHES; i++)
+        submit(&host, &lists[i], NODE_RANGE, scattered_range(&ranges[i], SLOW_KEY - i, 20), true);
+
+    ask(&host, NODE_RANGE, scattered_range(&other, 200, 100));
+    assert_true(host.now - began < SECOND);
+    for (unsigned i = 0; i < NODE_FETCHES; i++) assert_false(lists[i].answered);
+    for (unsigned i = 0; i < NODE_FETCHES; i++) complete(&host, &lists[i]);
+    stop(&host);
+}
+
 static void a_write_whose_page_never_comes_times_out_without_effect(void **state)
 {
     struct host host;
@@ -1176,6 +1275,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_request_waits_for_its_page_alone),
         cmocka_unit_test(many_requests_for_one_slow_page_leave_fetches_for_others),
+        cmocka_unit_test(a_get_passes_any_number_of_lists),
+        cmocka_unit_test(a_list_that_has_ended_leaves_its_later_pages_unread),
+        cmocka_unit_test(lists_that_share_a_slow_page_leave_turns_for_other_lists),
         cmocka_unit_test(a_write_whose_page_never_comes_times_out_without_effect),
         cmocka_unit_test(a_watcher_catches_up_while_another_waits_for_its_page),
         cmocka_unit_test(queued_entries_get_their_pages_together),
