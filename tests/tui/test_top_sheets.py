@@ -50,8 +50,16 @@ def test_the_members_urls_are_never_cut(etcdtop, sandbox):
 def test_a_setting_that_all_members_share_is_written_once(etcdtop, sandbox):
     top = etcdtop(on=sandbox.cluster().start()[0].address)
     top.wait("m3")
-    top.send(":config", ENTER).wait(like(r"quota-backend-bytes +2147483648 \(default\) +│"))
+    top.send(":config", ENTER).wait(like(r"quota-backend-bytes +2147483648 \(default\) +│"), "m3: ", like("SETTING +VALUE +│"))
     top.send("/", "^name$", ENTER).wait(like(r"name +differs +m1 \(flag\) +m2 \(flag\) +m3 \(flag\)"))
+
+
+def test_a_small_screen_explains_and_offers_the_keys_that_matter(own):
+    own.send("6]").wait("D defrag  c compact")
+    own.send("?").wait("discard old revisions", "? again explains")
+    own.resize(140, 24)
+    own.send("7").wait("raft  term", "@ past")
+    own.send(":rules\r").wait("no rules", "] next view", absent="@ past")
 
 
 @pytest.mark.parametrize(("settings", "sign"), [({}, "▆"), ({"NO_COLOR": "1"}, "░")], ids=["colour", "none"])
@@ -189,10 +197,12 @@ def test_the_end_of_the_log_is_shown_although_it_takes_longer_than_a_refresh(etc
 def test_metrics_are_filtered_and_counted(top, server):
     top.send(":metrics\r").wait("metrics of m1", "etcd_cluster_version")
     before = int(server.metric("etcd_mvcc_put_total"))
-    top.send("/", "mvcc_put_total", ENTER).wait("/mvcc_put_total", like(rf"etcd_mvcc_put_total +{before}\b"))
+    top.send("/", "mvcc_put_total", ENTER).wait("/mvcc_put_total", like(rf"etcd_mvcc_put_total +{before:,}\b"))
     server.client.put(b"k", b"1")
-    top.wait(like(rf"etcd_mvcc_put_total +{before + 1}\b"))
+    top.wait(like(rf"etcd_mvcc_put_total +{before + 1:,}\b"))
     top.send(ESCAPE).wait(absent="/mvcc_put_total")
+    top.send("/", "quota_backend", ENTER).wait("2,147,483,648")
+    top.send(ESCAPE).wait(absent="/quota_backend")
     top.send("g").wait("etcd_cluster_version")
 
 

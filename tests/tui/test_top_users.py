@@ -81,7 +81,7 @@ def test_a_user_without_a_password_gets_and_loses_a_role(etcdtop, member):
     member.ctl("role", "add", "r")
     top = etcdtop(on=member.address)
     top.wait("HEALTHY")
-    top.send(":add user without password", ENTER, "web", ENTER).wait(like("▸web +no roles"))
+    top.send(":add no password", ENTER, "web", ENTER).wait(like("▸web +no roles"))
     top.send(ENTER, "]").wait("role r")
     top.send(":grant to user", ENTER, "web", ENTER).wait(like("▸r +web"))
     top.send("8").wait(like("▸web +r "))

@@ -88,6 +88,11 @@ bool app_can_show(const struct app *app, const struct view_type *type)
                                                       : VIEW_LIVE);
 }
 
+bool app_has_past(const struct view_type *type)
+{
+    return works_with(type, VIEW_PAST | VIEW_HISTORY);
+}
+
 bool app_reads_history(const struct view_type *type)
 {
     return works_with(type, VIEW_HISTORY);

@@ -43,7 +43,7 @@ static const char *state_text(const struct app *app)
 static void layout_buttons(struct app *app)
 {
     static const uint32_t at_right[] = {'q', '?', ':', 'T'}, of_lists[] = {INPUT_ENTER, 'a', 'e', 'x', '/'},
-                          at_last[] = {'y', INPUT_TAB, INPUT_BACK_TAB, 'Z', ']', '@'};
+                          at_last[] = {'y', INPUT_TAB, INPUT_BACK_TAB, 'Z', ']'};
     const struct view *view = app_current(app);
     app->button_count = 0;
     if (app->mode != MODE_VIEW) return;
@@ -63,6 +63,7 @@ static void layout_buttons(struct app *app)
     for (size_t i = 0; i < view->type->binding_count; i++) add_key(app, &view->type->bindings[i], &room);
     for (size_t i = 0; i < sizeof(at_last) / sizeof(at_last[0]); i++)
         add_key(app, app_binding_of(app, at_last[i]), &room);
+    if (app_has_past(app_opened_view(app))) add_key(app, app_binding_of(app, '@'), &room);
 
     int end = app->width - 1;
     for (size_t i = 0; i < app->button_count; i++) {

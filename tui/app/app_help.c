@@ -119,6 +119,14 @@ static void append_grid(const struct working_key *keys, size_t count, int width,
     }
 }
 
+static void append_sentences(struct app *app, const struct working_key *keys, size_t count, struct buf *out)
+{
+    for (size_t i = 0; i < count; i++) {
+        bool is_typed = strcmp(keys[i].key, ":") == 0;
+        append_entry(out, is_typed ? app_format(app, ":%s", keys[i].label) : keys[i].key, keys[i].help);
+    }
+}
+
 static int count_lines(const struct buf *text)
 {
     int lines = 0;
@@ -126,13 +134,14 @@ static int count_lines(const struct buf *text)
     return lines;
 }
 
-/* The view's own keys get a sentence each if the screen has room for that, and otherwise only their labels. */
+/* The view's first keys, which are its most important ones, get a sentence each as far as the screen has room.
+ * The others get only their labels. */
 static void write_working_keys(struct view *view, struct app *app, struct view *page)
 {
     struct working_key own[APP_BINDINGS_MAX], common[APP_BINDINGS_MAX + 1];
     size_t own_count = find_working_keys(app, false, own);
     size_t common_count = find_working_keys(app, true, common);
-    struct buf text = {0}, end = {0};
+    struct buf sentences = {0}, labels = {0}, end = {0};
     if (view->type->on_typed_key == NULL)
         common[common_count++] = (struct working_key){"1-9", .label = "open a tab"};
 
@@ -141,21 +150,22 @@ static void write_working_keys(struct view *view, struct app *app, struct view *
     buf_append_string(&end, "\n? again explains all keys, the columns and the signs\n");
 
     view_pager_append(page, bytes_from_string(app_format(app, "Keys of this view (%s)\n", view->type->name)));
-    for (size_t i = 0; i < own_count; i++) {
-        bool is_typed = strcmp(own[i].key, ":") == 0;
-        append_entry(&text, is_typed ? app_format(app, ":%s", own[i].label) : own[i].key, own[i].help);
-    }
-    if (FRAME_ROWS + 1 + count_lines(&text) + count_lines(&end) > app->height - app_panel_rows(app)) {
-        buf_clear(&text);
-        append_grid(own, own_count, app->width, &text);
-        view_pager_begin_grid(page);
-        view_pager_append(page, buf_bytes(&text));
-    } else {
-        view_pager_append(page, buf_bytes(&text));
-        view_pager_begin_grid(page);
-    }
+    int room = app->height - app_panel_rows(app) - FRAME_ROWS - 1 - count_lines(&end);
+    size_t explained = own_count + 1;
+    do {
+        explained--;
+        buf_clear(&sentences);
+        buf_clear(&labels);
+        append_sentences(app, own, explained, &sentences);
+        append_grid(own + explained, own_count - explained, app->width, &labels);
+    } while (explained > 0 && count_lines(&sentences) + count_lines(&labels) > room);
+
+    view_pager_append(page, buf_bytes(&sentences));
+    view_pager_begin_grid(page);
+    view_pager_append(page, buf_bytes(&labels));
     view_pager_append(page, buf_bytes(&end));
-    buf_deinit(&text);
+    buf_deinit(&sentences);
+    buf_deinit(&labels);
     buf_deinit(&end);
 }
 

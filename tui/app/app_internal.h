@@ -273,6 +273,8 @@ bool app_refuses_in_past(struct app *app, const char *what);
 /* Moves the shown time by `steps`; negative steps go back. */
 void app_step_in_past(struct app *app, long steps);
 const char *app_why_not_go_back(const struct view *view);
+/* Whether views of this type can show an earlier moment at all. */
+bool app_has_past(const struct view_type *type);
 void app_ask_for_time(struct view *view, struct app *app);
 /* Draws "PAST" and the shown time at the start of the top line. */
 void app_draw_past(const struct app *app, struct canvas *canvas);

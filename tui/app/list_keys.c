@@ -306,7 +306,7 @@ static const struct binding bindings[] = {
     {{'C'}, "C", "columns", "choose the columns", 0, run_columns, .why_not = why_no_table},
     LIST_RELOAD,
     VIEW_MOVES,
-    {{INPUT_LEFT}, "Left", "back", "back to the previous view", 0, .run = view_leave},
+    {{INPUT_LEFT}, "Left", "back", "back to where you came from", 0, .run = view_leave},
 };
 
 const struct binding *list_bindings(size_t *count)

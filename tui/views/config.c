@@ -49,15 +49,16 @@ static const struct column columns[FIRST_MEMBER] = {
 };
 
 /* Adds a column for each member. A narrow screen leaves out the last columns, but the details pane shows all
- * members. */
+ * members. The first two have one rank, because a single member's column would compare nothing. */
 static void add_columns(struct config *own)
 {
     size_t count = MIN(FIRST_MEMBER + own->count, TABLE_COLUMNS_MAX);
     struct column *all = arena_alloc(own->list.arena, count * sizeof(*all));
     memcpy(all, columns, sizeof(columns));
     for (size_t i = FIRST_MEMBER; i < count; i++)
-        all[i] = (struct column){own->members[i - FIRST_MEMBER].name, COLUMN_TEXT, (int)i,
-                                 .help = "the value at this member, if the members differ"};
+        all[i] =
+            (struct column){own->members[i - FIRST_MEMBER].name, COLUMN_TEXT, (int)MAX(i, FIRST_MEMBER + 1),
+                            .help = "the value at this member, if the members differ"};
     own->list.columns = all;
     own->list.column_count = own->count > 1 ? count : FIRST_MEMBER;
 }

@@ -276,13 +276,6 @@ static void run_save(struct view *view, struct app *app)
 
 static const struct binding bindings[] = {
     MEMBER_DEFRAGMENT(BINDING_BOTTOM),
-    {{'H'},
-     "H",
-     "hash",
-     "compare the members' hashes of the keys",
-     BINDING_BOTTOM | BINDING_ANYWHERE | BINDING_ROOT,
-     run_hash,
-     .why_not = why_not_at_cluster},
     {{'c'},
      "c",
      "compact",
@@ -304,6 +297,13 @@ static const struct binding bindings[] = {
      BINDING_BOTTOM | BINDING_ANYWHERE | BINDING_CHANGES | BINDING_ROOT,
      run_disarm,
      .why_not = why_not_disarm},
+    {{'H'},
+     "H",
+     "hash",
+     "compare the members' hashes of the keys",
+     BINDING_BOTTOM | BINDING_ANYWHERE | BINDING_ROOT,
+     run_hash,
+     .why_not = why_not_at_cluster},
 };
 
 const struct view_type view_maintenance = {

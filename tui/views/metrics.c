@@ -10,6 +10,7 @@
 #include "tui/views/panels.h"
 
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct sample {
@@ -178,6 +179,19 @@ static struct completeness fill(struct list *list, const struct model *model)
     return fetch_status_of(model, &metrics->fetch, "the metrics");
 }
 
+enum { VALUE_DIGITS = 6, RATE_DIGITS = 3 };
+
+/* Rounds to `digits` significant digits, but keeps all digits before the point. Only extreme numbers get an
+ * exponent. */
+static struct unit_text format_number(double number, int digits)
+{
+    struct unit_text result;
+    bool needs_no_fraction = number == round(number) || fabs(number) >= pow(10, digits - 1);
+    if (needs_no_fraction && fabs(number) < 1e15) return units_grouped(llround(number));
+    snprintf(result.text, sizeof(result.text), "%.*g", digits, number);
+    return result;
+}
+
 static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
 {
     const struct sample *sample = item;
@@ -185,11 +199,11 @@ static void cell(const struct list *list, const void *item, size_t column, struc
     if (column == METRIC) {
         buf_append_string(&cell->text, sample->name);
     } else if (column == VALUE) {
-        bool is_whole = fabs(sample->value) >= 1e5 && fabs(sample->value) < 1e12;
-        cell_text(cell, STYLE_NORMAL, is_whole ? "%.0f" : "%.6g", sample->value);
+        cell_text(cell, STYLE_NORMAL, "%s", format_number(sample->value, VALUE_DIGITS).text);
         cell->number = sample->value;
     } else if (!isnan(sample->rate) && sample->rate != 0) {
-        cell_text(cell, STYLE_DIM, "%+.3g/s", sample->rate);
+        cell_text(cell, STYLE_DIM, "%s%s/s", sample->rate > 0 ? "+" : "",
+                  format_number(sample->rate, RATE_DIGITS).text);
         cell->number = fabs(sample->rate);
     }
 }

@@ -222,7 +222,7 @@ static const struct binding bindings[] = {
      .why_not = auth_why_not_change},
     {{INPUT_NONE},
      NULL,
-     "add without password",
+     "add, no password",
      "create a new user with no password, for a client certificate",
      AUTH_CHANGES | BINDING_ANYWHERE,
      run_add_without_password,
