@@ -227,6 +227,8 @@ static void a_sampled_stream_is_complete_when_it_is_held(void **state)
 
         for (int step = 0; step < STEPS; step++) {
             uint64_t action = rng_below(&store->rng, 20);
+            struct position pause = window->paused_at;
+            bool is_past_pause = window->is_paused && position_is_before(pause, stream->recent.end);
             if (action < 4) refresh(store, stream, action > 0);
             if (action == 4) stream_pause(stream, !window->is_paused);
             if (action == 5) stream_window_move(window, (long)rng_below(&store->rng, 60) - 30);
@@ -234,6 +236,7 @@ static void a_sampled_stream_is_complete_when_it_is_held(void **state)
             if (action > 7) disturb_stream(store, window);
             if (stream_is_held(stream)) stream_make_whole(stream);
             if (!window->has_holes) check_window(store, stream, filters);
+            if (is_past_pause && window->is_paused) CHECK(!position_is_before(pause, window->paused_at));
             samples += stream->feed.is_sample && window->has_holes;
         }
 
@@ -248,6 +251,33 @@ static void a_sampled_stream_is_complete_when_it_is_held(void **state)
         history_store_free(store);
     }
     assert_true(samples > 0);
+}
+
+/* While the connection is broken, the changes pile up. Reading them would show old ones, and then none for a while. */
+static void an_automatic_stream_goes_on_at_the_present_after_a_break(void **state)
+{
+    (void)state;
+    struct history_store *store = history_store_new(1);
+    struct watch_budget budget = {0};
+    store->is_faulty = false;
+    struct stream *stream = stream_new(BYTES_LITERAL("/"), BYTES_LITERAL("0"), 0);
+    stream->budget = &budget;
+    stream_start(stream, &store->feeds);
+    refresh(store, stream, true);
+    serve_all(store);
+
+    store->watches[0].is_created = false;
+    watch_feed_break(&stream->feed);
+    for (int64_t broken_at = store->revision; store->revision < broken_at + 3000;) history_store_write(store);
+    uint64_t before = stream->count;
+    serve_all(store);
+    assert_int_equal(stream->count, before);
+
+    for (int64_t sampled_at = store->revision; store->revision == sampled_at;) history_store_write(store);
+    serve_all(store);
+    assert_true(stream->count > before);
+    stream_free(stream);
+    history_store_free(store);
 }
 
 /* ---- The tree and its searches ---- */
@@ -483,6 +513,7 @@ int main(int count, char **arguments)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stream_is_a_window_onto_the_history),
         cmocka_unit_test(a_sampled_stream_is_complete_when_it_is_held),
+        cmocka_unit_test(an_automatic_stream_goes_on_at_the_present_after_a_break),
         cmocka_unit_test(a_complete_tree_has_every_readable_key),
         cmocka_unit_test(the_changes_since_a_revision_add_up),
         cmocka_unit_test(a_step_leads_to_the_neighbouring_version),

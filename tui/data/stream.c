@@ -102,10 +102,12 @@ static void note_sampling(struct stream *stream)
 static void on_progress(struct feed *feed)
 {
     struct stream *stream = CONTAINER(feed, struct stream, feed);
-    if (is_in_future(stream) || stream->sampler.awaits_sample) return;
-    if (stream->recent.end.revision == 0) stream->recent.begin = feed->next;
-    stream->recent.end = feed->next;
-    stream_window_update(&stream->window);
+    if (is_in_future(stream)) return;
+    if (!stream->sampler.awaits_sample) {
+        if (stream->recent.end.revision == 0) stream->recent.begin = feed->next;
+        stream->recent.end = feed->next;
+        stream_window_update(&stream->window);
+    }
     if (stream->budget != NULL) {
         watch_sampler_progress(&stream->sampler);
         note_sampling(stream);
@@ -134,12 +136,15 @@ static void on_skip(struct watch_sampler *sampler, struct position to)
     struct stream *stream = CONTAINER(sampler, struct stream, sampler);
     struct stream_window *window = &stream->window;
     if (stream->recent.end.revision == 0) return;
+    /* The changes between the last sample and the pause belong before the pause. Later holes do not move it. */
+    bool has_pause_in_hole = window->is_paused && !position_is_before(window->paused_at, stream->recent.end);
+    if (has_pause_in_hole && window->is_pinned) window->paused_at = to;
+
     stream->whole_from = stream->recent.end = to;
     if (stream_is_held(stream))
         event_queue_reset(&stream->recent, to);
     else
         window->has_holes = true;
-    if (window->is_paused && window->is_pinned) window->paused_at = to;
 }
 
 static void on_event(struct feed *feed, struct position at, const Mvccpb__Event *from, int64_t wall)

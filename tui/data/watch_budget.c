@@ -38,7 +38,7 @@ void watch_budget_charge(struct watch_budget *budget, size_t bytes)
     budget->credit -= (double)bytes + (budget->credit > 0 ? WATCH_BUDGET_OVERHEAD : 0);
 }
 
-bool watch_budget_is_overdrawn(const struct watch_budget *budget)
+bool watch_budget_would_overdraw(const struct watch_budget *budget, double bytes)
 {
-    return budget->credit < -OVERDRAFT_BYTES;
+    return budget->credit - bytes < -OVERDRAFT_BYTES;
 }

@@ -28,7 +28,7 @@ struct watch_budget {
 void watch_budget_tick(struct watch_budget *budget, const struct model *model);
 /* Charges an event whose key and values have this size. */
 void watch_budget_charge(struct watch_budget *budget, size_t bytes);
-/* Whether the debt is so large that not even a sample may be taken. */
-bool watch_budget_is_overdrawn(const struct watch_budget *budget);
+/* Whether the debt, with these bytes on top, is so large that not even a sample may be taken. */
+bool watch_budget_would_overdraw(const struct watch_budget *budget, double bytes);
 
 #endif

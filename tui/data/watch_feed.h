@@ -1,7 +1,7 @@
 /* watch_feed: delivers the events of a key range from a given position on, each once and in order, across broken watches.
  *
  * A source (feed_client.h) passes watch responses in, and opens a new watch when one breaks. The feed drops repeated
- * events, and calls its reader: a stream, or the list of deleted keys. There is no I/O here. */
+ * events, and calls its reader: a stream, or the latest changes. There is no I/O here. */
 #ifndef TUI_DATA_WATCH_FEED_H
 #define TUI_DATA_WATCH_FEED_H
 

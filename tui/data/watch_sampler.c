@@ -113,13 +113,14 @@ void watch_sampler_pace(struct watch_sampler *sampler, bool is_seen)
     bool is_new_period = sampler->ticked != sampler->budget->ticked;
     if (watch_feed_has_failed(feed)) return;
     if (is_new_period) begin_period(sampler);
+    if (feed->state == FEED_LIVE) sampler->live_until = sampler->budget->revision;
 
     if (!is_seen) {
         watch_feed_stop(feed);
         sampler->is_cut = false;
     } else if (feed->state != FEED_IDLE) {
         if (sampler->is_sampling && is_new_period) review_sample(sampler);
-    } else if (watch_budget_is_overdrawn(sampler->budget)) {
+    } else if (watch_budget_would_overdraw(sampler->budget, 0)) {
         sampler->is_sampling = sampler->is_cut = true;
     } else if (!sampler->is_cut && is_cluster_calm(sampler)) {
         follow(sampler, where_to_resume(sampler));
@@ -157,9 +158,25 @@ static bool has_had_enough(const struct watch_sampler *sampler)
     return (double)period->revisions > WATCH_BUDGET_REVISIONS * MAX(seconds, 1);
 }
 
+/* A new watch tells how far behind it really is. After a broken connection or a late refresh, that is much further
+ * than the budget knew. The server would send the backlog in one message, and no sample could follow until that is
+ * paid for. */
+static bool is_too_far_behind(const struct watch_sampler *sampler)
+{
+    const struct feed *feed = sampler->feed;
+    if (feed->state != FEED_CATCHING_UP || feed->sent.revision != 0) return false;
+    int64_t paid_until = MAX(feed->next.revision - 1, MAX(sampler->free_until, sampler->live_until));
+    int64_t backlog = feed->present - paid_until;
+    return backlog > 1 && watch_budget_would_overdraw(sampler->budget, (double)backlog * event_cost(sampler));
+}
+
 void watch_sampler_progress(struct watch_sampler *sampler)
 {
     struct feed *feed = sampler->feed;
+    if (is_too_far_behind(sampler)) {
+        watch_budget_charge(sampler->budget, FEED_SAMPLE_WINDOW);
+        take_sample(sampler);
+    }
     if (sampler->awaits_sample) return;
     sampler->end = feed->next;
     bool has_delivered = feed->sent.revision != 0;
@@ -177,6 +194,10 @@ void watch_sampler_progress(struct watch_sampler *sampler)
 
 void watch_sampler_write_share(double taken, double rate, struct buf *out)
 {
-    buf_printf(out, "%s of %s a second", units_grouped(llround(taken)).text,
-               units_grouped(llround(rate)).text);
+    /* The rate is not known while the members' answers are late. */
+    if (llround(rate) <= llround(taken))
+        buf_append_string(out, "a sample");
+    else
+        buf_printf(out, "%s of %s a second", units_grouped(llround(taken)).text,
+                   units_grouped(llround(rate)).text);
 }

@@ -21,6 +21,7 @@ struct watch_sampler {
     struct position end; /* how far the owner has been served; revision 0: not at all */
     int64_t size_at_end; /* the budget's `size` when the feed last ran without sampling */
     int64_t free_until;  /* the revisions up to here fill the first screen, and are not charged */
+    int64_t live_until;  /* the cluster's revision at the last refresh that found the feed live */
     bool is_sampling;
     bool awaits_sample; /* a sample has been started, and has no event yet */
     bool is_cut;        /* the feed was stopped to keep the budget */
@@ -44,7 +45,7 @@ void watch_sampler_pace(struct watch_sampler *sampler, bool is_seen);
 void watch_sampler_count(struct watch_sampler *sampler, const Mvccpb__Event *event);
 void watch_sampler_progress(struct watch_sampler *sampler);
 
-/* Appends "20 of 3,100 a second". */
+/* Appends "20 of 3,100 a second", or "a sample" if the rate is not known to be higher. */
 void watch_sampler_write_share(double taken, double rate, struct buf *out);
 
 #endif

@@ -299,6 +299,8 @@ static void draw_events(const struct stream_table *table, const struct model *mo
 static const char *why_empty(const struct stream *stream)
 {
     if (stream->window.filter != NULL) return "no event in these revisions matches; Esc shows all";
+    if (stream->window.is_paused && stream->window.oldest > 1)
+        return "any changes before the pause are compacted; z resumes";
     if (stream->window.is_paused) return "no changes before the pause; z resumes";
     return stream->range_end.size == 0 ? "no changes to exactly this key yet; e watches a prefix"
                                        : "no changes to these keys yet; e watches other keys";
