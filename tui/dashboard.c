@@ -433,7 +433,9 @@ static void edge_follow(void *context, struct feed *feed)
 
 static void edge_drop(void *context, struct feed *feed)
 {
-    (void)context;
+    struct dashboard *dashboard = context;
+    /* A sample begins with a refresh, so it would be a whole interval old at the next one. */
+    if (feed->is_sample && app_note_sample(dashboard->frontend.app)) draw_soon(dashboard);
     feed_client_drop(feed);
 }
 

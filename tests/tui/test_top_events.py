@@ -139,7 +139,16 @@ def test_large_values_are_sampled_and_a_pause_shows_them_all(etcdtop, sandbox, r
     top.settle_limit = 0
     top.wait("live watch")
     busy = Busy(cluster, {b"/large/#": 100_000})
-    top.wait(SHARE)
+    ahead_of = set()
+
+    def shows_samples_before_the_next_refresh():
+        text = top.text()
+        refreshed, *changes = [int(number.replace(",", "")) for number in re.findall(r"rev +(\d[\d,]*)", text)] or [0]
+        if SHARE.search(text) and max(changes, default=0) > refreshed:
+            ahead_of.add(refreshed)
+        return len(ahead_of) >= 4
+
+    top.until("changes are newer than the revision in the top line", shows_samples_before_the_next_refresh)
     busy.is_shown_by(top)
     top.send(":events", ENTER).wait(SHARE, "where they go", like("▸/large/ "))
     busy.is_shown_by(top)

@@ -211,6 +211,7 @@ static void deinit(struct app *app)
     for (size_t i = 0; i < app->streams.count; i++) stream_free(app->streams.items[i]);
     prompt_deinit(&app->prompt);
     prompt_history_deinit(&app->commands);
+    canvas_deinit(&app->latest);
     canvas_deinit(&app->before);
     free(app->filter_before);
     free(app->sought);

@@ -178,6 +178,8 @@ void app_handle(struct app *app, const struct input *input);
 void app_tick(struct app *app);
 /* Lays out and draws a whole frame. The first frame after a refresh marks the values that have changed. */
 void app_draw(struct app *app, struct canvas *canvas, int width, int height);
+/* Call this when a sample of changes (watch_sampler.h) has ended. Returns whether to draw a frame for it. */
+bool app_note_sample(struct app *app);
 bool app_shows(const struct app *app, const struct view_type *type);
 /* Switches to stored data (a snapshot or data directory) instead of a cluster: starts in the keys view, shows
  * `title` in place of the verdict, and disables the views that need running members. The title is

@@ -178,6 +178,28 @@ static void draw_view(struct app *app, struct canvas *canvas)
     for (size_t i = 0; i < canvas->live_count; i++) canvas->live[i].y += canvas->live[i].y > BAR_ROW;
 }
 
+/* Highlights the values that the last refresh has changed, unless a key press may have moved the rows. */
+static void highlight_changes(struct app *app, struct canvas *canvas)
+{
+    if (app->refreshed) {
+        struct canvas unused = app->before;
+        app->before = app->latest;
+        app->latest = unused;
+        canvas_copy(&app->latest, canvas);
+        app->steady_refreshes += app->steady_refreshes < 2;
+    } else if (!app->has_sample) {
+        app->steady_refreshes = 0;
+    }
+    if (app->steady_refreshes == 2) canvas_mark_changes(canvas, &app->before);
+    app->refreshed = app->has_sample = false;
+}
+
+bool app_note_sample(struct app *app)
+{
+    app->has_sample = app_shows(app, &view_overview);
+    return app->has_sample;
+}
+
 void app_draw(struct app *app, struct canvas *canvas, int width, int height)
 {
     canvas_resize(canvas, width, height, app->glyphs);
@@ -208,10 +230,5 @@ void app_draw(struct app *app, struct canvas *canvas, int width, int height)
     if (app->mode == MODE_MENU || (app->mode == MODE_PROMPT && app->prompt_use == USE_COMMAND))
         app_menu_draw(app, canvas, y);
 
-    if (app->refreshed && app->marks_are_valid) canvas_mark_changes(canvas, &app->before);
-    if (app->refreshed || app->before.width != canvas->width || app->before.height != canvas->height)
-        canvas_copy(&app->before, canvas);
-    /* Highlight changed values only if the previous frame was also a refresh: a key press may move the rows. */
-    app->marks_are_valid = app->refreshed;
-    app->refreshed = false;
+    highlight_changes(app, canvas);
 }

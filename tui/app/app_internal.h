@@ -145,10 +145,12 @@ struct app {
     size_t button_count, tab_count;
 
     int width, height; /* the size of the last frame */
-    struct canvas before;
-    bool refreshed; /* the model was refreshed since the last frame */
-    int64_t ticked; /* time of the last refresh */
-    bool marks_are_valid;
+    /* The frames of the last refresh and of the one before it. */
+    struct canvas latest, before;
+    bool refreshed;       /* the model was refreshed since the last frame */
+    bool has_sample;      /* a sample of changes has arrived since the last frame */
+    int steady_refreshes; /* drawn since the last frame for another reason, up to 2 */
+    int64_t ticked;       /* time of the last refresh */
 };
 
 /* The visible view. */
