@@ -24,8 +24,9 @@ from harness.terminal import DOWN, END, ENTER, ESCAPE, PAGE_DOWN, PAGE_UP, UP, T
 
 EVENTS = 2000
 CANCEL = "\x03"
-# Nothing else on these screens has these parts of the prompt. There are two, because curses skips letters that are there already.
-PROMPT = re.compile(b"ween|eeps")
+LABELS = "time between refreshes", "length of a step"  # of the prompt, in the present and in the past
+# Nothing else on these screens has these parts of the labels. Each has two, because curses skips letters that are there already.
+PROMPT = re.compile(b"ween|resh|leng|th of")
 PATIENCE = 600  # seconds
 
 
@@ -38,7 +39,7 @@ def press(top: Terminal, key: str) -> float:
         assert top.read(PATIENCE)
     took = time.perf_counter() - begun
     top.child.send(CANCEL)
-    top.wait(absent="time between")  # otherwise the next prompt may change nothing on the screen
+    top.wait(absent=LABELS)  # otherwise the next prompt may change nothing on the screen
     return took * 1000
 
 
