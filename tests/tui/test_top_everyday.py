@@ -174,3 +174,22 @@ def test_marked_keys_are_exported(etcdtop, member, sandbox):
     top.send(":export", ENTER).wait("export 2 keys to file")
     top.send(str(file), ENTER).wait("exported to")
     assert [key for key in "abc" if f'"key":"{key}"' in file.read_text().replace(" ", "")] == ["a", "b"]
+
+
+def test_no_action_takes_the_neighbour_of_a_marked_row_that_has_gone(etcdtop, member):
+    member.client.fill([(b"a", b"1"), (b"b", b"2")])
+    first, second = (member.client.grant(1000 * lease, lease).ID for lease in (1, 2))
+    top = etcdtop(on=member.address)
+    top.send("3").wait("2 keys", like("▸ +a "))
+    top.send(" ").wait("✓")
+    member.client.delete(b"a")
+    top.wait("1 key", absent="✓")
+    top.send("x").wait("delete: the marked rows are no longer listed")
+    top.send(ESCAPE, "x").wait("delete b?")
+
+    top.send("n", "9").wait(like(f"▸.*{first:016x}"), f"{second:016x}")
+    top.send(" ").wait("✓")
+    member.client.revoke(first)
+    top.send("\x12").wait(absent=f"{first:016x}")
+    top.send("x").wait("revoke: the marked rows are no longer listed")
+    top.send(ESCAPE, "x").wait(f"Revoke lease {second:016x}")

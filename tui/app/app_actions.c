@@ -174,13 +174,14 @@ bool app_is_cursor_binding(const struct binding *binding)
 /* ---- Marked rows ----
  *
  * While rows are marked, an action is never about the row under the cursor. One with BINDING_MARKS gets all marked rows.
- * Any other action on a row gets the only marked row of a list, or says that it takes one. */
+ * Any other action on a row gets the only marked row of a list, or says that it takes one. If the marked rows have gone,
+ * none runs: marking has moved the cursor to a neighbour, which the user has not chosen. */
 
 /* A change counts unless it says that it needs no row, so that a new action is safe without a thought about marks. */
 static bool is_about_rows(const struct binding *binding)
 {
-    bool opens_the_row = binding->keys[0] == INPUT_ENTER;
-    if (opens_the_row || app_is_common(binding)) return false;
+    bool opens_or_marks = binding->keys[0] == INPUT_ENTER || binding->keys[0] == ' ';
+    if (opens_or_marks || app_is_common(binding)) return false;
     if ((binding->flags & (BINDING_ROW | BINDING_EDITS | BINDING_MARKS)) != 0) return true;
     return (binding->flags & (BINDING_CHANGES | BINDING_ANYWHERE)) == BINDING_CHANGES;
 }
@@ -199,7 +200,8 @@ static const char *why_not_marked(struct view *view, const struct binding *bindi
 {
     /* A pane with the focus shows the row under the cursor, which therefore must stay where it is. */
     bool can_select_it = marked == 1 && view->type->list != NULL && !is_in_pane(view);
-    if (!takes_several(binding) && !can_select_it) return "it takes one row; Esc clears the marks";
+    if (!takes_several(binding) && !can_select_it)
+        return marked > 1 ? "it takes one row; Esc clears the marks" : "it takes no marks; Esc clears them";
     if (binding->why_not == NULL) return NULL;
     return view->type->list != NULL ? list_why_not_marked(view, binding->why_not) : binding->why_not(view);
 }
@@ -234,6 +236,10 @@ struct obstacle app_obstacle(const struct app *app, const struct binding *bindin
     if (ban.brief != NULL) return ban;
 
     size_t marked = app_count_marked_for(app, binding);
+    bool has_marks = is_about_rows(binding) && view->type->has_marks != NULL && view->type->has_marks(view);
+    if (has_marks && marked == 0)
+        return (struct obstacle){.brief = "the marked rows are no longer listed; Esc clears the marks"};
+
     bool needs_row = needs_list_row(view, binding) || (marked > 0 && view->type->list != NULL);
     if (needs_row && list_selected(view) == NULL) return (struct obstacle){.brief = "no row is selected"};
     if (marked > 0) return (struct obstacle){.brief = why_not_marked(view, binding, marked)};

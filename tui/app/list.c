@@ -340,6 +340,7 @@ void list_go(struct view *view, struct app *app, struct place place)
 {
     struct list *list = list_of(view);
     (void)app;
+    if (!bytes_equal(buf_bytes(&list->scope), place.scope)) list_unmark(view);
     set_bytes(&list->scope, place.scope);
     select_when_listed(list, place.id);
     list->window.selected = list->window.top = place.top;

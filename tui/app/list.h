@@ -168,8 +168,8 @@ void list_command(struct view *view, const char *command);
 #define LIST(type)                                                                                           \
     .list = &(type), .layout = list_layout, .draw = list_draw, .click = list_click, .move = list_move,       \
     .page = list_page, .wheel_rows = 3, .find = list_find, .recall = list_recall, .where = list_where,       \
-    .go = list_go, .back = list_unmark, .marked = list_marked, .completeness = list_completeness,            \
-    VIEW_FILTER
+    .go = list_go, .back = list_unmark, .marked = list_marked, .has_marks = list_has_marks,                  \
+    .completeness = list_completeness, VIEW_FILTER
 
 void list_layout(struct view *view, const struct model *model, int width, int height);
 void list_draw(const struct view *view, const struct model *model, struct canvas *canvas);
@@ -182,6 +182,7 @@ struct place list_where(const struct view *view);
 void list_go(struct view *view, struct app *app, struct place place);
 bool list_unmark(struct view *view);
 size_t list_marked(const struct view *view, struct place *places, size_t most);
+bool list_has_marks(const struct view *view);
 struct completeness list_completeness(const struct view *view, const struct model *model);
 
 /* The first half of list_layout, for a view that draws its rows itself: fills, filters and sorts them. */

@@ -33,6 +33,11 @@ bool list_is_marked(const struct list *list, const struct row *row)
     return mark_of(list, row->id) != NULL;
 }
 
+bool list_has_marks(const struct view *view)
+{
+    return ((const struct list *)view)->marks != NULL;
+}
+
 bool list_unmark(struct view *view)
 {
     struct list_mark *mark = list_of(view)->marks;
@@ -299,7 +304,7 @@ static const struct binding bindings[] = {
      "Space",
      "mark",
      "mark the row, to act on several at once; Esc clears the marks",
-     BINDING_ROW | BINDING_MARKS,
+     BINDING_ROW,
      .run = run_mark},
     {{'s'}, "s", "sort", "sort by the next column", 0, run_sort, .why_not = why_no_table},
     {{'S'}, "S", "reverse", "reverse the sort order", 0, run_reverse, .why_not = why_no_table},

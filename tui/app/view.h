@@ -142,6 +142,8 @@ struct view_type {
     void (*go)(struct view *view, struct app *app, struct place place);
     /* Returns the number of marked rows, and fills in the places of the first `most`. */
     size_t (*marked)(const struct view *view, struct place *places, size_t most);
+    /* Whether the user has set marks, even on rows that have gone since or are hidden by the filter. */
+    bool (*has_marks)(const struct view *view);
     /* Esc: closes what is open inside the view. Returns false if nothing is. */
     bool (*back)(struct view *view);
     /* Sets the filter's text; "" removes the filter. */

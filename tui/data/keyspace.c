@@ -38,6 +38,7 @@ struct keyspace {
     size_t in_flight;
     uint64_t next_id;
     int64_t revision;
+    bool has_lost_marks;   /* a marked node has been dropped */
     int64_t past_revision; /* at which the keys are read; 0: the present */
     char *filter;
     struct filter *matcher;
@@ -78,6 +79,7 @@ static void node_free(struct keyspace *keyspace, struct key_node *node)
     if (node->count_id != 0) keyspace->in_flight--;
     if (node->list_id != 0) keyspace->in_flight--;
     if (node->is_marked) keyspace->marked--;
+    keyspace->has_lost_marks |= node->is_marked;
     free(node->children);
     free(node->path);
     free(node->failure);
@@ -398,8 +400,14 @@ static void unmark(struct keyspace *keyspace, struct key_node *node)
     for (size_t i = 0; i < node->child_count; i++) unmark(keyspace, node->children[i]);
 }
 
+bool keyspace_has_marks(const struct keyspace *keyspace)
+{
+    return keyspace->marked > 0 || keyspace->has_lost_marks;
+}
+
 void keyspace_unmark_all(struct keyspace *keyspace)
 {
+    keyspace->has_lost_marks = false;
     unmark(keyspace, keyspace->root);
     if (keyspace->found != NULL) unmark(keyspace, keyspace->found);
 }

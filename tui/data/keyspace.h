@@ -109,6 +109,8 @@ void keyspace_write_open(struct keyspace *keyspace, struct buf *out);
 void keyspace_reopen(struct keyspace *keyspace, struct bytes written);
 /* Marks or unmarks a node. The mark stays with the node when the rows change. */
 void keyspace_mark(struct keyspace *keyspace, struct key_node *node, bool marked);
+/* Whether there are marks, counting those of keys that have gone since or that a search hides. */
+bool keyspace_has_marks(const struct keyspace *keyspace);
 void keyspace_unmark_all(struct keyspace *keyspace);
 /* Stores the marked rows in order, at most `max`, and returns how many there are. */
 size_t keyspace_marked(const struct keyspace *keyspace, const struct key_node **marked, size_t max);

@@ -460,7 +460,7 @@ static bool keys_back(struct view *view)
         key_detail_want_history(&keys->detail, keys->with_history = false);
     else
         keys->focus_value = false;
-    if (!was_open && view_count_marked(view) > 0) {
+    if (!was_open && keyspace_has_marks(keys->keyspace)) {
         keyspace_unmark_all(keys->keyspace);
         return true;
     }
@@ -740,6 +740,11 @@ void view_keys_press(struct view *view, struct app *app, struct bytes key, uint3
     app_press(app, pressed);
 }
 
+static bool keys_has_marks(const struct view *view)
+{
+    return keyspace_has_marks(((const struct keys_view *)view)->keyspace);
+}
+
 static size_t keys_marked(const struct view *view, struct place *places, size_t most)
 {
     const struct key_node *marked[KEYS_MARKED_MAX];
@@ -945,6 +950,7 @@ const struct view_type view_keys = {
     .where = keys_where,
     .go = keys_go,
     .marked = keys_marked,
+    .has_marks = keys_has_marks,
     .back = keys_back,
     .filter = keys_filter,
     .filter_text = keys_filter_text,
