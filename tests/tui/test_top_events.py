@@ -164,6 +164,17 @@ def test_large_values_are_sampled_and_a_pause_shows_them_all(etcdtop, sandbox, r
     top.wait(f"n{busy.number - 1:05}", absent="a second")
 
 
+def test_a_sample_takes_a_very_large_value_if_there_is_no_other(etcdtop, sandbox):
+    cluster = sandbox.cluster(1).start()
+    top = etcdtop(on=cluster[0].address)
+    top.settle_limit = 0
+    top.wait("live watch")
+    busy = Busy(cluster, {b"/huge/#": 270_000})
+    top.wait(SHARE)
+    busy.is_shown_by(top)
+    busy.finish()
+
+
 def test_a_limited_user_follows_a_busy_prefix_in_full(etcdtop, sandbox):
     cluster = sandbox.cluster(1).start()
     root = users.enable(cluster[0])

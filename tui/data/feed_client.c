@@ -20,8 +20,17 @@
  * been restored. A single such watch may only mean that its member lags. */
 enum { LAGGING_WATCHES_MAX = 6 };
 
-/* Samples have a client of their own, because the flow-control window is a setting of the connection. */
-enum lane { LANE_WHOLE, LANE_SAMPLES, LANE_COUNT };
+/* Each lane has a client of its own, because the flow-control window and the limit for a message are its settings. */
+enum lane {
+    LANE_WHOLE,
+    LANE_NARROW, /* little is sent in vain when the watch is stopped */
+    LANE_CAPPED, /* likewise, and a large message is refused by its header */
+    LANE_COUNT
+};
+
+/* A watch from the present may begin with a batch of revisions, which on etcd 3.5 covers 100 ms. With large values, that
+ * would use up the budget of many seconds. So a sample tries again, and takes a large message only if it gets no other. */
+enum { CAPPED_MESSAGE_BYTES = 256 << 10, CAPPED_TRIES = 4 };
 
 /* The watch of one feed. After the feed is dropped, this lives on until the client has released the watch. */
 struct subscription {
@@ -30,9 +39,11 @@ struct subscription {
     struct client_watch *watch; /* NULL while waiting to start the next watch */
     bool asks_for_start;        /* a request of `inquiry` is in flight, to find the start revision */
     struct times_inquiry inquiry;
-    bool is_canceled;  /* the server has canceled the watch */
-    int64_t compacted; /* the compact revision, if a compaction canceled the watch */
-    unsigned lags;     /* watches in a row that were given up because the member was behind the feed */
+    bool is_canceled;   /* the server has canceled the watch */
+    int64_t compacted;  /* the compact revision, if a compaction canceled the watch */
+    unsigned lags;      /* watches in a row that were given up because the member was behind the feed */
+    enum lane lane;     /* of the present watch */
+    unsigned oversized; /* messages that the capped lane has refused */
     struct loop_timer retry, silence;
     LIST_ENTRY(subscription) all;
 };
@@ -41,7 +52,7 @@ struct feed_client {
     struct loop *loop;
     const struct client_options *options;
     feed_denial_fn *explain;
-    struct client *clients[LANE_COUNT]; /* each is NULL until its first watch starts */
+    struct client *clients[LANE_COUNT]; /* each is NULL until a watch may need it */
     LIST_HEAD(, subscription) all;
     void (*on_change)(void *context);
     void *context;
@@ -50,9 +61,10 @@ struct feed_client {
     bool is_reconnecting; /* the client is being replaced */
 };
 
-static enum lane lane_of(const struct feed *feed)
+static enum lane lane_of(const struct feed *feed, unsigned oversized)
 {
-    return feed->is_sample ? LANE_SAMPLES : LANE_WHOLE;
+    if (!feed->is_sample) return LANE_WHOLE;
+    return feed->next.revision == 0 && oversized < CAPPED_TRIES ? LANE_CAPPED : LANE_NARROW;
 }
 
 static void subscription_free(struct subscription *subscription)
@@ -109,6 +121,16 @@ static void end_denied(const struct feed_client *feeds, struct feed *feed)
     arena_free(arena);
 }
 
+/* A sample that has no event yet may as well begin later. */
+static void retry_oversized(struct subscription *subscription)
+{
+    struct feed *feed = subscription->feed;
+    if (feed->sent.revision == 0) feed->next = (struct position){0, 0};
+    subscription->oversized++;
+    feed->state = FEED_OPENING;
+    start_after(subscription, 0);
+}
+
 /* Handles the end of a watch: schedules a new one, or ends the feed if the error is permanent. */
 static void handle_end(struct subscription *subscription, const struct client_error *error)
 {
@@ -118,6 +140,8 @@ static void handle_end(struct subscription *subscription, const struct client_er
         watch_feed_skip(feed, subscription->compacted);
     } else if (subscription->lags == LAGGING_WATCHES_MAX) {
         watch_feed_end(feed, FEED_REWOUND, "the revision has gone back, as after a restore");
+    } else if (subscription->lane == LANE_CAPPED && error != NULL && error->code == GRPC_RESOURCE_EXHAUSTED) {
+        retry_oversized(subscription);
     } else if (is_transient(subscription, error)) {
         start_after(subscription, RETRY_DELAY);
         watch_feed_break(feed);
@@ -189,8 +213,8 @@ static bool ask_for_start(struct subscription *subscription)
     struct times_call call;
     if (!times_inquiry_next(&subscription->inquiry, &call)) return false;
     subscription->asks_for_start = true;
-    client_call(subscription->feeds->clients[lane_of(subscription->feed)], call.rpc, call.request,
-                &call.options, on_start_revision, subscription);
+    client_call(subscription->feeds->clients[subscription->lane], call.rpc, call.request, &call.options,
+                on_start_revision, subscription);
     return true;
 }
 
@@ -223,8 +247,9 @@ static void on_start_revision(void *context, struct client_reply *reply)
 static void on_retry(struct loop *loop, struct loop_timer *timer)
 {
     struct subscription *subscription = CONTAINER(timer, struct subscription, retry);
-    struct client *client = subscription->feeds->clients[lane_of(subscription->feed)];
     const struct feed *feed = subscription->feed;
+    subscription->lane = lane_of(feed, subscription->oversized);
+    struct client *client = subscription->feeds->clients[subscription->lane];
     (void)loop;
     if (feed->start_time != 0) {
         times_inquiry_deinit(&subscription->inquiry);
@@ -257,7 +282,8 @@ static struct error *open_client(const struct feed_client *feeds, enum lane lane
     struct client_options options = *feeds->options;
     options.endpoints = route->endpoints;
     options.endpoint_count = route->serving;
-    if (lane == LANE_SAMPLES) options.stream_window = FEED_SAMPLE_WINDOW;
+    if (lane != LANE_WHOLE) options.stream_window = FEED_SAMPLE_WINDOW;
+    if (lane == LANE_CAPPED) options.max_receive_bytes = CAPPED_MESSAGE_BYTES;
     return client_new(feeds->loop, &options, client);
 }
 
@@ -286,8 +312,9 @@ void feed_client_set_route(struct feed_client *feeds, const struct route *route)
 
 void feed_client_add(struct feed_client *feeds, struct feed *feed, const struct route *route)
 {
-    enum lane lane = lane_of(feed);
-    if (feeds->clients[lane] == NULL) {
+    /* A feed in the capped lane may have to go on in the narrow one. */
+    for (enum lane lane = feed->is_sample ? LANE_NARROW : LANE_WHOLE; lane <= lane_of(feed, 0); lane++) {
+        if (feeds->clients[lane] != NULL) continue;
         struct error *error = route->refusal != NULL ? error_new(ERROR_INVALID, "%s", route->refusal)
                                                      : open_client(feeds, lane, route, &feeds->clients[lane]);
         if (error != NULL) {
