@@ -18,6 +18,9 @@ const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind)
         [ANSWER_ALIAS] = &etcdserverpb__member_list_response__descriptor,
         [ANSWER_WAITING] = &cetcdpb__waiting__descriptor,
         [ANSWER_RULES] = &cetcdpb__rules_response__descriptor,
+        [ANSWER_ENTRY] = &etcdserverpb__alarm_response__descriptor,
+        [ANSWER_CLIENT_CERTIFICATE] = &cetcdpb__validity__descriptor,
+        [ANSWER_PEER_CERTIFICATE] = &cetcdpb__validity__descriptor,
     };
     assert(kind < ANSWER_KINDS);
     return descriptors[kind];
@@ -75,6 +78,15 @@ void answer_apply(const struct answer *answer, struct model *model)
     const void *message = answer->message;
     if (answer->kind == ANSWER_READ) {
         model_apply_read(model, answer->serial, answer->failure, answer->round_trip, answer->now);
+        return;
+    }
+
+    if (answer->kind == ANSWER_ENTRY) {
+        probes_apply_entry(model, answer);
+        return;
+    }
+    if (answer->kind == ANSWER_CLIENT_CERTIFICATE || answer->kind == ANSWER_PEER_CERTIFICATE) {
+        probes_apply_certificate(model, answer);
         return;
     }
 

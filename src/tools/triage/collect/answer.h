@@ -23,6 +23,10 @@ enum answer_kind {
     ANSWER_ALIAS,
     ANSWER_WAITING, /* Waiting: sent instead of metrics by a member that awaits a quorum */
     ANSWER_RULES,
+    ANSWER_ENTRY, /* AlarmResponse to a test entry (probes.h) */
+    /* Validity of the certificate that a member's port has shown; empty if the port does not use TLS */
+    ANSWER_CLIENT_CERTIFICATE,
+    ANSWER_PEER_CERTIFICATE,
     ANSWER_KINDS
 };
 

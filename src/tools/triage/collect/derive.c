@@ -159,7 +159,9 @@ static void derive_metrics(struct model *model, struct model_member *member)
     member->event_rate = scrape_rate(last->watch_events, now->watch_events, span) -
                          scrape_rate(last->own_events, now->own_events, span);
     if (member->event_rate < 0) member->event_rate = 0;
-    member->proposal_rate = scrape_rate(last->proposals_committed, now->proposals_committed, span);
+    member->proposal_rate = scrape_rate(last->proposals_committed, now->proposals_committed, span) -
+                            scrape_rate(last->own_entries, now->own_entries, span);
+    if (member->proposal_rate < 0) member->proposal_rate = 0;
     member->cpu = scrape_rate(last->cpu, now->cpu, span);
 
     member->sent_rate = scrape_rate(first->sent, now->sent, now->at - first->at) -
@@ -579,4 +581,5 @@ void model_derive(struct model *model, int64_t now, int64_t wall)
     extend_histories(model);
     clients_derive(model);
     derive_connections(model);
+    vitals_derive(model);
 }

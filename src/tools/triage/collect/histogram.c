@@ -51,18 +51,34 @@ double histogram_above(const struct histogram *before, const struct histogram *n
            observed_below(continues(before, now) ? before : NULL, now, bucket);
 }
 
+static size_t bucket_of_rank(const struct histogram *before, const struct histogram *now, double rank)
+{
+    size_t bucket = 0;
+    while (bucket + 1 < now->size && observed_below(before, now, bucket) < rank) bucket++;
+    return bucket;
+}
+
 double histogram_quantile(const struct histogram *before, const struct histogram *now, double quantile)
 {
     if (!continues(before, now)) before = NULL;
     double total = histogram_observed(before, now);
     if (!(total > 0)) return NAN;
     double rank = quantile * total;
-    size_t bucket = 0;
-    while (bucket + 1 < now->size && observed_below(before, now, bucket) < rank) bucket++;
+    size_t bucket = bucket_of_rank(before, now, rank);
     double low = bucket == 0 ? 0 : now->bounds[bucket - 1];
     if (isinf(now->bounds[bucket])) return bucket == 0 ? NAN : low;
     double below = bucket == 0 ? 0 : observed_below(before, now, bucket - 1);
     double inside = observed_below(before, now, bucket) - below;
     if (!(inside > 0)) return now->bounds[bucket];
     return low + (now->bounds[bucket] - low) * (rank - below) / inside;
+}
+
+struct histogram_bucket histogram_median_bucket(const struct histogram *before, const struct histogram *now)
+{
+    if (!continues(before, now)) before = NULL;
+    double total = histogram_observed(before, now);
+    if (!(total > 0)) return (struct histogram_bucket){NAN, NAN};
+
+    size_t bucket = bucket_of_rank(before, now, total / 2);
+    return (struct histogram_bucket){bucket == 0 ? 0 : now->bounds[bucket - 1], now->bounds[bucket]};
 }

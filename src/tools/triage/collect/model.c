@@ -279,6 +279,7 @@ void model_follow_endpoints(struct model *model)
     model->program = old->program;
     model->intent = old->intent;
     model->login = old->login;
+    model->may_probe = old->may_probe;
     model->is_playback = old->is_playback;
     model->now = old->now;
     model->wall = model->renewed = old->wall;
@@ -442,8 +443,10 @@ void model_apply_status(struct model *model, uint64_t serial, const Etcdserverpb
     member->leader = status->leader;
     member->term = status->raftterm;
     member->index = status->raftindex;
-    member->is_at_rest =
-        member->applied == status->raftappliedindex && member->revision == status->header->revision;
+    bool has_only_ours =
+        status->raftappliedindex - member->applied <= model->own_entries - member->own_entries;
+    member->is_at_rest = has_only_ours && member->revision == status->header->revision;
+    member->own_entries = model->own_entries;
     member->applied = status->raftappliedindex;
     member->revision = status->header->revision;
     member->db_size = status->dbsize;
@@ -510,6 +513,7 @@ static void record_start(struct model *model, struct model_member *member, doubl
     if (isnan(started) || (member->start_count > 0 && fabs(started - member->starts[0]) < 1)) return;
     if (member->start_count > 0) {
         model_add_event(model, MODEL_NOTE, "%s has restarted", model_member_label(member).text);
+        member->probes = (struct probes){0};
         experience_forget(&member->experience);
     }
     memmove(&member->starts[1], &member->starts[0], (MODEL_STARTS_MAX - 1) * sizeof(member->starts[0]));
@@ -575,6 +579,7 @@ void model_apply_metrics(struct model *model, uint64_t serial, const struct scra
     struct scrape *kept = &member->scrapes[member->scrape_next];
     kept->own_reads = (double)(member->experience.asked + member->own.ranges - member->own.keyless_reads);
     kept->own_failures = (double)(member->experience.refused + member->own.refusals);
+    kept->own_entries = (double)model->own_entries;
     kept->own_sent = (double)member->own.range_bytes;
     kept->rule_delays = clients_delayed(member);
     kept->own_events = (double)member->own.events;

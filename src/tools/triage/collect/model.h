@@ -21,8 +21,10 @@
 #include "client/access.h"
 #include "tools/triage/collect/clients.h"
 #include "tools/triage/collect/experience.h"
+#include "tools/triage/collect/probes.h"
 #include "tools/triage/collect/scrape.h"
 #include "tools/triage/collect/traffic.h"
+#include "tools/triage/collect/vitals.h"
 #include "tools/triage/each.h"
 #include "tools/triage/finding.h"
 #include "tools/triage/recurrence.h"
@@ -128,8 +130,9 @@ struct model_member {
     struct model_fetch status;
     char version[24];
     uint64_t leader, term, index, applied;
-    /* `applied` and `revision` are unchanged since the previous status, so they belong together */
+    /* only our test entries were applied since the previous status, so `applied` and `revision` belong together */
     bool is_at_rest;
+    uint64_t own_entries;                        /* model.own_entries at the last status */
     int64_t revision, db_size, db_in_use, quota; /* quota 0: not reported */
     int64_t round_trip;                          /* of the last status request, in nanoseconds */
     char downgrade_to[16];                       /* "": no downgrade enabled */
@@ -187,9 +190,11 @@ struct model_member {
 
     struct model_fetch read; /* our linearizable reads */
     struct experience experience;
+    struct probes probes;
 
     /* Derived by model_derive; NAN: unknown. */
     const Cetcdpb__Report *report; /* last_report while it is current; otherwise NULL */
+    struct vital vitals[VITAL_KINDS];
     enum model_trouble trouble;
     bool is_foreign; /* belongs to another cluster and is left out of everything */
     bool is_up, is_fresh, has_metrics;
@@ -273,7 +278,9 @@ struct model {
     uint64_t generation; /* number of refreshes so far */
     /* a one-shot diagnosis: there are only a few refreshes, so no check can wait for more samples */
     bool is_glance;
-    bool is_playback; /* the model is fed from a recording, so the cluster cannot be asked */
+    bool is_playback;     /* the model is fed from a recording, so the cluster cannot be asked */
+    bool may_probe;       /* the collector may send test entries through the log (probes.h) */
+    uint64_t own_entries; /* how many of those were committed; they are left out of the cluster's load */
     /* The user's options for the diagnosis. `far` and `standby` list, with commas, the members that are meant
      * to be distant or to stay learners. The strings are borrowed, and may be NULL. */
     struct model_intent {

@@ -39,6 +39,7 @@ struct scrape {
     double apply_seconds;              /* counter: seconds spent applying entries */
     /* counters: the reads, failures and watch events that the collector itself caused; set by the model */
     double own_reads, own_failures, own_events;
+    double own_entries; /* counter: the collector's test entries; set by the model */
     double own_sent;    /* counter: the part of `sent` that went to the collector */
     double rule_delays; /* counter: calls that the operator's rules have delayed; set by the model */
     /* 1 while a defragmentation runs; counter of the seconds spent defragmenting */

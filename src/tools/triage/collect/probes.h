@@ -1,0 +1,56 @@
+/* probes: what the collector has measured at one member for the sake of its vital signs (vitals.h).
+ *
+ * A write probe is a few test entries, sent through the member one after another. They are requests to list the
+ * alarms, which every etcd since 3.4 puts into its log, and which change neither data nor revision. Each one times a
+ * write, and makes every member's disk sync. A certificate probe is a TLS handshake. */
+#ifndef TOOLS_TRIAGE_COLLECT_PROBES_H
+#define TOOLS_TRIAGE_COLLECT_PROBES_H
+
+#include "base/validity.h"
+#include "tools/triage/collect/vitals.h"
+
+#include <stddef.h>
+
+struct answer;
+
+enum {
+    PROBE_ENTRIES = 5,         /* test entries in one write probe */
+    PROBE_PERIOD_SECONDS = 60, /* between the probes of a dashboard */
+};
+
+enum probe_outcome {
+    PROBE_UNSENT,
+    PROBE_ANSWERED,
+    PROBE_FAILED,
+    PROBE_DENIED,      /* this user may not send it */
+    PROBE_MISDIRECTED, /* a load balancer has sent it to another member */
+};
+
+enum probe_port { PROBE_CLIENT_PORT, PROBE_PEER_PORT, PROBE_PORTS };
+
+/* All zeros means that nothing has been measured. Times are monotonic. */
+struct probes {
+    /* The last write probe. */
+    enum probe_outcome outcome; /* of its last entry */
+    int64_t ended_at;           /* the same */
+    size_t entries;             /* how many have ended */
+    double took[PROBE_ENTRIES]; /* seconds of those that were answered, in ascending order */
+    size_t answered;
+
+    struct probe_certificate {
+        enum probe_outcome outcome;
+        struct validity validity; /* zero if the port does not use TLS */
+    } certificates[PROBE_PORTS];
+
+    /* The last sync time that was known. It stands in while an idle member syncs nothing. */
+    struct vital sync;
+    int64_t synced_at;
+};
+
+/* Record an ANSWER_ENTRY, and an ANSWER_CLIENT_CERTIFICATE or ANSWER_PEER_CERTIFICATE. */
+void probes_apply_entry(struct model *model, const struct answer *answer);
+void probes_apply_certificate(struct model *model, const struct answer *answer);
+/* Whether the last write probe is over: all its entries have ended, or one has not been answered. */
+bool probes_have_ended(const struct probes *probes);
+
+#endif

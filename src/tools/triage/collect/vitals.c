@@ -1,0 +1,430 @@
+#include "tools/triage/collect/vitals.h"
+
+#include "base/cstring.h"
+#include "base/duration.h"
+#include "tools/triage/collect/host_report.h"
+#include "tools/triage/collect/links.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+/* How long a measurement stands: until the next probe is overdue. */
+#define MEASUREMENT_LIFETIME (2 * PROBE_PERIOD_SECONDS * SECOND)
+/* How long after a write probe its syncs may take to show in the metrics or in a relayed report. */
+#define SYNCS_SHOW_WITHIN (2 * SECOND)
+/* Seconds from which a few syncs prove a slow disk: the first bound of etcd's histogram above MODEL_FSYNC_SLOW. */
+#define SYNC_SURELY_SLOW 0.016
+
+enum {
+    SYNCS_MIN = 3,   /* fewer say nothing about a disk */
+    SYNCS_MANY = 30, /* this many place the median within its bucket */
+    /* A dashboard waits for so many scrapes before it calls a disk slow, so that one bad second does not count. */
+    SCRAPES_FOR_SLOW_DISK = 4,
+    REPORTED_SYNCS_MAX = 32,
+    REPORTED_SYNCS_WINDOW_MS = 5000,
+    LAG_HIGH = 1000, /* entries, beyond those that the cluster commits in LAG_SECONDS */
+    LAG_SECONDS = 2,
+};
+
+static struct vital unknown(enum vital_gap gap)
+{
+    return (struct vital){.state = VITAL_UNKNOWN, .gap = gap, .low = NAN, .high = NAN};
+}
+
+static struct vital between(bool is_good, enum vital_source source, double low, double high)
+{
+    return (
+        struct vital){.state = is_good ? VITAL_GOOD : VITAL_BAD, .source = source, .low = low, .high = high};
+}
+
+static struct vital measured(bool is_good, enum vital_source source, double value)
+{
+    return between(is_good, source, value, value);
+}
+
+static struct vital not_applicable(void)
+{
+    return measured(true, VITAL_NO_SOURCE, NAN);
+}
+
+/* Why nothing is known of a member that does not answer us. */
+static struct vital unreached(const struct model_member *member)
+{
+    enum model_trouble trouble = member->trouble;
+    if (member->endpoint[0] != 0 && !member->status.asked) return unknown(VITAL_GAP_PENDING);
+    bool is_login = trouble == MODEL_LOGIN || trouble == MODEL_LOGIN_REFUSED || trouble == MODEL_FORBIDDEN;
+    return unknown(is_login ? VITAL_GAP_LOGIN : VITAL_GAP_CLIENT_PORT);
+}
+
+/* Returns NULL unless the member has a current report that includes its signs. */
+static const Cetcdpb__Vitals *reported_vitals(const struct model_member *member)
+{
+    return member->report != NULL ? member->report->vitals : NULL;
+}
+
+static double report_age(const struct model *model, const struct model_member *member)
+{
+    return (double)(model->now - member->reported) / 1e9;
+}
+
+/* ---- Answer ---- */
+
+static struct vital answer_of(const struct model *model, const struct model_member *member)
+{
+    if (member->is_up) return measured(true, VITAL_FROM_STATUS, (double)member->round_trip / 1e9);
+
+    const Cetcdpb__Report *report = member->report;
+    const struct vital missing = unreached(member);
+    if (missing.gap == VITAL_GAP_PENDING && report == NULL) return missing;
+    /* A member that has stopped leaves a report behind, which stays current for some seconds. */
+    if (report != NULL && member->is_connected) {
+        bool serves =
+            report->is_serving && !report->is_stopping && report->fitness == CETCDPB__REPORT__FITNESS__FIT;
+        return measured(serves, VITAL_FROM_REPORT, NAN);
+    }
+
+    /* The fault may lie between here and the member, unless the other members miss it, too. */
+    bool is_missed = false;
+    EACH_ROW (other, model) is_missed |= link_of(model, other, member).state == LINK_CUT;
+    return is_missed && !member->is_connected ? measured(false, VITAL_FROM_STATUS, NAN) : missing;
+}
+
+/* ---- Sync time ---- */
+
+static bool is_probe_current(const struct model *model, const struct probes *probes)
+{
+    return probes->outcome != PROBE_UNSENT && model->now - probes->ended_at <= MEASUREMENT_LIFETIME;
+}
+
+/* Why no entry has been seen to reach a member's disk. `otherwise` is the reason if test entries were committed. */
+static enum vital_gap gap_without_entries(const struct model *model, enum vital_gap otherwise)
+{
+    bool is_denied = false, has_ended = false;
+    EACH_ROW (member, model) {
+        const struct probes *probes = &member->probes;
+        if (!member->is_up || member->leader == 0 || !model_member_is_voter(model, member)) continue;
+        if (!is_probe_current(model, probes) || !probes_have_ended(probes)) {
+            if (model->may_probe) return VITAL_GAP_PENDING;
+            continue;
+        }
+        if (probes->answered > 0 && model->now - probes->ended_at < SYNCS_SHOW_WITHIN)
+            return VITAL_GAP_PENDING;
+        is_denied |= probes->outcome == PROBE_DENIED;
+        has_ended |= probes->answered > 0;
+    }
+    return has_ended ? otherwise : is_denied ? VITAL_GAP_LOGIN : VITAL_GAP_NO_PROBE;
+}
+
+/* Rates the syncs of the last scrapes. Earlier ones do not count, since the disk may have changed. They only settle
+ * the doubt when a few syncs fall into the bucket that holds the limit. */
+static struct vital sync_from_metrics(const struct model *model, const struct model_member *member)
+{
+    if (!member->has_metrics) return unknown(VITAL_GAP_METRICS);
+    const struct histogram *now = &model_scrape(member, 0)->fsync,
+                           *first = &model_scrape(member, member->scrape_count - 1)->fsync;
+    double count = histogram_observed(first, now);
+    if (count < SYNCS_MIN) return unknown(VITAL_GAP_METRICS);
+
+    const struct histogram_bucket median = histogram_median_bucket(first, now);
+    bool is_slow = median.low > MODEL_FSYNC_SLOW;
+    if (!is_slow && median.high > MODEL_FSYNC_SLOW) {
+        const struct histogram *since = count >= SYNCS_MANY ? first : NULL;
+        is_slow = histogram_observed(since, now) >= SYNCS_MANY &&
+                  histogram_quantile(since, now, 0.5) > MODEL_FSYNC_SLOW;
+    }
+
+    bool is_early = !model->is_glance && member->scrape_count < SCRAPES_FOR_SLOW_DISK;
+    if (is_slow && is_early) return unknown(VITAL_GAP_PENDING);
+    return between(!is_slow, VITAL_FROM_METRICS, median.low, median.high);
+}
+
+static int compare_doubles(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static struct vital sync_from_report(const struct model_member *member)
+{
+    double took[REPORTED_SYNCS_MAX];
+    size_t count = 0;
+    EACH_LISTED (syncs, reported_vitals(member), syncs)
+        if (syncs->age <= REPORTED_SYNCS_WINDOW_MS && count < REPORTED_SYNCS_MAX)
+            took[count++] = syncs->took_us / 1e6;
+    if (count < SYNCS_MIN) return unknown(VITAL_GAP_CLIENT_PORT);
+
+    qsort(took, count, sizeof(took[0]), compare_doubles);
+    double median = took[(count - 1) / 2];
+    return measured(median <= (count >= SYNCS_MANY ? MODEL_FSYNC_SLOW : SYNC_SURELY_SLOW), VITAL_FROM_REPORT,
+                    median);
+}
+
+/* A write through a member waits for that member's sync, and a read travels the same way without one. So their
+ * difference is an upper bound. A large one proves nothing about this member, since a write waits for others, too. */
+static struct vital sync_from_probe(const struct model *model, const struct model_member *member)
+{
+    const struct probes *probes = &member->probes;
+    if (member->has_metrics || !is_probe_current(model, probes) || probes->answered < SYNCS_MIN)
+        return unknown(VITAL_GAP_METRICS);
+
+    double travel = fmax(0, experience_quickest(&member->experience));
+    double bound = fmax(probes->took[0] - travel, 0.001);
+    return bound <= SYNC_SURELY_SLOW ? between(true, VITAL_FROM_PROBE, 0, bound) : unknown(VITAL_GAP_METRICS);
+}
+
+static bool syncs_nothing(const struct model_member *member)
+{
+    const char *setting = model_setting(member, "unsafe-no-fsync");
+    return setting != NULL && strcmp(setting, "true") == 0;
+}
+
+static struct vital sync_of(const struct model *model, struct model_member *member)
+{
+    struct probes *probes = &member->probes;
+    if (member->disk_hangs) return between(false, VITAL_FROM_REPORT, model_log_wait(member), INFINITY);
+    if (syncs_nothing(member)) return not_applicable();
+
+    struct vital sync = sync_from_metrics(model, member);
+    if (sync.gap == VITAL_GAP_PENDING) return sync;
+    if (sync.state == VITAL_UNKNOWN && !member->has_metrics) sync = sync_from_report(member);
+    if (sync.state != VITAL_UNKNOWN) {
+        probes->sync = sync;
+        probes->synced_at = model->now;
+        return sync;
+    }
+
+    if (!member->is_up && reported_vitals(member) == NULL) return unreached(member);
+    if (probes->synced_at != 0 && model->now - probes->synced_at <= MEASUREMENT_LIFETIME) return probes->sync;
+    sync = sync_from_probe(model, member);
+    if (sync.state != VITAL_UNKNOWN) return sync;
+
+    /* An etcd with --unsafe-no-fsync stores entries without a sync. */
+    bool stores_without_sync = member->has_metrics && probes->answered == PROBE_ENTRIES &&
+                               model_scrape(member, 0)->at > probes->ended_at &&
+                               model_scrape(member, 0)->fsync.size > 0 &&
+                               histogram_observed(NULL, &model_scrape(member, 0)->fsync) == 0;
+    if (stores_without_sync) return not_applicable();
+    return unknown(gap_without_entries(model, member->is_up ? VITAL_GAP_METRICS : VITAL_GAP_CLIENT_PORT));
+}
+
+/* ---- Write time ---- */
+
+/* Needs the member's sync sign. */
+static struct vital write_of(const struct model *model, const struct model_member *member)
+{
+    const struct experience *experience = &member->experience;
+    const struct probes *probes = &member->probes;
+    if (member->is_up && member->leader == 0) return measured(false, VITAL_FROM_STATUS, NAN);
+    if (member->is_up && experience->writes_are_stuck) return measured(false, VITAL_FROM_METRICS, NAN);
+
+    if (member->is_up && is_probe_current(model, probes)) {
+        if (probes->outcome == PROBE_FAILED) return measured(false, VITAL_FROM_PROBE, NAN);
+        if (probes->answered >= SYNCS_MIN) {
+            double median = probes->took[(probes->answered - 1) / 2];
+            /* The way from here is no part of the write, but no estimate of it may leave less than nothing. */
+            double inside = fmax(median - experience->distance.path, median / 10);
+            return measured(median <= experience_limit(experience, EXPERIENCE_READ), VITAL_FROM_PROBE,
+                            inside);
+        }
+        if (model->may_probe && !probes_have_ended(probes)) return unknown(VITAL_GAP_PENDING);
+    }
+
+    /* Without a time of our own, it must do that the member stores what others write. */
+    const struct vital *sync = &member->vitals[VITAL_SYNC];
+    if (sync->state == VITAL_UNKNOWN) return unknown(sync->gap);
+    if (sync->source != VITAL_NO_SOURCE)
+        return measured(!member->disk_hangs && !experience->writes_are_slow, sync->source, NAN);
+    if (member->proposal_rate > 0) return measured(!experience->writes_are_slow, VITAL_FROM_METRICS, NAN);
+
+    /* It makes no syncs, so only its index shows that it stores entries. */
+    bool has_entries =
+        member->vitals[VITAL_LAG].low == 0 && (model->own_entries > 0 || model->proposal_rate > 0);
+    if (!member->is_up && has_entries) return measured(true, VITAL_FROM_REPORT, NAN);
+    return unknown(gap_without_entries(model, VITAL_GAP_CLIENT_PORT));
+}
+
+/* ---- Lag, links and space ---- */
+
+static struct vital lag_of(const struct model *model, const struct model_member *member)
+{
+    double newest = NAN, rate = fmax(0, model->proposal_rate);
+    EACH_ROW (other, model)
+        if (other->is_up) newest = fmax(newest, (double)other->index);
+    double limit = LAG_HIGH + LAG_SECONDS * rate;
+
+    if (member->is_up) {
+        double lag = isnan(member->lag) ? fmax(0, newest - (double)member->applied) : member->lag;
+        return measured(lag <= limit, VITAL_FROM_STATUS, lag);
+    }
+    if (member->report == NULL || member->report->stored_index == 0 || isnan(newest))
+        return unreached(member);
+
+    /* The index was read up to a second before the report was made, and entries have been committed since. */
+    double most = fmax(0, newest - (double)member->report->stored_index);
+    double since = rate * (report_age(model, member) + 1) + (double)(PROBE_ENTRIES * model->member_count);
+    double least = fmax(0, most - since);
+    return between(least <= limit, VITAL_FROM_REPORT, least, most);
+}
+
+/* Whether the metrics of an original etcd show a connection, even if it is too early to judge its traffic. */
+static bool is_connected_to(const struct model_member *member, const struct model_member *other)
+{
+    const struct scrape_peer *peer =
+        member->has_metrics ? scrape_peer(model_scrape(member, 0), other->id) : NULL;
+    return peer != NULL && peer->active > 0;
+}
+
+static struct vital links_of(const struct model *model, const struct model_member *member)
+{
+    double slowest = NAN;
+    bool is_good = true, is_known = true;
+    if (model->voters == 1 && model->member_list.answered != 0) return not_applicable();
+
+    EACH_ROW (other, model) {
+        if (other == member || !model_member_is_voter(model, other)) continue;
+        const struct link link = link_of(model, member, other);
+        slowest = fmax(slowest, link.round_trip);
+        if (link.state == LINK_UNKNOWN)
+            is_known &= is_connected_to(member, other);
+        else
+            is_good &= link.state == LINK_WHOLE;
+    }
+
+    bool tells = member->report != NULL || member->has_metrics;
+    if (tells && (is_known || !is_good))
+        return measured(is_good, member->report != NULL ? VITAL_FROM_REPORT : VITAL_FROM_METRICS, slowest);
+    if (!member->is_up) return unreached(member);
+    if (tells || !member->metrics.asked) return unknown(VITAL_GAP_PENDING);
+
+    /* A linearizable read has travelled from the member to the leader, and from there to a majority. */
+    bool reaches_majority =
+        model_is_fresh(model, &member->read) || member->vitals[VITAL_WRITE].state == VITAL_GOOD;
+    return reaches_majority ? measured(true, VITAL_FROM_PROBE, NAN) : unknown(VITAL_GAP_METRICS);
+}
+
+static bool has_space_alarm(const struct model *model, const struct model_member *member)
+{
+    EACH_OF (alarm, model->alarms, model->alarm_count)
+        if (alarm->kind == ETCDSERVERPB__ALARM_TYPE__NOSPACE && alarm->member == member->id) return true;
+    return false;
+}
+
+/* Where the quota is not reported or is switched off, only the alarm tells. */
+static struct vital space_of(const struct model *model, const struct model_member *member)
+{
+    const Cetcdpb__Vitals *reported = reported_vitals(member);
+    double used = member->quota_used;
+    if (!member->is_up) {
+        const char *setting = model_setting(member, "quota-backend-bytes");
+        if (reported == NULL || setting == NULL) return unreached(member);
+        double quota = strtod(setting, NULL);
+        used = quota > 0 ? (double)reported->database_size / quota : NAN;
+    }
+
+    bool is_short = used >= MODEL_QUOTA_HIGH || has_space_alarm(model, member);
+    return measured(!is_short, member->is_up ? VITAL_FROM_STATUS : VITAL_FROM_REPORT, used);
+}
+
+/* ---- Certificates ---- */
+
+static struct vital certificate(const struct model *model, enum vital_source source, double begins,
+                                double ends)
+{
+    double now = (double)model->wall / 1e9;
+    if (ends == 0) return not_applicable();
+    return measured(validity_urgency_of(begins, ends, now) == VALIDITY_FRESH, source, ends - now);
+}
+
+static struct vital reported_certificate(const struct model *model, const Cetcdpb__Validity *validity)
+{
+    if (validity == NULL) return not_applicable();
+    return certificate(model, VITAL_FROM_REPORT, (double)validity->begins, (double)validity->ends);
+}
+
+static struct vital shown_certificate(const struct model *model, struct validity validity)
+{
+    return certificate(model, VITAL_FROM_HANDSHAKE, (double)validity.begins, (double)validity.ends);
+}
+
+/* Returns the member's certificate file of this role that ends first, if the member runs on this host. */
+static struct vital certificate_file(const struct model *model, const struct model_member *member,
+                                     enum certificate_role role, struct vital otherwise)
+{
+    const struct model_certificate *first = NULL;
+    if (model->host == NULL) return otherwise;
+    EACH_OF (file, model->host->certificates, model->host->certificate_count) {
+        if (file->member != member->serial || file->role != role || file->ends == 0) continue;
+        if (first == NULL || file->ends < first->ends) first = file;
+    }
+    return first == NULL ? otherwise
+                         : certificate(model, VITAL_FROM_HOST, (double)first->begins, (double)first->ends);
+}
+
+static bool is_plain(const char *url)
+{
+    return string_starts_with(url, "http://") || string_starts_with(url, "unix:");
+}
+
+static struct vital client_certificate_of(const struct model *model, const struct model_member *member)
+{
+    const struct probe_certificate *probe = &member->probes.certificates[PROBE_CLIENT_PORT];
+    const struct scrape *scrape = model_scrape(member, 0);
+    const Cetcdpb__Vitals *reported = reported_vitals(member);
+    bool has_page_of_port = member->has_metrics && member->metrics_endpoint[0] == 0;
+
+    if (has_page_of_port && !isnan(scrape->certificate_ends))
+        return certificate(model, VITAL_FROM_HANDSHAKE, scrape->certificate_begins, scrape->certificate_ends);
+    if (reported != NULL) return reported_certificate(model, reported->client_certificate);
+    if (probe->outcome == PROBE_ANSWERED) return shown_certificate(model, probe->validity);
+    if (is_plain(member->client_url) || (has_page_of_port && member->client_url[0] == 0))
+        return not_applicable();
+
+    bool is_pending = probe->outcome == PROBE_UNSENT && member->endpoint[0] != 0 && !model->is_playback;
+    return certificate_file(model, member, CERTIFICATE_OF_SERVER,
+                            unknown(is_pending ? VITAL_GAP_PENDING : VITAL_GAP_CLIENT_PORT));
+}
+
+static struct vital peer_certificate_of(const struct model *model, const struct model_member *member)
+{
+    const struct probe_certificate *probe = &member->probes.certificates[PROBE_PEER_PORT];
+    const Cetcdpb__Vitals *reported = reported_vitals(member);
+    if (is_plain(member->peer_url)) return not_applicable();
+    if (reported != NULL) return reported_certificate(model, reported->peer_certificate);
+    if (probe->outcome == PROBE_ANSWERED) return shown_certificate(model, probe->validity);
+
+    /* The metrics of cetcd tell whether any of its certificates is overdue, but not what that one is for. */
+    if (member->has_metrics && !model_member_is_original(member)) {
+        bool is_overdue = model_scrape(member, 0)->file_days < VALIDITY_OVERDUE_DAYS;
+        bool is_for_clients = member->vitals[VITAL_CLIENT_CERTIFICATE].state == VITAL_BAD;
+        return is_overdue && is_for_clients ? unknown(VITAL_GAP_PEER_PORT)
+                                            : measured(!is_overdue, VITAL_FROM_METRICS, NAN);
+    }
+
+    bool is_pending = probe->outcome == PROBE_UNSENT && member->listed && !model->is_playback;
+    bool has_no_peers = model->member_list.answered != 0 && model->member_count == 1;
+    if (is_pending) return unknown(VITAL_GAP_PENDING);
+    return certificate_file(model, member, CERTIFICATE_OF_PEER,
+                            has_no_peers ? not_applicable() : unknown(VITAL_GAP_PEER_PORT));
+}
+
+void vitals_derive(struct model *model)
+{
+    EACH_ROW (member, model) {
+        struct vital *vitals = member->vitals;
+        vitals[VITAL_ANSWER] = answer_of(model, member);
+        vitals[VITAL_LAG] = lag_of(model, member);
+        vitals[VITAL_SYNC] = sync_of(model, member);
+        vitals[VITAL_WRITE] = write_of(model, member);
+        vitals[VITAL_LINKS] = links_of(model, member);
+        vitals[VITAL_SPACE] = space_of(model, member);
+        vitals[VITAL_CLIENT_CERTIFICATE] = client_certificate_of(model, member);
+        vitals[VITAL_PEER_CERTIFICATE] = peer_certificate_of(model, member);
+    }
+}
+
+bool vitals_are_pending(const struct model *model)
+{
+    EACH_ROW (member, model)
+        EACH_OF (vital, member->vitals, VITAL_KINDS)
+            if (vital->gap == VITAL_GAP_PENDING && model_member_is_voter(model, member)) return true;
+    return false;
+}
