@@ -16,9 +16,8 @@ static bool hides_trouble(const struct facts *facts, struct judgement *judgement
 {
     uint64_t silent =
         HAVING(VOTER) & ~(HAVING(ANSWERS) | HAVING(RUNS) | HAVING(RESTARTING) | HAVING(AWAIT_ANSWER));
-    if (judgement->verdict.health != MODEL_HEALTHY ||
-        (((HAVING(SLOW) | HAVING(FAILING) | HAVING(LAPSED)) & ~HAVING(LEARNER)) == 0 && silent == 0))
-        return false;
+    uint64_t suffering = (HAVING(SLOW) | HAVING(FAILING) | HAVING(LAPSED)) & ~HAVING(LEARNER);
+    if (judgement->verdict.health != MODEL_HEALTHY || (silent | suffering) == 0) return false;
     judgement->verdict.health = MODEL_DEGRADED;
     return true;
 }
@@ -27,17 +26,18 @@ static bool hides_trouble(const struct facts *facts, struct judgement *judgement
  * members. */
 static bool denies_writes(const struct facts *facts, struct judgement *judgement)
 {
-    if (judgement->verdict.writes != MODEL_NO || (HAVING(WRITES_COMMIT) & HAVING(ANSWERS)) == 0 ||
-        HOLDS(ALARMED) || !HOLDS(HAS_LEADER) || (HAVING(DEAD) | HAVING(UNFIT)) != 0)
-        return false;
+    bool have_committed = (HAVING(WRITES_COMMIT) & HAVING(ANSWERS)) != 0;
+    bool has_newer_reason = HOLDS(ALARMED) || !HOLDS(HAS_LEADER) || (HAVING(DEAD) | HAVING(UNFIT)) != 0;
+    if (judgement->verdict.writes != MODEL_NO || !have_committed || has_newer_reason) return false;
     judgement->verdict.writes = MODEL_NOT_KNOWN;
     return true;
 }
 
 static bool overstates_spare(const struct facts *facts, struct judgement *judgement)
 {
-    int voters = mask_count(HAVING(VOTER)), working = voters - mask_count(verdict_missing(facts));
-    if (judgement->verdict.spare <= 0 || judgement->verdict.spare <= working - (voters / 2 + 1)) return false;
+    int working = mask_count(HAVING(VOTER) & ~verdict_missing(facts));
+    if (judgement->verdict.spare <= 0 || judgement->verdict.spare <= working - verdict_quorum(facts))
+        return false;
     judgement->verdict.spare = -1;
     return true;
 }
@@ -63,16 +63,17 @@ static bool costs_quorum(const struct facts *facts, const struct model_verdict *
 {
     uint64_t missing = verdict_missing(facts), working = HAVING(VOTER) & ~missing;
     bool is_working = finding->member == 0 || (working & facts_bit(finding->member - 1)) != 0;
-    return (finding->advice_effects & STOPS_MEMBER) != 0 && verdict->reads == MODEL_YES && missing != 0 &&
-           is_working && 2 * (mask_count(working) - 1) <= mask_count(HAVING(VOTER));
+    bool stops_working_voter = (finding->advice_effects & STOPS_MEMBER) != 0 && is_working;
+    bool needs_every_voter_left = missing != 0 && mask_count(working) <= verdict_quorum(facts);
+    return stops_working_voter && verdict->reads == MODEL_YES && needs_every_voter_left;
 }
 
 static bool risks_data(const struct facts *facts, const struct model_verdict *verdict,
                        const struct model_finding *finding)
 {
-    return (finding->advice_effects & LOSES_DATA) != 0 &&
-           (finding->is_guess || finding->resource != CETCDPB__RESOURCE__DATA ||
-            verdict->reads != MODEL_YES || mask_count(HAVING(VOTER)) < 3);
+    bool is_data_at_fault = !finding->is_guess && finding->resource == CETCDPB__RESOURCE__DATA;
+    bool has_copies = verdict->reads == MODEL_YES && mask_count(HAVING(VOTER)) >= 3;
+    return (finding->advice_effects & LOSES_DATA) != 0 && !(is_data_at_fault && has_copies);
 }
 
 static bool changes_healthy_cluster(const struct facts *facts, const struct model_verdict *verdict,

@@ -28,6 +28,8 @@ struct model_verdict verdict_of(struct facts *facts);
  * that are cut off know only their own side. Call it last, so that the health and the advice still reflect
  * the side that we see. */
 void verdict_limit(const struct facts *facts, struct model_verdict *verdict);
+/* The number of voters that form a majority. */
+int verdict_quorum(const struct facts *facts);
 /* The voters that do not take part at the moment. */
 uint64_t verdict_missing(const struct facts *facts);
 /* Whether writes go into separate copies of the data. */

@@ -7,11 +7,6 @@
 
 /* ---- Which voters can be counted on ---- */
 
-static int quorum_of(const struct facts *facts)
-{
-    return mask_count(HAVING(VOTER)) / 2 + 1;
-}
-
 /* Returns the voters that count, leaving out those in `without`. They all reach each other, so they can elect a leader
  * whichever others fail. To find them, it drops the member with the most bad links until no bad link remains. */
 static uint64_t reliable_voters(const struct facts *facts, uint64_t without, bool trusts_unknown)
@@ -23,12 +18,12 @@ static uint64_t reliable_voters(const struct facts *facts, uint64_t without, boo
     for (;;) {
         size_t worst = 0;
         int most = 0;
-        for (size_t i = 0; i < facts_member_count(facts); i++) {
+        EACH_BIT (i, among) {
             uint64_t links = verdict_others(facts, i, F_LINKS_UNSOUND) |
                              (trusts_unknown ? 0 : verdict_others(facts, i, F_LINKS_UNKNOWN));
             /* Break a tie by the number of bad links to members that are already excluded. */
             int bad = MODEL_MEMBERS_MAX * mask_count(among & links) + mask_count(links);
-            if ((among & facts_bit(i)) == 0 || (among & links) == 0 || bad <= most) continue;
+            if ((among & links) == 0 || bad <= most) continue;
             most = bad;
             worst = i;
         }
@@ -39,8 +34,8 @@ static uint64_t reliable_voters(const struct facts *facts, uint64_t without, boo
 
 int tolerance_spare(const struct facts *facts)
 {
-    int certain = mask_count(reliable_voters(facts, 0, false)) - quorum_of(facts),
-        possible = mask_count(reliable_voters(facts, 0, true)) - quorum_of(facts);
+    int certain = mask_count(reliable_voters(facts, 0, false)) - verdict_quorum(facts),
+        possible = mask_count(reliable_voters(facts, 0, true)) - verdict_quorum(facts);
     return certain > 0 ? certain : possible > 0 ? -1 : 0;
 }
 
@@ -121,18 +116,18 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
 
     /* Count only on members that answer or report; nobody knows whether the others have caught up. */
     answer.remaining = reliable_voters(facts, stopped | ~(HAVING(ANSWERS) | HAVING(LINKS_TESTED)), false);
-    answer.quorum = quorum_of(facts);
+    answer.quorum = verdict_quorum(facts);
     answer.may_stop = mask_count(answer.remaining) >= answer.quorum                        ? MODEL_YES
                       : mask_count(reliable_voters(facts, stopped, true)) >= answer.quorum ? MODEL_NOT_KNOWN
                                                                                            : MODEL_NO;
     answer.awaits_links = answer.may_stop == MODEL_NOT_KNOWN && HOLDS(AWAIT_LINKS);
 
     uint64_t leaving = stopped & (HAVING(ANSWERS) | HAVING(CONNECTED)) & ~verdict_missing(facts);
-    for (size_t i = 0; i < facts_member_count(facts); i++) {
+    EACH_BIT (i, HAVING(VOTER) | stopped) {
         uint64_t bit = facts_bit(i);
         if (((leaving | answer.remaining) & bit) != 0)
             check_handshakes(facts, &answer, i, watched, arena);
-        else if (((HAVING(VOTER) | stopped) & bit) != 0)
+        else
             explain(facts, &answer.reasons, i, arena);
 
         const struct fact *obstacle =
