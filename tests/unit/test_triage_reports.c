@@ -780,7 +780,8 @@ static void a_client_is_named_only_for_what_it_does(void **state)
 {
     (void)state;
     struct arena *arena = arena_new();
-    assert_has(report_on_receiver(new_cluster(), API_METHOD_WATCH, 15, arena), "nothing is wrong");
+    assert_has(report_on_receiver(new_cluster(), API_METHOD_WATCH, 15, arena), "HEALTHY ");
+    assert_null(strchr(report_on_receiver(new_cluster(), API_METHOD_WATCH, 15, arena), '[')); /* no finding */
 
     struct model *model = new_cluster();
     told[0].grants = 1000;

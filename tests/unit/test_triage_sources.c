@@ -191,10 +191,10 @@ static bool timeline_goes_on(const struct story *story)
 /* Returns the seconds after which the finding says that it ends, rounded up. */
 static int stated_end(const struct model_finding *finding)
 {
-    const char *at = strstr(finding->check, "ends in about ");
+    const char *at = strstr(finding->check, "for another ");
     if (at == NULL) return -1;
     char *unit;
-    long number = strtol(at + strlen("ends in about "), &unit, 10);
+    long number = strtol(at + strlen("for another "), &unit, 10);
     return (int)(*unit == 'm' ? 60 * (number + 1) : number + 1);
 }
 

@@ -86,6 +86,9 @@ struct list_type {
     void (*draw_figure)(const struct list *list, struct canvas *canvas, struct panel area);
     /* Optional: the most rows that those charts can use at this width. The table or the pane gets the others. */
     int (*measure_figure)(const struct list *list, int width);
+    /* Optional: a panel above the table, and its height. On a low screen it gives way to the rows and their pane. */
+    void (*draw_summary)(const struct list *list, struct canvas *canvas, struct panel area);
+    int (*measure_summary)(const struct list *list, int width);
 };
 
 enum { LIST_NOTES_MAX = 8 };
@@ -132,7 +135,7 @@ struct list {
         bool has_content;
     } widths[TABLE_COLUMNS_MAX]; /* they only grow while the list is shown, so that columns do not jump */
     struct table_layout table;
-    struct panel figure;
+    struct panel summary, figure;
     struct frame frame;
     struct pane pane;
 };

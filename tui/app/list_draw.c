@@ -235,6 +235,15 @@ static void layout_table(struct list *list, struct panel body)
     place_columns(list, inside);
 }
 
+static int summary_height(const struct list *list, struct panel body)
+{
+    enum { ROWS_AND_PANE_LEAST = 13, EMPTY_TABLE_LEAST = 5 };
+    const struct list_type *type = list->view.type->list;
+    int height = type->measure_summary != NULL ? type->measure_summary(list, body.width) : 0;
+    int needed_below = list->row_count > 0 ? ROWS_AND_PANE_LEAST : EMPTY_TABLE_LEAST;
+    return height + needed_below <= body.height ? height : 0;
+}
+
 void list_layout(struct view *view, const struct model *model, int width, int height)
 {
     struct list *list = (struct list *)view;
@@ -247,6 +256,7 @@ void list_layout(struct view *view, const struct model *model, int width, int he
         memset(list->widths, 0, sizeof(list->widths));
     describe(list);
 
+    list->summary = panel_cut_rows(&body, summary_height(list, body));
     list->figure = panel_cut_rows(&body, MIN(list->figure_height, body.height / 2));
     if (list->column_count == 0)
         layout_page(list, body);
@@ -350,5 +360,6 @@ void list_draw(const struct view *view, const struct model *model, struct canvas
         draw_no_rows(list, canvas, panel_cut_rows(&rest, 1));
     write_notes(list, canvas, rest);
     pane_draw(&list->pane, canvas);
+    if (list->summary.height > 0) view->type->list->draw_summary(list, canvas, list->summary);
     if (list->figure.height > PANEL_FRAME) view->type->list->draw_figure(list, canvas, list->figure);
 }

@@ -125,6 +125,13 @@ static void write_facts(struct canvas *canvas, struct panel *area, const struct 
     write_fact(canvas, area, "space", "%s of the quota is used", units_percent(used).text);
 }
 
+static const char *words_without_findings(const struct model_verdict *verdict)
+{
+    if (verdict->health == MODEL_HEALTHY) return "all is well";
+    if (verdict->health == MODEL_DEGRADED) return "a vital sign is out of line; 2 shows it";
+    return verdict->lacks_only_vitals ? "none; 2 shows what is not measured" : "none so far";
+}
+
 void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct model *model)
 {
     struct panel area = panel_inside(panel);
@@ -135,7 +142,7 @@ void panel_draw_findings(struct canvas *canvas, struct panel panel, const struct
     if (count == 0) {
         bool is_well = model->verdict.health == MODEL_HEALTHY;
         canvas_put(canvas, area.x, panel_cut_rows(&area, 1).y, area.width, is_well ? STYLE_GOOD : STYLE_DIM,
-                   bytes_from_string(is_well ? "all is well" : "none so far"));
+                   bytes_from_string(words_without_findings(&model->verdict)));
         if (model->voters_up > 0) write_facts(canvas, &area, model);
         return;
     }

@@ -1,6 +1,7 @@
-/* The triage view lists the findings, one for each cause, the worst first. The pane says what is wrong and
- * what to do, and then gives the evidence. */
+/* The triage view shows the vital signs, and lists the findings, one for each cause, the worst first. The pane says
+ * what is wrong and what to do, and then gives the evidence. */
 #include "tools/triage/report/report.h"
+#include "tools/triage/report/vitals_table.h"
 #include "tui/views/member_rows.h"
 #include "tui/views/panels.h"
 #include "tui/views/triage_checks.h"
@@ -18,8 +19,8 @@ static const struct column columns[] = {
 /* A member that does not answer is itself a finding, so it does not make this list incomplete. */
 static struct completeness completeness(const struct model *model)
 {
-    if (model->finding_count == 0 && model->verdict.health != MODEL_HEALTHY)
-        return completeness_reading(0, "the members' answers");
+    bool has_verdict = model->verdict.health != MODEL_UNKNOWN || model->verdict.lacks_only_vitals;
+    if (model->finding_count == 0 && !has_verdict) return completeness_reading(0, "the members' answers");
     if (model->finding_count == MODEL_FINDINGS_MAX)
         return completeness_stopped(NULL, "only the %d most severe findings", MODEL_FINDINGS_MAX);
     if (model->access.kind == ACCESS_BY_ROLES)
@@ -29,6 +30,11 @@ static struct completeness completeness(const struct model *model)
 
 static void note_blind_spots(struct list *list, const struct model *model)
 {
+    struct buf remark = {0};
+    report_vitals_remark(model, &remark);
+    if (remark.size > 0) list_note(list, STYLE_NORMAL, "%s", buf_string(&remark));
+    buf_deinit(&remark);
+
     struct buf delay = {0};
     report_own_delay(model, &delay);
     if (delay.size > 0) list_note(list, STYLE_DIM, "%s", buf_string(&delay));
@@ -45,6 +51,7 @@ static struct completeness fill(struct list *list, const struct model *model)
         list_add(list, (struct row){id, finding, .name = bytes_from_string(finding->text),
                                     .more = bytes_from_string(finding->cause)});
     }
+    if (!model_sees_no_fault(&model->verdict)) list->none = "no finding fits";
     note_blind_spots(list, model);
     if (state.state == COMPLETENESS_READING) return state;
 
@@ -96,6 +103,29 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     triage_checks_describe(model, pane);
 }
 
+static int measure_vitals(const struct list *list, int width)
+{
+    struct panel inside = panel_inside((struct panel){.width = width});
+    return vitals_table_of(list->model, inside.width, list->arena).line_count + PANEL_FRAME;
+}
+
+static void draw_vitals(const struct list *list, struct canvas *canvas, struct panel area)
+{
+    static const enum style styles[] = {
+        [VITAL_UNKNOWN] = STYLE_DIM, [VITAL_GOOD] = STYLE_NORMAL, [VITAL_BAD] = STYLE_WARNING};
+    struct panel inside = panel_inside(area);
+    const struct vitals_table table = vitals_table_of(list->model, inside.width, list->arena);
+    panel_draw(canvas, area, STYLE_TITLE, "vital signs");
+    EACH_OF (sign, table.cells, table.cell_count) {
+        struct bytes text = bytes_from_string(sign->text);
+        int room = inside.width - sign->column;
+        /* A number that is cut off would be misread. */
+        if (sign->column > 0 && canvas_measure(text) > room) continue;
+        canvas_put(canvas, inside.x + sign->column, inside.y + sign->line, room,
+                   sign->line == 0 ? STYLE_HEADING : styles[sign->state], text);
+    }
+}
+
 static const enum panel_chart charts[] = {CHART_READS, CHART_WRITES, CHART_REQUESTS, CHART_FSYNC,
                                           CHART_LAG,   CHART_CPU,    CHARTS};
 
@@ -123,6 +153,8 @@ static const struct list_type findings_list = {
     .describe = describe,
     .draw_figure = draw_figure,
     .measure_figure = measure_figure,
+    .draw_summary = draw_vitals,
+    .measure_summary = measure_vitals,
 };
 
 /* ---- Actions ---- */
@@ -225,7 +257,8 @@ static const struct binding bindings[] = {
 const struct view_type view_triage = {
     .name = "triage",
     .help = "what is wrong, and what to do",
-    .legend = "red\ta critical finding\n"
+    .legend = "<, ?\ta vital sign that is out of line, or was not measured\n"
+              "red\ta critical finding\n"
               "yellow\ta warning; other findings are notes\n"
               "likely, maybe\tthe cause that the facts point to, or candidates if they do not decide\n"
               "done when\thow to see that the advice has worked\n",

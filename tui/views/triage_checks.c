@@ -170,7 +170,6 @@ void triage_checks_note(struct list *list)
     const struct model *model = list->model;
     if (has_certificates(model))
         note(list, "certificates on this host", certificates_matter(model), "none in use ends soon");
-    note(list, "who reaches whom", links_matter(model), "every member answers, and no link is lost");
     note(list, "who causes the load", load_matters(model), "no finding points to it");
 }
 

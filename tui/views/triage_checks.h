@@ -8,7 +8,7 @@
 
 /* Adds to the pane each of the three checks that is relevant, because of a finding or a visible fault. */
 void triage_checks_describe(const struct model *model, struct pane *pane);
-/* Adds a one-line note to the list for each check, which says whether it is worth a look. */
+/* Adds a one-line note to the list for each check that the vital signs do not cover, which says whether it is worth a look. */
 void triage_checks_note(struct list *list);
 
 #endif

@@ -4,6 +4,7 @@
 #define TOOLS_TRIAGE_FINDING_H
 
 #include "base/buf.h"
+#include "tools/triage/collect/vitals.h"
 #include "tools/triage/error_signatures.h"
 
 #include <stddef.h>
@@ -17,8 +18,8 @@ enum {
 };
 
 enum model_health {
-    MODEL_UNKNOWN,  /* no member could be asked */
-    MODEL_HEALTHY,  /* works, and nothing needs attention */
+    MODEL_UNKNOWN,  /* no member could be asked, or no fault was seen but a vital sign is missing */
+    MODEL_HEALTHY,  /* every vital sign is measured and good, and nothing needs attention */
     MODEL_DEGRADED, /* works, but something is wrong */
     MODEL_CRITICAL, /* writes are refused or blocked, or go into separate copies of the data */
 };
@@ -30,8 +31,17 @@ struct model_verdict {
     enum model_health health;
     enum model_answer writes, reads; /* whether clients can write, and make linearizable reads */
     int spare;                       /* how many more voters may fail in the worst case; negative: unknown */
-    const char *why;                 /* why the health is MODEL_UNKNOWN, in a few words; otherwise "" */
+    /* why the health is MODEL_UNKNOWN, in a few words; otherwise "". It lives as long as the facts. */
+    const char *why;
+    bool lacks_only_vitals; /* the health is MODEL_UNKNOWN only because a vital sign is missing */
+    enum vital_gap gap;     /* the foremost reason for which a voter's vital sign is missing, at any health */
 };
+
+/* Whether the cluster is healthy as far as it could be measured. */
+static inline bool model_sees_no_fault(const struct model_verdict *verdict)
+{
+    return verdict->health == MODEL_HEALTHY || verdict->lacks_only_vitals;
+}
 
 enum model_severity { MODEL_NOTE, MODEL_WARNING, MODEL_ALERT };
 

@@ -132,6 +132,7 @@ gather_fn gather_disk, gather_data;                  /* storage.c: disks, space,
 gather_fn gather_experience, gather_shared_slowness; /* calls.c: latency and failures of calls */
 gather_fn gather_member_load, gather_client_load;    /* load.c: the load that clients cause */
 gather_fn gather_rules;                              /* blame.c: the operator's rules */
+gather_fn gather_vital_signs;                        /* vital_signs.c: whether all was measured and good */
 gather_fn gather_survey, gather_host;                /* host.c: the members on this host */
 
 #endif

@@ -292,15 +292,15 @@ static bool are_alike(const struct match *a, const struct match *b)
 void judge_say_end(struct model_finding *finding, double lasts)
 {
     if (!(lasts > 0) || finding->severity == MODEL_NOTE) return;
-    snprintf(finding->check, sizeof(finding->check),
-             "if it does not happen again, this finding ends in about %s",
-             units_age((int64_t)(ceil(fmin(lasts, 1e9)) * 1e9)).text);
+    struct unit_text wait = units_age((int64_t)(ceil(fmin(lasts, 1e9)) * 1e9));
+    snprintf(finding->check, sizeof(finding->check), "the fault stays away for another %s", wait.text);
 
     /* Insert the line as the second piece of evidence, so that the short report shows it. */
     size_t at = finding->evidence_count > 0, count = MIN(finding->evidence_count + 1, MODEL_EVIDENCE_MAX);
     memmove(finding->evidence[at + 1], finding->evidence[at],
             (count - at - 1) * sizeof(finding->evidence[0]));
-    memcpy(finding->evidence[at], finding->check, sizeof(finding->check));
+    snprintf(finding->evidence[at], sizeof(finding->evidence[at]),
+             "if it does not happen again, this finding ends in about %s", wait.text);
     finding->evidence_count = count;
 }
 
@@ -379,6 +379,7 @@ void judge(struct facts *facts, struct judgement *judgement)
     write_findings(&state, judgement);
     conclude(&state, judgement);
     judgement->broken = invariants_enforce(facts, judgement);
+    verdict_require_vitals(facts, &judgement->verdict);
     verdict_limit(facts, &judgement->verdict);
     free(state.matches);
 }

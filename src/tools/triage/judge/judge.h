@@ -6,6 +6,7 @@
  *                      matches are ranked by judge_compare, and then by how close they are to a root cause.
  *   3. finding_text.c  writes each match as a finding, and fits its advice and command to the state of the cluster.
  *   4. invariants.c    checks the verdict and the findings against the facts.
+ *   5. verdict.c       withdraws what was not measured: HEALTHY needs every vital sign (collect/vitals.h).
  */
 #ifndef TOOLS_TRIAGE_JUDGE_JUDGE_H
 #define TOOLS_TRIAGE_JUDGE_JUDGE_H

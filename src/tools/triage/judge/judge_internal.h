@@ -28,6 +28,9 @@ struct model_verdict verdict_of(struct facts *facts);
  * that are cut off know only their own side. Call it last, so that the health and the advice still reflect
  * the side that we see. */
 void verdict_limit(const struct facts *facts, struct model_verdict *verdict);
+/* Leaves a cluster HEALTHY only if every vital sign of every voter is good. A bad sign makes it DEGRADED even without a
+ * finding, and a missing one UNKNOWN. Call it once the findings have had their effect on the health. */
+void verdict_require_vitals(const struct facts *facts, struct model_verdict *verdict);
 /* The number of voters that form a majority. */
 int verdict_quorum(const struct facts *facts);
 /* The voters that do not take part at the moment. */

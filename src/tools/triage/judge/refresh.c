@@ -99,7 +99,11 @@ static struct model_finding *finding_of(struct model *model, const struct model_
     snprintf(finding->text, sizeof(finding->text), "now and then, %.*s", MODEL_TEXT - 16,
              episode->finding.text);
     judge_say_end(finding, lasts);
-    if (model->verdict.health == MODEL_HEALTHY) model->verdict.health = MODEL_DEGRADED;
+    if (model_sees_no_fault(&model->verdict)) {
+        model->verdict.health = MODEL_DEGRADED;
+        model->verdict.lacks_only_vitals = false;
+        model->verdict.why = "";
+    }
     return finding;
 }
 

@@ -78,7 +78,7 @@ static void explain(const struct facts *facts, struct words *list, size_t member
 static const struct fact *rejoin_problem(const struct facts *facts, size_t member, uint64_t remaining)
 {
     static const enum fact_kind obstacles[] = {F_START_WILL_FAIL, F_PEERS_WILL_REFUSE, F_CA_DROPPED,
-                                               F_FILES_GONE};
+                                               F_FILES_GONE, F_PEER_CERT_ENDED};
     for (size_t i = 0; i < ARRAY_COUNT(obstacles); i++)
         if (facts_own(facts, member, obstacles[i]) != NULL) return facts_own(facts, member, obstacles[i]);
     if (facts_own(facts, member, F_HOST_CERTS_OWN) != NULL)
@@ -105,6 +105,17 @@ static void check_handshakes(const struct facts *facts, struct tolerance_answer 
                      arena);
         if (answer->may_stop == MODEL_YES) answer->may_stop = MODEL_NOT_KNOWN;
     }
+}
+
+/* Notes that a vital sign of these members, if there are any, is unknown. They fill {others} in the sentence. */
+static void add_unchecked(const struct facts *facts, struct tolerance_answer *answer, uint64_t members,
+                          const char *sentence, struct arena *arena)
+{
+    char text[MODEL_TEXT * 2];
+    if (members == 0) return;
+    const struct fact key = {.others = members, .text = ""};
+    phrase_write(text, sizeof(text), &(struct phrase){.facts = facts, .key = &key}, sentence);
+    words_add(&answer->unchecked, arena, bytes_from_string(arena_strdup(arena, text)));
 }
 
 struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict,
@@ -136,6 +147,11 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
         add_sentence(facts, &answer.reasons, i, "{who} could not come back", obstacle, arena);
         answer.may_stop = MODEL_NO;
     }
+
+    add_unchecked(facts, &answer, (leaving | answer.remaining) & HAVING(PEER_CERT_UNREAD),
+                  "the peer certificate of {others}, which cannot be read from here", arena);
+    add_unchecked(facts, &answer, answer.remaining & HAVING(SYNC_UNREAD),
+                  "the disk sync time of {others}, which cannot be read from here", arena);
     return answer;
 }
 

@@ -297,3 +297,21 @@ void verdict_limit(const struct facts *facts, struct model_verdict *verdict)
     verdict->reads = MODEL_NOT_KNOWN;
     if (verdict->writes == MODEL_NO && !HOLDS(ALARMED)) verdict->writes = MODEL_NOT_KNOWN;
 }
+
+void verdict_require_vitals(const struct facts *facts, struct model_verdict *verdict)
+{
+    const struct fact *missing = facts_own(facts, FACTS_CLUSTER, F_VITALS_MISSING);
+    if (missing != NULL) verdict->gap = (enum vital_gap)missing->value;
+    if (verdict->health != MODEL_HEALTHY) return;
+
+    if (HOLDS(VITALS_BAD)) {
+        verdict->health = MODEL_DEGRADED;
+    } else if (missing != NULL) {
+        verdict->health = MODEL_UNKNOWN;
+        verdict->lacks_only_vitals = true;
+        verdict->why = missing->text;
+    }
+
+    bool has_seen_a_write = (HAVING(WRITE_TIMED) | HAVING(WRITES_COMMIT)) != 0;
+    if (verdict->health != MODEL_HEALTHY && !has_seen_a_write) verdict->writes = MODEL_NOT_KNOWN;
+}

@@ -5,10 +5,12 @@
 #include "base/duration.h"
 #include "base/escape.h"
 #include "base/iso_time.h"
+#include "base/wrap.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 #include "tools/triage/facts/facts.h"
 #include "tools/triage/report/lines.h"
+#include "tools/triage/report/vitals_table.h"
 #include "tools/triage/units.h"
 
 #include <ctype.h>
@@ -16,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { REPORT_EVENTS = 30 };
+enum { REPORT_EVENTS = 30, REPORT_COLUMNS = 80 };
 
 /* Appends untrusted text, such as a name or an error, with its control characters made visible. */
 static void say_text(struct buf *out, const char *text)
@@ -84,10 +86,8 @@ const char *report_withheld(const struct model *model)
 
 const char *report_limit(const struct model *model, size_t index)
 {
-    bool has_original = false, has_hidden = false,
-         is_idle = model->members_up > 0 && model->proposal_rate == 0 && !(model->put_rate > 0);
+    bool has_original = false, has_hidden = false;
     EACH_ROW (member, model) {
-        is_idle &= !member->disk_hangs && !member->experience.is_bad;
         has_original |= model_member_is_original(member);
         has_hidden |= member->listed && !member->is_up && member->is_connected && member->name[0] != 0;
     }
@@ -99,7 +99,6 @@ const char *report_limit(const struct model *model, size_t index)
                        "space, its timers, whether it gets the CPU, or whether it refuses watches or "
                        "clients' certificates"
                      : NULL,
-        is_idle ? "nothing was written just now, so a slow or hanging disk would not show" : NULL,
         has_hidden || text_of_any(model, F_OUT_OF_REACH) != NULL
             ? "what clients experience at members that do not answer here"
             : NULL,
@@ -154,14 +153,43 @@ static void say_verdict(const struct model *model, struct buf *out)
     bool is_partial = refusing != NULL && verdict->writes != MODEL_NO &&
                       facts_own(model->facts, FACTS_CLUSTER, F_RULES_STOP_WRITES) != NULL;
     buf_printf(out, "%s", model_health_name(verdict->health));
-    if (verdict->health == MODEL_UNKNOWN)
+    if (verdict->health == MODEL_UNKNOWN && !verdict->lacks_only_vitals)
         buf_printf(out, ": %s", verdict->why);
     else
         buf_printf(out, "  can write: %s  can read: %s", is_partial ? "partly" : answers[verdict->writes],
                    answers[verdict->reads]);
-    if (verdict->spare >= 0) buf_printf(out, "  more members that may fail: %d", verdict->spare);
+    if (verdict->lacks_only_vitals)
+        buf_printf(out, "  %s", verdict->why);
+    else if (verdict->spare >= 0)
+        buf_printf(out, "  more members that may fail: %d", verdict->spare);
     buf_append_byte(out, '\n');
     if (refusing != NULL) buf_printf(out, "rules that refuse calls: %s\n", refusing->text);
+}
+
+void report_vitals_remark(const struct model *model, struct buf *out)
+{
+    bool has_warning = model->finding_count > 0 && model->findings[0].severity > MODEL_NOTE;
+    if (model->verdict.lacks_only_vitals)
+        vitals_table_explain_gap(model, out);
+    else if (model->verdict.health == MODEL_DEGRADED && !has_warning)
+        buf_append_string(out, model->finding_count == 0
+                                   ? "the values marked < are out of line, and no finding explains them"
+                                   : "the values marked < are out of line");
+}
+
+static void say_vitals(const struct model *model, struct buf *out)
+{
+    buf_append_byte(out, '\n');
+    vitals_table_write(model, out);
+
+    struct buf remark = {0};
+    report_vitals_remark(model, &remark);
+    if (remark.size > 0) {
+        buf_append_byte(out, '\n');
+        wrap_append(out, buf_string(&remark), 0, (struct wrap){.columns = REPORT_COLUMNS});
+        buf_append_byte(out, '\n');
+    }
+    buf_deinit(&remark);
 }
 
 static void say_time_and_cluster(const struct model *model, struct buf *out)
@@ -208,6 +236,7 @@ static void say_logged(const struct model *model, struct buf *out)
     }
 }
 
+/* Says what the table of vital signs has no room for. */
 static void say_member(const struct model *model, const struct model_member *member, struct buf *out)
 {
     struct buf line = {0};
@@ -217,13 +246,9 @@ static void say_member(const struct model *model, const struct model_member *mem
 
     if (member->is_foreign)
         buf_printf(&line, "  member of cluster %" PRIx64, member->cluster_id);
-    else if (!member->is_up)
-        buf_printf(&line, "  %s", model_member_state(model, member));
-    else
-        buf_printf(&line, "  %s  %s  term %" PRIu64 "  index %" PRIu64 "  lag %s  fsync %s  db %s  quota %s",
-                   model_member_state(model, member), member->version, member->term, member->index,
-                   units_count(member->lag).text, units_seconds(member->fsync_typical).text,
-                   units_bytes((double)member->db_size).text, units_percent(member->quota_used).text);
+    else if (member->is_up)
+        buf_printf(&line, "  %s  term %" PRIu64 "  index %" PRIu64 "  db %s", member->version, member->term,
+                   member->index, units_bytes((double)member->db_size).text);
 
     if (member->is_up && member->experience.reads > 0)
         buf_printf(&line, "  read %s",
@@ -269,6 +294,7 @@ static void say_all(const struct model *model, const struct report_program *prog
 {
     say_verdict(model, out);
     say_time_and_cluster(model, out);
+    say_vitals(model, out);
 
     buf_printf(out, "\nfindings (%zu)\n", model->finding_count);
     for (size_t i = 0; i < model->finding_count; i++) {
@@ -331,14 +357,12 @@ void report_brief(const struct model *model, const struct report_program *progra
     const struct model_finding *finding = &model->findings[0];
     struct buf text = {0};
     say_verdict(model, &text);
+    say_vitals(model, &text);
 
     if (model->finding_count > 0) {
         say_briefly(finding, program, &text);
         if (finding->resource == CETCDPB__RESOURCE__CERTIFICATES) say_certificates(model, &text);
         say_other_findings(model, &text);
-    } else {
-        buf_printf(&text, "nothing is wrong that can be seen from here; %zu of %zu voters answer\n",
-                   model->voters_up, model->voters);
     }
 
     const char *unasked = text_of_any(model, F_HOST_UNVERIFIED);

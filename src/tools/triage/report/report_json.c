@@ -4,6 +4,7 @@
 #include "tools/triage/collect/links.h"
 #include "tools/triage/report/json_fields.h"
 #include "tools/triage/report/report.h"
+#include "tools/triage/report/vitals_table.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -125,6 +126,7 @@ static json_t *member_json(const struct model *model, const struct model_member 
         {"ranges_per_second", number(member->range_rate)},
         {"txns_per_second", number(member->txn_rate)},
         {"uptime_seconds", number(model_uptime(model, member))},
+        {"vitals", vitals_table_json(member)},
         {"clients", experience_json(&member->experience)},
         {"links", links_json(model, member)},
         {"conditions", conditions_json(member->last_report)},
@@ -208,10 +210,15 @@ json_t *report_json_object(const struct model *model)
         json_array_append_new(findings, finding_json(model, finding));
     EACH_OF (alarm, model->alarms, model->alarm_count) json_array_append_new(alarms, alarm_json(alarm));
 
+    struct buf gap = {0};
+    if (model->verdict.lacks_only_vitals) vitals_table_explain_gap(model, &gap);
+    if (gap.size > 0) json_array_append_new(limits, string(buf_string(&gap)));
+    buf_deinit(&gap);
     for (size_t i = 0; report_limit(model, i) != NULL; i++)
         json_array_append_new(limits, json_string(report_limit(model, i)));
     const struct json_field fields[] = {
         {"health", json_string(model_health_name(model->verdict.health))},
+        {"no_fault_seen", json_boolean(model_sees_no_fault(&model->verdict))},
         {"can_write", answer_json(model->verdict.writes)},
         {"can_read", answer_json(model->verdict.reads)},
         {"may_fail", integer(model->verdict.spare >= 0, model->verdict.spare)},
