@@ -14,8 +14,8 @@ from harness.waiting import wait_for
 NOISY, POLITE = "127.0.0.77", "127.0.0.55"
 
 
-def coded(member, code):
-    return wait_for(code, lambda: [one for one in look([member])["findings"] if one["code"] == code])[0]
+def coded(member, code, says=""):
+    return wait_for(code, lambda: [one for one in look([member])["findings"] if one["code"] == code and says in one["text"]])[0]
 
 
 def verdict(member):
@@ -35,8 +35,8 @@ def test_a_stray_write_that_a_rule_refuses_is_a_note(member, is_idle):
     stray = Outsider(member, NOISY)
     for _ in range(1 if is_idle else 5):
         assert not stray.put("/legacy/key")
-    coded(member, "rules-active.refusing")
-    assert verdict(member) == (0, True, ["rules-active.refusing"])
+    coded(member, "rules-active", "calls were refused")
+    assert verdict(member) == (0, True, ["rules-active"])
     assert member.ctl("diagnose").stdout.startswith("HEALTHY  can write: yes")
 
 
@@ -48,11 +48,11 @@ def test_a_rule_for_one_client_is_judged_by_its_share_of_the_writes(member, rule
     busy = Outsider(member, POLITE).repeat(lambda client, _: client.put("/app/key"), 0.005)
     noisy = [Outsider(member, NOISY).repeat(lambda client, turn: client.put(f"/noise/{turn}"), 0.2) for _ in range(4)]
     wait_for("it is refused", lambda: sum(one.refused for one in noisy) > 10)
-    coded(member, "rules-active.refusing")
-    assert verdict(member) == (0, True, ["rules-active.refusing"])
+    coded(member, "rules-active", "calls were refused")
+    assert verdict(member) == (0, True, ["rules-active"])
 
     busy.leave()
-    assert "`rule remove it`" in coded(member, "rules-active.writes")["do"]
+    assert "`rule remove it`" in coded(member, "rules-active.writes", "a rule refuses")["do"]
     status, _, codes = verdict(member)
     assert (status, codes) == (1, ["rules-active.writes"])
     assert "can write: partly" in member.ctl("diagnose", status=1).stdout
@@ -67,8 +67,8 @@ def test_a_throttle_is_a_warning_if_it_delays_most_writes(member):
     assert verdict(member) == (0, True, ["rules-active"])
 
     busy.leave()
-    assert "`rule remove it`" in coded(member, "rules-active.delays")["do"]
-    assert verdict(member) == (1, True, ["rules-active.delays"])
+    assert "`rule remove it`" in coded(member, "rules-active.writes", "a rule delays")["do"]
+    assert verdict(member) == (1, True, ["rules-active.writes"])
 
 
 def test_a_forgotten_cap_is_in_the_first_lines_and_in_the_timeline(sandbox):
@@ -77,7 +77,7 @@ def test_a_forgotten_cap_is_in_the_first_lines_and_in_the_timeline(sandbox):
     member.ctl("rule", "cap", "prefix:/app/", "--keys=1", "--name=forgotten")
     wait_for("it is refused", lambda: client.refused)
     Outsider(member, POLITE).repeat(lambda client, _: client.put("/beat"), 0.5)
-    coded(member, "rules-active.writes")
+    coded(member, "rules-active.writes", "a rule refuses")
     first, second, *_ = member.ctl("diagnose", status=1).stdout.splitlines()
     assert "can write: partly" in first and "HEALTHY" not in first and "forgotten" in second
 

@@ -69,7 +69,7 @@ def test_one_write_among_many_is_too_large_for_etcd(sandbox, release):
                            "sh", *member.ctl_command("put"))
     sandbox.defer(writer.kill)
     writer.wait_for_log("too large", 4)
-    assert warning(look([member], interval="1s"), "client-fails.told")["sign"] == "CODE_INVALID"
+    assert warning(look([member], interval="1s"), "client-fails")["sign"] == "CODE_INVALID"
 
 
 @pytest.mark.timed

@@ -228,14 +228,6 @@ def test_a_storm_of_logins_is_throttled_by_its_user(member, password):
     goes("login-storm", [member], root)
 
 
-def test_what_a_throttle_delays_is_no_slowness(member):
-    member.ctl("rule", "throttle", f"address:{RUDE}", "--requests=1")
-    rude = Outsider(member, RUDE).repeat(lambda client, _: client.put("key"))
-    wait_for("it is delayed", lambda: rude.served > 3)
-    for _ in range(3):
-        assert "on average" not in member.ctl("diagnose", "-v", status=None).stdout
-
-
 def test_members_that_do_not_enforce_a_rule_are_named(sandbox):
     cluster = sandbox.cluster([OURS, OURS, ETCD35]).start()
     cluster[0].ctl("rule", "block", f"address:{RUDE}", "--name=out", status=None)

@@ -416,10 +416,9 @@ static void a_load_explains_only_the_refusals_that_it_provokes(void **state)
         if ((sign_entry(sign)->places & AT_CALL) == 0) continue;
         note(&scene, 0, F_COMPACTS_OFTEN);
         note(&scene, 1, F_CALLS_REFUSED);
-        note(&scene, 1, F_REFUSAL);
-        scene.notes[2].sign = sign;
+        scene.notes[1].sign = sign;
         judge_scene(&scene, catalogue_row(0), catalogue_row(0));
-        assert_int_equal(has_code("calls-refused.told"),
+        assert_int_equal(has_code("calls-refused"),
                          sign != SIGN_COMPACTED && sign != SIGN_OVERLOAD && sign != SIGN_RATE_LIMIT);
     }
 }

@@ -733,10 +733,12 @@ static void a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads(void **sta
         told[2].read = 300 * MILLISECOND;
         refresh(model);
     }
-    assert_first(model, "unexplained.member-status");
+    assert_first(model, "unexplained.member");
+    assert_true(shows(&model->findings[0], "even a status request"));
     told[2].read = 1900 * MILLISECOND;
     for (int i = 0; i < 15; i++) refresh(model);
     assert_first(model, "unexplained.member");
+    assert_false(shows(&model->findings[0], "even a status request"));
     model_free(model);
 }
 
@@ -960,7 +962,9 @@ static void loads_that_only_the_counters_of_etcd_show_are_found(void **state)
 
     model = new_cluster();
     told[1].size = 90;
-    finds(model, "quota-high.alone", 2);
+    refresh(model);
+    assert_string_equal(model->findings[0].command, "--endpoints=http://h2:2379 defrag");
+    finds(model, "quota-high.free-pages", 2);
 }
 
 static void a_member_that_falls_silent_during_a_look_is_not_healthy(void **state)

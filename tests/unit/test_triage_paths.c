@@ -124,7 +124,7 @@ static void late_answers_from_all_members_are_the_paths(void **state)
                 told[i].status = told[i].read = (i < late && round % 2 == 1 ? 450 : 1) * MILLISECOND;
             refresh(model);
         }
-        assert_has(model->findings[0].code, late == MEMBERS ? "client-path.unsteady" : "-status");
+        assert_has(model->findings[0].code, late == MEMBERS ? "client-path.unsteady" : "unexplained");
         assert_int_equal(model->verdict.health, late == MEMBERS ? MODEL_HEALTHY : MODEL_DEGRADED);
         model_free(model);
     }

@@ -268,7 +268,7 @@ static void a_few_writes_that_etcd_keeps_refusing_are_found(void **state)
             told[1].refused_writes += i % period == 0 ? 5 : 0;
             refresh(model);
         }
-        assert_first(model, period == 1 ? "client-fails.told" : "none");
+        assert_first(model, period == 1 ? "client-fails" : "none");
         model_free(model);
     }
 }

@@ -279,9 +279,9 @@ static void an_alarm_is_judged_by_the_member_that_holds_it(void **state)
             assert_string_equal(finding->id, "no-space");
             assert_non_null(strstr(finding->command, "defrag"));
         } else {
-            assert_first(model, !is_tunnel          ? "alarm-left"
-                                : holder == reached ? "alarm-left.unseen"
-                                                    : "no-space.unseen");
+            assert_first(model, !is_tunnel || holder == reached ? "alarm-left" : "no-space.unseen");
+            assert_int_equal(strstr(finding->text, "was not checked") != NULL,
+                             is_tunnel && holder == reached);
         }
         bool may_disarm = !sees_full && (!is_tunnel || holder == reached);
         assert_int_equal(strstr(finding->command, "alarm disarm") != NULL, may_disarm);

@@ -90,12 +90,14 @@ static void gather_held_writes(const struct gathering *on, const struct limiting
 
     failed = fmin(failed, rules->refused);
     delayed = fmin(delayed, rules->throttled * (all - failed));
-    if (failed > fmax(STRAY_WRITES_RECENT, all / 2))
-        ADD_FACT(on, RULES_STOP_WRITES, .value = failed / all, .text = rules->refusing);
-    else if (failed + delayed > fmax(STRAY_WRITES_TOTAL, all / 2))
-        ADD_FACT(on, RULES_SLOW_WRITES, .value = (failed + delayed) / all, .text = rules->delaying);
-    else if (failed + rules->throttled * all >= all / 2)
+    if (failed > fmax(STRAY_WRITES_RECENT, all / 2)) {
+        ADD_FACT(on, RULES_HOLD_WRITES, .value = failed / all, .text = rules->refusing);
+        ADD_FACT(on, RULES_STOP_WRITES, .value = failed / all, .text = "refuses");
+    } else if (failed + delayed > fmax(STRAY_WRITES_TOTAL, all / 2)) {
+        ADD_FACT(on, RULES_HOLD_WRITES, .value = (failed + delayed) / all, .text = rules->delaying);
+    } else if (failed + rules->throttled * all >= all / 2) {
         ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST); /* keep watching: too few writes so far to decide */
+    }
 }
 
 void gather_rules(const struct gathering *on)

@@ -1,7 +1,6 @@
 /* Gathers the facts on how calls fare at each member, and where their time goes. */
 #include "tools/triage/facts/gather_internal.h"
 
-#define CALLS_SLOW  0.3 /* a mean call time this many seconds above experience_limit is slow */
 #define SHARE_LARGE 0.4 /* a resource is named if it takes at least this share of the calls' total time */
 #define WAIT_LONG   1.0 /* a single test read of more seconds than this is worth reporting */
 #define CPU_LOW     0.3 /* a member that uses less than this share of one core counts as idle */
@@ -31,24 +30,18 @@ static void gather_symptoms(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     const struct experience *experience = &member->experience;
-    /* Ignore the mean call time while a throttle is active, since it includes the calls that are delayed on
-     * purpose. */
-    bool has_mean =
-        member->waits.source == WAITS_MEASURED && member->waits.calls >= 1 && !gather_is_throttled(on, NULL);
-    double mean = has_mean ? waits_service_time(&member->waits) / member->waits.calls : 0;
+    bool had_long_read =
+        experience->read_worst > fmax(WAIT_LONG, experience_limit(experience, EXPERIENCE_READ));
+
     /* Report a single long read only for a member without a report. A cetcd member records and counts such
      * waits itself. */
-    if (on->report == NULL && !experience->is_bad &&
-        experience->read_worst > fmax(WAIT_LONG, experience_limit(experience, EXPERIENCE_READ)))
+    if (on->report == NULL && !experience->is_bad && had_long_read)
         ADD_FACT(on, WAITED, .value = experience->read_worst);
     if (member->has_lapsed && member->is_up) ADD_FACT(on, LAPSED);
 
     if (experience->is_bad)
         ADD_FACT_OF_KIND(on, experience_has_waits(experience) ? F_SLOW : F_FAILING, .text = describe(on),
                          .age = (double)(on->model->now - experience->bad_since) / 1e9);
-    else if (mean > experience_limit(experience, EXPERIENCE_CALL) + CALLS_SLOW)
-        ADD_FACT(on, SLOW,
-                 .text = TEXT("calls at %s take %s on average", LABEL(member), units_seconds(mean).text));
 
     /* Check the round trips of the statuses, too. If an original etcd pauses and resumes before our first
      * read, only the first status shows that, and its time includes the handshakes. */
@@ -56,7 +49,7 @@ static void gather_symptoms(const struct gathering *on)
                                              EXPERIENCE_SLOW + (double)on->model->detour / 1e9;
     if (experience->is_doubtful || (was_late && !experience->is_bad))
         ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
-    else if (experience->is_bad || HAS(on, SLOW))
+    else if (experience->is_bad)
         ADD_FACT(on, AWAIT_SAMPLES, .value = HAS(on, ORIGINAL) ? PATIENCE_LOAD : PATIENCE_SOME);
 }
 
@@ -82,9 +75,6 @@ void gather_experience(const struct gathering *on)
         ADD_FACT(on, CANNOT_READ, .text = experience->read_error);
     else if (experience->reads_are_bad && experience->reads_failed > 0)
         ADD_FACT(on, READS_FAIL, .text = experience->read_error);
-    if (!experience->reads_are_bad &&
-        experience->read_typical < experience_limit(experience, EXPERIENCE_READ))
-        ADD_FACT(on, READS_QUICK, .value = experience->read_typical);
 
     /* Report a slow Status call only if it is slow enough to explain the latency of reads. */
     if (status > fmax(experience_limit(experience, EXPERIENCE_STATUS) - EXPERIENCE_SLOW / 2,
@@ -105,25 +95,29 @@ static void gather_largest_wait(const struct gathering *on)
                                                 [WAIT_PROCESSOR] = F_TIME_PROCESSOR,
                                                 [WAIT_LOG] = F_TIME_LOG,
                                                 [WAIT_QUORUM] = F_TIME_QUORUM,
-                                                [WAIT_APPLY] = F_TIME_APPLY,
+                                                [WAIT_APPLY] = F_TIME_PROCESSOR,
                                                 [WAIT_PAGES] = F_TIME_PAGES};
 
     const struct waits *waits = &on->member->waits;
     enum wait wait = waits_largest(waits);
     double all = waits_service_time(waits);
-    if (wait == WAITS || kinds[wait] == F_NONE || waits->of[wait] < SHARE_LARGE * all ||
-        all < EXPERIENCE_SLOW / 4 * fmin(waits->calls, 10))
-        return;
+    if (wait == WAITS || kinds[wait] == F_NONE) return;
+
+    bool stands_out = waits->of[wait] >= SHARE_LARGE * all;
+    bool are_waits_long = all >= EXPERIENCE_SLOW / 4 * fmin(waits->calls, 10);
+    if (!stands_out || !are_waits_long) return;
 
     /* Do not blame a follower's disk on an estimate alone. The original etcd's waits are estimated, and a
      * follower that receives no entries also makes no syncs. */
-    if (wait == WAIT_LOG && waits->source == WAITS_ESTIMATED && !(on->member->fsync > MODEL_FSYNC_SLOW) &&
-        !HAS(on, DISK_HANGS) && !HAS(on, LEADER))
-        return;
+    bool is_estimate = waits->source == WAITS_ESTIMATED;
+    bool may_blame_disk =
+        !is_estimate || on->member->fsync > MODEL_FSYNC_SLOW || HAS(on, DISK_HANGS) || HAS(on, LEADER);
+    if (wait == WAIT_LOG && !may_blame_disk) return;
 
     /* Waits for the disk or the quorum are no client's fault. */
     bool has_user = wait != WAIT_LOG && wait != WAIT_QUORUM && wait != WAIT_PAGES;
     ADD_FACT_OF_KIND(on, kinds[wait], .value = waits->of[wait] / all,
+                     .text = is_estimate ? "an estimated" : NULL,
                      .client = has_user ? gather_heaviest(on, waits_top_client(NULL, wait).measure)
                                         : (struct fact_client){0});
 }
@@ -137,7 +131,10 @@ void gather_shared_slowness(const struct gathering *on)
     if (slow == 0) return;
     EACH_MEMBER (each, on)
         if (each->now != NULL) gather_largest_wait(each);
-    if (leader != on && HAS(leader, SLOW) && count > 1 && 2 * count > on->model->voters &&
-        (HAS(leader, CANNOT_READ) || MEMBERS_WITH(on, CANNOT_READ) == 0))
+
+    bool are_most_slow = count > 1 && 2 * count > on->model->voters;
+    bool is_leader_slow = leader != on && HAS(leader, SLOW);
+    bool is_follower_worse = !HAS(leader, CANNOT_READ) && MEMBERS_WITH(on, CANNOT_READ) != 0;
+    if (are_most_slow && is_leader_slow && !is_follower_worse)
         ADD_FACT(leader, ALL_SLOW, .others = slow, .text = FACT_OF(leader, SLOW)->text);
 }

@@ -74,18 +74,32 @@ static const Cetcdpb__Refusal *commonest_refusal(const struct gathering *on, con
         EACH_LISTED (refusal, each->report, refusals) {
             bool fits =
                 method != NULL ? strcmp(refusal->method, method) == 0 : refusal->code == (uint32_t)code;
-            if (fits && sign_of_code(refusal->code) != SIGN_NONE &&
-                (most == NULL || refusal->weight > most->weight))
-                most = refusal;
+            bool blames_request = sign_of_code(refusal->code) != SIGN_NONE;
+            bool is_commonest = most == NULL || refusal->weight > most->weight;
+            if (fits && blames_request && is_commonest) most = refusal;
         }
     return most;
 }
 
-static void add_refusal(const struct gathering *on, const Cetcdpb__Refusal *refusal)
+static const char *describe_refusal(const struct gathering *on, const Cetcdpb__Refusal *refusal)
 {
-    if (refusal != NULL)
-        ADD_FACT(on, REFUSAL, .text = TEXT("%s is refused with \"%s\"", refusal->method, refusal->error),
-                 .sign = sign_of(AT_CALL, refusal->error));
+    return TEXT("%s is refused with \"%s\"", refusal->method, refusal->error);
+}
+
+/* Returns the code with which the member has refused most writes while we watched, or GRPC_OK. Expired tokens are
+ * routine, and a full quota has its own finding. */
+static enum grpc_code commonest_refused_write(const struct gathering *on)
+{
+    enum grpc_code commonest = GRPC_OK;
+    double most = 0;
+    for (enum grpc_code code = 0; code < GRPC_CODES; code++) {
+        bool is_ignored = code == GRPC_UNAUTHENTICATED || code == GRPC_RESOURCE_EXHAUSTED;
+        double refused = on->now->refused_writes[code] - on->first->refused_writes[code];
+        if (sign_of_code(code) == SIGN_NONE || is_ignored || !(refused > most)) continue;
+        commonest = code;
+        most = refused;
+    }
+    return commonest;
 }
 
 /* For the original etcd, which has no per-client statistics: finds writes that are refused again and again
@@ -95,15 +109,9 @@ static void gather_counted_refusals(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     struct recurrence times = {0};
-    enum grpc_code code = GRPC_OK;
     if (on->now == NULL || !HAS(on, ORIGINAL) || HAS(on, CALLS_REFUSED)) return;
 
-    for (enum grpc_code each = 0; each < GRPC_CODES; each++)
-        if (sign_of_code(each) != SIGN_NONE && each != GRPC_UNAUTHENTICATED &&
-            each != GRPC_RESOURCE_EXHAUSTED &&
-            on->now->refused_writes[each] - on->first->refused_writes[each] >
-                on->now->refused_writes[code] - on->first->refused_writes[code])
-            code = each;
+    enum grpc_code code = commonest_refused_write(on);
     for (size_t age = member->scrape_count - 1; age-- > 0;) {
         const struct scrape *later = model_scrape(member, age);
         if (later->refused_writes[code] > model_scrape(member, age + 1)->refused_writes[code])
@@ -114,8 +122,9 @@ static void gather_counted_refusals(const struct gathering *on)
     for (enum grpc_code each = 0; each < GRPC_CODES; each++)
         if (sign_of_code(each) != SIGN_NONE) so_far += on->now->refused_writes[each];
     if (lasts > 0 && on->now->refused_writes[code] >= REFUSALS_MIN) {
-        ADD_FACT(on, CLIENT_FAILS, .value = RATE(on, refused_writes[code]), .text = "write", .lasts = lasts);
-        ADD_FACT(on->cluster, REFUSAL, .sign = sign_of_code(code),
+        ADD_FACT(on, CLIENT_FAILS, .value = RATE(on, refused_writes[code]), .text = "write", .lasts = lasts,
+                 .sign = sign_of_code(code));
+        ADD_FACT(on, REFUSAL,
                  .text = TEXT("%s has refused %.0f writes with %s since its start", LABEL(member),
                               on->now->refused_writes[code], grpc_code_name(code)));
     } else if (so_far >= REFUSALS_MIN) {
@@ -123,22 +132,30 @@ static void gather_counted_refusals(const struct gathering *on)
     }
 }
 
+/* Quotes the error if a member reports it. The original etcd tells only the gRPC code. */
+static void add_calls_refused(const struct gathering *on, enum grpc_code code)
+{
+    const Cetcdpb__Refusal *refusal = commonest_refusal(on, NULL, code);
+    enum sign sign = sign_of_code(code);
+    const char *text = TEXT("calls at %s end with %s", LABEL(on->member), grpc_code_name(code));
+
+    if (refusal != NULL) {
+        sign = sign_of(AT_CALL, refusal->error);
+        text = describe_refusal(on, refusal);
+    } else if (on->member->is_learner && code == GRPC_FAILED_PRECONDITION) {
+        sign = SIGN_IS_LEARNER;
+    }
+    ADD_FACT(on, CALLS_REFUSED, .value = on->member->experience.failed_share, .sign = sign, .text = text,
+             .client = gather_heaviest(on, MEASURE_ERRORS));
+}
+
 static void gather_refusals(const struct gathering *on)
 {
     enum { LASTING_MS = 4000 };
     const struct experience *experience = &on->member->experience;
     enum grpc_code code = experience->failed_code;
-    if (experience->calls_fail && sign_of_code(code) != SIGN_NONE && !experience->reads_are_bad) {
-
-        ADD_FACT(on, CALLS_REFUSED, .value = experience->failed_share,
-                 .client = gather_heaviest(on, MEASURE_ERRORS),
-                 .sign = on->member->is_learner && code == GRPC_FAILED_PRECONDITION ? SIGN_IS_LEARNER
-                                                                                    : sign_of_code(code),
-                 .text =
-                     TEXT("%s of the calls at %s end with %s", units_percent(experience->failed_share).text,
-                          LABEL(on->member), grpc_code_name(code)));
-        add_refusal(on, commonest_refusal(on, NULL, code));
-    }
+    if (experience->calls_fail && sign_of_code(code) != SIGN_NONE && !experience->reads_are_bad)
+        add_calls_refused(on, code);
 
     /* Refused HTTP requests appear only in the member's report. A single burst may be a scanner. */
     EACH_LISTED (refusal, on->report, refusals)
@@ -155,14 +172,16 @@ static bool keeps_failing(const struct gathering *on, const Cetcdpb__RequestKind
     enum api_class class_id = method != NULL ? method->class_id : API_CLASS_ADMIN;
 
     /* Ignore two normal kinds of failure: tools retry membership changes, and health checks accept a denied read. */
-    if (kind->load->total->errors < REFUSALS_MIN || class_id == API_CLASS_MEMBERSHIP ||
-        (kind->exact_key && strcmp(kind->prefix, "health") == 0))
+    bool is_health_check = kind->exact_key && strcmp(kind->prefix, "health") == 0;
+    if (kind->load->total->errors < REFUSALS_MIN || class_id == API_CLASS_MEMBERSHIP || is_health_check)
         return false;
     if (errors >= ERRORS_HIGH && share >= 0.4) return true;
+
     /* Accept a low share, since a paged list fails on one of many calls. Expired tokens and leases are routine. */
     const Cetcdpb__Refusal *most = commonest_refusal(on, kind->method, GRPC_OK);
-    return errors >= ERRORS_HIGH / 3 && share >= 0.01 && most != NULL && most->weight >= REFUSALS_MIN &&
-           most->code != GRPC_UNAUTHENTICATED && class_id != API_CLASS_REVOKE;
+    if (most == NULL || most->weight < REFUSALS_MIN) return false;
+    bool is_routine = most->code == GRPC_UNAUTHENTICATED || class_id == API_CLASS_REVOKE;
+    return errors >= ERRORS_HIGH / 3 && share >= 0.01 && !is_routine;
 }
 
 /* ---- Load at one member ---- */
@@ -224,8 +243,8 @@ static void gather_watchers(const struct gathering *on)
     /* Slow watchers must persist, since etcd takes a moment to send a new watcher its history. */
     if (on->model->clients.now != NULL || now == on->first) return;
     double slow = fmin(now->slow_watchers, model_scrape(on->member, 1)->slow_watchers);
-    if (slow >= SLOW_WATCHERS_MANY ||
-        (slow > 0 && on->first->slow_watchers > 0 && now->pending_events >= SLOW_WATCHERS_MANY))
+    bool were_slow_throughout = slow > 0 && on->first->slow_watchers > 0;
+    if (slow >= SLOW_WATCHERS_MANY || (were_slow_throughout && now->pending_events >= SLOW_WATCHERS_MANY))
         ADD_FACT(on, WATCHERS_SLOW, .value = now->slow_watchers,
                  .text = TEXT(", and %s events are pending", units_count(now->pending_events).text));
 }
@@ -330,11 +349,15 @@ void gather_member_load(const struct gathering *on)
     /* Connections that stay open are a pool or a leak. Only those that are closed again are churn. */
     double closed =
         member->waits.connections - fmax(0, (on->now->open_files - on->first->open_files) / gather_span(on));
-    if ((logins >= LOGINS_MANY && is_strained) || (waiting >= LOGINS_MANY && logins > 0))
+    bool logins_strain = logins >= LOGINS_MANY && is_strained;
+    bool logins_queue = waiting >= LOGINS_MANY && logins > 0;
+    bool are_short_lived = closed >= fmax(member->waits.calls / 4, member->waits.connections / 2);
+    bool are_many = closed >= (is_strained ? CONNECTIONS_MANY : 4 * CONNECTIONS_MANY);
+
+    if (logins_strain || logins_queue)
         ADD_FACT(on, LOGINS, .value = logins, .text = waiting > 0 ? TEXT("%.0f", waiting) : NULL,
                  .client = gather_heaviest(on, MEASURE_ADMISSION));
-    else if (closed >= fmax(member->waits.calls / 4, member->waits.connections / 2) &&
-             closed >= (is_strained ? CONNECTIONS_MANY : 4 * CONNECTIONS_MANY))
+    else if (are_short_lived && are_many)
         ADD_FACT(on, HANDSHAKES, .value = member->waits.connections,
                  .text = units_count(member->waits.calls).text, .degree = is_strained ? 0 : -1,
                  .client = gather_cause(on, MEASURE_CONNECTIONS, member->waits.connections));
@@ -386,12 +409,13 @@ static struct reads large_reads(Cetcdpb__RequestKind *const *kinds, size_t count
 static void gather_failures(const struct gathering *on, const Cetcdpb__Client *client)
 {
     EACH_LISTED (kind, client, requests) {
-        if (!HAS(on, CLIENT_FAILS) && keeps_failing(on, kind) && !gather_is_throttled(on, client)) {
+        if (HAS(on, CLIENT_FAILS) || !keeps_failing(on, kind) || gather_is_throttled(on, client)) continue;
 
-            ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
-                     .client = gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS));
-            add_refusal(on, commonest_refusal(on, kind->method, GRPC_OK));
-        }
+        const Cetcdpb__Refusal *refusal = commonest_refusal(on, kind->method, GRPC_OK);
+        ADD_FACT(on, CLIENT_FAILS, .value = measure_of(kind->load, MEASURE_ERRORS), .text = kind->method,
+                 .sign = refusal != NULL ? sign_of(AT_CALL, refusal->error) : SIGN_NONE,
+                 .client = gather_blamed(on, (struct suspect){client, 1}, MEASURE_ERRORS));
+        if (refusal != NULL) ADD_FACT(on, REFUSAL, .text = describe_refusal(on, refusal));
     }
 }
 
@@ -400,9 +424,10 @@ static bool pauses_between_large_calls(const Cetcdpb__Client *client)
 {
     const Cetcdpb__Cost *total = client->load->total;
     double calls = (double)total->calls;
-    return calls > 1 && client->idle_seconds <= CALL_PAUSE_MAX &&
-           ((double)total->bytes_out >= calls * READ_HIGH * METER_SECONDS ||
-            (double)total->node_nanoseconds / 1e9 >= calls * BUSY_SHARE * METER_SECONDS);
+    bool is_active = calls > 1 && client->idle_seconds <= CALL_PAUSE_MAX;
+    bool are_large = (double)total->bytes_out >= calls * READ_HIGH * METER_SECONDS;
+    bool are_slow = (double)total->node_nanoseconds / 1e9 >= calls * BUSY_SHARE * METER_SECONDS;
+    return is_active && (are_large || are_slow);
 }
 
 /* Reports a client's large reads by their bytes and time, however few they are. Unless other clients suffer,
@@ -461,8 +486,10 @@ static void gather_client(const struct gathering *on, const Cetcdpb__Client *cli
 
     /* Report a watch on a future revision only if it was already waiting at the last refresh, since a member may
      * briefly lag behind its client. */
-    if (load->awaited_revision > (uint64_t)on->model->revision + 1 && clients->before != NULL &&
-        load->awaited_revision == clients->before->load->awaited_revision)
+    bool is_ahead = load->awaited_revision > (uint64_t)on->model->revision + 1;
+    bool was_waiting =
+        clients->before != NULL && load->awaited_revision == clients->before->load->awaited_revision;
+    if (is_ahead && was_waiting)
         blame(on, client, MEASURE_WATCHERS,
               (struct fact){.kind = F_WATCH_AHEAD, .value = (double)load->awaited_revision});
 }
@@ -537,7 +564,8 @@ static void gather_sent(const struct gathering *on)
      * catch the only one. */
     bool is_usual = usual >= READ_HIGH / 2, is_proved = is_usual || gather_has_symptoms(on);
     if (is_usual && sent < fmax(READ_HIGH, usual / 2)) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_MOST);
-    if (sender == NULL || sent < READ_HIGH || answers == 0 || size < READ_LARGE) return;
+    bool has_large_answers = answers > 0 && size >= READ_LARGE;
+    if (sender == NULL || sent < READ_HIGH || !has_large_answers) return;
     if (!is_proved) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
 
     ADD_FACT(sent_to_readers(sender) > sent / 2 ? sender : on, LARGE_READS, .value = sent,
@@ -634,19 +662,23 @@ static void gather_hot_key(const struct gathering *on)
              .text = units_count(key->writes / seconds).text);
 }
 
+static bool load_has_just_risen(const struct model_clients *clients)
+{
+    if (clients->now == NULL || clients->before == NULL) return false;
+    const Cetcdpb__Cost *now = clients->now->load->total, *before = clients->before->load->total;
+    bool reads_more = (double)now->bytes_out - (double)before->bytes_out > READ_HIGH / 4;
+    bool grants_more = (double)now->lease_grants - (double)before->lease_grants > GRANTS_HIGH / 4.0;
+    return reads_more || grants_more;
+}
+
 void gather_client_load(const struct gathering *on)
 {
-    const Cetcdpb__ClientListResponse *now = on->model->clients.now, *before = on->model->clients.before;
     /* Keep watching if the load has just risen: it takes seconds to show in rates and to fill a watcher's buffers. */
-    if (now != NULL && before != NULL &&
-        ((double)now->load->total->bytes_out - (double)before->load->total->bytes_out > READ_HIGH / 4 ||
-         (double)now->load->total->lease_grants - (double)before->load->total->lease_grants >
-             GRANTS_HIGH / 4.0))
-        ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
+    if (load_has_just_risen(&on->model->clients)) ADD_FACT(on, AWAIT_LOAD, .value = PATIENCE_LOAD);
 
     gather_compactions(on);
     gather_locks(on);
-    EACH_CLIENT (each, now) gather_client(on, each);
+    EACH_CLIENT (each, on->model->clients.now) gather_client(on, each);
     gather_sent(on);
     gather_leases(on);
     gather_hot_key(on);

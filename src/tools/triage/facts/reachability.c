@@ -33,10 +33,11 @@ static struct peer_view peer_view_of(const struct gathering *on)
 static bool is_heard_by_peers(const struct gathering *on, const struct peer_view *said)
 {
     const struct model_member *member = on->member;
-    if (member->last_report == NULL)
-        return said->is_reached && member->is_connected &&
-               (member->trouble != MODEL_HANGS || (said->receivers != 0 && !member->metrics.good));
-    return said->is_reached && model_member_reports(member) && !on->report->is_stopping;
+    if (!said->is_reached) return false;
+    if (member->last_report != NULL) return model_member_reports(member) && !on->report->is_stopping;
+
+    bool only_we_get_nothing = said->receivers != 0 && !member->metrics.good;
+    return member->is_connected && (member->trouble != MODEL_HANGS || only_we_get_nothing);
 }
 
 /* Whether the member is behind a load balancer: several members advertise one URL, where any of them may answer. */
@@ -131,6 +132,12 @@ static void gather_new_connections(const struct gathering *on)
     bool has_stood_still = gather_stalls(on, 15, 0.5).count > 0;
     bool is_forwarded = on->local == NULL && (is_behind_balancer(on) ||
                                               !model_same_endpoint(member->endpoint, member->client_url));
+    bool keeps_failing_to_connect =
+        page->failures >= 2 && (trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE);
+    bool reads_are_quick =
+        member->experience.read_worst < experience_limit(&member->experience, EXPERIENCE_READ);
+    bool is_responsive = reads_are_quick && !has_stood_still;
+    bool connects_late = late >= 2 && (page->good || trouble == MODEL_UNREACHABLE);
     if (late == 1) ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
 
     if (is_forwarded && member->good_pages != 0 && member->rejected_pages != 0) {
@@ -139,15 +146,13 @@ static void gather_new_connections(const struct gathering *on)
         gather_tls(on, page);
     } else if (trouble != MODEL_ANSWERS && page->sign == SIGN_OWN_LIMIT) {
         ADD_FACT(on, OWN_LIMIT, .text = page->why);
-    } else if (page->failures >= 2 && (trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE)) {
+    } else if (keeps_failing_to_connect) {
         ADD_FACT(on, NO_NEW_CLIENTS, .text = page->why);
-    } else if (late >= 2 && !has_stood_still &&
-               member->experience.read_worst < experience_limit(&member->experience, EXPERIENCE_READ) &&
-               (page->good || trouble == MODEL_UNREACHABLE)) {
+    } else if (connects_late && is_responsive) {
         ADD_FACT(on, NO_NEW_CLIENTS, .text = TEXT("%d of the last ones took a second or more", late));
     } else if (trouble != MODEL_ANSWERS &&
                trouble != MODEL_REFUSED) { /* a refusal may mean that the member exited after its Status */
-        ADD_FACT(on, METRICS_UNREAD, .text = page->why,
+        ADD_FACT(on, METRICS_UNREAD, .text = page->why, .sign = page->sign,
                  .degree = trouble == MODEL_HANGS && (page->answered == 0 || page->failures > 1));
         gather_error(on, page->sign, page->why);
         if (trouble == MODEL_HANGS) ADD_FACT(on, METRICS_HANG);
@@ -164,12 +169,21 @@ static void gather_answering(const struct gathering *on)
     if (!member->is_learner && !model_member_is_original(member))
         gather_refusal(on, "to give its report", &member->conditions);
     if (!member->is_learner) gather_refusal(on, "reads", &member->read);
-    if (member->listed && member->advertised.asked &&
-        !(member->advertised.good && member->advertised_id == member->id) && !is_behind_balancer(on))
+
+    bool url_leads_to_it = member->advertised.good && member->advertised_id == member->id;
+    bool is_url_astray = member->advertised.asked && !url_leads_to_it;
+    if (member->listed && is_url_astray && !is_behind_balancer(on))
         gather_advertised(on, &member->advertised);
     /* Wait for two scrapes, which rates need. Behind a load balancer, a scrape may reach any member. */
     if (!member->metrics.asked || (member->metrics.good && member->scrape_count < 2))
         ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
+}
+
+/* Reports a member that does not answer, while no other member can say why. */
+static void add_no_answer(const struct gathering *on, const char *words, double age)
+{
+    ADD_FACT(on, NO_ANSWER, .age = age,
+             .text = HAS(on, HANGS) ? TEXT("%s, though connections are accepted", words) : words);
 }
 
 static void gather_listed(const struct gathering *on, const struct peer_view *said, const char *words)
@@ -180,28 +194,31 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
     bool is_replaced = member->advertised.good && member->advertised_id != member->id;
     bool is_refused = trouble == MODEL_REFUSED ||
                       (trouble == MODEL_UNREACHABLE && sign_of(AT_PEER, said->error) == SIGN_PEER_REFUSES);
+    bool is_url_astray = is_replaced || (!member->from_user && trouble != MODEL_HANGS);
+    bool is_port_closed_to_us = trouble != MODEL_OTHER_TROUBLE && !member->metrics.good;
+    bool is_down = is_hidden ? on->model->leader != 0 && !member->has_metrics : is_refused || is_replaced;
     double age = member->down_since == 0 ? 0 : (double)(on->model->wall - member->down_since) / 1e9;
     if (age == 0 && member->last_report != NULL && !runs) age = on->report_age;
 
     if (is_hidden && (member->is_connected || runs)) {
         ADD_FACT(on, RUNS);
-    } else if (runs && (is_replaced || (!member->from_user && trouble != MODEL_HANGS))) {
+    } else if (runs && is_url_astray) {
         gather_advertised(on, &member->status);
-    } else if (runs && trouble != MODEL_OTHER_TROUBLE && !member->metrics.good) {
+    } else if (runs && is_port_closed_to_us) {
         ADD_FACT(on, NOT_FOR_US, .text = words);
         gather_listeners(on, member->endpoint, trouble);
-    } else if (is_hidden ? on->model->leader != 0 && !member->has_metrics : is_refused || is_replaced) {
+    } else if (is_down) {
         ADD_FACT(on, DOWN, .text = words, .age = age);
     } else if (model_has_informant(on->model)) {
         ADD_FACT(on, SILENT, .text = words, .age = age);
     } else {
-        ADD_FACT(on, NO_ANSWER, .text = words, .age = age);
+        add_no_answer(on, words, age);
     }
 
     /* Keep watching: peers take a moment to notice an exit, and a hung disk takes a moment to detect. */
-    if (trouble == MODEL_HANGS
-            ? member->metrics.good && !member->disk_hangs
-            : member->is_connected && (member->down_since != 0 || trouble == MODEL_REFUSED))
+    bool disk_may_hang = member->metrics.good && !member->disk_hangs;
+    bool may_have_just_exited = member->is_connected && (member->down_since != 0 || trouble == MODEL_REFUSED);
+    if (trouble == MODEL_HANGS ? disk_may_hang : may_have_just_exited)
         ADD_FACT(on, AWAIT_PEERS,
                  .value = trouble == MODEL_HANGS || member->down_since != 0 ? PATIENCE_MOST : PATIENCE_SOME);
 }
@@ -211,8 +228,9 @@ static void gather_peer_view(const struct gathering *on, const struct peer_view 
     const struct model_member *member = on->member;
     /* A member that has served us, although its own endpoint has never answered, was reached through a load
      * balancer. */
-    bool serves = member->status.answered == 0 && member->own.served != 0 && !said->is_lost &&
-                  on->model->now - member->own.served < MODEL_WINDOW * on->model->interval;
+    bool has_served_lately =
+        member->own.served != 0 && on->model->now - member->own.served < MODEL_WINDOW * on->model->interval;
+    bool serves = has_served_lately && member->status.answered == 0 && !said->is_lost;
     if (serves || is_heard_by_peers(on, said)) ADD_FACT(on, RUNS);
     if (HAS(on, RUNS) && member->trouble == MODEL_HANGS && said->receivers != 0)
         ADD_FACT(on, SENDS, .others = said->receivers);
@@ -220,9 +238,11 @@ static void gather_peer_view(const struct gathering *on, const struct peer_view 
     if (said->is_lost && !said->is_reached) ADD_FACT(on, DEAD, .text = said->error);
     if (said->host_is_silent == MODEL_YES) ADD_FACT(on, HOST_SILENT);
 
-    if (member->trouble == MODEL_HANGS && said->host_is_silent == MODEL_NO && member->last_report != NULL &&
-        !member->metrics.good && !HAS(on, RUNS) &&
-        on->model->now - member->reported > MODEL_REPORT_LATE * INT64_C(1000000) + on->model->own_delay)
+    bool is_mute = member->trouble == MODEL_HANGS && !member->metrics.good && !HAS(on, RUNS);
+    bool is_report_late =
+        member->last_report != NULL &&
+        on->model->now - member->reported > MODEL_REPORT_LATE * INT64_C(1000000) + on->model->own_delay;
+    if (is_mute && is_report_late && said->host_is_silent == MODEL_NO)
         ADD_FACT(on, FROZEN, .value = on->report_age);
 }
 
@@ -259,7 +279,7 @@ static void gather_silence(const struct gathering *on)
     } else if (member->listed) {
         gather_listed(on, &said, words);
     } else if (!model_has_informant(on->model)) {
-        ADD_FACT(on, NO_ANSWER, .text = words);
+        add_no_answer(on, words, 0);
     }
     if (member->listed && member->client_url[0] == 0 && member->name[0] != 0) ADD_FACT(on, FOUNDER);
 }
@@ -303,10 +323,12 @@ static void gather_login(const struct gathering *on, const struct model_fetch *f
         ADD_FACT(on, TOKEN_REFUSED, .text = text, .degree = degree);
         return;
     }
-    if (fetch->trouble == MODEL_LOGIN_REFUSED) ADD_FACT(on, LOGIN_WRONG);
-    if (fetch->trouble == MODEL_FORBIDDEN && degree > 0) ADD_FACT(on, LOGIN_FORBIDDEN);
-    if (fetch->trouble == MODEL_LOGIN || fetch->trouble == MODEL_LOGIN_REFUSED ||
-        (fetch->trouble == MODEL_FORBIDDEN && degree > 0))
+
+    bool is_wrong = fetch->trouble == MODEL_LOGIN_REFUSED;
+    bool is_status_forbidden = fetch->trouble == MODEL_FORBIDDEN && degree > 0;
+    if (is_wrong) ADD_FACT(on, LOGIN_WRONG);
+    if (is_status_forbidden) ADD_FACT(on, LOGIN_FORBIDDEN);
+    if (fetch->trouble == MODEL_LOGIN || is_wrong || is_status_forbidden)
         ADD_FACT(on, LOGIN_NEEDED, .text = text, .degree = degree);
 }
 
@@ -365,9 +387,9 @@ static const struct gathering *possible_owner(const struct gathering *on)
 {
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
-        if (!on->member->has_id && member->listed && !member->is_up && !member->from_user &&
-            !member->is_connected && !HAS(each, MAYBE_ADDRESS))
-            return each;
+        bool is_missing = member->listed && !member->is_up && !member->is_connected;
+        bool has_given_address = member->from_user || HAS(each, MAYBE_ADDRESS);
+        if (!on->member->has_id && is_missing && !has_given_address) return each;
     }
     return NULL;
 }
@@ -381,8 +403,9 @@ static void gather_stray_endpoints(const struct gathering *on)
         enum model_trouble trouble = member->trouble;
         bool is_mute = trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE || trouble == MODEL_HANGS ||
                        trouble == MODEL_OTHER_TROUBLE;
-        if (member->listed || !is_mute || HAS(each, WAITING) || HAS(each, OWN_LIMIT) || !HAS(on, WITNESSED))
-            continue;
+        bool is_explained = HAS(each, WAITING) || HAS(each, OWN_LIMIT);
+        bool is_outsider = HAS(on, WITNESSED) && !member->listed;
+        if (!is_outsider || !is_mute || is_explained) continue;
 
         const struct gathering *owner = possible_owner(each);
         if (owner != NULL) {
@@ -404,9 +427,9 @@ static void gather_stray_endpoints(const struct gathering *on)
     EACH_MEMBER (each, on) {
         bool is_forced = gather_setting(each, "force-new-cluster") != NULL;
         if (is_forced) ADD_FACT(each, FORCED);
-        if (strays != 0 && (is_forced || (voters == facts_bit(each->subject) && each->member->listed &&
-                                          mask_count(strays) > 1)))
-            ADD_FACT(each, ALONE, .others = strays);
+        bool is_only_voter = voters == facts_bit(each->subject) && each->member->listed;
+        bool has_left_others_behind = is_forced ? strays != 0 : is_only_voter && mask_count(strays) > 1;
+        if (has_left_others_behind) ADD_FACT(each, ALONE, .others = strays);
     }
 }
 
@@ -421,17 +444,21 @@ static bool is_outside(const struct gathering *on)
              direct = listed & MEMBERS_WITH(on, ANSWERS) & ~MEMBERS_WITH(on, URL_ASTRAY);
     EACH_MEMBER (each, on)
         if (each->local != NULL && each->member->advertised.trouble != MODEL_UNREACHABLE) return false;
-    return direct == 0 ||
-           (mask_count(direct) == 1 && mask_count(listed) > 2 && (direct & MEMBERS_WITH(on, GIVEN)) != 0 &&
-            (listed & MEMBERS_WITH(on, REFUSES)) == 0);
+    if (direct == 0) return true;
+
+    bool only_given_one_answers = mask_count(direct) == 1 && (direct & MEMBERS_WITH(on, GIVEN)) != 0;
+    bool some_host_refuses = (listed & MEMBERS_WITH(on, REFUSES)) != 0;
+    return only_given_one_answers && mask_count(listed) > 2 && !some_host_refuses;
 }
 
 /* Whether there is evidence against the member besides our own failure to reach it: the user gave its
  * endpoint, its flags are wrong, or its other clients are cut off. */
 static bool is_at_fault(const struct gathering *on)
 {
-    return (HAS(on, GIVEN) && !HAS(on, ANSWERS)) || HAS(on, LISTENS_NOT) || HAS(on, URL_OF_COPY) ||
-           HAS(on, CLIENTS_GONE) || HAS(on, CLIENTS_DEAF);
+    bool fails_at_given_endpoint = HAS(on, GIVEN) && !HAS(on, ANSWERS);
+    bool has_wrong_flags = HAS(on, LISTENS_NOT) || HAS(on, URL_OF_COPY);
+    bool has_lost_clients = HAS(on, CLIENTS_GONE) || HAS(on, CLIENTS_DEAF);
+    return fails_at_given_endpoint || has_wrong_flags || has_lost_clients;
 }
 
 /* If this program is outside the members' network, adds F_OUT_OF_REACH, so that our failure to reach a member
@@ -441,8 +468,9 @@ static void gather_out_of_reach(const struct gathering *on)
 {
     if (!is_outside(on)) return;
     EACH_MEMBER (each, on) {
-        bool is_untold = on->model->leader != 0 && (HAS(each, DOWN) || HAS(each, SILENT)) &&
-                         !HAS(each, DEAD) && !HAS(each, SERVES_METRICS);
+        bool seems_down = HAS(each, DOWN) || HAS(each, SILENT);
+        bool has_other_evidence = HAS(each, DEAD) || HAS(each, SERVES_METRICS);
+        bool is_untold = on->model->leader != 0 && seems_down && !has_other_evidence;
         const struct fact *error =
             is_untold || HAS(each, NOT_FOR_US) ? FACT_OF(each, ERROR) : FACT_OF(each, URL_ERROR);
         if (error == NULL || is_at_fault(each)) continue;
@@ -478,9 +506,9 @@ void gather_access(const struct gathering *on)
     gather_stray_endpoints(on);
     gather_out_of_reach(on);
 
-    if (model->members_up > 0 && list->answered == 0 && !list->asked)
-        ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_SOME);
-    if (model->members_up > 0 && list->answered == 0 && list->asked && list->trouble == MODEL_OTHER_TROUBLE)
+    bool lacks_list = model->members_up > 0 && list->answered == 0;
+    if (lacks_list && !list->asked) ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_SOME);
+    if (lacks_list && list->asked && list->trouble == MODEL_OTHER_TROUBLE)
         ADD_FACT(on, LIST_REFUSED, .text = list->why, .others = UINT64_MAX);
     else if (model->voters_up > 0)
         gather_refusal(on, "the member list", list);
@@ -489,11 +517,12 @@ void gather_access(const struct gathering *on)
 
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
-        if (member->is_up && member->is_learner && (member->leader == 0 || reaches_nobody(each->now)))
+        bool is_cut_off = member->leader == 0 || reaches_nobody(each->now);
+        if (member->is_up && member->is_learner && is_cut_off)
             ADD_FACT(on, LONE_LEARNER, .text = member->endpoint);
         has_page |= member->metrics.answered != 0;
-        if (member->status.answered != 0 && member->metrics.failures > 0 &&
-            member->metrics.trouble == MODEL_HANGS && !HAS(each, WAITING))
+        bool page_hangs = member->metrics.failures > 0 && member->metrics.trouble == MODEL_HANGS;
+        if (member->status.answered != 0 && page_hangs && !HAS(each, WAITING))
             pageless |= facts_bit(each->subject);
     }
 

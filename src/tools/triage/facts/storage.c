@@ -181,11 +181,14 @@ static const struct gathering *alarm_of(const struct gathering *on, int kind)
 static enum model_answer have_same_data(const struct model_member *a, const struct model_member *b)
 {
     bool lacks_writes = a->applied == b->applied && a->revision != b->revision;
-    if (lacks_writes && a->is_up && b->is_up && a->is_at_rest && b->is_at_rest) return MODEL_NO;
-    if (a->hash.revision <= 0 || a->hash.revision != b->hash.revision ||
-        a->hash.compact_revision != b->hash.compact_revision)
-        return MODEL_NOT_KNOWN;
-    return a->hash.hash != b->hash.hash ? MODEL_NO : lacks_writes ? MODEL_NOT_KNOWN : MODEL_YES;
+    bool both_answer = a->is_up && b->is_up, both_rest = a->is_at_rest && b->is_at_rest;
+    if (lacks_writes && both_answer && both_rest) return MODEL_NO;
+
+    bool hashes_are_comparable = a->hash.revision > 0 && a->hash.revision == b->hash.revision &&
+                                 a->hash.compact_revision == b->hash.compact_revision;
+    if (!hashes_are_comparable) return MODEL_NOT_KNOWN;
+    if (a->hash.hash != b->hash.hash) return MODEL_NO;
+    return lacks_writes ? MODEL_NOT_KNOWN : MODEL_YES;
 }
 
 static void gather_hashes(const struct gathering *on)
@@ -249,8 +252,8 @@ static double retained_revisions(const struct gathering *on)
     return history;
 }
 
-/* Adds the fact that names what keeps the size in use above `room` bytes: leases, history or live keys. Adds
- * no such fact if the measurements do not tell. `grows_by` is what the client statistics show to be growing,
+/* Adds the fact that names what keeps the size in use above `room` bytes: leases, history, freed pages or live keys.
+ * Adds no such fact if the measurements do not tell. `grows_by` is what the client statistics show to be growing,
  * or MEASURES if unknown. */
 static void gather_contents(const struct gathering *on, double room, enum measure_id grows_by)
 {
@@ -269,15 +272,20 @@ static void gather_contents(const struct gathering *on, double room, enum measur
                                 units_bytes(history == 0 ? 0 : old).text));
 
     bool old_fills = old_share > HISTORY_WORTH_COMPACTING && (1 - old_share) * in_use < room;
-    if (grows_by == MEASURE_LEASES)
-        ADD_FACT(on, LEASES_FILL);
-    else if (grows_by != MEASURES ? grows_by == MEASURE_HISTORY : old_fills && history != 0)
-        ADD_FACT(on, HISTORY_FILLS, .value = history, .text = units_count(on->model->keys).text);
+    bool history_fills = grows_by != MEASURES ? grows_by == MEASURE_HISTORY : old_fills && history != 0;
     /* Pages freed by a compaction count as free only after the next write, which the quota may block. */
-    else if (usage->sampled > 0 ? old_fills : whole > 0 && whole < fmin(room, in_use) / 2)
-        ADD_FACT(on, PAGES_MAYBE_FREE);
-    else if (live_share >= fmin(room / in_use, LIVE_MOSTLY))
+    bool has_uncounted_free_pages =
+        usage->sampled > 0 ? old_fills : whole > 0 && whole < fmin(room, in_use) / 2;
+
+    if (grows_by == MEASURE_LEASES) {
+        ADD_FACT(on, LEASES_FILL);
+    } else if (history_fills) {
+        ADD_FACT(on, HISTORY_FILLS, .value = history, .text = units_count(on->model->keys).text);
+    } else if (has_uncounted_free_pages) {
+        if (!HAS(on, FILLS)) ADD_FACT(on, DEFRAG_HELPS); /* a growing database would soon fill them */
+    } else if (live_share >= fmin(room / in_use, LIVE_MOSTLY)) {
         ADD_FACT(on, LIVE_KEYS_FILL);
+    }
 }
 
 /* Adds facts on what would shrink the database below the fraction `goal` of its quota, such as a compaction. */
@@ -297,8 +305,11 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
     double raised = is_smaller ? largest : fmax(MIB, 2 * fmax(quota_of(member), (double)member->db_size));
     if (is_smaller) ADD_FACT(on, QUOTA_SMALLER, .text = TEXT("%.0f", raised));
     ADD_FACT(on, QUOTA_RAISED, .text = TEXT("%.0f", raised));
-    if ((double)member->db_size > 1.5 * others + MIB)
+    if ((double)member->db_size > 1.5 * others + MIB) {
         ADD_FACT(on, GROWS_ALONE, .value = (double)member->db_size, .text = units_bytes(others).text);
+        ADD_FACT(on, DEFRAG_HELPS);
+        ADD_FACT(on->cluster, DEFRAG_ENDPOINTS, .text = member->endpoint);
+    }
     if (on->now != NULL && scrape_open(on->now, API_CLASS_SNAPSHOT) > 0 &&
         scrape_open(on->first, API_CLASS_SNAPSHOT) > 0)
         ADD_FACT(on, SNAPSHOT_OPEN);
@@ -307,7 +318,7 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
     /* Require more free pages if history is filling the database, since a few would soon be used up again. */
     if (FACT_OF(on, CONTENTS)->value < room &&
         free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_SHARE_HIGH : FREE_WORTH_DEFRAG))
-        ADD_FACT(on, PAGES_FREE, .value = free_part(member));
+        ADD_FACT(on, DEFRAG_HELPS);
     if (retained_revisions(on) == 0) ADD_FACT(on, HISTORY_SHORT);
 }
 
@@ -342,6 +353,7 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         fmax(0.75, fmin(0.9, 1 - REQUEST_LARGEST / quota_of(member))); /* one request must still fit */
     int64_t left = model_quota_full_in(member);
     bool is_soon = left > 0 && left < 24 * HOUR;
+    bool is_history_long = history > HISTORY_LONG && history >= 10 * model->keys;
 
     if (is_refusing && used < with_room) {
         /* `alarm disarm` would also lift a CORRUPT alarm, so do not suggest it then. */
@@ -358,15 +370,13 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
         double short_from = left < BULK_LOAD_LONGEST * SECOND ? QUOTA_HALF : MODEL_QUOTA_HIGH;
         bool may_end = used < short_from && member->growth_span < BULK_LOAD_LONGEST * SECOND;
         if (may_end) ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
-        ADD_FACT(on, QUOTA_HIGH, .value = used, .text = sizes,
-                 .degree = may_end ? -1 : used >= QUOTA_NEARLY_FULL || (is_soon && left < HOUR),
+        bool is_urgent = used >= QUOTA_NEARLY_FULL || (is_soon && left < HOUR);
+        ADD_FACT(on, QUOTA_HIGH, .value = used, .text = sizes, .degree = may_end ? -1 : is_urgent,
                  .client = filler.client);
-        if (is_soon)
-            ADD_FACT(on, FILLS, .value = (double)left / 1e9, .text = units_bytes(member->growth * 60).text);
+        if (is_soon) ADD_FACT(on, FILLS, .text = units_bytes(member->growth * 60).text);
         /* While the database grows, a remedy helps only if it frees a large part of the database. */
         gather_remedies(on, is_soon ? used / 2 : MODEL_QUOTA_HIGH, filler.held);
-    } else if (history > HISTORY_LONG && history >= 10 * model->keys &&
-               used * (1 - free_part(member)) >= HISTORY_LARGE) {
+    } else if (is_history_long && used * (1 - free_part(member)) >= HISTORY_LARGE) {
         gather_contents(on, (1 - free_part(member)) * (double)member->db_size / 2, MEASURES);
         if (!HAS(on, LIVE_KEYS_FILL))
             ADD_FACT(on, HISTORY_LONG, .value = used * (1 - free_part(member)),
@@ -377,10 +387,11 @@ static void gather_quota(const struct gathering *on, bool is_refusing)
     if (left != 0 || on->now == NULL) return;
     /* Also check the average growth since the start: a writer may be idle during our first scrapes. */
     double fast = (quota_of(member) - (double)member->db_size) / FULL_SOON;
-    if (on->now->db_size > on->first->db_size && RATE(on, db_size) > fast)
+    bool grows_fast = on->now->db_size > on->first->db_size && RATE(on, db_size) > fast;
+    bool has_grown_fast = on->now->puts > 0 && (double)member->db_size / model_uptime(model, member) > fast;
+    if (grows_fast)
         ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_MOST);
-    else if (!is_refusing && on->now->puts > 0 &&
-             (double)member->db_size / model_uptime(model, member) > fast)
+    else if (has_grown_fast && !is_refusing)
         ADD_FACT(on, AWAIT_GROWTH, .value = PATIENCE_LOAD);
 }
 
@@ -393,8 +404,8 @@ static void gather_space(const struct gathering *on)
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
         /* `defrag --cluster` goes to the advertised URLs, and fails at each one where nobody answers. */
-        misses_one |= member->client_url[0] != 0 &&
-                      (!member->is_up || (member->advertised.asked && !member->advertised.good));
+        bool is_url_dead = !member->is_up || (member->advertised.asked && !member->advertised.good);
+        misses_one |= member->client_url[0] != 0 && is_url_dead;
         if (!member->is_up) continue;
         answering = gather_join(on, answering, ",", member->endpoint);
         /* The NOSPACE alarm is raised only by the next write, so check the sizes, too. */
@@ -468,9 +479,9 @@ static void gather_archives(const struct gathering *on)
         if (is_broken) ADD_FACT(each, ARCHIVE_FAILS, .text = gather_logged_detail(each, SIGN_ARCHIVE_FAILS));
         if (is_broken || now->archive_lag > ARCHIVE_LAG_MAX) late |= facts_bit(each->subject);
     }
-    EACH_MEMBER (each, on)
-        if ((late & facts_bit(each->subject)) != 0)
-            ADD_FACT(each, ARCHIVE_LATE, .value = least_age, .degree = least_lag > ARCHIVE_LAG_MAX ? 0 : -1);
+    EACH_BIT (member, late)
+        ADD_FACT(&on->all[member], ARCHIVE_LATE, .value = least_age,
+                 .degree = least_lag > ARCHIVE_LAG_MAX ? 0 : -1);
 }
 
 void gather_data(const struct gathering *on)
