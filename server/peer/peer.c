@@ -409,12 +409,20 @@ size_t peer_headers(const struct peer *peer, struct http_header headers[PEER_HEA
     return count;
 }
 
-void peers_were_removed(struct peers *peers, uint64_t by)
+void peer_check_for_removal(struct peer *peer, int status, const struct http_header *headers, size_t count)
 {
+    struct peers *peers = peer->peers;
+    struct bytes cluster;
+    /* A proxy that refuses the request has the same statuses. Only a member adds the cluster's id. */
+    bool is_from_member = http_find_header(headers, count, "x-etcd-cluster-id", &cluster) &&
+                          bytes_equal(cluster, bytes_from_string(peers->cluster_id_text));
+    bool says_removed = status == 403 || status == 410;
+    if (!is_from_member || !says_removed) return;
+
     if (peers->told_removed || peers->closed) return;
     peers->told_removed = true;
     log_error(peers->logger, "the member has been permanently removed from the cluster",
-              LOG_HEX("local-member-id", peers->config.member_id), LOG_HEX("told-by", by),
+              LOG_HEX("local-member-id", peers->config.member_id), LOG_HEX("told-by", peer->id),
               LOG_STRING("hint", "if nobody removed it, that member was started with --force-new-cluster: "
                                  "keep this data directory, which may have newer writes"),
               LOG_CODE(REMOVED));

@@ -340,7 +340,8 @@ struct http1_client *peer_client_for(struct loop *loop, const char *url,
 struct http1_client *peer_client(struct peer *peer, size_t url);
 /* Fills in the headers for a request to `peer` and returns their number. */
 size_t peer_headers(const struct peer *peer, struct http_header headers[PEER_HEADERS_MAX]);
-void peers_were_removed(struct peers *peers, uint64_t by);
+/* Stops this member if a response from `peer` says that it was removed from the cluster. */
+void peer_check_for_removal(struct peer *peer, int status, const struct http_header *headers, size_t count);
 /* Wakes the loop after something was put into a mailbox. Any thread. */
 void peers_wake(struct peers *peers);
 

@@ -22,6 +22,13 @@ static void post_failed(struct peer_post *post, const char *why)
     peer_report_unreachable(peer);
 }
 
+static void on_response(struct http1_client_request *request, int status, const struct http_header *headers,
+                        size_t count)
+{
+    struct peer_post *post = http1_client_request_context(request);
+    if (!post->peer->closing) peer_check_for_removal(post->peer, status, headers, count);
+}
+
 static void on_done(struct http1_client_request *request, const struct error *error)
 {
     struct peer_post *post = http1_client_request_context(request);
@@ -33,7 +40,6 @@ static void on_done(struct http1_client_request *request, const struct error *er
     if (error != NULL) {
         post_failed(post, error->text);
     } else if (status != 204) {
-        if (status == 403 || status == 410) peers_were_removed(peer->peers, peer->id);
         snprintf(why, sizeof(why), "POST /raft was answered with status %d", status);
         post_failed(post, why);
     } else {
@@ -43,7 +49,7 @@ static void on_done(struct http1_client_request *request, const struct error *er
     post_next(post);
 }
 
-static const struct http1_client_handler post_handler = {.on_done = on_done};
+static const struct http1_client_handler post_handler = {.on_response = on_response, .on_done = on_done};
 
 static void post_message(struct peer_post *post, const struct raft_message *message)
 {

@@ -106,6 +106,13 @@ static void tell_end(struct peer_sending *sending, const char *failure)
     sending->peer = NULL;
 }
 
+static void on_response(struct http1_client_request *request, int status, const struct http_header *headers,
+                        size_t count)
+{
+    struct peer_sending *sending = http1_client_request_context(request);
+    if (sending->peer != NULL) peer_check_for_removal(sending->peer, status, headers, count);
+}
+
 static void on_done(struct http1_client_request *request, const struct error *error)
 {
     struct peer_sending *sending = http1_client_request_context(request);
@@ -118,8 +125,6 @@ static void on_done(struct http1_client_request *request, const struct error *er
         snprintf(text, sizeof(text), "POST /raft/snapshot was answered with status %d", status);
         failure = text;
     }
-    if (sending->peer != NULL && (status == 403 || status == 410))
-        peers_were_removed(sending->peers, sending->peer->id);
     if (sending->peer != NULL) tell_end(sending, failure);
     http1_client_free(sending->client);
     free_when_over(sending);
@@ -217,7 +222,9 @@ static void on_limit(struct loop *loop, struct loop_timer *timer)
 
 /* ---- start ---- */
 
-static const struct http1_client_handler sending_handler = {.on_writable = on_writable, .on_done = on_done};
+static const struct http1_client_handler sending_handler = {.on_writable = on_writable,
+                                                            .on_response = on_response,
+                                                            .on_done = on_done};
 
 static void post(struct peer_sending *sending)
 {

@@ -260,10 +260,9 @@ static void on_response(struct http1_client_request *request, int status, const 
     }
     char why[80];
     snprintf(why, sizeof(why), foreign ? "cluster ID mismatch" : "answered with status %d", status);
-    bool removed = status == 410 && !foreign;
     free(reader->why);
     reader->why = mem_strdup(why);
-    if (removed) peers_were_removed(peer->peers, peer->id);
+    if (status == 410) peer_check_for_removal(peer, status, headers, count);
 }
 
 static void on_message(void *context, struct raft_message *message)

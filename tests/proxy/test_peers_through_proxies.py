@@ -38,6 +38,8 @@ class ForwardProxy:
             self.context.load_cert_chain(pair.certificate, pair.key)
         self.url = f"{kind}://etcd:a%3Ab%40c@{address}:{self.listener.getsockname()[1]}"
         self.seen = set()
+        self.refusal = None  # a status with which to answer all requests
+        self.refused = []
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self):
@@ -69,6 +71,12 @@ class ForwardProxy:
         host, port = re.match(rb"(?:http://)?([^/:]+):(\d+)", target).groups()
         if b"Proxy-Authorization: " + LOGIN + b"\r\n" not in head:
             client.sendall(b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n")
+            return
+        if self.refusal:
+            client.sendall(b"HTTP/1.1 %d Refused\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % self.refusal)
+            self.refused.append(method)
+            while client.recv(65536):  # closing with an unread body would reset the connection
+                pass
             return
         self.seen.add((b"CONNECT" if method == b"CONNECT" else b"URL", host))
         try:
@@ -141,3 +149,20 @@ def test_members_replicate_through_a_proxy_alone(sandbox, certificates, kind, pe
     way = b"SOCKS" if kind == "socks5" else b"CONNECT" if peers == "tls" else b"URL"
     wait_for(lambda: f"each is dialed: {proxy.seen}", lambda: proxy.seen == {(way, member.peer_host.encode()) for member in cluster})
     cluster.stop()
+
+
+@pytest.mark.parametrize("status", [403, 410])
+def test_a_proxy_that_refuses_removes_no_member(sandbox, status):
+    network = sandbox.network()
+    proxy = ForwardProxy(f"{network.prefix}.1", "http")
+    sandbox.defer(proxy.close)
+    cluster = sandbox.cluster(2, network=network, env={"http_proxy": proxy.url}).start()
+    cluster.stop()
+
+    proxy.refusal = status
+    for member in cluster:
+        member.spawn()
+    wait_for("their votes are refused", lambda: proxy.refused.count(b"POST") >= 3)
+    proxy.refusal = None
+    cluster.change(lambda client: client.put(b"still", b"members"))
+    assert not any("permanently removed" in member.log() for member in cluster)
