@@ -709,6 +709,48 @@ static bool shows(const struct model_finding *finding, const char *part)
     return false;
 }
 
+/* At a distant member, each scrape may catch another quick write in flight. */
+static void writes_that_scrapes_catch_in_flight_are_not_slow(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].read = MILLISECOND;
+    told[2].opened = 1.5;
+    told[2].open_writes = 1;
+    for (int i = 0; i < 5; i++) refresh(model);
+    assert_int_equal(model->finding_count, 0);
+    model_free(model);
+}
+
+static void write_times_from_a_histogram_are_shown_as_bounds(void **state)
+{
+    (void)state;
+    static const struct {
+        double quick, slow, slowest; /* writes of up to 0.1s, of 0.25s to 0.5s, and of more */
+        const char *text;
+    } cases[] = {{0, 10, 0, "writes at m1 take 250ms to 500ms"},
+                 {0, 0, 10, "writes at m1 take more than 500ms"},
+                 {7, 3, 0, "writes at m1 often take more than 200ms"}};
+    static struct scrape before, after;
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct experience experience;
+        struct buf text = {0};
+        scrape_read(&before, BYTES_EMPTY, 0);
+        scrape_read(&after, BYTES_EMPTY, SECOND);
+        histogram_add(&after.write, 0.1, cases[i].quick);
+        histogram_add(&after.write, 0.25, cases[i].quick);
+        histogram_add(&after.write, 0.5, cases[i].quick + cases[i].slow);
+        histogram_add(&after.write, INFINITY, cases[i].quick + cases[i].slow + cases[i].slowest);
+
+        experience_init(&experience);
+        experience_derive(&experience, (const struct scrape *[]){&after, &before}, 2, SECOND, SECOND);
+        experience_describe(&text, &experience, "m1");
+        assert_string_equal(buf_string(&text), cases[i].text);
+        buf_deinit(&text);
+    }
+}
+
 static void a_symptom_without_a_cause_is_a_finding(void **state)
 {
     (void)state;
@@ -1047,6 +1089,8 @@ int main(void)
         cmocka_unit_test(a_quota_that_will_soon_be_full_is_predicted),
         cmocka_unit_test(a_slow_start_is_not_blamed_on_the_network_but_later_losses_are),
         cmocka_unit_test(a_rolling_restart_is_reported_step_by_step),
+        cmocka_unit_test(writes_that_scrapes_catch_in_flight_are_not_slow),
+        cmocka_unit_test(write_times_from_a_histogram_are_shown_as_bounds),
         cmocka_unit_test(a_symptom_without_a_cause_is_a_finding),
         cmocka_unit_test(a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads),
         cmocka_unit_test(one_look_lasts_until_growth_can_be_predicted),

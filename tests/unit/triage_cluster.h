@@ -40,6 +40,7 @@ static struct told {
     int64_t read;           /* how long a linearizable read takes; 0: none is made */
     int64_t status;         /* how long the status takes */
     double refused;         /* calls per second, and as many succeed */
+    double open_writes;     /* writes in flight at each scrape; needs `opened` */
     double opened, kept;    /* connections per second, and how many of those stay open */
     const char *name, *url; /* in the member list; NULL: the usual ones; "": none */
     bool is_closed;         /* its certificate has expired, and only old connections still work */
@@ -134,6 +135,9 @@ static inline void tell_metrics(struct model *model, size_t i)
         wait_sample_add_metric(&scrape.waits, BYTES_LITERAL(WAIT_CONNECTIONS_METRIC " 0"),
                                told[i].opened * rounds);
         scrape.open_files = told[i].kept * rounds;
+        struct call_counts calls = {0};
+        calls.of[API_CLASS_PUT].begun = told[i].open_writes;
+        wait_sample_add_calls(&scrape.waits, &calls);
     }
     scrape.calls.of[API_CLASS_SNAPSHOT].begun = told[i].snapshots;
     for (size_t k = 0; k < MEMBERS; k++)

@@ -136,6 +136,7 @@ static void derive_writes(struct experience *experience, const struct scrape *co
     const struct scrape *now = scrapes[0], *first = scrape_before(scrapes, count, WINDOW),
                         *recent = scrape_before(scrapes, count, RECENT);
     experience->write_typical = histogram_quantile(&first->write, &now->write, 0.5);
+    experience->write_median = histogram_median_bucket(&first->write, &now->write);
     experience->write_p99 = histogram_quantile(&recent->write, &now->write, 0.99);
     double limit = experience_limit(experience, EXPERIENCE_CALL),
            slow = histogram_above(&first->write, &now->write, limit);
@@ -267,6 +268,21 @@ static void describe_reads(struct buf *out, const struct experience *experience,
     }
 }
 
+/* The times come from a histogram, so only the bounds of its buckets are certain. */
+static void describe_writes(struct buf *out, const struct experience *experience)
+{
+    const struct histogram_bucket median = experience->write_median;
+    double limit = experience_limit(experience, EXPERIENCE_CALL);
+    if (experience->writes_are_stuck)
+        buf_append_string(out, "do not finish");
+    else if (!(median.low >= limit))
+        buf_printf(out, "often take more than %s", units_seconds(limit).text);
+    else if (isfinite(median.high))
+        buf_printf(out, "take %s to %s", units_seconds(median.low).text, units_seconds(median.high).text);
+    else
+        buf_printf(out, "take more than %s", units_seconds(median.low).text);
+}
+
 void experience_describe(struct buf *out, const struct experience *experience, const char *member)
 {
     size_t start = out->size;
@@ -276,12 +292,7 @@ void experience_describe(struct buf *out, const struct experience *experience, c
             buf_append_string(out, ", writes ");
         else
             buf_printf(out, "writes at %s ", member);
-        if (experience->writes_are_stuck)
-            buf_append_string(out, "do not finish");
-        else if (experience->write_typical > experience_limit(experience, EXPERIENCE_CALL))
-            buf_printf(out, "take %s", units_seconds(experience->write_typical).text);
-        else
-            buf_printf(out, "take up to %s", units_seconds(experience->write_p99).text);
+        describe_writes(out, experience);
     }
 
     if (!experience->calls_fail) return;

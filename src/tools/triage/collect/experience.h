@@ -50,9 +50,10 @@ struct experience {
     double read_peak;     /* the slowest read since the last derivation, or else the last read */
     size_t derived_count; /* ring_count at the last derivation */
     double read_last, read_typical, read_worst;
-    double write_typical, write_p99;
-    double calls, failed_share; /* the clients' calls, and the share that failed */
-    enum grpc_code failed_code; /* the most frequent code of the failed calls */
+    double write_typical, write_p99;      /* estimates, for charts and JSON */
+    struct histogram_bucket write_median; /* the bounds of the median write */
+    double calls, failed_share;           /* the clients' calls, and the share that failed */
+    enum grpc_code failed_code;           /* the most frequent code of the failed calls */
 
     bool cannot_read;      /* the last read timed out, or the last two failed */
     bool reads_are_bad;    /* many reads are slow or fail */
