@@ -532,6 +532,21 @@ def test_the_end_of_the_last_run_is_told(sandbox, host, pod):
         assert (("kubelet" if pod else "systemctl restart etcd.service") in finding["advice"]) == (reason != "DATA_DAMAGED")
 
 
+@pytest.mark.parametrize(("stalls", "is_stopped", "is_told"), [
+    ([(ago, "7.2s") for ago in range(90, 10, -10)], True, True), ([(20, "15s")], False, True),
+    ([(20, "1.1s")], True, False), ([(3000, "15s")], True, False)], ids=["stopped", "killed", "brief", "long ago"])
+def test_stalls_of_the_disk_before_the_end_are_told(sandbox, host, stalls, is_stopped, is_told):
+    address = f"127.0.0.1:{sandbox.port()}"
+    set_up(host, address)
+    lines = [record("info", "Running: ", 4000), record("info", "ready to serve client requests", 3999),
+             *(record("warn", "slow fdatasync", ago, took=took) for ago, took in stalls),
+             *[record("info", "received signal; shutting down")] * is_stopped]
+    host.journal("".join(f"{line}\n" for line in lines))
+    finding = first_finding(host, address)
+    assert (finding["id"], "disk stalled" in finding["text"]) == ("local-member", is_told)
+    assert "systemctl restart" in finding["advice"]
+
+
 def test_the_process_that_has_the_port_is_named(sandbox, host):
     port = sandbox.port()
     host.process(77, ["nginx"])

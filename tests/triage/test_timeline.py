@@ -38,9 +38,9 @@ def elected(leader, at, term, members=THREE):
     return [one for member in members for one in line(member, at, f"raft.node: {IDS[member]} elected leader {IDS[leader]} at term {term}")]
 
 
-def starts(member, at):
+def starts(member, at, version="3.5.16"):
     cluster = ",".join(f"{name}=https://10.0.0.{name[1]}:2380" for name in IDS)
-    lines = line(member, at, "starting an etcd server", "info", name=member, initial_cluster=cluster)
+    lines = line(member, at, "starting an etcd server", "info", etcd_version=version, name=member, initial_cluster=cluster)
     for other in others(member):
         lines += line(member, at + .1, "added remote peer", local_member_id=IDS[member], remote_peer_id=IDS[other],
                       remote_peer_urls=[f"https://10.0.0.{other[1]}:2380"])
@@ -85,6 +85,7 @@ STALL = (lasting("m1", "slow fdatasync", AT + 4, took="4s") + slow("m2", error="
          lasting("m1", "/health error", AT + 5, 20) + restarts("m1", AT + 30, 20))
 
 FROZEN = "member-hangs.past-frozen"  # only a flight recorder shows it
+DISMISSED = "member-failed.past-dismissed"  # it needs a start that fails, and has a test of its own
 
 # The code of the worst episode: the members at fault, the lines, and the members whose logs are missing.
 STORIES = {
@@ -93,13 +94,10 @@ STORIES = {
                            missed("m3", REFUSED) + starts("m3", AT + 30)),
     "restarts.rolling": ("m1 m2 m3", restarts("m3", AT) + restarts("m2", AT + 90) + restarts("m1", AT + 200) + elected("m2", AT + 201, 3)),
     "restarts.single": ("m2", restarts("m2", AT)),
-    "member-down.past-stop": ("m2", restarts("m2", AT, 30) + missed("m2", REFUSED)),
+    "member-down.past-stop": ("m2", restarts("m2", AT, 70) + missed("m2", REFUSED)),
     "member-down.past-kill": ("m1", closes("m1") + elected("m2", AT + 2, 3, others("m1")) + starts("m1", AT + 30)),
-    "member-down.past-silence": ("m2", starts("m2", AT), "m1", "m3"),
     "member-down.past-unseen": ("m3", closes("m3") + missed("m3", REFUSED), "m3"),
-    "member-down.past-closed": ("m3", closes("m3"), "m3"),
     "member-unstarted.past": ("m4", added("m4") + misses("m1", "m4", REFUSED)),
-    "member-unstarted.past-learner": ("m4", added("m4", added_peer_is_learner=True) + misses("m1", "m4", REFUSED)),
     "rules-active.past": ("m2", line("m2", AT, "a rule is in force", "info", name="lists")),
     "rules-active.past-delays": ("m2", lasting("m2", "a rule delays calls", level="info", name="lists") + slow("m2")),
     "rules-active.past-refusals": ("m2", lasting("m2", "a rule refuses calls", level="info", name="lists")),
@@ -139,7 +137,6 @@ STORIES = {
     "leader-flaps.past": ("m1", elected("m2", AT, 3)),
     "leader-flaps.past-transfer": ("m1", line("m1", AT, "leadership transfer starting") + elected("m2", AT + .1, 3)),
     "no-leader.past": ("m3", campaigns("m3"), "m1", "m2"),
-    "no-leader.past-start": ("m3", lasting("m3", "failed to publish local member to cluster through raft")),
     "unexplained.past-failures": ("m2", slow("m2", error="context deadline exceeded")),
     "unexplained.past-waits": ("m2", slow("m2")),
     "errors-reported.past-unknown": ("m2", line("m2", AT, "failed to frobnicate", error="it is Tuesday")),
@@ -188,7 +185,7 @@ def seconds(episode):
 
 
 def test_every_row_has_a_story():
-    assert set(re.findall(r'code = "([^"]+)"', (SOURCE / "src/tools/triage/catalogue/past.def").read_text())) == {*STORIES, FROZEN}
+    assert set(re.findall(r'code = "([^"]+)"', (SOURCE / "src/tools/triage/catalogue/past.def").read_text())) == {*STORIES, FROZEN, DISMISSED}
 
 
 @pytest.mark.parametrize("message", ["a rule is in force", "a setting is overridden"])
@@ -201,9 +198,9 @@ def test_a_restart_does_not_look_like_the_end_of_a_rule_or_override(message):
 
 def test_before_3_6_only_raft_says_that_a_new_member_is_a_learner(tmp_path):
     switch = line("m1", AT - .01, f"{IDS['m1']} switched to configuration voters=(1 2 3) learners=({int(IDS['m4'], 16)})", "info")
-    for name, texts in logs_of(switch + added("m4") + misses("m1", "m4", REFUSED)).items():
+    for name, texts in logs_of(switch + added("m4") + misses("m1", "m4", REFUSED) + killed("m3", AT + 8, 30)).items():
         (tmp_path / name).write_text("".join(texts))
-    assert [episode["code"] for episode in timeline(tmp_path)["episodes"]] == ["member-unstarted.past-learner"]
+    assert [episode["failed_seconds"] for episode in timeline(tmp_path)["episodes"]] == [0, 0]
 
 
 def test_every_code_of_the_server_has_a_meaning():
@@ -289,7 +286,10 @@ def test_logs_that_have_lost_something_blame_nobody_else(code, loss, tmp_path):
     ([one for at in (AT, AT + 60) for member in THREE for one in restarts(member, at)], ["member-down"]),
     (lasting("m2", "apply request took too long", 5, END, 60, took="1.9s"), ["unexplained"]),
     (lasting("m2", "apply request took too long", 5, END, 60, took="150ms"), []),
-], ids=["member remove", "leader removed", "all stopped twice", "often slow", "usual noise"])
+    (restarts("m2", AT, 40) + missed("m2", REFUSED), []),
+    ([one for at in range(AT, AT + 240, 60) for one in restarts("m2", at)], []),
+    ([one for at in range(AT, AT + 240, 60) for one in line("m2", at - 5, "/health error") + restarts("m2", at)], ["member-down"]),
+], ids=["member remove", "leader removed", "all stopped twice", "often slow", "usual noise", "slow restart", "four restarts", "failed probes"])
 def test_what_counts_as_an_incident(lines, told, tmp_path):
     episodes = timeline(save(tmp_path / "logs", logs_of(lines), random.Random(1)))["episodes"]
     assert [episode["id"] for episode in episodes if episode["severity"] != "note"] == told
@@ -317,6 +317,74 @@ def test_logs_beyond_the_limit_fail_the_command(tmp_path):
 def incidents(folder, lines, *missing):
     episodes = timeline(save(folder / "logs", logs_of(lines, *missing), random.Random(1)))["episodes"]
     return [episode for episode in episodes if episode["severity"] != "note"]
+
+
+@pytest.mark.parametrize(("lines", "missing", "code"), [
+    (starts("m2", AT), ["m1", "m3"], "member-down.past-kill"),
+    (closes("m3"), ["m3"], "member-down.past-unseen"),
+    (lasting("m3", "failed to publish local member to cluster through raft"), [], "no-leader.past")], ids=["start", "close", "no quorum"])
+def test_what_no_other_log_confirms_is_a_guess(lines, missing, code, tmp_path):
+    (episode,) = timeline(save(tmp_path / "logs", logs_of(lines, *missing), random.Random(1)))["episodes"]
+    assert (episode["code"], episode["is_guess"]) == (code, True)
+
+
+def test_one_error_does_not_get_a_member_replaced():
+    lines = line("m3", AT, "received signal; shutting down") + starts("m3", AT + 2)[:-1]
+    lines += line("m3", AT + 4, "the member has been permanently removed from the cluster", "error")
+    episode = timeline("-", input="".join(until(logs_of(lines)["m3"], AT + 5)))["episodes"][0]
+    assert (episode["code"], episode["is_guess"]) == (DISMISSED, True)
+    assert "proxy" in episode["cause"] and "replace" not in episode["advice"]
+
+
+@pytest.mark.parametrize(("message", "is_damage"), [
+    ("failed to unmarshal mvccpb.KeyValue", True), ("failed to unmarshal 'authpb.User'", True),
+    ("'put' with an unexpected smaller revision", True), ("range failed to find revision pair", True),
+    ("failed to unmarshal cluster response", False)])
+def test_a_row_that_cannot_be_read_is_damaged_data(message, is_damage):
+    text = "".join(until(logs_of(line("m1", AT, message, "fatal", error="proto: illegal tag 0"))["m1"], AT + 1))
+    episode = timeline("-", input=text)["episodes"][0]
+    assert (episode["resource"] == "data") == ("etcdutl doctor" in episode["advice"]) == is_damage
+
+
+@pytest.mark.parametrize(("message", "fields", "is_probe"), [
+    ("apply request took too long", {"request": "header:<ID:7587 > alarm:<> "}, True),
+    ("apply request took too long", {"request": 'header:{ID:7587  username:"root"}  alarm:{}'}, True),
+    ('request "header:<ID:7587 > alarm:<> " with result "size:26" took too long (3s) to execute', {}, True),
+    ("request stats", {"response type": "/etcdserverpb.Maintenance/Alarm"}, True),
+    ("apply request took too long", {"request": 'header:<ID:7587 > put:<key:"header:<> alarm:<>" >'}, False),
+    ("apply request took too long", {"request": 'key:"header:<> alarm:<>"'}, False)])
+def test_the_probes_of_diagnose_are_no_slow_calls(message, fields, is_probe):
+    text = "".join(logs_of(lasting("m2", message, level="warn", took="3s", **fields))["m2"])
+    assert (timeline("-", input=text)["episodes"] == []) == is_probe
+
+
+@pytest.mark.parametrize(("versions", "warns"), [
+    (["3.7.5"], True), (["3.6.0"], True), ([""], True), (["3.5.16"], False), (["3.6.0", "3.5.16"], False)])
+def test_a_release_that_logs_no_alarms_gives_no_all_clear_on_them(versions, warns, tmp_path):
+    for member, version in zip(THREE, versions, strict=False):
+        (tmp_path / member).write_text("".join(logs_of([])[member]).replace("3.5.16", version))
+    said = " ".join(timeline(tmp_path)["not_seen"])
+    assert ("alarm list" in said) == warns and "syncs below a second" in said
+
+
+@pytest.mark.parametrize("quote", ["“", "”", "&quot;", "&#34;", "'", ""])
+@pytest.mark.parametrize("is_excerpt", [False, True], ids=["whole", "excerpt"])
+def test_lines_that_are_not_understood_are_no_evidence(quote, is_excerpt):
+    texts = logs_of(STALL + missed("m3", REFUSED))["m1"]
+    told = timeline("-", input="".join(texts[10:20] if is_excerpt else texts).replace('"', quote), status=1)
+    cause = "its quotes were turned" if quote not in ("'", "") else "" if is_excerpt else "no known log format"
+    assert (told["incidents"], told["episodes"]) == (None, []) and cause in " ".join(told["not_seen"])
+
+
+def test_a_log_with_some_altered_lines_gives_no_all_clear():
+    altered = "".join(text for text in logs_of(STALL)["m1"] if "fdatasync" in text).replace('"', "&quot;")
+    assert "some lines were skipped" in diagnose("-", input="".join(logs_of([])["m1"]) + altered, status=1).stdout
+
+
+@pytest.mark.parametrize("lines", [restarts("m1", AT, 20), campaigns("m1")], ids=["restart", "lost quorum"])
+def test_a_leader_is_not_drawn_as_leading_after_a_restart_or_without_a_quorum(lines, tmp_path):
+    lane = re.search(r"^ +([-*?#x ]+) m1$", diagnose(save(tmp_path / "logs", logs_of(lines), random.Random(1))).stdout, re.M)[1]
+    assert re.fullmatch(r"\*+[x?]+-+ *", lane)
 
 
 def test_an_outage_without_a_cause_ranks_above_a_cause_without_harm(tmp_path):

@@ -477,6 +477,33 @@ static void last_words_explain_only_a_port_that_refuses(void **state)
     }
 }
 
+static void a_member_that_stops_after_stalls_of_its_disk_is_reported_with_them(void **state)
+{
+    (void)state;
+    for (uint32_t took = 1100; took < 10000; took += 6000) {
+        struct model *model = new_cluster();
+        struct mesh mesh;
+        Cetcdpb__Occurrence stall = CETCDPB__OCCURRENCE__INIT, *stalls[] = {&stall};
+        Cetcdpb__Condition slow = CETCDPB__CONDITION__INIT, *conditions[] = {&slow};
+        stall.age = 5000;
+        stall.took = took;
+        slow.message = TEXT("slow fdatasync");
+        slow.is_effect = true;
+        slow.recent = stalls;
+        slow.n_recent = 1;
+        mesh_init(&mesh);
+        mesh.reports[2].conditions = conditions;
+        mesh.reports[2].n_conditions = 1;
+        mesh.reports[2].is_stopping = true;
+        mesh.links[0][2].silence = mesh.links[1][2].silence = 60000;
+        told[2].failure = MODEL_REFUSED;
+        tell_mesh(model, &mesh);
+        assert_string_equal(model->findings[0].id, "member-down");
+        assert_int_equal(model->findings[0].resource == CETCDPB__RESOURCE__DISK, took > 3000);
+        model_free(model);
+    }
+}
+
 static void a_members_broken_list_of_revocations_is_not_our_fault(void **state)
 {
     (void)state;
@@ -886,6 +913,7 @@ int main(void)
         cmocka_unit_test(one_member_that_keeps_finding_the_leader_is_no_election),
         cmocka_unit_test(above_the_quota_nobody_can_write_even_without_an_alarm),
         cmocka_unit_test(last_words_explain_only_a_port_that_refuses),
+        cmocka_unit_test(a_member_that_stops_after_stalls_of_its_disk_is_reported_with_them),
         cmocka_unit_test(a_members_broken_list_of_revocations_is_not_our_fault),
         cmocka_unit_test(commands_that_need_root_ask_for_it),
         cmocka_unit_test(errors_of_a_volume_never_lead_to_a_replacement),

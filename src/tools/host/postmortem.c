@@ -11,11 +11,13 @@
 #include "tools/host/survey.h"
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/facts/facts.h"
+#include "tools/triage/past/ending.h"
 #include "tools/triage/units.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <math.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -311,6 +313,27 @@ static void inspect_ports(const struct check *check, const struct run_end *endin
         ADD_FACT(HOST_PORT_FREE, .text = address);
 }
 
+/* Detects a disk that stalled shortly before the last run ended. */
+static void inspect_stalls(const struct check *check, const struct run_end *ending)
+{
+    const struct member_log *log = &check->log;
+    if (log->count == 0) return;
+    int64_t ended = ending->line != NULL ? ending->line->wall : log->lines[log->count - 1].wall;
+    size_t count = 0;
+    double total = 0, longest = 0;
+    for (size_t i = check->run; i < log->count; i++) {
+        const struct member_log_line *line = &log->lines[i];
+        if (line->event.kind != EVENT_SLOW_SYNC || line->wall < ended - ENDING_STALLS_WINDOW * SECOND)
+            continue;
+        count++;
+        total += line->event.value;
+        longest = fmax(longest, line->event.value);
+    }
+    if (total >= ENDING_STALLS_MIN)
+        ADD_FACT(STALLED_AT_END, .value = longest,
+                 .text = count == 1 ? "one fsync" : TEXT("%zu fsyncs", count));
+}
+
 /* Adds the facts about a member without a process, and returns whether it is really gone. If something listens at
  * its port, that may be the member under another name, unless its log says otherwise. */
 static bool inspect_end(const struct check *check, const struct postmortem_subject *subject)
@@ -345,6 +368,7 @@ static bool inspect_end(const struct check *check, const struct postmortem_subje
     if (log->count == 0 && geteuid() != 0) ADD_FACT(HOST_DENIED);
 
     inspect_ports(check, &ending);
+    inspect_stalls(check, &ending);
     inspect_boot(check);
     inspect_storage(check, storage);
     for (size_t i = 0; i < STORAGE_FACTS; i++)

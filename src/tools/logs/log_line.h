@@ -19,6 +19,9 @@ enum log_author {
     LOG_AUTHOR_OTHER, /* another program, such as k3s, the kubelet, an API server or etcd's client library */
 };
 
+/* More lines than this in no known format are not a pasted error message. */
+enum { LOG_PASTE_LINES_MAX = 20 };
+
 struct log_line {
     const char *file; /* for display: "m1/0.log.gz", "sent.tar.gz:host/m1/log.txt", "standard input" */
     uint64_t number;  /* the line number, from 1; 0 if unknown */
@@ -37,6 +40,7 @@ struct log_line {
     /* The message had no time and level of its own. That includes capnslog's lines in the journal, which also lack
      * their package and so look like the output of a start script. */
     bool is_bare;
+    bool is_unknown; /* it is in no known format, and not part of a panic */
 };
 
 /* Puts a field into `value` and returns it: a string without quotes and escapes, anything else as JSON, and "" if

@@ -3,6 +3,7 @@
 #include "tools/logs/log_reader.h"
 
 #include "base/array.h"
+#include "base/cstring.h"
 #include "base/duration.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -29,6 +30,10 @@ struct log_reader {
     struct log_summary summary;
     struct log_parser parser;
     struct log_clock clock;
+
+    uint64_t records; /* lines that are records, or that report a crash */
+    uint64_t altered; /* JSON records whose quotes a mail or ticket system has replaced */
+    bool is_refused;  /* most records are altered, so the rest would tell a wrong story */
 
     struct buf head; /* the first HEAD_SIZE bytes, held back until the lookahead has read them */
     bool has_begun;
@@ -67,6 +72,13 @@ static void keep_piece(struct log_reader *reader, uint64_t number)
     if (parser->pieces.size > LOG_LINE_MAX) parser->pieces.size = LOG_LINE_MAX;
 }
 
+static bool has_altered_quotes(const char *text)
+{
+    static const char *const keys[] = {"“level",     "”level",      "„level", "&quot;level",
+                                       "&#34;level", "&#x22;level", NULL};
+    return string_contains_any(text, keys);
+}
+
 /* Passes the parser's entry to the sink. */
 static void emit(struct log_reader *reader, uint64_t number)
 {
@@ -103,8 +115,11 @@ static void emit(struct log_reader *reader, uint64_t number)
     line->fields = entry->fields;
     log_clock_resolve(&reader->clock, &entry->own, &entry->frame, line);
 
+    line->is_unknown = entry->kind == LOG_ENTRY_UNKNOWN && !keeps_author;
     reader->summary.lines++;
-    reader->summary.unknown += entry->kind == LOG_ENTRY_UNKNOWN && !keeps_author;
+    reader->summary.unknown += line->is_unknown;
+    reader->records += entry->kind == LOG_ENTRY_RECORD || entry->level == LOG_FATAL;
+    reader->altered += line->is_unknown && has_altered_quotes(line->message);
     reader->sink.on_line(reader->sink.context, line);
 }
 
@@ -441,10 +456,11 @@ static void process_head(struct log_reader *reader)
     reader->parser.keeps_newlines = seen->keeps_newlines;
     reader->parser.label_count = seen->label_count;
     memcpy(reader->parser.labels, seen->labels, sizeof(seen->labels));
+    reader->is_refused = lookahead.reader->altered > lookahead.reader->records;
     reader_free(lookahead.reader);
 
     reader->has_begun = true;
-    for (text = head; text.size > 0;) text = process_slice(reader, text);
+    for (text = head; text.size > 0 && !reader->is_refused;) text = process_slice(reader, text);
     buf_deinit(&reader->head);
 }
 
@@ -454,7 +470,23 @@ void log_reader_feed(struct log_reader *reader, struct bytes text)
         buf_append_bytes(&reader->head, bytes_take(&text, MIN(text.size, HEAD_SIZE - reader->head.size)));
         if (reader->head.size == HEAD_SIZE) process_head(reader);
     }
-    while (text.size > 0) text = process_slice(reader, text);
+    while (text.size > 0 && !reader->is_refused) text = process_slice(reader, text);
+}
+
+/* Returns why the text, or a part of it, could not be read as a log; or NULL. */
+static const char *why_not_understood(const struct log_reader *reader)
+{
+    const struct log_summary *summary = &reader->summary;
+    if (reader->is_refused)
+        return "its quotes were turned into “ ” or &quot;, as ticket systems do: get the original file";
+    if (reader->altered > 0)
+        return "some lines were skipped, because their quotes were turned into “ ” or &quot;: get the "
+               "original file";
+
+    bool is_mostly_unknown = summary->unknown > LOG_PASTE_LINES_MAX && 2 * summary->unknown > summary->lines;
+    if (is_mostly_unknown && reader->records == 0)
+        return "its lines are in no known log format: get the log as etcd or journalctl wrote it";
+    return NULL;
 }
 
 void log_reader_finish(struct log_reader *reader, const char *problem)
@@ -462,7 +494,7 @@ void log_reader_finish(struct log_reader *reader, const char *problem)
     if (!reader->has_begun) process_head(reader);
     flush(reader);
 
-    reader->summary.problem = problem;
+    reader->summary.problem = problem != NULL ? problem : why_not_understood(reader);
     if (reader->sink.on_end != NULL) reader->sink.on_end(reader->sink.context, &reader->summary);
     reader_free(reader);
 }

@@ -17,7 +17,8 @@ struct log_reader;
 struct log_reader *log_reader_new(const char *file, int64_t modified, const struct log_sink *sink)
     __attribute__((returns_nonnull));
 void log_reader_feed(struct log_reader *reader, struct bytes text);
-/* Passes on the last lines, calls on_end, and frees the reader. `problem`, which may be NULL, goes into the summary. */
+/* Passes on the last lines, calls on_end, and frees the reader. `problem`, which may be NULL, goes into the summary.
+ * Without one, the summary says if the text was not understood. A log whose quotes were altered yields no lines. */
 void log_reader_finish(struct log_reader *reader, const char *problem);
 
 /* Reads a whole text that is in memory. `modified` is as for log_reader_new. */

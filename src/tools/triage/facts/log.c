@@ -3,6 +3,7 @@
  * both alike (gathering.recent). Times are in seconds, and ages count back from the last refresh. */
 #include "base/duration.h"
 #include "tools/triage/facts/gather_internal.h"
+#include "tools/triage/past/ending.h"
 
 #include <stdlib.h>
 
@@ -61,6 +62,11 @@ static bool is_of_storage(enum sign sign)
            sign_entry(sign)->resource == CETCDPB__RESOURCE__DISK;
 }
 
+static bool is_rejection(enum sign sign)
+{
+    return sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER;
+}
+
 /* Chooses the fact for a warning. F_LOGGED is only evidence for other findings. */
 static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sign)
 {
@@ -76,9 +82,8 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
 
     /* Storage errors do not fix themselves, so they count for as long as the member remembers them. */
     if (is_of_storage(sign)) return is_recent || goes_on ? F_LOGS_DAMAGE : F_LOGS_NOTE;
-    if ((resource == CETCDPB__RESOURCE__DESCRIPTORS || sign == SIGN_NO_MEMORY) &&
-        times_within(condition, REPEATED_WINDOW) > 0)
-        return F_LOGS_DAMAGE;
+    bool is_shortage = resource == CETCDPB__RESOURCE__DESCRIPTORS || sign == SIGN_NO_MEMORY;
+    if (is_shortage && times_within(condition, REPEATED_WINDOW) > 0) return F_LOGS_DAMAGE;
 
     /* These warnings need no age limit: the member withdraws them once they are fixed. */
     if (sign == SIGN_NEW_CERTIFICATE || sign == SIGN_CONFIGURATION_REFUSED) return F_START_WILL_FAIL;
@@ -87,8 +92,7 @@ static enum fact_kind kind_of(const Cetcdpb__Condition *condition, enum sign sig
     if (sign == SIGN_LOG_DROPS) return is_recent ? F_LOG_DROPS : F_LOGGED;
 
     /* A port scanner or a health check triggers the same message as a misconfigured client. */
-    bool may_be_stranger =
-        resource == CETCDPB__RESOURCE__CLIENTS && (sign == SIGN_REJECTS_CLIENT || sign == SIGN_REJECTS_PEER);
+    bool may_be_stranger = resource == CETCDPB__RESOURCE__CLIENTS && is_rejection(sign);
     if (goes_on && (sign_entry(sign)->places & AT_CALLER) != 0) return F_HOST_REJECTS;
     if (goes_on && resource == CETCDPB__RESOURCE__LINK && condition->peer != 0) return F_LOSES_PEER;
     if (goes_on) return may_be_stranger ? F_LOGS_NOTE : F_LOGS_ERROR;
@@ -140,8 +144,14 @@ static bool predates_renewal(const struct gathering *on, double age)
     return HAS(on, HOST_RENEWED) && on->wall - age < FACT_OF(on, HOST_RENEWED)->value;
 }
 
-/* Adds the fact for a warning. If the member already has a fact of this kind, a warning about storage wins,
- * and otherwise the newer one. */
+/* Whether a known fact matters more than another warning of its kind. A warning about storage wins, and
+ * otherwise the newer one. */
+static bool outweighs(const struct fact *known, enum sign sign, double age)
+{
+    if (is_of_storage(known->sign) != is_of_storage(sign)) return is_of_storage(known->sign);
+    return known->value <= age;
+}
+
 static void add_warning(const struct gathering *on, enum fact_kind kind, enum sign sign,
                         const Cetcdpb__Condition *condition, double age)
 {
@@ -149,9 +159,7 @@ static void add_warning(const struct gathering *on, enum fact_kind kind, enum si
     uint64_t peers = facts_bit(gather_by_id(on, condition->peer)->subject);
     if (known != NULL && kind == F_LOSES_PEER)
         peers |= known->others;
-    else if (known != NULL &&
-             (is_of_storage(known->sign) == is_of_storage(sign) ? known->value <= age
-                                                                : is_of_storage(known->sign)))
+    else if (known != NULL && outweighs(known, sign, age))
         return;
     double lasts = seconds_until_over(condition);
     if (kind == F_LOGS_DAMAGE && is_of_storage(sign)) lasts = fmax(lasts, REPORTED_WINDOW - age);
@@ -174,11 +182,11 @@ static void gather_warning(const struct gathering *on, const Cetcdpb__Condition 
 
     enum fact_kind kind = kind_of(condition, sign);
     double age = on->recent_age + condition->recent[0]->age / 1e3;
+    bool is_outdated = is_rejection(message) && predates_renewal(on, age);
     if (kind == F_CA_DROPPED) {
         ADD_FACT(on, CA_DROPPED, .sign = sign, .text = condition->detail);
         ADD_FACT(on, CA_KEPT);
-    } else if (kind != F_NONE && !((message == SIGN_REJECTS_CLIENT || message == SIGN_REJECTS_PEER) &&
-                                   predates_renewal(on, age))) {
+    } else if (kind != F_NONE && !is_outdated) {
         add_warning(on, kind, sign, condition, age);
     }
 }
@@ -192,10 +200,12 @@ static double logged_age(const struct gathering *on, const Cetcdpb__Condition *c
 static bool is_peer_refusal(const struct gathering *on, const Cetcdpb__Condition *condition)
 {
     enum sign sign = sign_of(AT_PEER, warning_text(on, condition));
-    return (gather_sign(condition) == SIGN_REJECTS_PEER ||
-            sign_of(AT_LINE, condition->message) == SIGN_RUN_WAITS) &&
-           sign != SIGN_PEER_SCHEME && sign_entry(sign)->resource == CETCDPB__RESOURCE__CERTIFICATES &&
-           seconds_until_over(condition) > 0 && !predates_renewal(on, logged_age(on, condition));
+    bool is_between_members =
+        gather_sign(condition) == SIGN_REJECTS_PEER || sign_of(AT_LINE, condition->message) == SIGN_RUN_WAITS;
+    bool is_of_certificate =
+        sign != SIGN_PEER_SCHEME && sign_entry(sign)->resource == CETCDPB__RESOURCE__CERTIFICATES;
+    if (!is_between_members || !is_of_certificate) return false;
+    return seconds_until_over(condition) > 0 && !predates_renewal(on, logged_age(on, condition));
 }
 
 /* Returns the set of members that a warning may be about, identified by the peer id, or else by the caller's
@@ -205,11 +215,11 @@ static uint64_t peers_in(const struct gathering *on, const Cetcdpb__Condition *c
     const char *detail = condition->detail,
                *host = TEXT("//%.*s", (int)strcspn(detail, detail[0] == '[' ? "]" : ":") + 1, detail);
     uint64_t peers = 0;
-    EACH_MEMBER (each, on)
-        if (each->member->listed &&
-            (condition->peer != 0 ? condition->peer == each->member->id
-                                  : detail[0] != 0 && strstr(each->member->peer_url, host) != NULL))
-            peers |= facts_bit(each->subject);
+    EACH_MEMBER (each, on) {
+        bool is_on_host = detail[0] != 0 && strstr(each->member->peer_url, host) != NULL;
+        bool is_meant = condition->peer != 0 ? condition->peer == each->member->id : is_on_host;
+        if (each->member->listed && is_meant) peers |= facts_bit(each->subject);
+    }
     return peers == facts_bit(on->subject) ? 0 : peers;
 }
 
@@ -259,6 +269,21 @@ static void gather_slow_syncs(const struct gathering *on)
                               gather_age(on, on->recent_age - times.ends[0])));
 }
 
+/* Finds stalls of the disk in the last report of a member that is down. On its host, the postmortem finds them in
+ * its log. */
+static void gather_stalls_at_end(const struct gathering *on)
+{
+    if (!HAS(on, DOWN) || HAS(on, STALLED_AT_END)) return;
+    EACH_LISTED (condition, on->member->last_report, conditions) {
+        if (gather_sign(condition) != SIGN_SLOW_SYNC) continue;
+        const struct tally stalls =
+            gather_tally(condition->recent, condition->n_recent, ENDING_STALLS_WINDOW, SYNC_LATE);
+        if (stalls.seconds >= ENDING_STALLS_MIN)
+            ADD_FACT(on, STALLED_AT_END, .value = stalls.longest,
+                     .text = stalls.count == 1 ? "one fsync" : TEXT("%zu fsyncs", stalls.count));
+    }
+}
+
 void gather_log(const struct gathering *on)
 {
     const Cetcdpb__Report *log = on->local != NULL ? on->local->log : NULL;
@@ -266,6 +291,7 @@ void gather_log(const struct gathering *on)
     EACH_LISTED (condition, on->recent, conditions) gather_warning(on, condition);
     EACH_LISTED (condition, log, conditions) gather_peer_warning(on, condition);
     gather_slow_syncs(on);
+    gather_stalls_at_end(on);
     if (on->member->is_up && on->member->errors[0] != 0) ADD_FACT(on, LOGS_ERROR, .text = on->member->errors);
 }
 

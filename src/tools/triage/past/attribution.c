@@ -142,6 +142,19 @@ static struct writer *learn_id(struct writers *writers, struct writer *writer, c
     return writer;
 }
 
+/* Learns from a start, or from a first line that our server wrote, whether alarms are logged. */
+static void learn_release(struct writers *writers, struct writer *writer, const struct log_line *line)
+{
+    enum { FIRST_SILENT_MINOR = 6 };
+    bool is_ours = strstr(log_line_field(line, "caller", &writers->field), ".c:") != NULL;
+    const char *version = log_line_field(line, "etcd-version", &writers->field);
+    bool has_version = string_starts_with(version, "3.");
+    if (has_version && !is_ours && strtol(version + strlen("3."), NULL, 10) >= FIRST_SILENT_MINOR)
+        writer->alarms = ALARMS_NOT_LOGGED;
+    else if ((has_version || is_ours) && writer->alarms == ALARMS_MAYBE_LOGGED)
+        writer->alarms = ALARMS_LOGGED;
+}
+
 static void note_time(struct writer *writer, const struct log_line *line)
 {
     writer->has_lines = true;
@@ -185,6 +198,8 @@ struct writer *attribution_read(struct writers *writers, const struct log_line *
 
     if (clue == CLUE_PEER_URL) learn_url(writers, line, event->peer_id);
     if (!writer->is_etcd) writer->is_etcd = shows_etcd(writers, line, clue, event);
+    if (!writer->has_lines || event->kind == EVENT_STARTS) learn_release(writers, writer, line);
+    writer->has_fields |= line->fields.size > 0;
     writer->is_starting |= event->kind == EVENT_STARTS;
     note_time(writer, line);
     writers->current = (size_t)(writer - writers->items);

@@ -13,6 +13,9 @@
 
 enum { WRITERS_MAX = 4096, WRITERS_URLS_MAX = 256 };
 
+/* Whether a member's release logs its alarms. etcd stopped doing so with 3.6. */
+enum alarm_logging { ALARMS_MAYBE_LOGGED, ALARMS_LOGGED, ALARMS_NOT_LOGGED };
+
 /* A stretch of one file that comes from one member. No string is NULL. */
 struct writer {
     const char *file, *origin;
@@ -30,6 +33,8 @@ struct writer {
     bool is_mixed;        /* the file interleaves members, so only lines with an ID can be attributed */
     bool is_continuous;   /* the member is known to have run from `first` to `last` */
     bool is_starting;     /* a run has begun, but has not logged its ID yet */
+    bool has_fields;      /* some line is structured, which those of etcd 3.4 are not by default */
+    enum alarm_logging alarms;
     size_t member;
 };
 

@@ -80,9 +80,9 @@ static bool fits_restart(const struct history *history, const struct timed_fact 
 void coverage_qualify_fact(const struct history *history, struct timed_fact *timed)
 {
     static const bool needs_evidence[FACT_KINDS] = {
-        [F_WAS_STOPPED] = true,   [F_WAS_KILLED] = true,    [F_WAS_MISSED] = true,  [F_NAME_FAILED] = true,
-        [F_PORT_REFUSED] = true,  [F_LINK_BROKE] = true,    [F_LINK_FAILED] = true, [F_WAS_ELECTION] = true,
-        [F_HAD_NO_LEADER] = true, [F_COULD_NOT_JOIN] = true};
+        [F_WAS_STOPPED] = true, [F_WAS_KILLED] = true,   [F_WAS_MISSED] = true,
+        [F_NAME_FAILED] = true, [F_PORT_REFUSED] = true, [F_LINK_BROKE] = true,
+        [F_LINK_FAILED] = true, [F_WAS_ELECTION] = true, [F_HAD_NO_LEADER] = true};
     const struct span span = timed->span;
     size_t member = timed->fact.subject;
     enum fact_kind kind = timed->fact.kind;
@@ -127,6 +127,38 @@ static void find_gaps(struct timeline *timeline, size_t member)
     }
 }
 
+/* Returns whether the logs would show an alarm. Every member applies it, so one member that logs it is enough. */
+static enum alarm_logging alarm_logging_of(const struct history *history)
+{
+    uint64_t logging = 0, silent = 0;
+    EACH_IN (writer, history->writers) {
+        bool is_old = writer->last != 0 && !writer->is_continuous && !writer->has_fields;
+        if (writer->alarms == ALARMS_LOGGED || is_old) logging |= facts_bit(writer->member);
+        if (writer->alarms == ALARMS_NOT_LOGGED) silent |= facts_bit(writer->member);
+    }
+    if ((logging & ~silent) != 0) return ALARMS_LOGGED;
+    return silent != 0 ? ALARMS_NOT_LOGGED : ALARMS_MAYBE_LOGGED;
+}
+
+/* Says which faults leave no trace in the logs, so that nobody takes silence for health. Recorders show them all. */
+static void note_blind_spots(struct history *history, const struct timeline *timeline)
+{
+    if (history->has_models || !timeline->has_seen) return;
+    enum alarm_logging alarms = alarm_logging_of(history);
+    bool finds_nothing = timeline->incident_count == 0;
+    if (alarms == ALARMS_NOT_LOGGED || (alarms == ALARMS_MAYBE_LOGGED && finds_nothing))
+        history_add_note(
+            history,
+            "alarms, such as a full quota: etcd 3.6 and later do not log them%s; run `etcdctl alarm list`",
+            alarms == ALARMS_NOT_LOGGED ? "" : ", and the logs name no release");
+    if (!finds_nothing) return;
+
+    history_add_note(history, "syncs below a second, packet loss and busy clients: logs do not show them");
+    EACH_OF (member, timeline->members, timeline->member_count)
+        if (member->has_lines && !member->is_complete)
+            history_add_note(history, "%s: its log does not show its starts and stops", member->name);
+}
+
 void coverage_describe(struct history *history, struct timeline *timeline)
 {
     timeline->history = history;
@@ -140,6 +172,7 @@ void coverage_describe(struct history *history, struct timeline *timeline)
         timeline->has_seen |= timeline->members[i].has_lines && timeline->span.begin <= timeline->span.end;
     }
     timeline->has_seen |= timeline->episode_count > 0;
+    note_blind_spots(history, timeline);
 }
 
 static enum timeline_state state_of(const struct fact *fact)
@@ -152,6 +185,17 @@ static enum timeline_state state_of(const struct fact *fact)
                                          : TIMELINE_UNSEEN;
 }
 
+/* Whether the member led at the end of the cell. A leadership ends with a restart or the loss of the quorum, even
+ * if no other member is elected. */
+static bool leads_in(const struct history *history, size_t member, struct span cell, bool is_seen)
+{
+    const struct event *elected = history_last(history, EVENT_LEADER, ANY_MEMBER, ANY_MEMBER, 0, cell.end);
+    if (elected == NULL || elected->peer != member || cell.begin > history->seen.end) return false;
+    size_t witness = is_seen ? member : ANY_MEMBER;
+    return !history_has(history, EVENT_STARTS, member, elected->end + 1, cell.end) &&
+           !history_has(history, EVENT_NO_LEADER, witness, elected->end + 1, cell.end);
+}
+
 void timeline_chart_lane(const struct timeline *timeline, size_t member, struct span span,
                          enum timeline_state *cells, size_t count)
 {
@@ -161,7 +205,7 @@ void timeline_chart_lane(const struct timeline *timeline, size_t member, struct 
         const struct span cell = {span.begin + (int64_t)i * width, span.begin + (int64_t)(i + 1) * width};
         bool is_seen = false;
         EACH_IN (covered, history->covered[member]) is_seen |= span_overlap(cell, *covered) >= 0;
-        bool leads = leaders_at(history, cell.end) == member && cell.begin <= history->seen.end;
+        bool leads = leads_in(history, member, cell, is_seen);
         cells[i] = leads ? TIMELINE_LEADS : is_seen ? TIMELINE_RUNS : TIMELINE_UNSEEN;
     }
 

@@ -122,9 +122,10 @@ static void end_run(const struct run *run, const struct event *next)
      * another etcd on the host. */
     int64_t last_line = next != NULL ? next->end - (int64_t)(next->value * 1e9)
                                      : history->writers.members[run->member].seen.end;
-    if (end != NULL && end->kind == EVENT_EXITS && history_is_complete(history, run->member) &&
-        last_line > run->ended + START_BURST && (next == NULL || last_line < next->end - START_BURST))
-        end = NULL;
+    bool is_before_next = next == NULL || last_line < next->end - START_BURST;
+    bool kept_logging =
+        history_is_complete(history, run->member) && last_line > run->ended + START_BURST && is_before_next;
+    if (end != NULL && end->kind == EVENT_EXITS && kept_logging) end = NULL;
 
     if (end == NULL) {
         if (alive == 0) return;
@@ -314,9 +315,11 @@ static bool may_be_planned(const struct history *history, const struct absence *
     int64_t stopped = absence->span.begin, middle = stopped + span_length(absence->span) / 2;
     bool is_shared = history->writers.member_count > 1 &&
                      downtime_of_quorum(history, (struct span){middle, absence->span.end}) > 0;
-    return (absence->kind == F_WAS_STOPPED || absence->kind == F_WAS_MISSED) && absence->has_ended &&
-           !is_shared && span_length(absence->span) < RESTART_GAP &&
-           !history_has(history, EVENT_UNHEALTHY, absence->member, stopped - MINUTE, stopped - SECOND);
+    bool may_be_orderly = absence->kind == F_WAS_STOPPED || absence->kind == F_WAS_MISSED;
+    bool is_back_in_time = absence->has_ended && span_length(absence->span) < RESTART_GAP;
+    bool was_unhealthy =
+        history_has(history, EVENT_UNHEALTHY, absence->member, stopped - MINUTE, stopped - SECOND);
+    return may_be_orderly && is_back_in_time && !is_shared && !was_unhealthy;
 }
 
 /* Counts the absences at the end of the array that form a rolling restart: different members, one after another. */
@@ -337,6 +340,27 @@ static size_t count_rolling(const struct history *history, const struct absence 
     return taken >= 2 && has_stop ? taken : 0;
 }
 
+/* Returns the second fact that selects the catalogue's row for a downtime, or F_NONE. */
+static enum fact_kind context_of(const struct history *history, const struct absence *absence)
+{
+    const struct event *event = absence->event;
+    switch (absence->kind) {
+    case F_HAS_FAILED: {
+        /* A member takes any answer 403 for its removal, even a proxy's. */
+        bool is_listed = history->listed[absence->member].end == INT64_MAX;
+        return event->sign == SIGN_REMOVED && is_listed ? F_UNCONFIRMED : F_NONE;
+    }
+    case F_WAS_MISSED:
+        return event->kind != EVENT_PEER_CLOSES && is_newcomer(history, event) ? F_JUST_ADDED : F_NONE;
+    case F_WAS_STOPPED: {
+        bool is_soon_back = span_length(absence->span) < START_DURATION_MAX;
+        return is_soon_back && may_be_planned(history, absence) ? F_SOON_BACK : F_NONE;
+    }
+    default:
+        return absence->context;
+    }
+}
+
 static void add_absence_fact(struct history *history, const struct absence *absence, enum fact_kind kind)
 {
     /* follow_membership has added this fact */
@@ -348,16 +372,7 @@ static void add_absence_fact(struct history *history, const struct absence *abse
     if (absence->kind == F_MEMBER_WENT) timed->span.end = timed->span.begin;
     if (absence->kind != F_HAS_FAILED) timed->fact.sign = SIGN_NONE;
 
-    timed->context = absence->context;
-    if (absence->kind == F_WAS_MISSED && absence->event->kind == EVENT_PEER_CLOSES)
-        timed->context = F_UNCONFIRMED;
-    else if (absence->kind == F_WAS_MISSED && is_newcomer(history, absence->event))
-        timed->context = history->votes_from[absence->member] > absence->span.begin + RESTART_DURATION_MAX
-                             ? F_JUST_LEARNS
-                             : F_JUST_ADDED;
-    else if (absence->kind == F_WAS_STOPPED && may_be_planned(history, absence) &&
-             span_length(absence->span) < 10 * SECOND)
-        timed->context = F_SOON_BACK;
+    timed->context = context_of(history, absence);
 }
 
 void downtime_conclude(struct history *history)

@@ -220,6 +220,17 @@ static enum event_kind kind_of_failure(struct classifier *classifier, const char
     return *sign != SIGN_NONE ? EVENT_REFUSED_CALL : EVENT_NONE;
 }
 
+/* Whether a line about a call is about an alarm request, with which `diagnose` times a write. */
+static bool is_of_probe(struct classifier *classifier, const struct log_line *line)
+{
+    if (strcmp(FIELD("", "response type"), api_method(API_METHOD_ALARM)->path) == 0) return true;
+    /* etcd prints the request's header and then its one operation, so no user's key comes before that. */
+    const char *quoted = strchr(line->message, '"');
+    const char *request = FIELD(quoted != NULL ? quoted + 1 : "", "request");
+    const char *header_end = matches_any(request, "^header:") ? strpbrk(request, ">}") : NULL;
+    return header_end != NULL && matches_any(header_end + strspn(header_end, ">} "), "^alarm:");
+}
+
 static void read_slow_call(struct classifier *classifier, const struct log_line *line, const char *error,
                            struct event *event)
 {
@@ -436,6 +447,11 @@ static enum event_clue read_member(struct classifier *classifier, const struct l
         event->is_state = message->code == LOG_CODE_ALARM_RAISED || message->code == LOG_CODE_PEER_DOWN;
     }
     if (event->kind == EVENT_NONE && line->level == LOG_DEBUG) return CLUE_NONE;
+    bool is_of_call = event->kind == EVENT_SLOW_CALL || event->kind == EVENT_REFUSED_CALL;
+    if (is_of_call && is_of_probe(classifier, line)) {
+        event->kind = EVENT_NONE;
+        return CLUE_NONE;
+    }
 
     const char *error =
         field_of(line, (const char *const[]){"error", NULL}, &classifier->error, line->message);

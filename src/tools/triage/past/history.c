@@ -13,7 +13,6 @@ enum {
     EVENTS_OF_KIND_MAX = 20000,
     EVENTS_PER_DOUBLING = 1000, /* the gap for merging lines doubles with each 1000 events of a kind */
     NOTES_MAX = 100,
-    LOOSE_LINES_MAX = 1000,
 };
 
 /* repeated lines up to this far apart merge; etcd repeats most complaints every five to seven seconds */
@@ -170,12 +169,21 @@ static void add_event(struct history *history, struct event *event, const struct
     }
 }
 
-/* Classifies a line in no known format as a member's message, since people paste messages without time and level.
- * Such events count only if there are no proper log lines. */
+/* Whether the input is a few bare messages, as people paste them without time and level. Anything longer, or
+ * beside a proper log, is prose or a format that is not understood, and proves nothing. */
+static bool is_bare_paste(const struct history *history)
+{
+    return !history->has_member_lines && history->loose_lines <= LOG_PASTE_LINES_MAX;
+}
+
+/* Classifies a line in no known format as a member's message. Its event counts only in a bare paste. */
 static void read_loose(struct history *history, const struct log_line *line, struct event *event)
 {
     struct log_line bare = *line;
-    if (line->author != LOG_AUTHOR_UNKNOWN || history->loose_lines++ >= LOOSE_LINES_MAX) return;
+    history->loose_lines += line->is_unknown;
+    /* Braces show a damaged record, whose message would be misread without its level and fields. */
+    bool is_record = strstr(line->message, "msg") != NULL && strpbrk(line->message, "{}") != NULL;
+    if (!line->is_unknown || is_record || !is_bare_paste(history)) return;
 
     bare.author = LOG_AUTHOR_MEMBER;
     bare.is_bare = false;
@@ -202,7 +210,7 @@ void history_add_line(struct history *history, const struct log_line *line)
     if (line->wall < 0 || line->wall > WALL_TIME_MAX) return;
     enum event_clue clue = classifier_read(history->classifier, line, &event);
     history->has_member_lines |= line->author == LOG_AUTHOR_MEMBER;
-    if (event.kind == EVENT_NONE && !history->has_member_lines) read_loose(history, line, &event);
+    if (event.kind == EVENT_NONE) read_loose(history, line, &event);
     if (event.kind == EVENT_NONE && line->author != LOG_AUTHOR_MEMBER) return;
 
     struct writer *writer = attribution_read(&history->writers, line, clue, &event);
@@ -313,7 +321,7 @@ static void close_kind(struct history *history, enum event_kind kind)
         const struct writer *writer = &history->writers.items[events[i].writer];
         /* At its start, a member logs old membership changes again. Do not create members from their IDs. */
         bool may_be_gone = (kind >= EVENT_MEMBER_ADDED && kind <= EVENT_MEMBER_REMOVED) ||
-                           (events[i].is_loose && history->has_member_lines);
+                           (events[i].is_loose && !is_bare_paste(history));
         int64_t shift = events[i].end == 0 ? writer->first : writer->shift;
         events[i].begin += shift;
         events[i].end += shift;
@@ -327,8 +335,9 @@ static void close_kind(struct history *history, enum event_kind kind)
     for (size_t i = 0; i < count; i++) {
         /* Drop the events of other programs, including their panics. */
         const struct writer *writer = &history->writers.items[events[i].writer];
-        if (writer->is_left_out || (events[i].is_loose && history->has_member_lines) ||
-            (kind == EVENT_PANICS && writer->member == FACTS_CLUSTER && !writer->is_mixed)) {
+        bool is_foreign_panic = kind == EVENT_PANICS && writer->member == FACTS_CLUSTER && !writer->is_mixed;
+        bool is_prose = events[i].is_loose && !is_bare_paste(history);
+        if (writer->is_left_out || is_foreign_panic || is_prose) {
             free(events[i].quote);
             continue;
         }

@@ -76,7 +76,7 @@ struct history {
     uint32_t open[HISTORY_OPEN_EVENTS];
     int64_t last_said[HISTORY_TOPICS]; /* when each unknown error was last logged, indexed by its `topic` */
     size_t loose_lines;
-    bool has_member_lines, lacks_year, is_closed;
+    bool has_member_lines, has_models, lacks_year, is_closed;
 
     struct absence_list {
         struct absence *items;

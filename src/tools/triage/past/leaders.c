@@ -79,6 +79,6 @@ void leaders_conclude(struct history *history)
         const struct event *serves = history_first(history, EVENT_SERVES, event->member, ANY_MEMBER,
                                                    event->end, event->end + CAMPAIGN_PAUSE);
         if (serves == NULL || span_length(span_of(event)) > START_DURATION_MAX)
-            history_conclude(history, F_COULD_NOT_JOIN, event, span_of(event));
+            history_conclude(history, F_HAD_NO_LEADER, event, span_of(event));
     }
 }

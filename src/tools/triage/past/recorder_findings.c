@@ -105,6 +105,7 @@ void history_add_model(struct history *history, const struct model *model, int64
     if (model->facts == NULL || model->wall < 0 || model->wall > history->wanted.end + HISTORY_LEAD_IN)
         return;
 
+    history->has_models = true;
     size_t kept = 0;
     for (size_t i = 0; i < history->ongoing_count; i++)
         if (history->facts.items[history->ongoing[i]].span.end >= step.span.begin - MERGE_GAP)

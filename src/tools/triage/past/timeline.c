@@ -61,7 +61,7 @@ static bool is_mild(const struct node *node)
 
 static bool is_guess(const struct node *node)
 {
-    return node->row->is_guess || node->timed->lacks_evidence;
+    return node->row->is_guess || node->timed->lacks_evidence || node->timed->context == F_UNCONFIRMED;
 }
 
 static bool is_of_link(const struct node *node)
@@ -319,6 +319,13 @@ static enum model_severity severity_of_delays(const struct draft *draft)
     return longest >= LONG_SECONDS || add_up ? MODEL_WARNING : MODEL_NOTE;
 }
 
+/* Whether the fact may be a restart, but is not known to be a clean one. Several of those are an incident. */
+static bool is_doubtful_restart(const struct node *node)
+{
+    if (fact_of(node)->kind == F_WAS_STOPPED) return node->timed->context != F_SOON_BACK;
+    return node->cause == NULL && node->timed->may_be_routine;
+}
+
 static struct draft draft_of(struct builder *builder, const struct node *first)
 {
     struct draft draft = {.first = first,
@@ -344,9 +351,7 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
         if (node->cause == NULL && !is_mild(node) && !node->timed->has_ended)
             recurrence_add(&causes, (double)node->timed->span.begin / 1e9,
                            (double)node->timed->span.end / 1e9);
-        bool is_restart =
-            fact_of(node)->kind == F_WAS_STOPPED || (node->cause == NULL && node->timed->may_be_routine);
-        repeats += is_restart && fact_of(node)->subject == fact_of(first)->subject;
+        repeats += is_doubtful_restart(node) && fact_of(node)->subject == fact_of(first)->subject;
         if (is_mild(node) == is_mild(first))
             draft.lines += node->timed->event != NULL ? node->timed->event->count : 1;
         add_harm(builder->history, episode, node, &failures);
@@ -372,9 +377,9 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
                         fact_of(draft.lead)->sign == SIGN_EXIT_FAILURE ||
                         (draft.lead->timed->event != NULL && draft.lead->timed->event->is_loose);
     episode->is_symptom = is_guess(draft.lead) && layer_of(draft.lead) >= LAYER_BUSY;
-    if (episode->is_symptom && !is_routine && !episode->has_failures && !episode->has_election &&
-        draft.lead->timed->event != NULL && fact_of(draft.lead)->kind != F_LOGGED_OTHER)
-        episode->severity = severity_of_delays(&draft);
+    bool is_logged_delay = draft.lead->timed->event != NULL && fact_of(draft.lead)->kind != F_LOGGED_OTHER;
+    bool has_only_delays = is_logged_delay && !episode->has_failures && !episode->has_election;
+    if (episode->is_symptom && has_only_delays && !is_routine) episode->severity = severity_of_delays(&draft);
 
     episode->missing &= ~(episode->absent | episode->members);
     episode->goes_on &=

@@ -30,9 +30,11 @@ static void write_duration(int64_t length, struct buf *out)
 
 static void say_names(const struct timeline *timeline, uint64_t members, struct buf *out)
 {
-    for (; members != 0; members &= members - 1)
-        buf_printf(out, "%s%s", timeline->members[__builtin_ctzll(members)].name,
-                   (members & (members - 1)) != 0 ? ", " : "");
+    const char *separator = "";
+    EACH_BIT (member, members) {
+        buf_printf(out, "%s%s", separator, timeline->members[member].name);
+        separator = ", ";
+    }
 }
 
 static void say_range(struct span span, int64_t today, struct buf *out)
