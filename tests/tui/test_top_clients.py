@@ -70,6 +70,26 @@ def test_its_own_polling_is_no_request_and_not_slow_but_others_see_it(etcdtop, m
     assert "Conditions" in member.ctl("client", "requests").stdout
 
 
+def test_an_untouched_selection_does_not_scroll_the_heavy_clients_away(etcdtop, member):
+    def watch_as(agent, watches):
+        caller = Caller(member, agent)
+        member.sandbox.defer(caller.socket.close)
+        for _ in range(watches):
+            caller.watch(b"/w/")
+
+    watch_as("light", 1)
+    top = etcdtop("--interval=200ms", on=member.address, width=160, height=14)
+    top.wait("★ leader")
+    top.send("5", "/light|heavy\r").wait("(light)")
+    top.send("s" * 7)
+    for number in range(12):
+        watch_as(f"heavy{number}", 2)
+    watch_as("heavy-most", 5)
+    top.wait("(heavy-most)", absent="(light)")
+    top.send("x").wait("disconnect: no row is selected")
+    top.send("j", "x").wait("heavy-most", "[y/N]")
+
+
 def test_sorting_and_read_only(etcdtop, member):
     for agent, watches in ("few", 1), ("many", 3):
         caller = Caller(member, agent)
@@ -89,7 +109,7 @@ def test_sorting_and_read_only(etcdtop, member):
 @pytest.mark.parametrize("kind", ["original", "no root"])
 def test_the_view_says_what_it_cannot_show(etcdtop, sandbox, kind):
     if kind == "original":
-        top, text = etcdtop(on=sandbox.member(release=ETCD35).start().address), "needs cetcd's server"
+        top, text = etcdtop(on=sandbox.member(release=ETCD35).start().address), "run the original etcd"
     else:
         member = sandbox.member().start("--bcrypt-cost=4")
         users.enable(member).add_user("alice", "pw")

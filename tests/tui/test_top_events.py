@@ -55,7 +55,7 @@ def test_values_keep_their_column_beside_long_keys(etcdtop, member):
     member.client.delete(second)
     top = etcdtop(on=member.address)
     top.wait("HEALTHY")
-    top.send("4").wait("events  revision", "delete", like("a{36} +first-value"), absent="SIZE")
+    top.send("4").wait("watch  revision", "delete", like("a{36} +first-value"), absent="SIZE")
     top.send("/short", ENTER).wait(like("new +short +a-value-that-needs-much-more-room"))
 
 
@@ -190,6 +190,34 @@ def test_a_limited_user_follows_a_busy_prefix_in_full(etcdtop, sandbox):
     busy.finish()
 
 
+def test_a_filter_follows_a_prefix_in_full_or_says_that_it_sees_a_sample(etcdtop, sandbox):
+    cluster = sandbox.cluster(1).start()
+    cluster[0].client.put(b"/nodes/a", b"v")
+    top = etcdtop(on=cluster[0].address)
+    top.settle_limit = 0
+    top.wait("live watch")
+    busy = Busy(cluster, {b"/large/#": 50_000})
+    top.send("4").wait(SHARE)
+    top.send("/nothing", ENTER).wait("(in a sample only)", "nothing in this sample matches")
+    top.send("/", CLEAR, "/nodes/", ENTER).wait("[#2 /nodes/...]", "live", absent="sample")
+    cluster[0].client.put(b"/nodes/b", b"v")
+    top.wait(like("new +/nodes/b"))
+    busy.finish()
+
+
+def test_no_old_change_passes_for_the_newest_after_a_return(etcdtop, member):
+    member.client.put(b"/old", b"v")
+    top = etcdtop(on=member.address)
+    top.wait("live watch", "/old")
+    top.send("4").wait(like("▸.*/old"))
+    top.send(ENTER).wait("› keys")
+    revision = member.client.put(b"/new", b"v").header.revision
+    top.send("3").wait("new", f"rev {revision}")
+    top.send("4").wait(like("▸.*/new"), f"revision {revision}", absent="End follows")
+    shown = top.send("1").wait("latest changes")
+    assert "/new" in shown or "/old" not in shown
+
+
 def test_a_limited_user_sees_all_readable_prefixes(etcdtop, member):
     root = users.enable(member)
     root.add_role("reader", (users.READ, b"/app/", b"/app0"), (users.READ, b"/config/", b"/config0"))
@@ -204,7 +232,7 @@ def test_a_limited_user_sees_all_readable_prefixes(etcdtop, member):
 
     stranger = etcdtop(on=member.address)
     stranger.wait("login needed")
-    stranger.send("4").wait("╭ events", "refused", absent="no connection")
+    stranger.send("4").wait("╭ watch", "refused", absent="no connection")
 
 
 def test_T_begins_with_the_selected_event_or_lease(etcdtop, member):

@@ -128,7 +128,7 @@ def test_a_lease_is_granted_and_gets_keys(etcdtop, server):
 
 def test_a_typed_prefix_is_watched_and_can_be_changed(top, server):
     top.send(":watchers", ENTER, "a", "/order/", ENTER).wait("no changes to these keys yet", absent="opening")
-    top.send("e", "/orders/", ENTER).wait("/orders/...", "events  revision", absent="opening")
+    top.send("e", "/orders/", ENTER).wait("/orders/...", "watch  revision", absent="opening")
     server.client.put(b"/orders/1", b"seen")
     top.wait("seen")
 

@@ -10,7 +10,7 @@ ESCAPE_DELAY = 0.2  # seconds, as in tui/screen/screen.c
 
 @pytest.mark.quick
 def test_views_have_names(top):
-    for name, title in (("raft", "raft  term"), ("keys", "all keys"), ("events", "events  revision"), ("leases", "leases  "),
+    for name, title in (("raft", "raft  term"), ("keys", "all keys"), ("watch", "watch  revision"), ("leases", "leases  "),
                         ("members", "members  "), ("database", "database  "), ("users", "users  "), ("metrics", "metrics of"),
                         ("overview", "findings")):
         top.send(f":{name}", ENTER).wait(f" {title}")

@@ -66,7 +66,7 @@ def test_no_other_key_passes_for_one_that_is_gone(etcdtop, member):
     top.wait(selected("gone"), "with history")
     top.send("U").wait(like("▸.* gone"))
     member.client.delete(b"gone")
-    top.send(ENTER).wait("╭ gone", "This key does not exist now", "other", absent="│▸")
+    top.send(ENTER).wait("╭ gone", "This key does not exist now", "gone was deleted at rev", "other", absent="│▸")
     top.send("x").wait("delete: this key does not exist")
     top.send(DOWN).wait(selected("other"), "╭ other")
 

@@ -47,7 +47,7 @@ def test_a_lock_has_its_holder_and_its_waiters_in_the_order_of_their_keys_age(et
     member.client.put(b"/services/web", lease=member.client.grant(600).ID)
     top = etcdtop(FAST, on=member.address)
     top.wait("★ leader")
-    top.send("9]").wait(like("/elect +election +0"), like("/locks/billing +lock +2"), like("value +node-7"), absent="/services")
+    top.send("9]").wait(like("/elect +election +0 +- "), like("/locks/billing +lock +2"), like("value +node-7"), absent="/services")
     top.send(DOWN).wait(like("held by +→ lease 0+c"), like(r"1\. lease 0+a(.*\n){1,2}.*2\. lease 0+b"),
                         "grpc-python" if release is OURS else "the original etcd does not track clients")
 
@@ -236,6 +236,7 @@ def test_watchers_are_listed_by_client_and_prefix_where_the_server_tells(etcdtop
     if release is OURS:
         top.wait(like(r"\(billing\) +/config/… +1 +0 .*\n.*\(billing\) +/jobs/… +2 +0 .*\n.*\(mailer\) +/jobs/… +1 +0 "))
         mailer.socket.close()
-        top.wait("(billing)", absent="(mailer)")
+        top.wait("(billing)", "3 watchers in all", absent="(mailer)")
+        top.send("g", "w").wait("watchers › watch", "/config/...")
     else:
         top.wait("MEMBER", like(f"{member.name} +4 +4 +0"))

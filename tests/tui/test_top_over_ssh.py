@@ -161,7 +161,7 @@ def go_back_to_an_earlier_value(visit):
 def watch_and_scroll_into_the_past(visit):
     visit.client.put(b"/app/new", b"before")
     top = visit.top()
-    top.send(":watch --prefix /app/", ENTER).wait("events  revision", "no changes", absent="opening")
+    top.send(":watch --prefix /app/", ENTER).wait("watch  revision", "no changes", absent="opening")
     visit.client.put(b"/app/city", "Århus".encode())
     top.wait("Århus")
     top.send(UP, UP).wait(like("/app/new.*before"))

@@ -263,13 +263,13 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     top.send("6").wait("MAY STOP", "foreign", absent="down")
     top.send(":database\r").wait(" database ")
     top.send("G", "D").wait("defrag: this member belongs to another cluster")
-    top.send(":watch --prefix key --rev=1", ENTER).wait("events  revision")
+    top.send(":watch --prefix key --rev=1", ENTER).wait("watch  revision")
     for key in "key1", "key2", "key3":
         if key == "key3":
             given.freeze()
             # Commands avoid it once its status has failed. The verdict has other causes, too.
             top.send("2").wait(like(f"{given.name} (hangs|is fine for its peers, but cannot be reached)"))
-            top.send(":watch --prefix key", ENTER).wait("events  revision")
+            top.send(":watch --prefix key", ENTER).wait("watch  revision")
         top.send(f":put {key} v", ENTER).wait("OK")
         top.wait(like(f"new +{key}"))
     top.send(":keys", ENTER).wait("3 keys", absent="alien")

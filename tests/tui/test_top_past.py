@@ -60,12 +60,44 @@ def test_the_cursor_keeps_the_key_and_brings_a_prefix_back(etcdtop, sandbox, rel
     top.send("@", str(then), ENTER).wait("version 1 of 2", "five")
     top.send("q").wait("SINCE THEN", like("▸ +limit"), "/jobs/")
     top.send("j", "b").wait("+ /jobs/a", "[y/N]")
-    top.send("y").wait("2 created")
+    top.send("y").wait("2 created", like("/jobs/ +2 +2 created again +│"))
     assert {kv.key: kv.value for kv in member.client.everything().kvs} == {
         b"/config/limit": b"eight", b"/config/new": b"x", b"/jobs/a": b"1", b"/jobs/b": b"2"}
 
     member.ctl("compaction", member.client.revision())
     top.send(".").wait(f"PAST rev {then + 1}", "this revision is compacted", absent="/config/")
+
+
+@pytest.mark.parametrize("release", [OURS, ETCD35])
+def test_a_search_finds_a_deleted_key_and_b_restores_it(etcdtop, sandbox, release):
+    member = sandbox.member(release=release).start()
+    member.client.fill([(b"config/gone", b"wanted"), (b"config/kept", b"v"), (b"other", b"v")])
+    member.ctl("compaction", member.client.revision())
+    member.client.delete(b"config/gone")
+    deleted = member.client.revision()
+    member.client.delete(b"other")
+    top = etcdtop(on=member.address)
+    top.wait("leader m1")
+    top.send("3", "/gone", ENTER)
+    if release is not OURS:
+        top.wait("no name matches", "Enter find deleted")
+        top.send(ENTER)
+    top.wait(f"config/gone was deleted at rev {deleted}" + (", " if release is OURS else "."), "b restore ")
+    top.send(ENTER).wait("wanted", "deleted later", "b restore ")
+    top.send("q").wait("was deleted at")
+    top.send("b").wait("+ config/gone", "[y/N]")
+    top.send("y").wait("1 created", absent="was deleted at")
+    assert member.client.get(b"config/gone").kvs[0].value == b"wanted"
+    top.send("@", str(deleted - 1), ENTER).wait("It has the same value now", absent="b restore")
+
+
+def test_a_narrow_footer_offers_b_wherever_old_versions_are_shown(etcdtop, member):
+    member.client.put(b"k", b"first")
+    member.client.put(b"k", b"second")
+    top = etcdtop(on=member.address)
+    top.send("3").wait("second")
+    top.send("h").wait("first", "b restore")
+    top.send(ENTER, "j", ENTER).wait("version 1 of 2", "> newer", "b restore")
 
 
 def test_a_member_without_a_recorder_is_shown_as_it_was_seen(etcdtop, sandbox):

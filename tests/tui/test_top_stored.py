@@ -37,6 +37,6 @@ def test_the_deleted_keys_of_an_archive_are_found(sandbox, terminal, monkeypatch
     monkeypatch.chdir(sandbox.folder)
     top = terminal(OURS.etcdtop, "--from", "backups", width=120)
     top.wait("kept", f"backups  up to revision {revision}")
-    top.send(",").wait(f"PAST rev {revision - 1}", like("lost +deleted"), absent=("bring back",))
+    top.send(",").wait(f"PAST rev {revision - 1}", like("lost +deleted"), absent=("b restore",))
     top.send("z").wait("kept", absent=("lost",))
-    top.send("4").wait(like(rf"events .* revision {revision} .*backups"))
+    top.send("4").wait(like(rf"watch .* revision {revision} .*backups"))

@@ -29,9 +29,9 @@ def test_a_line_of_the_keys_view_is_followed_and_changes_are_shown(top, server):
     for rate in 500, 600:
         put(b"/app/long", b'{"name":"a-name-that-takes-some-room","region":"north","rps":%d}' % rate)
     top.wait(like(r'put +/app/long +\{"na.*….*"rps":500→600'))
-    top.send(":watch --prefix /app/", ENTER).wait("events  revision")  # this is the stream that is open
+    top.send(":watch --prefix /app/", ENTER).wait("watch  revision")  # this is the stream that is open
     top.send("g", ENTER).wait(like("▸ +config "), "/app/config", '"rps": 900')  # opens the key in the tree
-    top.send("q").wait("events  revision")
+    top.send("q").wait("watch  revision")
 
 
 def test_a_watch_begins_at_a_time(top, server):
@@ -84,7 +84,7 @@ def test_a_stream_is_paused_and_filtered(top, server):
 def test_streams_are_listed_saved_and_ended(top, server, sandbox):
     revisions = [server.client.put(b"/old/1", b"v%d" % i).header.revision for i in range(3)]
     top.send(f":watch --prefix /old --rev={revisions[1]}", ENTER).wait(like(r"\d\d:\d\d:\d\d +\d+ +put +/old/1 +v0→v1"), "v1→v2")
-    top.send("a", CLEAR, "k", ENTER).wait("events  2 of 2", "#1 /old...", "[#2 k...]")
+    top.send("a", CLEAR, "k", ENTER).wait("watch  2 of 2", "#1 /old...", "[#2 k...]")
     top.send(TAB).wait("[#1 /old...]")
     top.send("f", CLEAR, str(sandbox.path("events")), ENTER).wait("saving to")
     server.client.put(b"/old/2", b"\xff")
@@ -140,6 +140,6 @@ def test_a_flood_leaves_the_screen_quick(etcdtop, sandbox):
     for _ in range(5):
         begun = time.monotonic()
         top.send("q").wait("findings")
-        top.send(":watch --prefix flood", ENTER).wait("events  revision")
+        top.send(":watch --prefix flood", ENTER).wait("watch  revision")
         took.append(time.monotonic() - begun)
     assert statistics.median(took) < 2

@@ -280,6 +280,42 @@ static void an_automatic_stream_goes_on_at_the_present_after_a_break(void **stat
     history_store_free(store);
 }
 
+static void a_late_status_does_not_make_a_busy_cluster_calm(void **state)
+{
+    (void)state;
+    struct model *model = model_new(SECOND);
+    struct watch_budget budget = {0};
+    model_add_endpoint(model, "http://h:2379");
+    for (int second = 1; second <= 5; second++) {
+        model->now = second * SECOND;
+        if (second != 2 && second != 4) {
+            model->members[0]->status.answered = model->now;
+            model->revision = 500 * second;
+        }
+        watch_budget_tick(&budget, model);
+        assert_int_equal(budget.knows_rate, second > 2);
+        assert_true(second <= 2 || budget.rate == 500);
+    }
+    model_free(model);
+}
+
+static void catching_up_does_not_count_as_a_rate(void **state)
+{
+    (void)state;
+    struct history_store *store = history_store_new(1);
+    store->is_faulty = false;
+    for (int i = 0; i < 100; i++) history_store_write(store);
+    struct stream *stream = stream_new(BYTES_LITERAL("/"), BYTES_LITERAL("0"), 1);
+    stream_start(stream, &store->feeds);
+    serve_all(store);
+    stream_tick(stream, 1);
+    assert_true(stream->count > 0 && stream_rate(stream) < 0);
+    stream_tick(stream, 1);
+    assert_true(stream_rate(stream) == 0);
+    stream_free(stream);
+    history_store_free(store);
+}
+
 /* ---- The tree and its searches ---- */
 
 static enum completeness_state best_state(const struct history_store *store)
@@ -414,7 +450,9 @@ static struct key_change_counts changes_in(const struct history_store *store, st
         bool has_survived = true;
         for (const struct change *change = now; change != then; change = change->before)
             has_survived &= change->version > 1;
-        counts.added += !has_survived;
+        bool existed = then != NULL && then->version > 0;
+        counts.added += !has_survived && !existed;
+        counts.recreated += !has_survived && existed;
         counts.changed += has_survived && now != then;
         counts.unchanged += now == then;
     }
@@ -444,7 +482,10 @@ static void the_changes_since_a_revision_add_up(void **state)
 
         for (size_t i = 0; i < 3; i++) {
             const struct key_change *found = key_changes_find(&changes, paths[i], i < 2);
-            const struct key_change_counts expected = changes_in(store, paths[i], changes.revision);
+            struct key_change_counts expected = changes_in(store, paths[i], changes.revision);
+            /* A single key is in the tree only if it existed, so its past is not read. */
+            if (i == 2) expected.added += expected.recreated;
+            CHECK(i == 2 || found->counts.recreated == expected.recreated);
             CHECK(found->state == KEY_CHANGE_KNOWN && found->counts.added == expected.added);
             CHECK(found->counts.changed == expected.changed && found->counts.unchanged == expected.unchanged);
         }
@@ -515,6 +556,8 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_sampled_stream_is_complete_when_it_is_held),
         cmocka_unit_test(an_automatic_stream_goes_on_at_the_present_after_a_break),
         cmocka_unit_test(a_complete_tree_has_every_readable_key),
+        cmocka_unit_test(a_late_status_does_not_make_a_busy_cluster_calm),
+        cmocka_unit_test(catching_up_does_not_count_as_a_rate),
         cmocka_unit_test(the_changes_since_a_revision_add_up),
         cmocka_unit_test(a_step_leads_to_the_neighbouring_version),
     };

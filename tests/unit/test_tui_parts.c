@@ -658,24 +658,24 @@ static void every_view_draws_at_any_size_and_changes_nothing(void **state)
 
 /* Words that mean the same action in different views. */
 static const char *const synonyms[][8] = {
-    {"delete", "revoke", "disconnect", "remove", "disarm", "end", "stop",
+    {"delete", "revoke", "disconnect", "remove", "disarm", "stop watch", "stop",
      NULL}, /* removes the selected item */
-    {"start", "first", NULL},
-    {"end", "last", NULL},
+    {"start", "first", "oldest", NULL},
+    {"end", "last", "newest", NULL},
     {"open", "page", "member", "client", "key", "next", "down", NULL}, /* Enter: opens the selected item */
-    {"back", "close", "left", NULL},
+    {"back", "close", "left", "scroll left", NULL},
     {"mark", "page down", "pause", NULL}, /* Space, in a text and in a stream, where nothing can be marked */
-    {"open", "page", "member", "client", "right", NULL},
+    {"open", "page", "member", "client", "right", "scroll right", NULL},
     {"grant role", "grant permission", "attach", NULL}, /* + gives something to the selected item */
     {"file", "snapshot", NULL},
-    {"bring back", "revert", NULL},
-    {"add", "grant", "add role", NULL},
+    {"copy", "copy value", NULL},
+    {"add", "grant", "add role", "add watch", NULL},
     {"delete", "release", NULL},
     {"revoke role", "revoke permission", "detach", NULL}, /* - takes something from the selected item */
-    {"edit", "since", "change user", NULL},
+    {"edit", "edit watch", "since", "change user", NULL},
     {"fold", "unfold", "checks", "findings", NULL}, /* F: shows more, or less again */
     {"member", "open", "go there", "text", "connect", NULL},
-    {"next", "details", NULL}, /* Tab: goes to the next part of the screen */
+    {"next", "next stream", "to the list", "details", NULL}, /* Tab: goes to the next part of the screen */
 };
 
 static bool mean_the_same(const char *a, const char *b)

@@ -58,6 +58,8 @@ static void layout_buttons(struct app *app)
         view->type->filter_text(view)[0] != 0 &&
         app_binding_of(app, INPUT_ESCAPE) != app_binding_of(app, 'q'))
         add_button(app, app_binding_of(app, INPUT_ESCAPE), "show all", &room);
+    const char *foremost = view->type->foremost_keys != NULL ? view->type->foremost_keys(view) : "";
+    for (; *foremost != 0; foremost++) add_key(app, app_binding_of(app, (uint32_t)*foremost), &room);
     for (size_t i = 0; i < sizeof(of_lists) / sizeof(of_lists[0]); i++)
         add_key(app, app_binding_of(app, of_lists[i]), &room);
     for (size_t i = 0; i < view->type->binding_count; i++) add_key(app, &view->type->bindings[i], &room);

@@ -341,7 +341,7 @@ static const struct binding common[] = {
     {{'@'},
      "@",
      "past",
-     "go back to a time or a revision, to see what was there and to bring back deleted keys",
+     "go back to a time or a revision, to see the cluster and its keys as they were",
      BINDING_BOTTOM,
      app_ask_for_time,
      .why_not = app_why_not_go_back},

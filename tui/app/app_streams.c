@@ -41,7 +41,7 @@ static void start_stream(struct app *app, struct stream *stream)
 static struct stream *add_stream(struct app *app, struct stream *stream)
 {
     if (app->streams.count == STREAMS_MAX) {
-        app_message(app, MODEL_WARNING, "%d streams are already open: close one (x in the events)",
+        app_message(app, MODEL_WARNING, "%d streams are already open: close one (x in the watch tab)",
                     STREAMS_MAX);
         stream_free(stream);
         return NULL;

@@ -132,9 +132,19 @@ static void draw_siblings(struct app *app, struct canvas *canvas, size_t tab)
     canvas_text(canvas, x + 1, y, STYLE_DIM, "(] next, [ previous)");
 }
 
+/* Returns TABS while a view such as :contexts is open, which belongs to no tab. */
+static size_t current_tab(const struct app *app)
+{
+    size_t at = app->depth - 1;
+    while (at > 0 && app->trail[at].view->type->is_unlisted && app->trail[at].view->type->parent == NULL)
+        at--;
+    const struct view_type *type = app->trail[at].view->type;
+    return slot_of(type->parent != NULL ? type->parent : type) / TAB_VIEWS;
+}
+
 void app_draw_tabs(struct app *app, struct canvas *canvas)
 {
-    size_t current = slot_of(app_highlighted_view(app)) / TAB_VIEWS;
+    size_t current = current_tab(app);
     int x = 1;
     app->tab_count = 0;
     canvas_fill(canvas, 0, BAR_ROW, canvas->width, STYLE_NORMAL, " ");

@@ -238,7 +238,14 @@ static void follow_selection(struct list *list)
     while (follows && at < list->row_count && !bytes_equal(list->rows[at].id, buf_bytes(&list->selected)))
         at++;
     if (list->selects_last && list->row_count > 0) at = list->row_count - 1;
-    if (at < list->row_count) select_row(list, at);
+    bool is_out_of_sight = list->window.height > 0 && at >= list->window.height && at < list->row_count;
+    if (is_out_of_sight && !list->has_moved && list->view.type->list->keeps_top) {
+        buf_clear(&list->selected);
+        list->is_awaited = true;
+        list->window.selected = list->window.top = 0;
+    } else if (at < list->row_count) {
+        select_row(list, at);
+    }
 
     selection_fit(&list->window, list->row_count, list->window.height);
     if (list->row_count > 0 && !list->is_awaited) select_row(list, list->window.selected);
@@ -293,6 +300,7 @@ void list_rewind(struct view *view)
     struct list *list = list_of(view);
     if (list->has_moved) return;
     buf_clear(&list->selected);
+    list->is_awaited = false;
     list->window.selected = 0;
 }
 

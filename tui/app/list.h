@@ -74,6 +74,9 @@ struct list_type {
     /* For a ranking: the selection stays on the top row, whichever that is, until the user moves it. Only for a
      * list whose actions change nothing: a key that is meant for one row could hit the row that has overtaken it. */
     bool follows_top;
+    /* For a ranking with such actions: a selection that the user has not moved stays on its row, but is given up
+     * before it would scroll the top rows away. */
+    bool keeps_top;
     /* The details matter more than the number of visible rows: on a low screen, the table gives way to the pane. */
     bool favours_pane;
 
@@ -124,7 +127,8 @@ struct list {
     size_t row_count, row_capacity, unfiltered_count;
     struct selection window;
     struct buf selected; /* the id that the selection follows */
-    bool is_awaited;     /* the row `selected` has not appeared in the list yet */
+    bool
+        is_awaited; /* the row `selected` has not appeared in the list yet; if that is empty, none is selected */
     bool has_moved;
     struct list_mark *marks;
     size_t sort; /* the sort column's index + 1; 0: the natural order */

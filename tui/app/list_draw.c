@@ -160,6 +160,12 @@ static int write_notes(const struct list *list, struct canvas *canvas, struct pa
  * mistake another row for it. */
 static void describe_awaited(struct list *list)
 {
+    if (list->selected.size == 0) {
+        pane_title(&list->pane, "no row is selected");
+        pane_say(&list->pane, NULL, STYLE_DIM, "The ranking has changed. Down selects the first row.");
+        return;
+    }
+
     struct buf id = {0};
     value_format_line(buf_bytes(&list->selected), &id);
     pane_title(&list->pane, "%s", buf_string(&id));

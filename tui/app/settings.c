@@ -97,6 +97,7 @@ static void upgrade_setting(struct buf *name, struct buf *value)
     } columns[] = {{"leases.", "GRANTED", "TTL"},
                    {"leases.", "FIRST KEY", "KEY OR HOLDER"},
                    {"members.", "PEER", "ADDRESS"},
+                   {"members.", "OF QUOTA", "%QUOTA"},
                    {"database.", "%", "USED"}};
 
     for (size_t i = 0; i < ARRAY_COUNT(views); i++)

@@ -144,6 +144,8 @@ struct view_type {
     size_t (*marked)(const struct view *view, struct place *places, size_t most);
     /* Whether the user has set marks, even on rows that have gone since or are hidden by the filter. */
     bool (*has_marks)(const struct view *view);
+    /* Returns the keys of the actions that the screen is for now, which the bottom line lists first; or "". */
+    const char *(*foremost_keys)(const struct view *view);
     /* Esc: closes what is open inside the view. Returns false if nothing is. */
     bool (*back)(struct view *view);
     /* Sets the filter's text; "" removes the filter. */
@@ -202,10 +204,10 @@ struct completeness view_members_completeness(const struct view *view, const str
 
 size_t view_count_marked(const struct view *view);
 
-/* Whether all members that answer are the original etcd. A view that needs cetcd's server then shows
+/* Whether all members that answer are the original etcd. A view that needs cetcd then shows
  * VIEW_NEEDS_OURS. */
 bool view_lacks_our_server(const struct model *model);
-#define VIEW_NEEDS_OURS "this view needs cetcd's server; these members run the original etcd"
+#define VIEW_NEEDS_OURS "these members run the original etcd, which does not report this"
 
 /* Moves in the pane if that has the focus, and otherwise calls the view's `move`. */
 void view_move(struct view *view, long rows);

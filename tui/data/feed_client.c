@@ -265,12 +265,13 @@ static void on_retry(struct loop *loop, struct loop_timer *timer)
                                                  .range_end = feed->range_end,
                                                  .start_revision = feed->next.revision,
                                                  .prev_kv = !feed->omits_previous,
+                                                 .no_put = feed->omits_puts,
                                                  .fragment = true,
                                                  .created_notify = true,
                                                  .ends_with_stream = true,
                                                  .waits_for_leader = true,
                                                  .keeps_fragments = true,
-                                                 .reports_catch_up = true};
+                                                 .reports_catch_up = !feed->omits_puts};
     subscription->is_canceled = false;
     subscription->compacted = 0;
     subscription->watch = client_watch_start(client, &options, on_event, subscription);

@@ -1,6 +1,7 @@
 #include "tui/data/key_changes.h"
 
 #include "api/message.h"
+#include "base/arena.h"
 #include "base/array.h"
 #include "base/number.h"
 #include "tools/triage/units.h"
@@ -22,6 +23,7 @@ void key_changes_drop_unwanted(struct key_changes *changes)
         } else {
             buf_deinit(&change->path);
             buf_deinit(&change->resume);
+            arena_free(change->arena);
         }
     }
     changes->count = kept;
@@ -46,6 +48,7 @@ void key_changes_refresh(struct key_changes *changes)
     for (size_t i = 0; i < changes->count; i++) {
         changes->items[i].is_due = true;
         changes->items[i].id = 0;
+        changes->items[i].newer_count = 0;
         buf_clear(&changes->items[i].resume);
     }
 }
@@ -90,7 +93,7 @@ static void write_key(const struct key_change_counts *counts, struct buf *out)
 
 static void write_prefix(const struct key_change_counts *counts, int64_t count_then, struct buf *out)
 {
-    int64_t deleted = count_then - counts->changed - counts->unchanged;
+    int64_t deleted = count_then - counts->changed - counts->unchanged - counts->recreated;
     if (deleted > 0 && deleted == count_then && counts->added == 0) {
         buf_append_string(out, "all deleted");
         return;
@@ -99,7 +102,10 @@ static void write_prefix(const struct key_change_counts *counts, int64_t count_t
     const struct {
         int64_t count;
         const char *word;
-    } parts[] = {{counts->added, "added"}, {counts->changed, "changed"}, {deleted, "deleted"}};
+    } parts[] = {{counts->added, "added"},
+                 {counts->changed, "changed"},
+                 {counts->recreated, "created again"},
+                 {deleted, "deleted"}};
     size_t start = out->size;
     for (size_t i = 0; i < ARRAY_COUNT(parts); i++)
         if (parts[i].count > 0)
@@ -144,6 +150,20 @@ static void end_listing(struct key_change *change, int state)
     change->is_due = false;
 }
 
+static struct key_request request_newer_keys(struct key_changes *changes, struct key_change *change)
+{
+    buf_clear(&changes->range_end);
+    buf_append_bytes(&changes->range_end, change->newer[change->newer_count - 1]);
+    buf_append_byte(&changes->range_end, 0);
+    change->id = ++changes->next_id;
+    return (struct key_request){.id = change->id,
+                                .kind = KEY_REQUEST_LIST,
+                                .key = change->newer[0],
+                                .range_end = buf_bytes(&changes->range_end),
+                                .limit = PAGE_KEYS,
+                                .revision = changes->revision};
+}
+
 bool key_changes_next(struct key_changes *changes, const struct access *access, struct key_request *request)
 {
     size_t in_flight = 0;
@@ -153,6 +173,10 @@ bool key_changes_next(struct key_changes *changes, const struct access *access, 
         struct key_change *change = &changes->items[i];
         struct access_range part;
         if (!change->is_due || change->id != 0) continue;
+        if (change->newer_count > 0) {
+            *request = request_newer_keys(changes, change);
+            return true;
+        }
         if (change->resume.size == 0) begin_listing(change);
         if (!find_readable(changes, access, change, &part)) {
             end_listing(change, KEY_CHANGE_KNOWN);
@@ -199,6 +223,32 @@ static bool advance(struct key_changes *changes, const struct access *access, st
     return true;
 }
 
+static void collect_newer_keys(struct key_change *change, const struct key_answer *answer, int64_t revision)
+{
+    arena_free(change->arena);
+    change->arena = arena_new();
+    change->newer = arena_alloc(change->arena, answer->kv_count * sizeof(*change->newer));
+    for (size_t i = 0; i < answer->kv_count; i++)
+        if (answer->kvs[i]->create_revision > revision)
+            change->newer[change->newer_count++] =
+                arena_copy(change->arena, message_bytes(answer->kvs[i]->key));
+}
+
+/* Takes a page of the past. If that cannot be read any more, the newer keys count as added. */
+static void count_recreated(struct key_change *change, const struct key_answer *answer)
+{
+    for (size_t i = 0; i < answer->kv_count; i++) {
+        struct bytes old = message_bytes(answer->kvs[i]->key);
+        for (; change->newer_count > 0 && bytes_compare(change->newer[0], old) <= 0; change->newer_count--) {
+            bool existed = bytes_equal(*change->newer++, old);
+            change->counted.added -= existed;
+            change->counted.recreated += existed;
+        }
+    }
+    if (!answer->more || answer->kv_count == 0) change->newer_count = 0;
+    if (change->newer_count == 0 && !change->has_more) end_listing(change, KEY_CHANGE_KNOWN);
+}
+
 void key_changes_answer(struct key_changes *changes, const struct access *access,
                         const struct key_answer *answer)
 {
@@ -208,14 +258,22 @@ void key_changes_answer(struct key_changes *changes, const struct access *access
 
     struct key_change *change = &changes->items[at];
     struct key_change_counts *counted = &change->counted;
-    int64_t total = counted->added + counted->changed + counted->unchanged + answer->count;
     change->id = 0;
+    if (change->newer_count > 0) {
+        count_recreated(change, answer);
+        return;
+    }
+
+    int64_t total =
+        counted->added + counted->recreated + counted->changed + counted->unchanged + answer->count;
     for (size_t i = 0; i < answer->kv_count; i++) count_key(counted, answer->kvs[i], changes->revision);
 
-    if (answer->error != NULL)
-        end_listing(change, KEY_CHANGE_FAILED);
-    else if (total > KEY_CHANGES_KEYS_MAX)
-        end_listing(change, KEY_CHANGE_TOO_MANY);
-    else if (!advance(changes, access, change, answer))
-        end_listing(change, KEY_CHANGE_KNOWN);
+    if (answer->error != NULL || total > KEY_CHANGES_KEYS_MAX) {
+        end_listing(change, answer->error != NULL ? KEY_CHANGE_FAILED : KEY_CHANGE_TOO_MANY);
+        return;
+    }
+
+    change->has_more = advance(changes, access, change, answer);
+    if (change->is_prefix) collect_newer_keys(change, answer, changes->revision);
+    if (change->newer_count == 0 && !change->has_more) end_listing(change, KEY_CHANGE_KNOWN);
 }

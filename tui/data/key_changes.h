@@ -1,8 +1,8 @@
 /* key_changes: finds what has happened to keys and prefixes since a revision, for the rows that are on the screen.
  *
  * It lists the present keys without their values, and compares the revisions at which they were created and changed.
- * So it reads no history, and a key that was deleted and created again counts as both deleted and added. Only what
- * the user may read is asked for. There is no I/O here; see key_request.h. */
+ * Only where it finds newer keys does it list the past, to tell those that were created again from those that were
+ * added. Only what the user may read is asked for. There is no I/O here; see key_request.h. */
 #ifndef TUI_DATA_KEY_CHANGES_H
 #define TUI_DATA_KEY_CHANGES_H
 
@@ -12,7 +12,7 @@ enum { KEY_CHANGES_KEYS_MAX = 20000 }; /* a prefix that now has more keys is not
 
 /* The present keys of a prefix, by their fate. The other keys that it had at the revision have been deleted. */
 struct key_change_counts {
-    int64_t added, changed, unchanged;
+    int64_t added, recreated, changed, unchanged;
     int64_t last_revision; /* of the latest put */
 };
 
@@ -27,6 +27,11 @@ struct key_change {
     uint64_t id;                      /* of the request in flight; 0: none */
     struct buf resume;                /* where the listing continues; empty: it has not begun */
     struct key_change_counts counted; /* so far, by that listing */
+    bool has_more;                    /* the listing has another page */
+    /* The keys of the last page that were created after the revision, and are still to be looked up there. */
+    struct arena *arena;
+    struct bytes *newer;
+    size_t newer_count;
 };
 
 /* Zero-initialised, it compares nothing. */

@@ -65,6 +65,8 @@ void latest_changes_tick(struct latest_changes *changes, const struct model *mod
     if (changes->feeds[0].feed.state == FEED_REWOUND)
         changes->generation--; /* force a restart, as if the permissions had changed */
     if (source == NULL || changes->generation != model->access.generation) stop(changes);
+    /* Changes that went by unseen would leave old ones to pass for the latest. */
+    if (source == NULL && model->revision > changes->items[0].revision) changes->count = 0;
     if (source != NULL && changes->feed_count == 0 && changes->budget.knows_rate && model->access.is_known)
         start(changes, model, source);
     for (size_t i = 0; i < changes->feed_count; i++) watch_sampler_pace(&changes->feeds[i].sampler, true);

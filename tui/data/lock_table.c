@@ -149,8 +149,16 @@ static void handle_value(struct lock_queue *lock, const struct key_answer *answe
     enum { VALUE_KEPT = 256 };
     lock->needs_value = false;
     lock->has_value = answer->error == NULL && answer->kv_count > 0;
+    if (answer->error == NULL && answer->kv_count == 0 && lock->count > 0) {
+        /* The holder has released the lock since its keys were listed. */
+        lock->keys++;
+        lock->count--;
+        lock->needs_value = lock->count > 0;
+    }
     if (!lock->has_value) return;
+
     const ProtobufCBinaryData *value = &answer->kvs[0]->value;
+    lock->kind = value->len > 0 ? LOCK_KIND_ELECTION : LOCK_KIND_LOCK;
     buf_clear(&lock->value);
     buf_append_bytes(&lock->value, bytes_of(value->data, value->len < VALUE_KEPT ? value->len : VALUE_KEPT));
 }

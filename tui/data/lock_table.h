@@ -31,6 +31,7 @@ struct lock_queue {
     size_t count;
     bool has_value; /* `value` is that of the first key */
     struct buf value;
+    enum { LOCK_KIND_UNKNOWN, LOCK_KIND_LOCK, LOCK_KIND_ELECTION } kind; /* outlasts a change of the holder */
 
     /* Private. */
     uint64_t serial, read_in; /* `read_in` numbers the refresh in which the queue was last requested */
@@ -64,7 +65,7 @@ void lock_table_answer(struct lock_table *table, const struct key_answer *answer
 
 static inline bool lock_is_election(const struct lock_queue *lock)
 {
-    return lock->has_value && lock->value.size > 0;
+    return lock->kind == LOCK_KIND_ELECTION;
 }
 
 #endif

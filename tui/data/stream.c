@@ -78,6 +78,11 @@ bool stream_is_held(const struct stream *stream)
     return stream->window.is_paused || stream->window.is_pinned;
 }
 
+bool stream_shows_sample(const struct stream *stream)
+{
+    return stream->sampler.is_sampling && !stream_is_held(stream);
+}
+
 /* ---- Incoming events ---- */
 
 /* Whether the cluster has not reached the stream's start revision yet. The window stays empty until it has. */
@@ -230,8 +235,19 @@ void stream_retry(struct stream *stream)
 void stream_tick(struct stream *stream, double seconds)
 {
     if (seconds <= 0) return;
-    ring_push(&stream->rates, (double)(stream->count - stream->counted) / seconds);
+    stream->rate = (double)(stream->count - stream->counted) / seconds;
     stream->counted = stream->count;
+    if (stream->feed.stops != stream->ticked_stops) stream->live_ticks = 0;
+    stream->live_ticks = stream->feed.state == FEED_LIVE ? MIN(stream->live_ticks + 1, 2) : 0;
+    stream->ticked_stops = stream->feed.stops;
+}
+
+double stream_rate(const struct stream *stream)
+{
+    /* A period in which the watch was stopped counts too few events, and one in which it caught up too many. */
+    bool is_measured = stream->live_ticks == 2 && stream->feed.stops == stream->ticked_stops;
+    bool has_woken = stream->rate == 0 && stream->count > stream->counted;
+    return is_measured && !has_woken ? stream->rate : -1;
 }
 
 void stream_pause(struct stream *stream, bool paused)
@@ -251,7 +267,7 @@ struct completeness stream_completeness(const struct stream *stream)
     bool is_between_samples = stream->sampler.is_sampling && stream->feed.state <= FEED_OPENING;
     struct completeness feed =
         is_between_samples ? completeness_complete() : watch_feed_completeness(&stream->feed);
-    if (stream->sampler.is_sampling && !stream_is_held(stream))
+    if (stream_shows_sample(stream))
         return completeness_worse(feed, completeness_within(
                                             "a sample; Space shows every change around this point"));
     if (stream->window.has_holes)

@@ -10,7 +10,6 @@
 #ifndef TUI_DATA_STREAM_H
 #define TUI_DATA_STREAM_H
 
-#include "tools/triage/ring.h"
 #include "tui/data/stream_prefixes.h"
 #include "tui/data/stream_window.h"
 #include "tui/data/watch_sampler.h"
@@ -34,7 +33,9 @@ struct stream {
     struct stream_window window;
     uint64_t count, counted; /* events so far, and at the last stream_tick */
     uint64_t paused_count;   /* `count` when the window was paused */
-    struct ring rates;       /* events per second */
+    double rate;             /* events per second, between the last two calls of stream_tick */
+    unsigned live_ticks;     /* calls of stream_tick in a row that found one watch live, up to 2 */
+    uint64_t ticked_stops;   /* feed.stops at the last one */
 
     FILE *file; /* NULL unless the stream is being saved */
     char *file_name;
@@ -67,6 +68,8 @@ void stream_make_explicit(struct stream *stream);
 void stream_make_whole(struct stream *stream);
 /* Whether the user has paused the stream, or has selected an event that is to stay on the screen. */
 bool stream_is_held(const struct stream *stream);
+/* Whether the window follows samples, and so leaves out changes. */
+bool stream_shows_sample(const struct stream *stream);
 /* Restarts those of the stream's watches that have failed. */
 void stream_retry(struct stream *stream);
 /* Accepts NULL. */
@@ -77,6 +80,8 @@ void stream_name(const struct stream *stream, struct buf *out);
 const char *stream_state_name(const struct stream *stream);
 /* Call this at each refresh, with the seconds since the previous one. */
 void stream_tick(struct stream *stream, double seconds);
+/* Returns the changes per second, or -1 if no whole period has been measured that describes the newest rows. */
+double stream_rate(const struct stream *stream);
 void stream_pause(struct stream *stream, bool paused);
 /* How complete the stream's window is, and which revisions it covers. */
 struct completeness stream_completeness(const struct stream *stream);

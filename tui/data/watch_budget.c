@@ -15,20 +15,39 @@ static int64_t largest_database(const struct model *model)
     return size;
 }
 
-void watch_budget_tick(struct watch_budget *budget, const struct model *model)
+static int64_t newest_status(const struct model *model)
+{
+    int64_t answered = 0;
+    for (size_t i = 0; i < model->member_count; i++)
+        answered = MAX(answered, model->members[i]->status.answered);
+    return answered;
+}
+
+static void measure(struct watch_budget *budget, const struct model *model)
 {
     int64_t size = largest_database(model);
-    budget->seconds = (double)MAX(model->now - budget->ticked, MILLISECOND) / SECOND;
+    double seconds = (double)MAX(model->now - budget->measured, MILLISECOND) / SECOND;
     budget->knows_rate = budget->revision > 0 && model->revision > 0;
     budget->rate = budget->growth = 0;
-    if (budget->knows_rate)
-        budget->rate = (double)MAX(model->revision - budget->revision, 0) / budget->seconds;
+    if (budget->knows_rate) budget->rate = (double)MAX(model->revision - budget->revision, 0) / seconds;
     if (budget->knows_rate && budget->size > 0)
-        budget->growth = (double)MAX(size - budget->size, 0) / budget->seconds;
+        budget->growth = (double)MAX(size - budget->size, 0) / seconds;
 
-    budget->ticked = model->now;
+    budget->measured = model->now;
     budget->revision = model->revision;
     if (size > 0) budget->size = size;
+}
+
+void watch_budget_tick(struct watch_budget *budget, const struct model *model)
+{
+    /* While the members' answers are late, the revision stands still, and a busy cluster would look calm. */
+    int64_t answered = newest_status(model);
+    bool is_late = answered != 0 && answered == budget->answered && model->revision == budget->revision;
+    if (!is_late) measure(budget, model);
+
+    budget->answered = answered;
+    budget->seconds = (double)MAX(model->now - budget->ticked, MILLISECOND) / SECOND;
+    budget->ticked = model->now;
     budget->credit = MIN(budget->credit + budget->seconds * WATCH_BUDGET_BYTES, BURST_BYTES);
 }
 

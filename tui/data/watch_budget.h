@@ -19,7 +19,9 @@ struct watch_budget {
     int64_t ticked, revision; /* the time and the cluster's revision at the last refresh */
     int64_t size;             /* the bytes in use in the largest database, when that was last known */
     double seconds;           /* between the last two refreshes */
-    bool knows_rate;          /* both of them have reported a revision */
+    int64_t answered;         /* the time of the newest status that a member has sent */
+    int64_t measured;         /* the time of the last refresh that had a new status */
+    bool knows_rate;          /* two such refreshes have reported a revision */
     double rate, growth;      /* revisions, and bytes of the database, per second; 0 unless knows_rate */
     double credit;            /* bytes that may still arrive; negative: a debt */
 };

@@ -63,6 +63,7 @@ struct feed {
     const struct feed_source *source;
     int64_t start_time;  /* if not 0, the source begins with the first revision after this time */
     bool omits_previous; /* events need no previous value */
+    bool omits_puts;     /* only deletions are wanted; such a feed cannot tell when it has caught up */
     bool is_sample;      /* the feed is likely to be stopped after a few events */
 
     enum feed_state state;

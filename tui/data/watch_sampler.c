@@ -167,7 +167,10 @@ static bool is_too_far_behind(const struct watch_sampler *sampler)
     if (feed->state != FEED_CATCHING_UP || feed->sent.revision != 0) return false;
     int64_t paid_until = MAX(feed->next.revision - 1, MAX(sampler->free_until, sampler->live_until));
     int64_t backlog = feed->present - paid_until;
-    return backlog > 1 && watch_budget_would_overdraw(sampler->budget, (double)backlog * event_cost(sampler));
+    /* Before either the rate or a value has been seen, assume large values. */
+    bool is_blind = sampler->value_size == 0 && !sampler->budget->knows_rate;
+    double cost = is_blind ? 2.0 * WATCH_BUDGET_BYTES : event_cost(sampler);
+    return backlog > 1 && watch_budget_would_overdraw(sampler->budget, (double)backlog * cost);
 }
 
 void watch_sampler_progress(struct watch_sampler *sampler)

@@ -148,6 +148,7 @@ static void describe(const struct list *list, const void *pointer, struct pane *
 static const struct list_type clients_list = {
     .none = "no other client has made a request",
     LIST_COLUMNS(columns),
+    .keeps_top = true,
     .fill = fill,
     .cell = cell,
     .describe = describe,

@@ -23,7 +23,7 @@ enum {
 };
 
 /* Each source numbers its requests itself, so the ids are interleaved. */
-enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, FROM_LEASES, FROM_CHANGES, SOURCES };
+enum source { FROM_TREE, FROM_DETAIL, FROM_DELETION, FROM_LEASES, FROM_CHANGES, FROM_DELETED, SOURCES };
 
 static const struct key_row *selected_row(const struct keys_view *keys)
 {
@@ -207,6 +207,7 @@ static void keys_layout(struct view *view, const struct model *model, int width,
     size_t count = keyspace_row_count(keys->keyspace);
     selection_fit(&keys->rows, count, MAX(keys->rows.height, 1));
     follow_selection(keys);
+    keys_follow_deleted(keys);
     ask_for_sizes(keys, model->now);
 
     /* The columns of the tallest possible table decide whether the pane fits beside it. */
@@ -302,12 +303,15 @@ static void run_view(struct view *view, struct app *app)
 
 static const char *why_not_enter(const struct view *view)
 {
-    return ((const struct keys_view *)view)->detail.state == KEY_DETAIL_THERE ? NULL : keys_why_no_row(view);
+    const struct keys_view *keys = (const struct keys_view *)view;
+    if (keys_may_search_deleted(keys) || keys_has_found_deleted(keys)) return NULL;
+    return keys->detail.state == KEY_DETAIL_THERE ? NULL : keys_why_no_row(view);
 }
 
 static const char *enter_label(const struct view *view)
 {
     const struct key_node *node = keys_selected_node((const struct keys_view *)view);
+    if (keys_may_search_deleted((const struct keys_view *)view)) return "find deleted";
     return node != NULL && node->is_open ? "close" : "open";
 }
 
@@ -322,7 +326,12 @@ static void run_enter(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
     struct key_node *node = keys_selected_node(keys);
-    if (node != NULL && node->is_directory)
+    if (keys_may_search_deleted(keys))
+        keys_search_deleted(keys);
+    else if (keys_has_found_deleted(keys))
+        app_follow(app, place_of_version(buf_bytes(&keys->deleted.key), keys->deleted.revision - 1,
+                                         app_scratch(app)));
+    else if (node != NULL && node->is_directory)
         open_directory(keys, node, !node->is_open);
     else if (keys->with_history && !keys->focus_value)
         keys->focus_value = true;
@@ -581,9 +590,10 @@ static void run_watch(struct view *view, struct app *app)
         app_watch(app, here.id, here.is_prefix ? key_prefix_end(here.id, app_scratch(app)) : BYTES_EMPTY);
 }
 
-static const char *revert_label(const struct view *view)
+static const char *foremost_keys(const struct view *view)
 {
-    return keys_shows_past((const struct keys_view *)view) ? "bring back" : "revert";
+    const struct keys_view *keys = (const struct keys_view *)view;
+    return keys->with_history || keys_shows_past(keys) || keys_has_found_deleted(keys) ? "b" : "";
 }
 
 static const struct binding bindings[] = {
@@ -640,12 +650,11 @@ static const struct binding bindings[] = {
      .relabel = pane_label},
     {{'b'},
      "b",
-     "revert",
-     "restore an earlier value; after @, bring back a deleted key or prefix. Asks first",
+     "restore",
+     "bring back an earlier value, a deleted key that / finds, or after @ a prefix; asks first",
      BINDING_BOTTOM | BINDING_CHANGES | BINDING_RESTORES,
      .run = keys_revert,
-     .why_not = keys_why_not_revert,
-     .relabel = revert_label},
+     .why_not = keys_why_not_revert},
     {{INPUT_ENTER},
      "Enter",
      "open",
@@ -832,7 +841,8 @@ static bool keys_next_request(struct view *view, struct key_request *request)
     if (source == FROM_LEASES && !lease_times_next(&keys->leases, lease_clock(keys), request))
         source = FROM_CHANGES;
     if (source == FROM_CHANGES && !key_changes_next(&keys->changes, &app_present(view->app)->access, request))
-        return false;
+        source = FROM_DELETED;
+    if (source == FROM_DELETED && !last_deletion_next(&keys->deleted, request)) return false;
     request->id = request->id * SOURCES + source;
     return true;
 }
@@ -858,6 +868,7 @@ static void keys_answer(struct view *view, const struct key_answer *answer)
     if (source == FROM_DETAIL) take_detail(keys, &own);
     if (source == FROM_LEASES) lease_times_answer(&keys->leases, &own);
     if (source == FROM_CHANGES) key_changes_answer(&keys->changes, &app_present(view->app)->access, &own);
+    if (source == FROM_DELETED) last_deletion_answer(&keys->deleted, &own);
     if (source != FROM_TREE) return;
     if (own.is_archived && own.revision == keys->changes.revision) keys->is_archived = true;
     struct kept_row kept = keep_row(keys);
@@ -896,6 +907,12 @@ static void keys_tick(struct view *view, struct app *app)
     restore_row(keys, &kept);
 }
 
+static void keys_note(struct view *view, const struct model *model)
+{
+    (void)model;
+    if (!app_has_open(view->app, view->type)) last_deletion_clear(&keys_of(view)->deleted);
+}
+
 static void keys_init(struct view *view, struct app *app)
 {
     keys_of(view)->keyspace = keyspace_new(&app_present(app)->access);
@@ -911,6 +928,7 @@ static void keys_deinit(struct view *view)
     deletion_clear(&keys->deletion);
     key_detail_deinit(&keys->detail);
     key_changes_deinit(&keys->changes);
+    last_deletion_clear(&keys->deleted);
     value_pane_deinit(&keys->lines);
     pane_deinit(&keys->pane);
     buf_deinit(&keys->revealed);
@@ -941,11 +959,13 @@ const struct view_type view_keys = {
     .enter = keys_enter,
     .reload = run_reload,
     .tick = keys_tick,
+    .note = keys_note,
     .layout = keys_layout,
     .draw = keys_draw,
     .click = keys_click,
     .move = move_by,
     .page = page_size,
+    .foremost_keys = foremost_keys,
     .wheel_rows = 3,
     .where = keys_where,
     .go = keys_go,

@@ -81,8 +81,15 @@ const char *keys_why_not_delete(const struct view *view)
 const char *keys_why_not_revert(const struct view *view)
 {
     const struct keys_view *keys = (const struct keys_view *)view;
-    bool is_past_prefix = keys_shows_past(keys) && keys->detail.state == KEY_DETAIL_NONE;
-    return is_past_prefix ? keys_why_no_row(view) : keys_why_no_value(view);
+    const struct key_detail *detail = &keys->detail;
+    if (keys_has_found_deleted(keys)) return NULL;
+    if (keys_may_search_deleted(keys)) return "Enter looks among the deleted keys first";
+    if (detail->state == KEY_DETAIL_NONE)
+        return keys_shows_past(keys) ? keys_why_no_row(view) : "select a key; / also finds a deleted one";
+
+    bool exists_now = detail->state == KEY_DETAIL_THERE && detail->has_present && detail->present.version > 0;
+    if (exists_now && keys->version == 0 && !key_detail_has_changed(detail)) return "it has this value now";
+    return keys_why_no_value(view);
 }
 
 /* ---- Adding ---- */
@@ -295,6 +302,10 @@ void keys_revert(struct view *view, struct app *app)
 {
     struct keys_view *keys = keys_of(view);
     struct key_detail *detail = &keys->detail;
+    if (keys_has_found_deleted(keys)) {
+        app_restore(app, buf_bytes(&keys->deleted.key), false, keys->deleted.revision - 1);
+        return;
+    }
     if (keys_defers(keys, 'b')) return;
     if (keys_shows_past(keys) && detail->state == KEY_DETAIL_NONE) {
         app_restore(app, key_node_path(keys_selected_node(keys)), true, keys->changes.revision);

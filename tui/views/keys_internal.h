@@ -1,5 +1,6 @@
 /* The state that the files of the keys view share: keys.c (browsing), keys_place.c (going to a key), keys_change.c
- * (changes), keys_table.c (the tree as a table) and keys_pane.c (the details of the selected row). */
+ * (changes), keys_deleted.c (finding a deleted key), keys_table.c (the tree as a table) and keys_pane.c (the details
+ * of the selected row). */
 #ifndef TUI_VIEWS_KEYS_INTERNAL_H
 #define TUI_VIEWS_KEYS_INTERNAL_H
 
@@ -11,6 +12,7 @@
 #include "tui/data/key_detail.h"
 #include "tui/data/key_sizes.h"
 #include "tui/data/keyspace.h"
+#include "tui/data/last_deletion.h"
 #include "tui/data/lease_times.h"
 #include "tui/views/value_pane.h"
 
@@ -34,6 +36,7 @@ struct keys_view {
     struct key_detail detail;
     struct key_changes changes; /* since the revision that the tree shows; that is 0 in the present */
     bool is_archived;           /* the tree at that revision comes from the backup archive */
+    struct last_deletion deleted;
     struct lease_times leases;
     struct value_pane lines;
     bool focus_value, with_history;
@@ -135,6 +138,18 @@ void keys_rename(struct view *view, struct app *app);
 void keys_duplicate(struct view *view, struct app *app);
 /* Handles the count of one range of keys->deletion. After the last one, asks the user to confirm. */
 void keys_handle_count(struct keys_view *keys, const struct key_answer *answer);
+
+/* ---- keys_deleted.c ---- */
+
+/* Starts or ends the search for a deleted key, as the view needs it. Call this at each layout. */
+void keys_follow_deleted(struct keys_view *keys);
+/* Whether keys_search_deleted has something to look for, and has not begun to. */
+bool keys_may_search_deleted(const struct keys_view *keys);
+void keys_search_deleted(struct keys_view *keys);
+/* Whether keys->deleted has a key that the user is looking for. */
+bool keys_has_found_deleted(const struct keys_view *keys);
+/* Returns sentences about that search, in app_scratch; "" if nothing is sought. */
+const char *keys_deleted_text(const struct keys_view *keys);
 
 /* ---- keys_table.c ---- */
 

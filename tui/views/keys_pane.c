@@ -75,11 +75,11 @@ static void describe_fate(struct keys_view *keys)
     const struct key_detail *detail = &keys->detail;
     if (!detail->has_present) return;
     if (detail->present.version == 0)
-        pane_say(&keys->pane, NULL, STYLE_WARNING, "It has been deleted since; b brings it back.");
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "It has been deleted since; b restores it.");
     else if (!key_detail_has_changed(detail))
         pane_say(&keys->pane, NULL, STYLE_DIM, "It has the same value now.");
     else if (!keys->with_history)
-        pane_say(&keys->pane, NULL, STYLE_WARNING, "- then, + now (rev %s); b brings the old value back",
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "- then, + now (rev %s); b restores the old value",
                  units_grouped(detail->present.mod_revision).text);
 }
 
@@ -96,8 +96,7 @@ static void describe_key(struct keys_view *keys, int width)
     else if (detail->state == KEY_DETAIL_GONE && keys_shows_past(keys))
         pane_say(pane, NULL, STYLE_WARNING, "This key did not exist then.");
     else if (detail->state == KEY_DETAIL_GONE)
-        pane_say(pane, NULL, STYLE_WARNING,
-                 "This key does not exist now. @ goes back in time; w lists its changes.");
+        pane_say(pane, NULL, STYLE_WARNING, "This key does not exist now. %s", keys_deleted_text(keys));
     else if (detail->state == KEY_DETAIL_WAITING)
         pane_say(pane, NULL, STYLE_DIM, "?");
     if (detail->state != KEY_DETAIL_THERE) return;
@@ -113,7 +112,7 @@ static void describe_directory(struct keys_view *keys, const struct key_node *no
     struct buf since = {0};
     keys_write_since(keys, node, &since);
     if (since.size > 0)
-        pane_say(&keys->pane, NULL, STYLE_WARNING, "since then: %s; b brings the old keys back",
+        pane_say(&keys->pane, NULL, STYLE_WARNING, "since then: %s; b restores the old keys",
                  buf_string(&since));
     buf_deinit(&since);
 
@@ -136,14 +135,18 @@ static void describe_absence(struct keys_view *keys)
         pane_say(&keys->pane, NULL, STYLE_WARNING, "This user may not read this key.");
 }
 
-/* Resets the pane, and titles it with the selected or wanted path. Without either, the pane has no title. */
+/* Resets the pane, and titles it with the selected or wanted path. Without either, the pane has no title,
+ * unless it is about deleted keys. */
 static void begin(struct keys_view *keys)
 {
     const struct key_node *node = keys_selected_node(keys);
     struct bytes path = node != NULL ? key_node_path(node) : buf_bytes(&keys->wanted.path);
     pane_begin(&keys->pane, keys->view.app, path);
     keys->pane.keeps_enter = true;
-    if (path.size > 0) pane_title(&keys->pane, "%s", value_line_text(path, keys->pane.arena));
+    if (path.size > 0)
+        pane_title(&keys->pane, "%s", value_line_text(path, keys->pane.arena));
+    else if (keys_deleted_text(keys)[0] != 0)
+        pane_title(&keys->pane, "deleted keys");
 }
 
 static void describe(struct keys_view *keys, int width, bool is_beside)
@@ -160,6 +163,9 @@ static void describe(struct keys_view *keys, int width, bool is_beside)
         describe_directory(keys, node, is_beside);
     else if (keys->wanted.path.size > 0)
         describe_absence(keys);
+    else
+        pane_say(pane, NULL, keys_has_found_deleted(keys) ? STYLE_WARNING : STYLE_DIM, "%s",
+                 keys_deleted_text(keys));
 }
 
 /* ---- The focus ---- */

@@ -229,6 +229,8 @@ static void draw_no_rows(const struct keys_view *keys, const struct model *model
     if (access_to_prefix(&model->access, prefix) != ACCESS_TO_ALL)
         none = "no keys in the ranges that you may read";
     if (keyspace_filter(keys->keyspace)[0] != 0) none = "no name matches; = searches values";
+    if (keyspace_filter(keys->keyspace)[0] != 0 && keys_has_found_deleted(keys))
+        none = "only a deleted key matches";
     if (keyspace_searches_values(keys->keyspace)) none = "no value matches; Esc shows all";
     view_draw_empty_wrapped(canvas, area.x, area.y, area.width, area.height, &completeness, none);
 }

@@ -86,7 +86,8 @@ static const struct column columns[] = {
               .help = "an election's keys have values; a registry of services may look the same"},
     [WAITING] = {"WAITING", COLUMN_NUMBER, .help = "the keys behind that of the holder"},
     [HELD] = {"HELD", COLUMN_NUMBER, 2,
-              .help = "by this holder; only cetcd's server times a lock, if somebody waits"},
+              .help =
+                  "by this holder; - if nobody waits, or with the original etcd, which does not time locks"},
     [HOLDER] = {"HOLDER", COLUMN_TEXT,
                 .help = "the client with the oldest key or, if that is not known, its lease"},
 };
@@ -140,9 +141,11 @@ static void cell(const struct list *list, const void *item, size_t column, struc
         cell->style = STYLE_ACCENT;
     } else if (lock->state.state == COMPLETENESS_REFUSED) {
         cell_refused(cell);
-    } else if (lock->count == 0 || (column == KIND && !lock->has_value) ||
-               (column == HELD && report == NULL)) {
+    } else if (lock->count == 0 || (column == KIND && lock->kind == LOCK_KIND_UNKNOWN)) {
         cell_unknown(cell);
+    } else if (column == HELD && report == NULL) {
+        cell_text(cell, STYLE_DIM, "-");
+        cell->state = CELL_UNKNOWN;
     } else if (column == KIND) {
         cell_text(cell, STYLE_NORMAL, lock_is_election(lock) ? "election" : "lock");
     } else if (column == WAITING) {
@@ -172,7 +175,7 @@ static void describe_holder(const struct list *list, const struct lock_queue *lo
     pane_key(pane, key->lease != 0 ? "key" : "blocked by", key->key);
 
     struct buf value = {0};
-    if (lock_is_election(lock)) value_format_line(buf_bytes(&lock->value), &value);
+    if (lock->has_value) value_format_line(buf_bytes(&lock->value), &value);
     pane_say(pane, "value", STYLE_NORMAL, "%s", buf_string(&value));
     buf_deinit(&value);
     if (report != NULL)

@@ -158,24 +158,16 @@ static void run_add(struct view *view, struct app *app)
 
 /* ---- Replacing a member ---- */
 
-/* Returns the member to replace: the selected one if it seems lost. Otherwise, in a list of members without
- * marks, the first member that seems lost. NULL if there is none. */
-static const struct model_member *member_to_replace(const struct view *view)
-{
-    const struct model_member *member = member_rows_selected(view);
-    if (member != NULL && member_seems_lost(member)) return member;
-    bool is_chosen = view->type == &view_member || view_count_marked(view) > 0;
-    return is_chosen ? NULL : find_first_member(app_model(view->app), member_seems_lost);
-}
-
 static const char *why_not_replace(const struct view *view)
 {
     const struct model_member *member = member_rows_selected(view);
     if (why_no_quorum(view) != NULL) return why_no_quorum(view);
-    if (member_to_replace(view) != NULL) return NULL;
+    if (member != NULL && member_seems_lost(member)) return NULL;
     if (member_rows_why_not(view) != NULL) return member_rows_why_not(view);
     if (is_unstarted_learner(member)) return "it has not started yet; a goes on with it";
     if (member_is_unstarted(member)) return "it has never started; remove it, and add it again";
+    if (find_first_member(app_model(view->app), member_seems_lost) != NULL)
+        return "this member is still running; select the one that does not answer";
     return "this member is still running; stop it first, or use :member move";
 }
 
@@ -193,10 +185,8 @@ static void replace(struct view *view, struct app *app, const char *const *answe
 
 static void run_replace(struct view *view, struct app *app)
 {
-    const struct model_member *member = member_to_replace(view);
+    const struct model_member *member = member_rows_selected(view);
     save_member_as_subject(view, member);
-    if (member != member_rows_selected(view))
-        list_select(view, member_rows_place(view->type, member, app_scratch(app)).id);
     app_prompt(app,
                &(struct app_field){.label = app_format(app, "peer URL of the new %s", member->name),
                                    .hint = "Enter keeps the old one.",

@@ -15,7 +15,7 @@ static const struct column columns[] = {
                .help = "ok, its worst finding, or why it does not answer and since when"},
     [LAG] = {"LAG", COLUMN_NUMBER, 3, "the entries by which its log is behind the leader's"},
     [DB] = {"DB", COLUMN_NUMBER, 4, "the size of its database file"},
-    [OF_QUOTA] = {"OF QUOTA", COLUMN_GAUGE, 5,
+    [OF_QUOTA] = {"%QUOTA", COLUMN_GAUGE, 5,
                   "that size as a share of the quota, at which writes are refused"},
     [MAY_STOP] = {"MAY STOP", COLUMN_TEXT, 2,
                   "whether it may be stopped or restarted now, by the rules of `member ok-to-stop`. That "
@@ -37,7 +37,7 @@ static struct completeness fill(struct list *list, const struct model *model)
     for (size_t i = 0; i < model->member_count && member_may_change(list->view.app); i++)
         if (member_seems_lost(model->members[i]))
             list_note(list, STYLE_WARNING,
-                      "%s does not answer. If it will not come back, press %% to replace it.",
+                      "%s does not answer. If it is lost, select it and press %% to replace it.",
                       model->members[i]->name);
     return member_rows_fill(list, model);
 }

@@ -68,11 +68,11 @@ static const char *usage_breakdown_text(const struct key_sizes *sizes, const str
                         units_bytes((double)usage->history_bytes).text, growth_text(usage).text);
 }
 
-/* Returns the place (place.h) that shows the row's key or prefix, or an empty place if all its keys are
- * deleted. */
+/* Returns the place (place.h) that shows the row's key or prefix, or an empty place for a prefix whose
+ * keys are all deleted. */
 static struct place place_of_row(const struct size_row *row)
 {
-    if (row->usage.keys == 0) return (struct place){.view = NULL};
+    if (row->is_directory && row->usage.keys == 0) return (struct place){.view = NULL};
     return row->is_directory ? place_of_prefix(row->path) : place_of_key(row->path);
 }
 
@@ -117,9 +117,8 @@ static void describe(const struct list *list, const void *item, struct pane *pan
     const char *path = value_line_text(row->path, pane->arena);
     pane->keeps_enter = row->is_directory;
     pane_title(pane, "%s", path);
-    if (row->usage.keys == 0)
-        pane_say(pane, "deleted", STYLE_DIM, "a compaction frees the history");
-    else
+    if (row->usage.keys == 0) pane_say(pane, "deleted", STYLE_DIM, "a compaction frees the history");
+    if (place_of_row(row).view != NULL)
         pane_link(pane, row->is_directory ? "keys" : "key", place_of_row(row), "%s", path);
     pane_say(pane, "size", STYLE_NORMAL, "%s",
              usage_breakdown_text(&((const struct sizes_view *)list)->sizes, &row->usage, pane->arena));
@@ -266,13 +265,6 @@ static void show(struct view *view, enum key_sizes_listing listing, struct bytes
     request_missing_rows(view, view->app);
 }
 
-static const char *why_not_open(const struct view *view)
-{
-    const struct size_row *row = list_item(view);
-    return row->is_directory || row->usage.keys > 0 ? NULL
-                                                    : "this key is deleted; a compaction frees its history";
-}
-
 static void run_open(struct view *view, struct app *app)
 {
     const struct size_row *row = list_item(view);
@@ -314,8 +306,7 @@ static const struct binding bindings[] = {
      "open",
      "go into the prefix, or to the key's value",
      BINDING_BOTTOM | BINDING_ROW,
-     run_open,
-     .why_not = why_not_open},
+     .run = run_open},
     {{INPUT_LEFT}, "Left", "back", "go to the parent prefix", BINDING_BOTTOM, .run = run_up},
     {{'B'},
      "B",

@@ -1,4 +1,4 @@
-/* The events view shows the events of the open watch streams. When the user enters the view through its tab,
+/* The watch view shows the events of the open watch streams. When the user enters the view through its tab,
  * it automatically opens streams for all keys that the user may read. This file has the view's key bindings
  * and life cycle; see stream_internal.h for the rest. */
 #include "tui/views/stream_internal.h"
@@ -92,6 +92,7 @@ static void set_filter(struct view *view, const char *text)
 {
     struct stream_view *own = (struct stream_view *)view;
     view_set_filter(view, text);
+    own->is_filter_new = text[0] != 0;
     for (size_t i = 0; i < STREAM_TABLES_MAX; i++)
         memset(own->tables[i].widths, 0, sizeof(own->tables[i].widths));
 }
@@ -139,6 +140,7 @@ static void go(struct view *view, struct app *app, struct place place)
     struct stream_view *own = view_of(view);
     size_t at =
         stream_list_find(own->streams, strtoull(arena_string(app_scratch(app), place.scope), NULL, 10));
+    own->is_filter_new = false;
     if (at == own->streams->count) return;
     own->streams->selected = at;
     own->is_sent = true;
@@ -216,7 +218,7 @@ static const char *why_not_tab(const struct view *view)
 
 static const char *tab_label(const struct view *view)
 {
-    return has_several(view) ? "next" : "details";
+    return has_several(view) ? "next stream" : "details";
 }
 
 static const char *follow_label(const struct view *view)
@@ -359,7 +361,7 @@ static const struct binding bindings[] = {
      pause_label},
     {{INPUT_TAB},
      "Tab",
-     "next",
+     "next stream",
      "the next stream; with only one, move into the details",
      BINDING_BOTTOM,
      run_tab,
@@ -382,13 +384,13 @@ static const struct binding bindings[] = {
      save_label},
     {{'a'},
      "a",
-     "add",
+     "add watch",
      "watch another key or prefix, without limits, optionally from the past",
      BINDING_BOTTOM,
      .run = run_add},
-    {{'e'}, "e", "edit", "change what this stream watches", 0, run_edit, .why_not = why_no_stream},
-    {{'x', INPUT_DELETE}, "x Del", "end", "close this stream", 0, run_end, .why_not = why_no_stream},
-    {{'y'}, "y", "copy", "copy the event's value", 0, run_copy, .why_not = why_not_copy},
+    {{'e'}, "e", "edit watch", "change what this stream watches", 0, run_edit, .why_not = why_no_stream},
+    {{'x', INPUT_DELETE}, "x Del", "stop watch", "close this stream", 0, run_end, .why_not = why_no_stream},
+    {{'y'}, "y", "copy value", "copy the event's value", 0, run_copy, .why_not = why_not_copy},
     {{'V'},
      "V",
      "reveal",
@@ -399,14 +401,14 @@ static const struct binding bindings[] = {
     {{INPUT_LEFT}, "Left", "back", "back to the previous view", 0, .run = view_leave},
     {{INPUT_HOME, 'g'},
      "Home g",
-     "start",
+     "oldest",
      "the stream's first event; from there, the oldest one that the server has",
      0,
      run_start,
      .why_not = why_no_stream},
     {{INPUT_END, 'G'},
      "End G",
-     "end",
+     "newest",
      "the newest event, and follow",
      0,
      run_newest,
@@ -430,7 +432,16 @@ static void init(struct view *view, struct app *app)
 
 static void enter(struct view *view, struct app *app)
 {
-    if (!view_of(view)->is_sent) view_of(view)->wants_automatic_streams = !app_watch_all(app);
+    struct stream_view *own = view_of(view);
+    if (own->is_sent) return;
+
+    /* The tab opens on the present, unless the user has paused. */
+    for (size_t i = 0; i < own->streams->count; i++) {
+        struct stream *stream = own->streams->items[i];
+        if (stream->budget != NULL && stream->window.is_pinned && !stream->window.is_paused)
+            stream_window_go_to_end(&stream->window);
+    }
+    own->wants_automatic_streams = !app_watch_all(app);
 }
 
 static void note(struct view *view, const struct model *model)
@@ -456,8 +467,8 @@ static void deinit(struct view *view)
 }
 
 const struct view_type view_stream = {
-    .name = "events",
-    .aliases = {"watch"},
+    .name = "watch",
+    .aliases = {"events"},
     .help = "watch the changes of keys live, as a stream",
     .legend = "new\ta put that has created the key\n"
               "lease ended\tthe key went with its lease, whether that was revoked or has run out\n"

@@ -1,4 +1,4 @@
-/* Lays out and draws the events view: a table for each stream that fits, and below them the selected change. */
+/* Lays out and draws the watch view: a table for each stream that fits, and below them the selected change. */
 #include "tui/views/stream_internal.h"
 
 #include "base/array.h"
@@ -140,7 +140,7 @@ static void describe_change(const struct stream_event *event, const struct glyph
     if (!stream_event_is_put(event))
         pane_link(pane, "deleted",
                   place_of_version(buf_bytes(&event->key), event->at.revision - 1, pane->arena),
-                  "see it, or bring it back");
+                  "see it, or restore it");
     pane_key(pane, "key", buf_bytes(&event->key));
     if (event->kind == STREAM_LEASE_ENDED || event->kind == STREAM_GONE)
         pane_say(pane, "lease", STYLE_NORMAL, "%016" PRIx64 ", which has ended%s", (uint64_t)event->lease,
@@ -298,6 +298,8 @@ static void draw_events(const struct stream_table *table, const struct model *mo
 
 static const char *why_empty(const struct stream *stream)
 {
+    if (stream->window.filter != NULL && stream_shows_sample(stream))
+        return "nothing in this sample matches; Space searches all changes, and a follows a prefix";
     if (stream->window.filter != NULL) return "no event in these revisions matches; Esc shows all";
     if (stream->window.is_paused && stream->window.oldest > 1)
         return "any changes before the pause are compacted; z resumes";
@@ -319,8 +321,8 @@ static enum style write_state(const struct stream *stream, const struct glyphs *
     if (is_live && sampler->shows_part) {
         buf_append_string(out, ": ");
         watch_sampler_write_share(sampler->taken, sampler->rate, out);
-    } else if (is_live && ring_at(&stream->rates, 0) >= 0) {
-        buf_printf(out, "  %s/s", units_whole(ring_at(&stream->rates, 0)).text);
+    } else if (is_live && stream_rate(stream) >= 0) {
+        buf_printf(out, "  %s/s", units_whole(stream_rate(stream)).text);
     }
     if (is_live && stream->window.is_pinned) buf_append_string(out, "  End follows");
     return watch_feed_has_failed(&stream->feed) ? STYLE_BAD : is_live ? STYLE_GOOD : STYLE_WARNING;
@@ -407,7 +409,7 @@ static void draw_prefixes(const struct stream *stream, struct panel panel, struc
     struct panel area = panel_inside(panel);
     if (area.height < 1) return;
     panel_remark(canvas, panel, panel_draw(canvas, panel, STYLE_TITLE, "where they go"), STYLE_DIM,
-                 "estimated");
+                 "estimated; for a quiet prefix, type / and its name");
 
     int name_width = MIN(area.width / 2, NAME_WIDTH_MAX), bar_x = area.x + name_width + RATE_WIDTH + GAP;
     int bar_width = MIN(area.x + area.width - bar_x, BAR_WIDTH_MAX);
@@ -461,12 +463,14 @@ static void draw_list(const struct stream_list *streams, struct canvas *canvas)
 
 static void draw_top_line(const struct stream_view *own, const struct model *model, struct canvas *canvas)
 {
+    const struct stream *stream = stream_view_stream(&own->view);
     int x = 1 + canvas_text(canvas, 1, 0, STYLE_TITLE, own->view.type->name);
     if (own->streams->count > 1)
         x += 2 + canvas_printf(canvas, x + 2, 0, STYLE_NORMAL, "%zu of %zu", own->streams->selected + 1,
                                own->streams->count);
     if (own->view.filter[0] != 0)
-        canvas_printf(canvas, x + 2, 0, STYLE_WARNING, "/%s", own->view.filter);
+        canvas_printf(canvas, x + 2, 0, STYLE_WARNING, "/%s%s", own->view.filter,
+                      stream != NULL && stream_shows_sample(stream) ? "  (in a sample only)" : "");
     else if (own->table_count < own->streams->count)
         canvas_text(canvas, x + 2, 0, STYLE_DIM, "Tab shows the next");
     else if (model->revision > 0)

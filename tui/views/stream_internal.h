@@ -1,4 +1,4 @@
-/* The state that the files of the events view share: stream.c has the key bindings, stream_draw.c the
+/* The state that the files of the watch view share: stream.c has the key bindings, stream_draw.c the
  * drawing, and stream_requests.c asks the cluster for details that watch events lack. */
 #ifndef TUI_VIEWS_STREAM_INTERNAL_H
 #define TUI_VIEWS_STREAM_INTERNAL_H
@@ -27,6 +27,10 @@ struct stream_view {
     bool is_sent; /* the user was sent to one particular stream since the last layout */
     bool
         wants_automatic_streams; /* the automatic streams are to be opened as soon as the permissions are known */
+
+    bool
+        is_filter_new; /* the user has typed a filter, and it is not known yet whether that is a prefix of keys */
+    struct buf probed_prefix, probed_end; /* the last filter for which that was asked */
 
     /* Set by stream_view_layout. */
     struct stream_table tables[STREAM_TABLES_MAX];

@@ -1,11 +1,11 @@
 /* Asks the cluster for details that a watch event lacks: who made the change, when, and whether the key's
- * lease has ended. */
+ * lease has ended. It also asks whether a filter is a prefix of keys. */
 #include "tui/views/stream_internal.h"
 
 #include "accounting/summary.h"
 #include "api/time_message.h"
 
-enum { TIMES_REQUEST_ID = 1 << 30 };
+enum { TIMES_REQUEST_ID = 1 << 30, PROBE_REQUEST_ID };
 
 static struct stream_view *view_of(struct view *view)
 {
@@ -75,6 +75,36 @@ static void store_times(struct stream_view *own, const Cetcdpb__RevisionTimesRes
     own->timed_count = 0;
 }
 
+/* A filter sees only the sample of a busy stream. Once it is entered, asks whether any key begins with it. */
+static bool probe_filter(struct stream_view *own, struct key_request *request)
+{
+    const struct stream *stream = stream_view_stream(&own->view);
+    if (!own->is_filter_new || !app_may_ask(own->view.app, &own->view)) return false;
+    own->is_filter_new = false;
+    if (stream == NULL || !stream_shows_sample(stream)) return false;
+
+    buf_clear(&own->probed_prefix);
+    buf_clear(&own->probed_end);
+    buf_append_string(&own->probed_prefix, own->view.filter);
+    key_request_prefix_end(buf_bytes(&own->probed_prefix), &own->probed_end);
+    *request = (struct key_request){PROBE_REQUEST_ID, KEY_REQUEST_COUNT, buf_bytes(&own->probed_prefix),
+                                    .range_end = buf_bytes(&own->probed_end)};
+    return true;
+}
+
+/* Replaces a filter that is a prefix of keys with a stream of that prefix, unless the user has gone on meanwhile. */
+static void follow_probed_prefix(struct stream_view *own, const struct key_answer *answer)
+{
+    struct app *app = own->view.app;
+    struct bytes prefix = buf_bytes(&own->probed_prefix);
+    bool is_current =
+        app_may_ask(app, &own->view) && bytes_equal(prefix, bytes_from_string(own->view.filter));
+    if (answer->error != NULL || answer->count == 0 || !is_current) return;
+    view_set_filter(&own->view, "");
+    app_message(app, MODEL_NOTE, "following all changes under %s", buf_string(&own->probed_prefix));
+    app_watch(app, prefix, buf_bytes(&own->probed_end));
+}
+
 bool stream_view_next_request(struct view *view, struct key_request *request)
 {
     const struct stream_list *streams = view_of(view)->streams;
@@ -86,7 +116,7 @@ bool stream_view_next_request(struct view *view, struct key_request *request)
         *request = (struct key_request){.kind = KEY_REQUEST_LEASE, .lease = lease};
         return true;
     }
-    if (ask_for_times(view_of(view), request)) return true;
+    if (probe_filter(view_of(view), request) || ask_for_times(view_of(view), request)) return true;
     const Cetcdpb__AuthorsRequest *asked = &view_of(view)->authors_request;
     return asked->n_revisions > 0 &&
            member_poll_next(&view_of(view)->authors, API_METHOD_AUTHORS, &asked->base, request);
@@ -97,6 +127,8 @@ void stream_view_answer(struct view *view, const struct key_answer *answer)
     const struct stream_list *streams = view_of(view)->streams;
     if (answer->kind == KEY_REQUEST_LEASE)
         view_of(view)->leases_asked--;
+    else if (answer->kind == KEY_REQUEST_COUNT)
+        follow_probed_prefix(view_of(view), answer);
     else if (answer->id == TIMES_REQUEST_ID)
         store_times(view_of(view), (const void *)answer->message);
     else
@@ -110,4 +142,6 @@ void stream_view_drop_requests(struct stream_view *own)
 {
     member_poll_clear(&own->authors);
     store_times(own, NULL);
+    buf_deinit(&own->probed_prefix);
+    buf_deinit(&own->probed_end);
 }

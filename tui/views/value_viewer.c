@@ -475,8 +475,7 @@ static const char *why_not_find(const struct view *view)
 
 static const char *next_label(const struct view *view)
 {
-    (void)view;
-    return "next";
+    return view->filter[0] != 0 ? "next match" : "next change";
 }
 
 static void run_next(struct view *view, struct app *app)
@@ -603,6 +602,13 @@ static void run_revert(struct view *view, struct app *app)
     app_restore(app, buf_bytes(&cursor->key), false, revision);
 }
 
+static const char *foremost_keys(const struct view *view)
+{
+    const struct version_cursor *cursor = &((const struct viewer *)view)->cursor;
+    bool is_present = version_cursor_is_newest(cursor) && cursor->shown.version > 0;
+    return cursor->has_newest && !is_present ? "<>b" : "";
+}
+
 static const struct binding bindings[] = {
     {{'V'},
      "V",
@@ -645,8 +651,8 @@ static const struct binding bindings[] = {
      .relabel = diff_label},
     {{'b'},
      "b",
-     "revert",
-     "restore this version; shows the diff and asks first",
+     "restore",
+     "bring back this version; shows the diff and asks first",
      BINDING_BOTTOM | BINDING_CHANGES | BINDING_RESTORES,
      .run = run_revert,
      .why_not = why_no_version},
@@ -702,15 +708,15 @@ static const struct binding bindings[] = {
      .run = run_delete,
      .why_not = why_not_in_tree},
     {{INPUT_F(5), INPUT_CONTROL('R')}, "F5 ^R", "reload", "read the value again", 0, .run = run_reload},
-    {{INPUT_LEFT}, "Left", "left", "scroll left; at the edge, go back", 0, .run = run_left},
+    {{INPUT_LEFT}, "Left", "scroll left", "scroll left; at the edge, go back", 0, .run = run_left},
     {{INPUT_RIGHT},
      "Right",
-     "right",
+     "scroll right",
      "scroll right, if lines are cut off",
      0,
      .run = run_right,
      .why_not = why_not_right},
-    {{INPUT_TAB}, "Tab", "next", "back to the list", 0, .run = view_leave},
+    {{INPUT_TAB}, "Tab", "to the list", "back to the list", 0, .run = view_leave},
     {{' '}, "Space", "page down", "a page down", 0, .run = view_page_down, .why_not = why_not_page_down},
     VIEW_MOVES,
 };
@@ -760,6 +766,7 @@ const struct view_type view_value = {
     .go = go,
     .move = scroll,
     .page = page_size,
+    .foremost_keys = foremost_keys,
     .wheel_rows = 3,
     .filter = set_search,
     .filter_text = view_filter_text,

@@ -43,6 +43,15 @@ static struct watchers_view *watchers_of(struct view *view)
     return (struct watchers_view *)view;
 }
 
+static enum style write_behind(double slow, struct buf *out)
+{
+    if (slow > 0)
+        buf_printf(out, "%s %s behind", units_whole(slow).text, slow == 1 ? "is" : "are");
+    else
+        buf_append_string(out, "none is behind");
+    return slow > 0 ? STYLE_WARNING : STYLE_DIM;
+}
+
 enum style watchers_summarize(const struct model *model, struct buf *out)
 {
     double slow = 0;
@@ -59,11 +68,7 @@ enum style watchers_summarize(const struct model *model, struct buf *out)
                    model->watchers == 1 ? "" : "s");
     else
         buf_printf(out, "Not all members report their watchers%s", slow > 0 ? "; " : "");
-    if (slow > 0)
-        buf_printf(out, "%s %s behind", units_whole(slow).text, slow == 1 ? "is" : "are");
-    else if (is_known)
-        buf_append_string(out, "none is behind");
-    return slow > 0 ? STYLE_WARNING : STYLE_DIM;
+    return slow > 0 || is_known ? write_behind(slow, out) : STYLE_DIM;
 }
 
 /* ---- The rows by member ---- */
@@ -117,7 +122,7 @@ static void describe_member(const struct model_member *member, struct pane *pane
     pane_title(pane, "watchers of %s", model_member_label(member).text);
     pane_link(pane, "member", place_of_member(member->serial, pane->arena), "%s",
               model_member_label(member).text);
-    pane_say(pane, "who", STYLE_DIM, "only cetcd's server tells that, to root and about the present");
+    pane_say(pane, "who", STYLE_DIM, "only root is told, about the present, and not by the original etcd");
     if (member->has_metrics && model_scrape(member, 0)->slow_watchers > 0)
         pane_say(pane, "behind", STYLE_WARNING, WHY_BEHIND);
 }
@@ -361,6 +366,19 @@ static struct completeness fill_clients(struct watchers_view *own)
     return state;
 }
 
+/* Counts from the same answers as the rows, because the members' metrics are of another moment. */
+static enum style summarize_rows(const struct watchers_view *own, struct buf *out)
+{
+    const struct list *list = &own->clients.list;
+    const Cetcdpb__ClientListResponse *sum = own->clients.sum;
+    double watchers = 0, slow = 0;
+    for (size_t i = 0; i < list->row_count; i++)
+        watchers += (double)((const struct watched_range *)list->rows[i].item)->count;
+    for (size_t i = 0; i < sum->n_clients; i++) slow += (double)sum->clients[i]->load->slow_watchers;
+    buf_printf(out, "%s watcher%s in all; ", units_whole(watchers).text, watchers == 1 ? "" : "s");
+    return write_behind(slow, out);
+}
+
 static void cell_of_range(const struct watched_range *range, size_t column, struct cell *cell)
 {
     if (column == CLIENT) {
@@ -395,13 +413,16 @@ static void describe_range(const struct watched_range *range, struct pane *pane)
 static struct completeness fill(struct list *list, const struct model *model)
 {
     struct watchers_view *own = watchers_of(&list->view);
+    own->is_by_member = !are_clients_told(model) || member_poll_is_unsupported(&own->clients.poll);
+    struct completeness state = own->is_by_member ? fill_members(list, model) : fill_clients(own);
+    if (list->row_count == 0) return state;
+
     struct buf summary = {0};
-    enum style style = watchers_summarize(model, &summary);
+    enum style style =
+        own->is_by_member ? watchers_summarize(model, &summary) : summarize_rows(own, &summary);
     list_note(list, style, "%s.", buf_string(&summary));
     buf_deinit(&summary);
-
-    own->is_by_member = !are_clients_told(model) || member_poll_is_unsupported(&own->clients.poll);
-    return own->is_by_member ? fill_members(list, model) : fill_clients(own);
+    return state;
 }
 
 static void cell(const struct list *list, const void *item, size_t column, struct cell *cell)
@@ -448,8 +469,36 @@ static void run_add(struct view *view, struct app *app)
     app_ask_for_stream(app, NULL);
 }
 
+static const char *why_not_watch(const struct view *view)
+{
+    if (((const struct watchers_view *)view)->is_by_member) return "the watchers' keys are not known";
+    const Cetcdpb__Watcher *watcher = ((const struct watched_range *)list_item(view))->watcher;
+    if (watcher == NULL) return "the members have not told these keys yet";
+    struct place keys = client_place_of_keys(watcher->key, watcher->range_end, app_scratch(view->app));
+    return keys.view == NULL ? "this is no plain key or prefix; 4 shows all changes" : NULL;
+}
+
+static void run_watch(struct view *view, struct app *app)
+{
+    const Cetcdpb__Watcher *watcher = ((const struct watched_range *)list_item(view))->watcher;
+    app_watch(app, bytes_from_string(watcher->key), bytes_from_string(watcher->range_end));
+}
+
 static const struct binding bindings[] = {
-    {{'a'}, "a", "add", "watch a prefix yourself", BINDING_BOTTOM, run_add, .why_not = app_why_not_watch},
+    {{'w'},
+     "w",
+     "watch",
+     "see the changes that this watcher gets",
+     BINDING_BOTTOM | BINDING_ROW,
+     run_watch,
+     .why_not = why_not_watch},
+    {{'a'},
+     "a",
+     "add watch",
+     "watch a prefix yourself",
+     BINDING_BOTTOM,
+     run_add,
+     .why_not = app_why_not_watch},
 };
 
 const struct view_type view_watchers = {
