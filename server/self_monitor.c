@@ -115,10 +115,32 @@ static void check_divergence(const struct server *server)
     buf_deinit(&kept);
 }
 
+/* Keeps the validity of the certificate whose renewal is more urgent, or else of the one that ends first. */
+static void keep_most_urgent(void *context, const char *path, struct validity validity)
+{
+    (void)path;
+    struct validity *kept = context;
+    if (validity.ends == 0) return;
+    int64_t now = clock_wall() / SECOND;
+    enum validity_urgency urgency = validity_urgency(validity, now), before = validity_urgency(*kept, now);
+    bool comes_first = urgency != before ? urgency > before : validity.ends < kept->ends;
+    if (kept->ends == 0 || comes_first) *kept = validity;
+}
+
+static void check_certificates(const struct security *security, struct self_monitor_disks *seen)
+{
+    if (security->client != NULL)
+        tls_visit_files(security->client, keep_most_urgent, &seen->client_certificate);
+    if (security->peer == NULL) return;
+    tls_visit_files(security->peer, keep_most_urgent, &seen->peer_certificate);
+    tls_visit_files(security->dial, keep_most_urgent, &seen->peer_certificate);
+}
+
 static void check_files(uv_work_t *work)
 {
     struct server *server = work->data;
     check_disks(server);
+    check_certificates(&server->security, &server->self_monitor.disks_seen);
     check_divergence(server);
     restart_check_when_due(&server->self_monitor.restart_check, server->options, &server->security,
                            server->logger);
@@ -255,6 +277,25 @@ static void report_fitness(struct server *server, Cetcdpb__Report *report, struc
     if (server->node_config.disk != NULL) report->disk = arena_strdup(arena, server->node_config.disk);
 }
 
+/* Returns NULL if there is no certificate. */
+static Cetcdpb__Validity *validity_message(struct validity validity, struct arena *arena)
+{
+    if (validity.ends == 0) return NULL;
+    Cetcdpb__Validity *message = (Cetcdpb__Validity *)message_new(&cetcdpb__validity__descriptor, arena);
+    message->begins = validity.begins;
+    message->ends = validity.ends;
+    return message;
+}
+
+static void report_vitals(const struct server *server, Cetcdpb__Report *report, struct arena *arena)
+{
+    const struct self_monitor_disks *seen = &server->self_monitor.disks;
+    report->vitals = (Cetcdpb__Vitals *)message_new(&cetcdpb__vitals__descriptor, arena);
+    report->vitals->database_size = (uint64_t)metric_gauge_read(&server->metrics.node->db_size);
+    report->vitals->client_certificate = validity_message(seen->client_certificate, arena);
+    report->vitals->peer_certificate = validity_message(seen->peer_certificate, arena);
+}
+
 void self_monitor_measure(struct server *server)
 {
     struct self_monitor *monitor = &server->self_monitor;
@@ -290,6 +331,7 @@ void self_monitor_measure(struct server *server)
     report_memory(monitor, &report, now);
     report_descriptors(server, &report);
     report_fitness(server, &report, arena);
+    report_vitals(server, &report, arena);
 
     warn_of_drops(server);
     warn_of_lost_lines(monitor);
@@ -303,12 +345,24 @@ void self_monitor_measure(struct server *server)
         uv_queue_work(loop_uv(server->control), &monitor->disk_work, check_files, on_files_checked) == 0;
 }
 
+static void sample_syncs(struct self_monitor *monitor, const struct metric_histogram *histogram)
+{
+    uint64_t syncs = 0, time = atomic_load(&histogram->sum);
+    for (unsigned i = 0; i <= histogram->count; i++) syncs += atomic_load(&histogram->buckets[i]);
+    if (syncs == monitor->syncs) return;
+
+    conditions_add_syncs((int64_t)((time - monitor->sync_time) / (syncs - monitor->syncs)));
+    monitor->syncs = syncs;
+    monitor->sync_time = time;
+}
+
 static void on_tick(struct loop *loop, struct loop_timer *timer)
 {
     struct server *server = CONTAINER(timer, struct server, self_monitor.tick);
     struct self_monitor *monitor = &server->self_monitor;
     int64_t now = clock_monotonic();
     if (now - monitor->tick_due >= STALL_MIN) conditions_add_stall(now - monitor->tick_due);
+    sample_syncs(monitor, &server->metrics.wal->fsync_duration);
     confinement_log_refusals(server->logger);
     if (now - monitor->measured_at >= MEASURE_INTERVAL) self_monitor_measure(server);
     monitor->tick_due = clock_next_multiple(TICK);
@@ -325,6 +379,7 @@ void self_monitor_start(struct server *server)
                       read_named_number("/proc/vmstat", "oom_kill "));
     /* The first check runs at once, so that it sees the files that the member started with. */
     restart_check_when_due(&monitor->restart_check, server->options, &server->security, server->logger);
+    check_certificates(&server->security, &monitor->disks);
     self_monitor_measure(server);
     monitor->tick.run = on_tick;
     monitor->tick_due = clock_monotonic() + TICK;

@@ -5,6 +5,7 @@
 #define SERVER_SELF_MONITOR_H
 
 #include "base/error.h"
+#include "base/validity.h"
 #include "net/loop.h"
 #include "server/conditions/run_history.h"
 #include "server/restart_check.h"
@@ -21,7 +22,8 @@ struct self_monitor {
     int64_t group_read_at;
     uint64_t memory_limit, throttled; /* the cgroup's values at group_read_at */
     uint32_t throttled_percent;
-    uint64_t lost_lines; /* lines that the log has lost, at the last reading */
+    uint64_t lost_lines;       /* lines that the log has lost, at the last reading */
+    uint64_t syncs, sync_time; /* how often and how long the log had been synced, at the last tick */
     struct run_history runs;
     struct restart_check restart_check; /* owned by libuv's pool during disk_work */
     uv_work_t disk_work;                /* checks the disks on libuv's pool, because a disk may hang */
@@ -31,6 +33,7 @@ struct self_monitor {
             uint64_t available, total;
         } inodes;
         uint64_t database_space;
+        struct validity client_certificate, peer_certificate; /* the one of each that needs renewal first */
     } disks, disks_seen; /* the pool fills disks_seen, and the loop then copies it to disks */
     bool is_serving;
 };

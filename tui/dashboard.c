@@ -80,6 +80,7 @@ static struct error *core_open(struct core *core, const struct options *options,
     core->model->program = &options->program;
     core->model->intent = options->intent;
     core->model->login = collect_login(&options->client);
+    core->model->may_probe = !options_forbid_changes(options);
     for (size_t i = 0; i < options->client.endpoint_count; i++)
         model_add_endpoint(core->model, options->client.endpoints[i]);
     host_set_metrics_endpoints(getenv(HOST_ROOT_VARIABLE), core->model);
@@ -696,6 +697,7 @@ struct error *dashboard_once(const struct options *options, int *status)
     struct error *error = examine_open(&options->client, options->interval, &examination);
     if (error != NULL) return error;
     examine_model(examination)->intent = options->intent;
+    examine_model(examination)->may_probe = !options_forbid_changes(options);
     host_set_metrics_endpoints(getenv(HOST_ROOT_VARIABLE), examine_model(examination));
     struct postmortem postmortem = {.obstacle = options->shell.found.obstacle};
     host_init(&postmortem.host, getenv(HOST_ROOT_VARIABLE));

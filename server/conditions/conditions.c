@@ -15,6 +15,7 @@
 #include <string.h>
 
 #define RETENTION           (10 * MINUTE)
+#define SYNCS_RETENTION     (10 * SECOND)
 #define REFUSALS_DECAY_TIME (10.0 * SECOND)
 
 enum { PEER_REPORTS_MAX = 16, REFUSALS_MAX = 8 };
@@ -57,7 +58,7 @@ static struct {
     struct logger logger;
     int64_t opened;
     struct condition conditions[CONDITIONS_MAX];
-    struct occurrences stalls, slow_calls;
+    struct occurrences stalls, slow_calls, syncs;
     struct client_links client_links;
     struct refusal refusals[REFUSALS_MAX];
     struct stored_report measurements, links, peer_reports[PEER_REPORTS_MAX];
@@ -278,7 +279,7 @@ void conditions_close(void)
     for (size_t i = 0; i < PEER_REPORTS_MAX; i++) store_report(&state.peer_reports[i], NULL);
     free(state.listeners);
     state.listeners = NULL;
-    state.stalls.count = state.slow_calls.count = 0;
+    state.stalls.count = state.slow_calls.count = state.syncs.count = 0;
     memset(&state.client_links, 0, sizeof(state.client_links));
     state.last_words[0] = 0;
     memset(state.refusals, 0, sizeof(state.refusals));
@@ -294,6 +295,13 @@ void conditions_add_stall(int64_t took)
     /* Count a long stall as a slow call too. Calls that arrived during the stall are timed only from its end,
      * so their own timing misses the delay. */
     if (took >= SECOND) conditions_add_slow_call(took);
+}
+
+void conditions_add_syncs(int64_t took)
+{
+    pthread_mutex_lock(&state.mutex);
+    add_occurrence(&state.syncs, took);
+    pthread_mutex_unlock(&state.mutex);
 }
 
 void conditions_add_slow_call(int64_t took)
@@ -430,6 +438,20 @@ static Cetcdpb__Occurrence **list_occurrences(const struct occurrences *occurren
     return list;
 }
 
+static void list_syncs(Cetcdpb__Vitals *vitals, int64_t now, struct arena *arena)
+{
+    vitals->syncs = arena_alloc(arena, CONDITIONS_RECENT_MAX * sizeof(Cetcdpb__Syncs *));
+    for (size_t age = 0; age < state.syncs.count && age < CONDITIONS_RECENT_MAX; age++) {
+        const struct occurrence *syncs =
+            &state.syncs.ring[(state.syncs.count - 1 - age) % CONDITIONS_RECENT_MAX];
+        if (now - syncs->at > SYNCS_RETENTION) break;
+        Cetcdpb__Syncs *entry = (Cetcdpb__Syncs *)message_new(&cetcdpb__syncs__descriptor, arena);
+        entry->age = conditions_milliseconds(now - syncs->at);
+        entry->took_us = (uint32_t)((syncs->took < HOUR ? syncs->took : HOUR) / MICROSECOND);
+        vitals->syncs[vitals->n_syncs++] = entry;
+    }
+}
+
 static void list_conditions(Cetcdpb__Report *report, int64_t now, struct arena *arena)
 {
     report->conditions = arena_alloc(arena, CONDITIONS_MAX * sizeof(Cetcdpb__Condition *));
@@ -482,6 +504,7 @@ Cetcdpb__Report *conditions_report(struct arena *arena)
     report->stalls = list_occurrences(&state.stalls, now, arena, &report->n_stalls);
     report->slow_calls = list_occurrences(&state.slow_calls, now, arena, &report->n_slow_calls);
     client_links_report(&state.client_links, now, report, arena);
+    if (report->vitals != NULL) list_syncs(report->vitals, now, arena);
     list_conditions(report, now, arena);
     list_refusals(report, now, arena);
     pthread_mutex_unlock(&state.mutex);

@@ -32,6 +32,8 @@ void conditions_close(void);
 
 /* Records that the process was not scheduled during the last `took` nanoseconds. */
 void conditions_add_stall(int64_t took);
+/* Records that the log was synced since the last call, which took `took` nanoseconds on average. */
+void conditions_add_syncs(int64_t took);
 /* Records a slow client read or write that has just ended after `took` nanoseconds. */
 void conditions_add_slow_call(int64_t took);
 /* Records the change in the TCP counters of a connection from the client at `host`. */

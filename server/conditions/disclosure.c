@@ -16,7 +16,7 @@ static const struct policy {
 } policies[] = {
     {&cetcdpb__report__descriptor,
      "member_id name age started uptime runs conditions links settings stalls log_wait is_serving "
-     "is_stopping is_fenced configured_quota stored_index "
+     "is_stopping is_fenced configured_quota stored_index vitals "
      "refusals has_authentication slow_calls fitness never_heals heals advertise_client_urls "
      "advertise_peer_urls "
      /* /metrics shows these three fields to everyone anyway */
@@ -29,6 +29,10 @@ static const struct policy {
     {&cetcdpb__run__descriptor, "started end", "error"},
     {&cetcdpb__refusal__descriptor, "method code error weight span", ""},
     {&cetcdpb__occurrence__descriptor, "age took span", ""},
+    /* /metrics shows these to everyone, too */
+    {&cetcdpb__vitals__descriptor, "syncs database_size client_certificate peer_certificate", ""},
+    {&cetcdpb__syncs__descriptor, "age took_us", ""},
+    {&cetcdpb__validity__descriptor, "begins ends", ""},
     {&cetcdpb__setting__descriptor, "name value", ""},
 };
 

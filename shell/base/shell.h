@@ -178,7 +178,8 @@ struct shell {
     struct endpoint_hashes hashes; /* the result of the last `endpoint hashkv` */
 
     struct undo_journal *journal; /* shell/transfer/undo_journal.h, or NULL */
-    struct dry_run *dry_run;      /* shell/transfer/dry_run.h, or NULL */
+    bool is_read_only;       /* the command runs under --read-only, so it must not even send test entries */
+    struct dry_run *dry_run; /* shell/transfer/dry_run.h, or NULL */
     /* lets the undo journal or a dry run intercept the calls of commands; NULL means shell_send */
     shell_call_fn *call;
 

@@ -51,6 +51,8 @@ int inspection_open(struct inspection *inspection, struct shell *shell, const st
 
     const char *root = environment_get(shell->environment, HOST_ROOT_VARIABLE);
     examine_model(inspection->examination)->intent = collect_intent(&line->flags);
+    if (shell->is_read_only || shell->dry_run != NULL)
+        examine_model(inspection->examination)->may_probe = false;
     host_set_metrics_endpoints(root, examine_model(inspection->examination));
     host_init(&inspection->postmortem.host, root);
     return SHELL_OK;

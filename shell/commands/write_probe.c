@@ -1,6 +1,7 @@
 #include "shell/commands/write_probe.h"
 
 #include "base/duration.h"
+#include "tools/triage/collect/probes.h"
 
 #define PAUSE (100 * MILLISECOND)
 /* How often a member takes its measurements and sends its report. Even a new report may hold figures of this
@@ -14,8 +15,6 @@
  * while it is still writing that entry. But it handles no later entry until that write has finished. */
 enum { ENTRIES_NEEDED = 2 };
 
-static const Etcdserverpb__AlarmRequest list_alarms = ETCDSERVERPB__ALARM_REQUEST__INIT;
-
 /* ---- Testing reachable members directly ---- */
 
 struct trial {
@@ -26,15 +25,12 @@ struct trial {
 
 static void propose(struct blocking_inbox *inbox, struct trial *trial)
 {
-    blocking_post(inbox, CLIENT_ALARM, &list_alarms.base, &trial->options, trial);
+    blocking_post(inbox, CLIENT_ALARM, &probes_entry.base, &trial->options, trial);
 }
 
-/* Counts an applied entry, unless a load balancer has sent the request to another member. An answer without a
- * member id, as from etcd 3.4, is counted. */
 static void count_answer(struct trial *trial, const Etcdserverpb__AlarmResponse *response, int64_t timeout)
 {
-    uint64_t answerer = response->header != NULL ? response->header->member_id : 0;
-    if (answerer != 0 && answerer != trial->member->id) return;
+    if (!probes_is_applied_by(response, trial->member->id)) return;
     trial->member->stores = ++trial->applied >= ENTRIES_NEEDED;
     trial->options.deadline = client_deadline_after(timeout);
 }
@@ -133,7 +129,7 @@ static bool commit_entry(struct bulk_client bulk, const struct write_probe_membe
 {
     for (size_t i = 0; i < count; i++)
         if (members[i].stores) return true;
-    return call_succeeds(bulk_error(bulk_call(bulk, CLIENT_ALARM, &list_alarms.base, arena, NULL)));
+    return call_succeeds(bulk_error(bulk_call(bulk, CLIENT_ALARM, &probes_entry.base, arena, NULL)));
 }
 
 /* Returns the commit index of a member that has applied a test entry, or 0 if none tells it. */

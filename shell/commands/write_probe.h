@@ -1,8 +1,8 @@
 /* write_probe: finds out which voters can store an entry in their Raft logs now.
  *
  * Watching a quiet cluster cannot tell: a member whose disk hangs answers, reads and reports like any other until it
- * has something to write. So this sends entries through the log. They are requests to list the alarms, which every etcd
- * since 3.4 logs, which every user may make, and which change neither data nor revision. */
+ * has something to write. So this sends test entries through the log (tools/triage/collect/probes.h), and waits
+ * for the result. */
 #ifndef SHELL_COMMANDS_WRITE_PROBE_H
 #define SHELL_COMMANDS_WRITE_PROBE_H
 

@@ -431,6 +431,7 @@ static int run_expanded(struct run *run, struct line_statement *statement, struc
                          statement->program != NULL
                              ? "a program after | could make changes, so it is disabled by --read-only"
                              : REPL_READ_ONLY);
+    repl->shell->is_read_only = repl->line.is_read_only;
 
     int status = SHELL_OK;
     const char *title = repl->line.title;

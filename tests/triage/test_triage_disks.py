@@ -256,7 +256,7 @@ def test_slow_database_disk(sandbox):
     victim, writer = cluster.followers()[0], Writer(cluster, pause=0.05)
     sandbox.spawn(installed("strace"), "-f", "-p", victim.pid, "-P", victim.db, "-e", "trace=fdatasync,fsync",
                   "-e", "inject=fdatasync,fsync:delay_exit=200ms").wait_for_log("attached")
-    wait_for("it is named", lambda: any((finding["code"], finding["member"]) == ("disk-slow.database", victim.name)
+    wait_for("it is named", lambda: any((finding["code"], finding["member"]) == ("disk-slow", victim.name) and "database" in str(finding)
                                         for finding in look(cluster, interval="3s")["findings"]))
     writer.finish()
 
@@ -268,7 +268,7 @@ def test_disk_stumbles(sandbox):
     cluster = sandbox.cluster(1).start()
     writer = Writer(cluster, pause=0.05)
     inject(cluster[0], "delay_exit=1200ms:when=1+5")
-    wait_for("it is named", lambda: "disk-slow.stumbles" in str(look(cluster, interval="2s")["findings"]))
+    wait_for("it is named", lambda: "some syncs take" in str(look(cluster, interval="2s")["findings"]))
     writer.finish()
 
 

@@ -40,9 +40,9 @@ static void note(struct scene *scene, size_t subject, enum fact_kind kind)
 {
     /* The signs take turns, so that all remedies are advised. Only errors carry one. */
     static enum sign turn;
-    const bool is_error =
-        AMONG(kind, F_LAST_WORDS, F_HOST_ERROR, F_HOST_DATA_BAD, F_LOGS_DAMAGE, F_LOGS_ERROR, F_LAST_END,
-              F_HOST_RUN_BEFORE, F_HOST_END, F_KNOWN_ERROR, F_TLS_NAMED, F_SPELL_SIGN, F_HOST_HINDRANCE);
+    const bool is_error = AMONG(kind, F_LAST_WORDS, F_HOST_ERROR, F_HOST_DATA_BAD, F_LOGS_DAMAGE,
+                                F_LOGS_ERROR, F_LAST_END, F_HOST_RUN_BEFORE, F_HOST_END, F_KNOWN_ERROR,
+                                F_TLS_FAILS, F_TLS_EXPIRED, F_SPELL_SIGN, F_HOST_HINDRANCE);
     do turn = (turn + 1) % SIGNS;
     while (sign_entry(turn)->remedy[0] == 0 || sign_entry(turn)->meaning[0] == 0);
     assert_true(scene->note_count < NOTES_MAX);

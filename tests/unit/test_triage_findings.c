@@ -442,7 +442,7 @@ static void wrong_clocks_and_expiring_certificates_are_found(void **state)
     finds(model, "certificate-expires", 3);
     model = new_cluster();
     told[2].is_closed = true;
-    finds(model, "certificate-expired.known", 3);
+    finds(model, "certificate-expired", 3);
 }
 
 static void heavy_loads_and_other_problems_are_found(void **state)

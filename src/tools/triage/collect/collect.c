@@ -11,6 +11,7 @@
 #include "net/early_probe.h"
 #include "tls/tls.h"
 #include "tools/triage/collect/failure.h"
+#include "tools/triage/collect/handshake.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 
@@ -44,6 +45,9 @@ enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 #define RECONNECT_PERIOD (10 * SECOND)
 /* The longest that test reads wait for the permission query, which tells them a key that they may read. */
 #define ACCESS_QUERY_WAIT_MAX (500 * MILLISECOND)
+/* Between a member's test entries. With pauses, each one gets a sync of its own on every disk, and a hiccup hits
+ * only one. */
+#define ENTRY_PAUSE (110 * MILLISECOND)
 
 /* One request in flight. */
 struct question {
@@ -51,10 +55,11 @@ struct question {
     enum answer_kind kind;
     uint64_t serial; /* serial of the member asked; 0: any member */
     int64_t started;
-    struct delay delay;       /* how long this program itself has stalled since `started` */
-    int64_t revision;         /* ANSWER_HASH: the revision hashed */
-    struct client_call *call; /* NULL for ANSWER_METRICS */
-    struct buf cancel_reason; /* ANSWER_STATUS: why we canceled it; empty: we did not */
+    struct delay delay;          /* how long this program itself has stalled since `started` */
+    int64_t revision;            /* ANSWER_HASH: the revision hashed */
+    struct client_call *call;    /* NULL for ANSWER_METRICS */
+    struct handshake *handshake; /* only for the certificates */
+    struct buf cancel_reason;    /* ANSWER_STATUS: why we canceled it; empty: we did not */
     /* the classification of cancel_reason, or of the error that led to a TLS probe */
     enum model_trouble trouble;
     bool was_plain;  /* ANSWER_METRICS: the request that failed before the TLS probe was sent without TLS */
@@ -208,7 +213,9 @@ static struct question *question_new(struct collector *collector, enum answer_ki
 /* Whether a round counts as unfinished while this request is open. */
 static bool is_awaited(const struct question *question)
 {
-    return question->kind != ANSWER_USAGE || question->collector->model->is_glance;
+    bool is_probe = question->kind == ANSWER_ENTRY || question->kind == ANSWER_CLIENT_CERTIFICATE ||
+                    question->kind == ANSWER_PEER_CERTIFICATE;
+    return !is_probe && (question->kind != ANSWER_USAGE || question->collector->model->is_glance);
 }
 
 static void question_free(struct question *question)
@@ -235,6 +242,8 @@ static struct question *find_question(const struct collector *collector, enum an
 
 static void on_metrics_timer(struct loop *loop, struct loop_timer *timer);
 
+static void on_probe_timer(struct loop *loop, struct loop_timer *timer);
+
 static bool waits_for_status(const struct collector *collector)
 {
     const struct question *question;
@@ -253,6 +262,7 @@ struct collector *collector_new(struct loop *loop, struct client *client, struct
                                     .model = model,
                                     .handler = *handler,
                                     .metrics_timer.run = on_metrics_timer,
+                                    .probe_timer.run = on_probe_timer,
                                     .delay_timer.run = on_delay_timer};
     LIST_INIT(&collector->questions);
     LIST_INIT(&collector->scrapers);
@@ -275,6 +285,15 @@ void collector_close(struct collector *collector)
     loop_timer_clear(collector->loop, &collector->delay_timer);
     loop_timer_clear(collector->loop, &collector->metrics_timer);
     loop_timer_clear(collector->loop, &collector->learning.patience);
+    loop_timer_clear(collector->loop, &collector->probe_timer);
+
+    for (struct question *question = LIST_FIRST(&collector->questions), *next; question != NULL;
+         question = next) {
+        next = LIST_NEXT(question, all);
+        if (question->handshake == NULL) continue;
+        handshake_cancel(question->handshake);
+        question_free(question);
+    }
     while (!LIST_EMPTY(&collector->scrapers)) scraper_free(LIST_FIRST(&collector->scrapers));
 }
 
@@ -283,6 +302,7 @@ void collector_free(struct collector *collector)
     if (collector == NULL) return;
     assert(collector->closed && LIST_EMPTY(&collector->questions));
     tls_free(collector->probe_tls);
+    tls_free(collector->trusting_tls);
     free(collector);
 }
 
@@ -339,6 +359,8 @@ static void deliver(struct collector *collector, const struct question *question
     answer_apply(&answer, collector->model);
     if ((answer.kind == ANSWER_MEMBERS || answer.kind == ANSWER_WAITING) && answer.failure.why == NULL)
         ask_new_members(collector);
+    /* Most answers can make a probe due. The timer lets this request end first. */
+    loop_timer_set(collector->loop, &collector->probe_timer, answer.now);
 }
 
 static void handle_reply(struct collector *collector, const struct question *question,
@@ -424,9 +446,8 @@ static void on_reply(void *context, struct client_reply *reply)
         bool login_lasts = collector->is_logging_in && (now - collector->login_begun > SECOND || is_early);
         if (failure.trouble == MODEL_HANGS && (login_lasts || collector->login_was_slow))
             failure.trouble = MODEL_LOGIN_SLOW;
-        /* Treat UNIMPLEMENTED as a refusal, not a fault: a member or proxy may lack cetcd's Conditions
-         * call. */
-        if (kind == ANSWER_CONDITIONS && reply->error->code == GRPC_UNIMPLEMENTED)
+        /* Treat UNIMPLEMENTED as a refusal, not a fault: a member or proxy may lack these calls. */
+        if ((kind == ANSWER_CONDITIONS || kind == ANSWER_ENTRY) && reply->error->code == GRPC_UNIMPLEMENTED)
             failure.trouble = MODEL_FORBIDDEN;
         if (question->cancel_reason.size > 0)
             failure = (struct model_failure){question->trouble, buf_string(&question->cancel_reason)};
@@ -455,7 +476,7 @@ static struct question *ask(struct collector *collector, enum answer_kind kind, 
     if (find_question(collector, kind, serial) != NULL) return NULL;
     struct client_call_options options = {.endpoint = endpoint,
                                           .is_automatic = true,
-                                          .is_probe = kind == ANSWER_READ,
+                                          .is_probe = kind == ANSWER_READ || kind == ANSWER_ENTRY,
                                           .deadline = collector_deadline(collector)};
     if (kind == ANSWER_USAGE)
         options.deadline = client_now() + (collector->model->is_glance ? USAGE_GLANCE_TIMEOUT : USAGE_PERIOD);
@@ -698,6 +719,81 @@ static void ask_usage(struct collector *collector)
     request.keys = 1;
     request.serializable = true;
     ask(collector, ANSWER_USAGE, asked->serial, asked->endpoint, CLIENT_USAGE, &request.base);
+}
+
+/* ---- Probing for the vital signs (probes.h) ---- */
+
+static void on_handshake(void *context, struct validity shown, const char *why)
+{
+    struct question *question = context;
+    Cetcdpb__Validity validity = CETCDPB__VALIDITY__INIT;
+    validity.begins = shown.begins;
+    validity.ends = shown.ends;
+    if (why == NULL)
+        deliver(question->collector, question, (struct answer){.message = &validity.base});
+    else
+        deliver(question->collector, question, (struct answer){.failure = {MODEL_OTHER_TROUBLE, why}});
+    question_free(question);
+}
+
+/* Returns TLS settings that accept any certificate and offer none; NULL if OpenSSL cannot make them. */
+static const struct transport_security *trusting_security(struct collector *collector)
+{
+    const struct tls_config trusting = {.role = TLS_CLIENT, .skip_verify = true};
+    if (collector->trusting_tls == NULL) error_free(tls_new(&trusting, &collector->trusting_tls));
+    return collector->trusting_tls != NULL ? tls_http1_security(collector->trusting_tls) : NULL;
+}
+
+/* Shakes hands with a client port as the user's client does. A peer port gets none of the user's credentials. */
+static void ask_certificate(struct collector *collector, const struct model_member *member,
+                            enum probe_port port)
+{
+    bool is_peer = port == PROBE_PEER_PORT;
+    enum answer_kind kind = is_peer ? ANSWER_PEER_CERTIFICATE : ANSWER_CLIENT_CERTIFICATE;
+    struct endpoint endpoint;
+    if (find_question(collector, kind, member->serial) != NULL ||
+        !endpoint_parse(is_peer ? member->peer_url : member->endpoint, &endpoint))
+        return;
+
+    struct question *question = question_new(collector, kind, member->serial);
+    const struct handshake_options options = {.address = endpoint.address,
+                                              .security = is_peer ? trusting_security(collector)
+                                                                  : client_http1_security(collector->client,
+                                                                                          endpoint.tls),
+                                              .server_name =
+                                                  is_peer ? HANDSHAKE_SERVER_NAME : endpoint.server_name,
+                                              .timeout = connect_timeout(collector),
+                                              .done = on_handshake,
+                                              .context = question};
+    if (options.security != NULL)
+        question->handshake = handshake_start(collector->loop, &options);
+    else
+        on_handshake(question, (struct validity){0}, is_peer ? "TLS cannot be set up" : NULL);
+    endpoint_deinit(&endpoint);
+}
+
+static void send_probes(struct collector *collector)
+{
+    const struct model *model = collector->model;
+    int64_t now = clock_monotonic(), next = INT64_MAX;
+    EACH_ROW (member, model) {
+        for (enum probe_port port = 0; port < PROBE_PORTS; port++)
+            if (probes_want_handshake(model, member, port, now)) ask_certificate(collector, member, port);
+        if (!probes_want_entry(model, member, now)) continue;
+
+        int64_t due = member->probes.ended_at + ENTRY_PAUSE;
+        if (due > now)
+            next = MIN(next, due);
+        else
+            ask(collector, ANSWER_ENTRY, member->serial, member->endpoint, CLIENT_ALARM, &probes_entry.base);
+    }
+    if (next != INT64_MAX) loop_timer_set(collector->loop, &collector->probe_timer, next);
+}
+
+static void on_probe_timer(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    send_probes(CONTAINER(timer, struct collector, probe_timer));
 }
 
 /* ---- Sampling the written keys with a brief watch ---- */

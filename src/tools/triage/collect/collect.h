@@ -4,6 +4,7 @@
  * every member for its status, its metrics, its conditions and its heaviest clients, and makes a linearizable
  * read there. One member is asked for the member list and (less often) the leases. Each such request is
  * called a "question"; one that is still open from the previous round is not sent again. No key is written.
+ * Between the rounds, it sends the probes that the vital signs need (probes.h).
  *
  * Time during which this program itself did not get to run (own_stalls.h) is subtracted from all round trips.
  * A timeout that such a stall explains is ignored, and the question is sent again with a longer timeout.

@@ -19,7 +19,7 @@ struct collector {
     LIST_HEAD(, question) questions;
     LIST_HEAD(, scraper) scrapers;
     int64_t round_begun;
-    struct loop_timer metrics_timer, delay_timer;
+    struct loop_timer metrics_timer, delay_timer, probe_timer;
     struct delay_meter delays;
     int64_t leases_asked, access_asked, advertised_asked, hash_asked, usage_asked;
     struct client_watch *watch; /* a brief watch on all keys that samples writes, or NULL */
@@ -27,10 +27,11 @@ struct collector {
     int64_t looked_at;          /* the revision at the last watch; no new one starts until it changes */
     bool is_logging_in, login_was_slow;
     int64_t login_begun;
-    uint64_t tokens_refused; /* the last value of client_tokens_refused */
-    unsigned rounds_refused; /* bit i: a token was refused i rounds ago */
-    struct tls *probe_tls;   /* for probing whether a port speaks TLS; or NULL */
-    struct learning {        /* the query that updates model.access */
+    uint64_t tokens_refused;  /* the last value of client_tokens_refused */
+    unsigned rounds_refused;  /* bit i: a token was refused i rounds ago */
+    struct tls *probe_tls;    /* for probing whether a port speaks TLS; or NULL */
+    struct tls *trusting_tls; /* for reading the certificates of peer ports; or NULL */
+    struct learning {         /* the query that updates model.access */
         bool is_running, has_failed;
         bool is_wanted; /* an unexpected refusal calls for a query */
         bool is_urgent; /* the user has asked for a reload */

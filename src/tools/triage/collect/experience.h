@@ -1,7 +1,7 @@
 /* experience: the latency and the failures that clients see at one member. The rest of triage starts from
  * these symptoms.
  *
- * Read latency is measured directly, with the collector's linearizable test reads. Triage never writes, so
+ * Read latency is measured directly, with the collector's linearizable test reads. Triage writes no key, so
  * write latency and the share of failed calls come from the member's metrics about its real clients. */
 #ifndef TOOLS_TRIAGE_COLLECT_EXPERIENCE_H
 #define TOOLS_TRIAGE_COLLECT_EXPERIENCE_H

@@ -73,12 +73,13 @@ double histogram_quantile(const struct histogram *before, const struct histogram
     return low + (now->bounds[bucket] - low) * (rank - below) / inside;
 }
 
-struct histogram_bucket histogram_median_bucket(const struct histogram *before, const struct histogram *now)
+struct histogram_bucket histogram_bucket_of(const struct histogram *before, const struct histogram *now,
+                                            double quantile)
 {
     if (!continues(before, now)) before = NULL;
     double total = histogram_observed(before, now);
     if (!(total > 0)) return (struct histogram_bucket){NAN, NAN};
 
-    size_t bucket = bucket_of_rank(before, now, total / 2);
+    size_t bucket = bucket_of_rank(before, now, quantile * total);
     return (struct histogram_bucket){bucket == 0 ? 0 : now->bounds[bucket - 1], now->bounds[bucket]};
 }

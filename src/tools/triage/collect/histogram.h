@@ -25,10 +25,10 @@ double histogram_above(const struct histogram *before, const struct histogram *n
  * Prometheus does. A quantile above the last finite bound is reported as that bound. NAN if there were no
  * observations. */
 double histogram_quantile(const struct histogram *before, const struct histogram *now, double quantile);
-/* The bounds of the bucket that holds the median of the observations between the two scrapes. NAN if there were
+/* The bounds of the bucket that holds this quantile of the observations between the two scrapes. NAN if there were
  * none. */
 struct histogram_bucket {
     double low, high;
-} histogram_median_bucket(const struct histogram *before, const struct histogram *now);
+} histogram_bucket_of(const struct histogram *before, const struct histogram *now, double quantile);
 
 #endif

@@ -17,6 +17,10 @@
 #define BREAKS_WINDOW_MS         30000 /* milliseconds for which a broken connection is counted */
 /* breaks within this many milliseconds count as one, since both streams of a link break at once */
 #define BREAKS_APART_MS 1000
+/* etcd sends a keepalive on each stream at this interval, a third of its read timeout */
+#define KEEPALIVE_PERIOD (5 * SECOND / 3)
+/* a longer span would too often hold two keepalives of one stream, which make up for those of a cut stream */
+#define KEEPALIVE_EXCESS_MAX (150 * MILLISECOND)
 
 enum {
     LOST_PACKETS_MIN = 4, /* the fewest lost packets that can make a link lossy */
@@ -140,6 +144,45 @@ static double keepalive_rate(const struct model_member *member)
     return scrape_rate(before->received, after->received, now->at - first->at);
 }
 
+/* Returns the keepalive bytes that the member has received in one KEEPALIVE_PERIOD, or NAN if no two scrapes are that
+ * far apart. */
+static double keepalives_in_period(const struct model_member *member)
+{
+    if (!member->has_metrics) return NAN;
+    const struct scrape *first = model_scrape(member, member->scrape_count - 1);
+    for (size_t age = 0; age < member->scrape_count; age++) {
+        const struct scrape *later = model_scrape(member, age);
+        const struct scrape_peer *before = scrape_peer(first, 0), *after = scrape_peer(later, 0);
+        int64_t excess = later->at - first->at - KEEPALIVE_PERIOD;
+        bool fits = excess >= 0 && excess <= KEEPALIVE_EXCESS_MAX;
+        if (fits && before != NULL && after != NULL) return after->received - before->received;
+    }
+    return NAN;
+}
+
+/* In one period, each open stream carries one keepalive. So a member that gets as many as the leader, whose links are
+ * judged by their traffic, has all its streams. */
+static bool has_all_keepalives(const struct model *model, const struct model_member *member)
+{
+    const struct model_member *leader = model_member_by_id(model, model->leader);
+    double all = leader != NULL ? keepalives_in_period(leader) : NAN;
+    return all > 0 && keepalives_in_period(member) >= all;
+}
+
+bool links_need_watching(const struct model *model, const struct model_member *member)
+{
+    return model_member_is_original(member) && model->voters > 2 && !has_all_keepalives(model, member);
+}
+
+int64_t links_best_look(const struct model *model)
+{
+    int64_t latest = 0;
+    EACH_ROW (member, model)
+        if (member->has_metrics && links_need_watching(model, member))
+            latest = MAX(latest, model_scrape(member, member->scrape_count - 1)->at);
+    return latest == 0 ? 0 : latest + KEEPALIVE_PERIOD;
+}
+
 /* Whether the member receives fewer keepalives than another member. This is the only sign of a cut between
  * followers: they exchange only keepalives, which etcd does not count per sender. */
 static bool misses_keepalives(const struct model *model, const struct model_member *member)
@@ -151,7 +194,7 @@ static bool misses_keepalives(const struct model *model, const struct model_memb
     }
     bool is_watching =
         member->has_metrics && scrape_peer(model_scrape(member, 0), 0) != NULL && model->interval >= SECOND;
-    if (is_watching && isnan(keepalive_rate(member))) return true; /* too early to rule it out */
+    if (is_watching && isnan(keepalive_rate(member))) return !has_all_keepalives(model, member);
     return senders > 1 && keepalive_rate(member) < most * (1 - 0.55 / senders);
 }
 

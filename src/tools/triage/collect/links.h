@@ -35,6 +35,10 @@ struct link link_of(const struct model *model, const struct model_member *from,
 bool link_has_traffic(const struct model_member *from, const struct model_member *to);
 /* Whether a follower keeps answering the leader, while none of the leader's new entries reach it. */
 bool link_withholds_entries(const struct model *model, const struct model_member *follower);
+/* Whether a cut between this original etcd and another follower cannot be ruled out before LINKS_WATCH_SECONDS. */
+bool links_need_watching(const struct model *model, const struct model_member *member);
+/* Returns the monotonic time at which a further scrape can rule out such cuts early; 0 if none is needed. */
+int64_t links_best_look(const struct model *model);
 /* Whether messages pass, however badly. */
 bool link_carries(enum link_state state);
 /* Returns the state's name for display, such as "one-way". */

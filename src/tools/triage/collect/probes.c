@@ -1,12 +1,78 @@
 #include "tools/triage/collect/probes.h"
 
+#include "base/cstring.h"
+#include "base/duration.h"
 #include "tools/triage/collect/answer.h"
+#include "tools/triage/collect/listening.h"
+
+#define PERIOD (PROBE_PERIOD_SECONDS * SECOND)
+/* A dashboard probes sooner after a bad result, so that it does not go on blaming a disk that has recovered. */
+#define PERIOD_WHILE_BAD (15 * SECOND)
+/* Each handshake may leave a line in etcd's log, and certificates change seldom. */
+#define HANDSHAKE_PERIOD (10 * MINUTE)
+
+const Etcdserverpb__AlarmRequest probes_entry = ETCDSERVERPB__ALARM_REQUEST__INIT;
+
+bool probes_is_applied_by(const Etcdserverpb__AlarmResponse *response, uint64_t member_id)
+{
+    /* etcd 3.4 does not say who answers. */
+    uint64_t answerer = response->header != NULL ? response->header->member_id : 0;
+    return answerer == 0 || answerer == member_id;
+}
 
 bool probes_have_ended(const struct probes *probes)
 {
-    return probes->entries == PROBE_ENTRIES || probes->outcome == PROBE_FAILED ||
-           probes->outcome == PROBE_DENIED;
+    return probes->entries == PROBE_ENTRIES || probes->outcome == PROBE_DENIED;
 }
+
+/* ---- When to probe ---- */
+
+bool probes_want_entry(const struct model *model, const struct model_member *member, int64_t now)
+{
+    bool can_write = model_member_is_ours(model, member) && !member->is_learner && member->leader != 0;
+    /* The metrics must be read first, or they could not show which syncs are new. */
+    if (!model->may_probe || !can_write || !member->metrics.asked) return false;
+    if (!probes_have_ended(&member->probes)) return true;
+
+    bool is_bad =
+        member->vitals[VITAL_WRITE].state == VITAL_BAD || member->vitals[VITAL_SYNC].state == VITAL_BAD;
+    return !model->is_glance && now - member->probes.ended_at >= (is_bad ? PERIOD_WHILE_BAD : PERIOD);
+}
+
+/* The connection for the metrics shows the certificate, unless they are served elsewhere or not at all. */
+static bool needs_client_handshake(const struct model *model, const struct model_member *member)
+{
+    bool lacks_page = member->metrics_endpoint[0] != 0 || member->metrics.failures > 0;
+    return lacks_page && model_member_is_ours(model, member);
+}
+
+/* Only the original etcd needs one. cetcd tells about its certificates, and would count us as a rejected peer. */
+static bool needs_peer_handshake(const struct model_member *member)
+{
+    bool uses_tls =
+        string_starts_with(member->peer_url, "https:") || string_starts_with(member->peer_url, "unixs:");
+    /* On another host, localhost is not that member. */
+    bool leads_there = !listening_is_loopback(member->peer_url) || listening_is_loopback(member->endpoint);
+    bool may_be_original =
+        member->metrics.answered != 0 ? model_member_is_original(member) : member->metrics.asked;
+    return member->listed && uses_tls && leads_there && may_be_original;
+}
+
+bool probes_want_handshake(const struct model *model, const struct model_member *member, enum probe_port port,
+                           int64_t now)
+{
+    const struct probe_certificate *last = &member->probes.certificates[port];
+    bool is_needed =
+        port == PROBE_CLIENT_PORT ? needs_client_handshake(model, member) : needs_peer_handshake(member);
+    if (!is_needed || member->last_report != NULL || member->is_foreign || model->is_playback) return false;
+    if (last->outcome == PROBE_UNSENT) return true;
+
+    enum vital_kind kind = port == PROBE_CLIENT_PORT ? VITAL_CLIENT_CERTIFICATE : VITAL_PEER_CERTIFICATE;
+    int64_t period = member->vitals[kind].state == VITAL_GOOD ? HANDSHAKE_PERIOD : PERIOD_WHILE_BAD;
+    return !model->is_glance && now - last->ended_at >= period;
+}
+
+/* ---- Recording the answers ---- */
 
 static enum probe_outcome outcome_of_entry(const struct model_member *member, const struct answer *answer)
 {
@@ -14,13 +80,13 @@ static enum probe_outcome outcome_of_entry(const struct model_member *member, co
         enum model_trouble trouble = answer->failure.trouble;
         bool is_denied =
             trouble == MODEL_FORBIDDEN || trouble == MODEL_LOGIN || trouble == MODEL_LOGIN_REFUSED;
+        /* A limit on this host's calls says nothing about the member. */
+        is_denied |= sign_of(AT_ENDPOINT, answer->failure.why) == SIGN_OWN_RATE;
         return is_denied ? PROBE_DENIED : PROBE_FAILED;
     }
 
-    /* etcd 3.4 does not say who answers. */
-    const Etcdserverpb__AlarmResponse *response = (const void *)answer->message;
-    uint64_t answerer = response->header != NULL ? response->header->member_id : 0;
-    return answerer == 0 || answerer == member->id ? PROBE_ANSWERED : PROBE_MISDIRECTED;
+    return probes_is_applied_by((const void *)answer->message, member->id) ? PROBE_ANSWERED
+                                                                           : PROBE_MISDIRECTED;
 }
 
 static void insert_time(struct probes *probes, double took)
@@ -37,11 +103,12 @@ void probes_apply_entry(struct model *model, const struct answer *answer)
     if (member == NULL) return;
 
     struct probes *probes = &member->probes;
-    if (probes_have_ended(probes)) probes->entries = probes->answered = 0;
+    if (probes_have_ended(probes)) probes->entries = probes->answered = probes->failed = 0;
     probes->entries++;
     probes->ended_at = answer->now;
     probes->outcome = outcome_of_entry(member, answer);
     if (probes->outcome == PROBE_ANSWERED) insert_time(probes, (double)answer->round_trip / 1e9);
+    probes->failed += probes->outcome == PROBE_FAILED;
     member->own.refusals += answer->failure.why != NULL;
 }
 
@@ -52,8 +119,9 @@ void probes_apply_certificate(struct model *model, const struct answer *answer)
 
     const Cetcdpb__Validity *shown = (const void *)answer->message;
     enum probe_port port = answer->kind == ANSWER_PEER_CERTIFICATE ? PROBE_PEER_PORT : PROBE_CLIENT_PORT;
-    member->probes.certificates[port] =
-        answer->failure.why != NULL
-            ? (struct probe_certificate){.outcome = PROBE_FAILED}
-            : (struct probe_certificate){PROBE_ANSWERED, {shown->begins, shown->ends}};
+    struct probe_certificate *probe = &member->probes.certificates[port];
+    *probe = (struct probe_certificate){.outcome = PROBE_FAILED, .ended_at = answer->now};
+    if (answer->failure.why != NULL) return;
+    probe->outcome = PROBE_ANSWERED;
+    probe->validity = (struct validity){shown->begins, shown->ends};
 }

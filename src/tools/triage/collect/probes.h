@@ -9,9 +9,12 @@
 #include "base/validity.h"
 #include "tools/triage/collect/vitals.h"
 
+#include "rpc.pb-c.h"
+
 #include <stddef.h>
 
 struct answer;
+struct model_member;
 
 enum {
     PROBE_ENTRIES = 5,         /* test entries in one write probe */
@@ -35,10 +38,11 @@ struct probes {
     int64_t ended_at;           /* the same */
     size_t entries;             /* how many have ended */
     double took[PROBE_ENTRIES]; /* seconds of those that were answered, in ascending order */
-    size_t answered;
+    size_t answered, failed;
 
     struct probe_certificate {
         enum probe_outcome outcome;
+        int64_t ended_at;
         struct validity validity; /* zero if the port does not use TLS */
     } certificates[PROBE_PORTS];
 
@@ -47,10 +51,20 @@ struct probes {
     int64_t synced_at;
 };
 
+/* The request that makes a test entry. */
+extern const Etcdserverpb__AlarmRequest probes_entry;
+/* Whether this member has applied the entry itself, rather than one to which a load balancer has sent it. */
+bool probes_is_applied_by(const Etcdserverpb__AlarmResponse *response, uint64_t member_id);
+
+/* Whether the member's next test entry, or a handshake with its port, should be sent at the monotonic time `now`. */
+bool probes_want_entry(const struct model *model, const struct model_member *member, int64_t now);
+bool probes_want_handshake(const struct model *model, const struct model_member *member, enum probe_port port,
+                           int64_t now);
+
 /* Record an ANSWER_ENTRY, and an ANSWER_CLIENT_CERTIFICATE or ANSWER_PEER_CERTIFICATE. */
 void probes_apply_entry(struct model *model, const struct answer *answer);
 void probes_apply_certificate(struct model *model, const struct answer *answer);
-/* Whether the last write probe is over: all its entries have ended, or one has not been answered. */
+/* Whether the last write probe is over: all its entries have ended, or one was denied. */
 bool probes_have_ended(const struct probes *probes);
 
 #endif

@@ -125,7 +125,7 @@ static struct vital sync_from_metrics(const struct model *model, const struct mo
     double count = histogram_observed(first, now);
     if (count < SYNCS_MIN) return unknown(VITAL_GAP_METRICS);
 
-    const struct histogram_bucket median = histogram_median_bucket(first, now);
+    const struct histogram_bucket median = histogram_bucket_of(first, now, 0.5);
     bool is_slow = median.low > MODEL_FSYNC_SLOW;
     if (!is_slow && median.high > MODEL_FSYNC_SLOW) {
         const struct histogram *since = count >= SYNCS_MANY ? first : NULL;
@@ -217,7 +217,9 @@ static struct vital write_of(const struct model *model, const struct model_membe
     if (member->is_up && experience->writes_are_stuck) return measured(false, VITAL_FROM_METRICS, NAN);
 
     if (member->is_up && is_probe_current(model, probes)) {
-        if (probes->outcome == PROBE_FAILED) return measured(false, VITAL_FROM_PROBE, NAN);
+        /* One failure may be an election. */
+        if (probes->outcome == PROBE_FAILED && probes->failed > 1)
+            return measured(false, VITAL_FROM_PROBE, NAN);
         if (probes->answered >= SYNCS_MIN) {
             double median = probes->took[(probes->answered - 1) / 2];
             /* The way from here is no part of the write, but no estimate of it may leave less than nothing. */
@@ -331,7 +333,11 @@ static struct vital certificate(const struct model *model, enum vital_source sou
 {
     double now = (double)model->wall / 1e9;
     if (ends == 0) return not_applicable();
-    return measured(validity_urgency_of(begins, ends, now) == VALIDITY_FRESH, source, ends - now);
+
+    enum validity_urgency urgency = validity_urgency_of(begins, ends, now);
+    struct vital vital = measured(urgency == VALIDITY_FRESH, source, ends - now);
+    vital.is_urgent = urgency == VALIDITY_ENDING;
+    return vital;
 }
 
 static struct vital reported_certificate(const struct model *model, const Cetcdpb__Validity *validity)
@@ -359,6 +365,14 @@ static struct vital certificate_file(const struct model *model, const struct mod
                          : certificate(model, VITAL_FROM_HOST, (double)first->begins, (double)first->ends);
 }
 
+static bool awaits_handshake(const struct model *model, const struct model_member *member,
+                             enum probe_port port)
+{
+    if (member->probes.certificates[port].outcome != PROBE_UNSENT) return false;
+    bool is_too_early = member->endpoint[0] != 0 && !(member->status.asked && member->metrics.asked);
+    return is_too_early || probes_want_handshake(model, member, port, model->now);
+}
+
 static bool is_plain(const char *url)
 {
     return string_starts_with(url, "http://") || string_starts_with(url, "unix:");
@@ -378,7 +392,9 @@ static struct vital client_certificate_of(const struct model *model, const struc
     if (is_plain(member->client_url) || (has_page_of_port && member->client_url[0] == 0))
         return not_applicable();
 
-    bool is_pending = probe->outcome == PROBE_UNSENT && member->endpoint[0] != 0 && !model->is_playback;
+    if (member->status.sign == SIGN_SERVER_EXPIRED) return measured(false, VITAL_FROM_HANDSHAKE, NAN);
+
+    bool is_pending = awaits_handshake(model, member, PROBE_CLIENT_PORT);
     return certificate_file(model, member, CERTIFICATE_OF_SERVER,
                             unknown(is_pending ? VITAL_GAP_PENDING : VITAL_GAP_CLIENT_PORT));
 }
@@ -399,9 +415,8 @@ static struct vital peer_certificate_of(const struct model *model, const struct 
                                             : measured(!is_overdue, VITAL_FROM_METRICS, NAN);
     }
 
-    bool is_pending = probe->outcome == PROBE_UNSENT && member->listed && !model->is_playback;
     bool has_no_peers = model->member_list.answered != 0 && model->member_count == 1;
-    if (is_pending) return unknown(VITAL_GAP_PENDING);
+    if (awaits_handshake(model, member, PROBE_PEER_PORT)) return unknown(VITAL_GAP_PENDING);
     return certificate_file(model, member, CERTIFICATE_OF_PEER,
                             has_no_peers ? not_applicable() : unknown(VITAL_GAP_PEER_PORT));
 }

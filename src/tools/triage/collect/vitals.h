@@ -62,6 +62,7 @@ struct vital {
     /* The value lies between these. They are equal unless only bounds are known, as from a histogram. They are
      * NAN if there is no value, which a good or bad sign may lack, too. */
     double low, high;
+    bool is_urgent; /* of a bad certificate: it has expired, or is about to */
 };
 
 /* Sets `vitals` of each row of the model. model_derive calls it last. Only the signs of voters bear on the verdict. */

@@ -20,9 +20,10 @@ static void find_recent(struct gathering *on)
 
 struct facts *gather_facts(const struct model *model, struct arena *arena)
 {
-    static gather_fn *const of_members[] = {gather_identity,     gather_survey,      gather_experience,
-                                            gather_reachability, gather_replication, gather_process,
-                                            gather_log,          gather_disk,        gather_member_load};
+    static gather_fn *const of_members[] = {gather_identity,   gather_certificates, gather_survey,
+                                            gather_experience, gather_reachability, gather_replication,
+                                            gather_process,    gather_log,          gather_disk,
+                                            gather_member_load};
     static gather_fn *const of_cluster[] = {
         gather_membership, gather_access,          gather_links,       gather_slow_periods, gather_data,
         gather_settings,   gather_shared_slowness, gather_client_load, gather_rules,        gather_host};

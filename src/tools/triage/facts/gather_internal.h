@@ -124,6 +124,7 @@ const char *gather_initial_cluster(const struct gathering *on, const char *unnam
 
 typedef void gather_fn(const struct gathering *on);
 gather_fn gather_identity, gather_membership;        /* membership.c: who the members are */
+gather_fn gather_certificates;                       /* certificates.c: their dates */
 gather_fn gather_reachability, gather_access;        /* reachability.c: whether members answer us */
 gather_fn gather_replication, gather_links;          /* network.c: whether members reach each other */
 gather_fn gather_process, gather_settings;           /* process.c: resources, restarts and flags */

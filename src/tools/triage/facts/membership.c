@@ -15,24 +15,6 @@
 #define SUCCESSOR_REPORT_TIME (10 * MINUTE)
 enum { LEARNER_READY_LAG = 1000 };
 
-/* Reports expiring certificates. cetcd members also report those that clients never see: peer certificates and CAs. */
-static void gather_certificates(const struct gathering *on)
-{
-    double left = on->now->certificate_ends - on->wall, days = on->now->file_days;
-    enum validity_urgency urgency =
-        validity_urgency_of(on->now->certificate_begins, on->now->certificate_ends, on->wall);
-    if (days < VALIDITY_OVERDUE_DAYS && (urgency == VALIDITY_FRESH || left >= (days + 2) * DAY_SECONDS))
-        ADD_FACT(on, CERTIFICATE_ENDS,
-                 .text = days < 0 ? TEXT("has expired: %s", on->now->expiring_file)
-                                  : TEXT("expires within %.0f day%s: %s", days + 1, days > 0 ? "s" : "",
-                                         on->now->expiring_file));
-    else if (urgency != VALIDITY_FRESH)
-        ADD_FACT(on, CERTIFICATE_ENDS, .degree = urgency == VALIDITY_ENDING,
-                 .text = left < 0                 ? TEXT("expired %s ago", gather_age(on, -left))
-                         : left < 2 * DAY_SECONDS ? TEXT("expires in %s", gather_age(on, left))
-                                                  : TEXT("expires in %.0f days", floor(left / DAY_SECONDS)));
-}
-
 void gather_identity(const struct gathering *on)
 {
     const struct model *model = on->model;
@@ -55,7 +37,6 @@ void gather_identity(const struct gathering *on)
     if (RATE(on, leader_changes) > 0) ADD_FACT(on, ELECTED);
 
     if (!member->is_up) return;
-    if (on->now != NULL) gather_certificates(on);
     if (member->listed && member->intruder != 0 && model->now - member->intruded_at <= MINUTE)
         ADD_FACT(on, INTRUDED, .text = TEXT("%" PRIx64, member->intruder));
     /* Require a leader, too: while nothing is written, even a learner that is cut off does not lag. */

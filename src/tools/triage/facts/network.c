@@ -151,7 +151,7 @@ void gather_replication(const struct gathering *on)
     if (model->leader != 0 && (!member->is_unseen || on->report != NULL) &&
         (HAS(on, GETS_SNAPSHOT) || (HAS(on, RUNS) && (member->client_url[0] == 0 || is_starting))))
         ADD_FACT(on, CATCHING_UP, .degree = HAS(on, SNAPSHOTS_FAIL) ? 0 : degree);
-    if (model_member_is_original(member) && model->voters > 2)
+    if (links_need_watching(model, member))
         ADD_FACT(on->cluster, AWAIT_LINKS,
                  .value = fmin(LINKS_WATCH_SECONDS + round((double)model->detour / 1e9), PATIENCE_MOST));
 

@@ -109,7 +109,6 @@ static void gather_tls(const struct gathering *on, const struct model_fetch *fet
     const Cetcdpb__Condition *reason = gather_logged(on, SIGN_REJECTS_CLIENT, 5);
     ADD_FACT_OF_KIND(on, fetch->trouble == MODEL_EXPIRED ? F_TLS_EXPIRED : F_TLS_FAILS, .text = fetch->why,
                      .sign = fetch->sign);
-    if (fetch->sign != SIGN_NONE) ADD_FACT(on, TLS_NAMED, .text = fetch->why, .sign = fetch->sign);
     if (on->member->is_up) ADD_FACT(on, OLD_CLIENTS_ONLY);
     if (reason != NULL && sign_of(AT_PEER, fetch->why) == SIGN_PEER_ALERT)
         ADD_FACT(on, TLS_REASON, .text = reason->detail);

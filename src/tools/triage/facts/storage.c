@@ -65,32 +65,78 @@ static double seconds_without_sync(const struct gathering *on)
     return is_behind && receives ? (double)(on->now->at - since->at) / 1e9 : 0;
 }
 
-/* Rates the disk by its median WAL sync. If that is fine, it checks for a few very slow syncs that clients feel and
- * no process stall explains, and then the database, which may be on another disk. */
+static bool has_slow_syncs(const struct model_member *member)
+{
+    return member->vitals[VITAL_SYNC].state == VITAL_BAD && !member->disk_hangs;
+}
+
+/* A histogram gives only the bounds of a sync time. This is their middle, for comparisons. */
+static double sync_time(const struct model_member *member)
+{
+    const struct vital *sync = &member->vitals[VITAL_SYNC];
+    return isinf(sync->high) ? sync->low : (sync->low + sync->high) / 2;
+}
+
+static const char *time_between(const struct gathering *on, double low, double high)
+{
+    if (isinf(high)) return TEXT("over %s", units_seconds(low).text);
+    if (low == high) return TEXT("%s", units_seconds(low).text);
+    if (low == 0) return TEXT("under %s", units_seconds(high).text);
+    return TEXT("%s to %s", units_seconds(low).text, units_seconds(high).text);
+}
+
+/* Blames the slow disks: all of them together if none is fast and they are alike, and otherwise each by itself. */
+static void gather_slow_disks(const struct gathering *on)
+{
+    double quickest = NAN, slowest = NAN, low = NAN, high = NAN;
+    size_t slow = 0, known = 0;
+    EACH_MEMBER (each, on) {
+        const struct vital *sync = &each->member->vitals[VITAL_SYNC];
+        if (isnan(sync->low) || HAS(each, DISK_HANGS) || each->member->is_foreign) continue;
+        known++;
+        slow += has_slow_syncs(each->member);
+        quickest = fmin(quickest, sync_time(each->member));
+        slowest = fmax(slowest, sync_time(each->member));
+        low = fmin(low, sync->low);
+        high = fmax(high, sync->high);
+    }
+
+    if (slow > 1 && slow == known && slowest < SLOWER_THAN_OTHERS * quickest) {
+        ADD_FACT(on, DISKS_SLOW, .value = slowest,
+                 .text = TEXT("a sync takes %s", time_between(on, low, high)));
+        return;
+    }
+    EACH_MEMBER (each, on) {
+        const struct vital *sync = &each->member->vitals[VITAL_SYNC];
+        if (has_slow_syncs(each->member) && !HAS(each, DISK_HANGS) && !each->member->is_foreign)
+            ADD_FACT(each, DISK_SLOW, .value = sync_time(each->member),
+                     .text = TEXT("a sync takes %s", time_between(on, sync->low, sync->high)));
+    }
+}
+
+/* If most syncs are fast, checks for a few very slow ones that clients feel and no process stall explains, and then
+ * the database, which may be on another disk. */
 static void gather_speed(const struct gathering *on)
 {
     const struct model_member *member = on->member;
-    const char *typical =
-        isnan(member->fsync_typical) ? NULL : TEXT("%s", units_seconds(member->fsync_typical).text);
     double commit = histogram_observed(&on->first->commit, &on->now->commit) >= 2
                         ? histogram_quantile(&on->first->commit, &on->now->commit, 0.5)
                         : NAN;
-    double quickest = NAN, stall = gather_stalls(on, 15, 0).longest;
-
-    EACH_MEMBER (each, on)
-        if (each != on && each->member->is_up) quickest = fmin(quickest, each->member->fsync_typical);
+    double stall = gather_stalls(on, 15, 0).longest;
 
     /* syncs this slow make votes miss the default election timeout */
     if (member->fsync > 1) ADD_FACT(on, SYNC_TOO_SLOW);
-    if (member->fsync_typical > MODEL_FSYNC_SLOW) {
-        if (!(member->fsync_typical < SLOWER_THAN_OTHERS * quickest))
-            ADD_FACT(on, DISK_SLOW, .value = member->fsync_typical,
-                     .text = isnan(quickest) ? NULL : TEXT("%s", units_seconds(quickest).text));
-    } else if (gather_has_symptoms(on) && member->fsync > WRITE_VERY_SLOW && stall < member->fsync / 4 &&
-               (on->report != NULL || !HAS(on, STATUS_SLOW))) {
-        ADD_FACT(on, DISK_STUMBLES, .value = member->fsync, .text = typical);
+    if (has_slow_syncs(member)) return;
+    if (gather_has_symptoms(on) && member->fsync > WRITE_VERY_SLOW && stall < member->fsync / 4 &&
+        (on->report != NULL || !HAS(on, STATUS_SLOW))) {
+        const struct histogram_bucket worst = histogram_bucket_of(&on->first->fsync, &on->now->fsync, 0.99);
+        ADD_FACT(on, DISK_SLOW, .value = member->fsync,
+                 .text = TEXT("some syncs take %s", time_between(on, worst.low, worst.high)));
     } else if (commit > WRITE_VERY_SLOW) {
-        ADD_FACT(on, DATABASE_SLOW, .value = commit, .text = typical);
+        const struct histogram_bucket median = histogram_bucket_of(&on->first->commit, &on->now->commit, 0.5);
+        ADD_FACT(on, DISK_SLOW, .value = commit,
+                 .text =
+                     TEXT("a commit of the database takes %s", time_between(on, median.low, median.high)));
     } else if (member->fsync < WRITE_VERY_SLOW / 2 && !isnan(member->fsync_typical)) {
         ADD_FACT(on, DISK_QUICK, .value = member->fsync_typical);
     }
@@ -148,22 +194,6 @@ void gather_disk(const struct gathering *on)
     if (now->archive_gaps > fmax(now->archive_gaps_filled, 0) &&
         on->wall - now->archive_since <= ARCHIVE_GAP_REPORT_TIME)
         ADD_FACT(on, ARCHIVE_GAP, .text = units_clock((int64_t)(fmin(now->archive_since, 9e9) * 1e9)).text);
-}
-
-static void gather_all_disks(const struct gathering *on)
-{
-    const char *times = NULL;
-    double worst = 0;
-    size_t known = 0;
-    EACH_MEMBER (each, on) {
-        double time = each->member->fsync_typical;
-        if (!each->member->is_up || isnan(time)) continue;
-        if (time <= MODEL_FSYNC_SLOW || HAS(each, DISK_SLOW)) return;
-        known++;
-        worst = fmax(worst, time);
-        times = gather_join(on, times, ", ", TEXT("%s at %s", units_seconds(time).text, LABEL(each->member)));
-    }
-    if (known > 1) ADD_FACT(on, DISKS_SLOW, .value = worst, .text = times);
 }
 
 /* ---- Alarms and hashes ---- */
@@ -486,7 +516,7 @@ static void gather_archives(const struct gathering *on)
 
 void gather_data(const struct gathering *on)
 {
-    gather_all_disks(on);
+    gather_slow_disks(on);
     gather_hashes(on);
     gather_space(on);
     gather_backups(on);

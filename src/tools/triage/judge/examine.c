@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "http/http1.h"
+#include "tools/triage/collect/links.h"
 #include "tools/triage/facts/facts.h"
 #include "tools/triage/judge/refresh.h"
 
@@ -48,6 +49,7 @@ struct error *examine_open(const struct client_options *options, int64_t interva
 
     examination->model = model_new(interval);
     examination->model->is_glance = true;
+    examination->model->may_probe = options->dial_file == NULL;
     examination->model->login = collect_login(options);
     for (size_t i = 0; i < options->endpoint_count; i++)
         model_add_endpoint(examination->model, options->endpoints[i]);
@@ -133,6 +135,7 @@ static bool can_finish(const struct examination *examination, unsigned informed,
     if (is_late) return !collector_awaits(examination->collector, first, true);
     if (!has_heard_of_all(model) || informed < model->patience) return false;
     if (model->members_up == 0 && !collector_is_busy(examination->collector)) return true;
+    if (vitals_are_pending(model) && !model->is_decided) return false;
     return informed > 0 && !collector_awaits(examination->collector, first, model->is_decided);
 }
 
@@ -173,6 +176,8 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
             has_told = true;
         }
 
+        int64_t best = links_best_look(model);
+        if (best > clock_monotonic() && best < next) next = best;
         /* Always pause a little, or counters that are read twice in a row would seem to stand still. */
         pause_until(examination, MAX(next, clock_monotonic() + examination->interval / 4));
         if (informed > 0 || (model->members_up > 0 ? model->member_list.asked : has_heard_of_all(model)))

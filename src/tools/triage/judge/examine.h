@@ -8,7 +8,8 @@
 
 struct examination;
 
-/* Borrows the options for the lifetime of the examination. */
+/* Borrows the options for the lifetime of the examination. It sends test entries, unless the caller clears
+ * model.may_probe. */
 struct error *examine_open(const struct client_options *options, int64_t interval,
                            struct examination **examination) __attribute__((warn_unused_result));
 /* Closes the examination, which may be NULL. */

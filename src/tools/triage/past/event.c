@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/secret.h"
 #include "base/text.h"
+#include "tools/triage/collect/handshake.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -308,6 +309,13 @@ static bool is_learner(struct classifier *classifier, const struct log_line *lin
            matches_any(buf_string(&classifier->learners), decimal);
 }
 
+/* Whether a rejected connection was that of a diagnosis, which has only read the port's certificate. */
+static bool is_own_handshake(const struct log_line *line)
+{
+    return bytes_contains(line->fields, HANDSHAKE_SERVER_NAME) ||
+           strstr(line->message, HANDSHAKE_SERVER_NAME) != NULL;
+}
+
 static void read_details(struct classifier *classifier, const struct log_line *line, const char *error,
                          struct event *event)
 {
@@ -364,6 +372,7 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         event->is_mild = event->sign == SIGN_PEER_SCHEME || matches_any(error, "didn't provide");
         if (sign_entry(event->sign)->resource != CETCDPB__RESOURCE__CERTIFICATES || matches_any(error, "EOF"))
             event->kind = EVENT_NONE;
+        if (is_own_handshake(line)) event->kind = EVENT_NONE;
         break;
     case EVENT_CLOCK_DRIFT:
         event->value = longest_duration(FIELD(line->message, "clock-drift"));

@@ -1,0 +1,245 @@
+/* How the vital signs are derived from probes, metrics and reports. */
+#include "tests/unit/triage_cluster.h"
+
+#include "tools/triage/collect/answer.h"
+#include "tools/triage/collect/links.h"
+
+static const struct vital *vital(const struct model *model, size_t member, enum vital_kind kind)
+{
+    return &model->members[member]->vitals[kind];
+}
+
+static void add_syncs(size_t member, double seconds, double count)
+{
+    for (size_t i = 0; i < syncs[member].size; i++)
+        if (syncs[member].bounds[i] >= seconds) syncs[member].counts[i] += count;
+}
+
+/* A cluster whose disks have synced in `seconds` for a long time, and which is now idle. */
+static struct model *idle_cluster(double seconds)
+{
+    struct model *model = new_cluster();
+    model->may_probe = true;
+    for (size_t i = 0; i < MEMBERS; i++) told[i].fsync = seconds;
+    refresh(model);
+    for (size_t i = 0; i < MEMBERS; i++) told[i].fsync = 0;
+    return model;
+}
+
+static void answer_entries(struct model *model, size_t member, int64_t took)
+{
+    const Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+    const struct answer answer = {.kind = ANSWER_ENTRY,
+                                  .serial = member + 1,
+                                  .message = &response.base,
+                                  .round_trip = took,
+                                  .now = now};
+    for (int entry = 0; entry < PROBE_ENTRIES; entry++) answer_apply(&answer, model);
+}
+
+/* Each write takes `took` nanoseconds, and each sync `sync` seconds. */
+static void probe(struct model *model, int64_t took, double sync)
+{
+    for (size_t i = 0; i < MEMBERS; i++) {
+        answer_entries(model, i, took);
+        add_syncs(i, sync, PROBE_ENTRIES);
+    }
+    refresh(model);
+}
+
+static void assert_all_good(const struct model *model)
+{
+    for (size_t i = 0; i < MEMBERS; i++)
+        for (enum vital_kind kind = 0; kind < VITAL_KINDS; kind++)
+            if (vital(model, i, kind)->state != VITAL_GOOD)
+                fail_msg("sign %d of m%zu has the gap %d", kind, i + 1, vital(model, i, kind)->gap);
+}
+
+static void an_idle_cluster_is_unknown_until_it_is_probed(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    model->may_probe = false;
+    refresh(model);
+    assert_int_equal(vital(model, 0, VITAL_SYNC)->gap, VITAL_GAP_NO_PROBE);
+    assert_false(probes_want_entry(model, model->members[0], now));
+
+    model->may_probe = true;
+    refresh(model);
+    assert_true(vitals_are_pending(model));
+    assert_true(probes_want_entry(model, model->members[0], now));
+
+    probe(model, 2 * MILLISECOND, 0.001);
+    assert_all_good(model);
+    assert_int_equal(model->finding_count, 0);
+    assert_false(probes_want_entry(model, model->members[0], now + HOUR));
+    model_free(model);
+}
+
+static void a_dashboard_probes_rarely_and_remembers_the_result(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    model->is_glance = false;
+    probe(model, 2 * MILLISECOND, 0.001);
+    for (int second = 2; second < PROBE_PERIOD_SECONDS; second++) {
+        refresh(model);
+        assert_all_good(model);
+        assert_false(probes_want_entry(model, model->members[0], now));
+    }
+    assert_true(probes_want_entry(model, model->members[0], now + SECOND));
+    model_free(model);
+}
+
+static void old_fast_syncs_hide_no_slow_disk(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    probe(model, 130 * MILLISECOND, 0.12);
+    assert_true(vital(model, 1, VITAL_SYNC)->low == 0.064 && vital(model, 1, VITAL_SYNC)->high == 0.128);
+    finds(model, "disks-slow", 0);
+}
+
+static void old_slow_syncs_condemn_no_fast_disk(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.12);
+    probe(model, 2 * MILLISECOND, 0.001);
+    assert_all_good(model);
+    assert_int_equal(model->finding_count, 0);
+    model_free(model);
+}
+
+static void history_decides_on_a_few_syncs_near_the_limit(void **state)
+{
+    (void)state;
+    for (int was_slow = 0; was_slow < 2; was_slow++) {
+        struct model *model = idle_cluster(was_slow ? 0.03 : 0.001);
+        probe(model, 15 * MILLISECOND, 0.012);
+        assert_int_equal(vital(model, 0, VITAL_SYNC)->state, was_slow ? VITAL_BAD : VITAL_GOOD);
+        model_free(model);
+    }
+}
+
+static void distance_is_no_slow_disk(void **state)
+{
+    (void)state;
+    for (int hides_metrics = 0; hides_metrics < 2; hides_metrics++) {
+        struct model *model = new_cluster();
+        model->may_probe = true;
+        for (size_t i = 0; i < MEMBERS; i++) {
+            told[i].status = told[i].read = 300 * MILLISECOND;
+            told[i].hides_metrics = hides_metrics;
+            told[i].fsync = 0;
+        }
+        refresh(model);
+        probe(model, 303 * MILLISECOND, 0.001);
+        assert_all_good(model);
+        assert_true(vital(model, 0, VITAL_WRITE)->high < 0.05);
+        model_free(model);
+    }
+}
+
+static void without_metrics_a_slow_write_leaves_the_disk_unknown(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    model->may_probe = true;
+    for (size_t i = 0; i < MEMBERS; i++) told[i].hides_metrics = true;
+    refresh(model);
+    probe(model, 130 * MILLISECOND, 0.12);
+    for (int round = 0; round < 2; round++) refresh(model);
+    assert_int_equal(vital(model, 0, VITAL_SYNC)->gap, VITAL_GAP_METRICS);
+    model_free(model);
+}
+
+static void our_entries_are_no_load(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    for (size_t i = 0; i < MEMBERS; i++) told[i].committed = 1000;
+    refresh(model);
+    for (size_t i = 0; i < MEMBERS; i++) {
+        told[i].committed += MEMBERS * PROBE_ENTRIES;
+        told[i].applied += MEMBERS * PROBE_ENTRIES;
+    }
+    probe(model, 2 * MILLISECOND, 0.001);
+    assert_true(model->proposal_rate == 0);
+    assert_true(model->members[0]->is_at_rest);
+    model_free(model);
+}
+
+static void a_peer_port_is_unknown_until_it_shows_its_certificate(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    probe(model, 2 * MILLISECOND, 0.001);
+    struct model_member *member = model->members[1];
+    snprintf(member->peer_url, sizeof(member->peer_url), "https://localhost:2380");
+    assert_false(probes_want_handshake(model, member, PROBE_PEER_PORT, now));
+    snprintf(member->peer_url, sizeof(member->peer_url), "https://h2:2380");
+    assert_true(probes_want_handshake(model, member, PROBE_PEER_PORT, now));
+
+    struct answer answer = {.kind = ANSWER_PEER_CERTIFICATE,
+                            .serial = 2,
+                            .failure.why = "refused",
+                            .now = now};
+    answer_apply(&answer, model);
+    model_refresh(model, now, WALL + now);
+    assert_int_equal(vital(model, 1, VITAL_PEER_CERTIFICATE)->gap, VITAL_GAP_PEER_PORT);
+
+    Cetcdpb__Validity expired = CETCDPB__VALIDITY__INIT;
+    expired.begins = 1;
+    expired.ends = WALL / SECOND;
+    answer.failure.why = NULL;
+    answer.message = &expired.base;
+    answer_apply(&answer, model);
+    model_refresh(model, now, WALL + now);
+    assert_first(model, "peer-certificate.expired");
+    assert_int_equal(model->finding_count, 1);
+    model_free(model);
+}
+
+/* Two scrapes of each member, one period of etcd's keepalives apart. */
+static void count_keepalives(struct model *model, const double bytes[MEMBERS])
+{
+    for (size_t i = 0; i < MEMBERS; i++) {
+        struct model_member *member = model->members[i];
+        assert_int_equal(member->scrape_count, 2);
+        member->scrapes[0].at = member->scrapes[1].at - 1700 * MILLISECOND;
+        for (size_t k = 0; k < 2; k++) {
+            member->scrapes[k].peers[2] = (struct scrape_peer){.id = 0, .received = (double)k * bytes[i]};
+            member->scrapes[k].peer_count = 3;
+        }
+    }
+}
+
+static void only_missing_keepalives_prolong_the_look_at_an_etcd(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    refresh(model);
+    assert_true(links_need_watching(model, model->members[1]));
+    count_keepalives(model, (double[]){112, 112, 112});
+    assert_false(links_need_watching(model, model->members[1]));
+    count_keepalives(model, (double[]){112, 56, 56});
+    assert_true(links_need_watching(model, model->members[1]));
+    model_free(model);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_idle_cluster_is_unknown_until_it_is_probed),
+        cmocka_unit_test(a_dashboard_probes_rarely_and_remembers_the_result),
+        cmocka_unit_test(old_fast_syncs_hide_no_slow_disk),
+        cmocka_unit_test(old_slow_syncs_condemn_no_fast_disk),
+        cmocka_unit_test(history_decides_on_a_few_syncs_near_the_limit),
+        cmocka_unit_test(distance_is_no_slow_disk),
+        cmocka_unit_test(without_metrics_a_slow_write_leaves_the_disk_unknown),
+        cmocka_unit_test(our_entries_are_no_load),
+        cmocka_unit_test(a_peer_port_is_unknown_until_it_shows_its_certificate),
+        cmocka_unit_test(only_missing_keepalives_prolong_the_look_at_an_etcd),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
