@@ -31,4 +31,10 @@ struct histogram_bucket {
     double low, high;
 } histogram_bucket_of(const struct histogram *before, const struct histogram *now, double quantile);
 
+static inline struct histogram_bucket histogram_median_bucket(const struct histogram *before,
+                                                              const struct histogram *now)
+{
+    return histogram_bucket_of(before, now, 0.5);
+}
+
 #endif

@@ -125,7 +125,7 @@ static struct vital sync_from_metrics(const struct model *model, const struct mo
     double count = histogram_observed(first, now);
     if (count < SYNCS_MIN) return unknown(VITAL_GAP_METRICS);
 
-    const struct histogram_bucket median = histogram_bucket_of(first, now, 0.5);
+    const struct histogram_bucket median = histogram_median_bucket(first, now);
     bool is_slow = median.low > MODEL_FSYNC_SLOW;
     if (!is_slow && median.high > MODEL_FSYNC_SLOW) {
         const struct histogram *since = count >= SYNCS_MANY ? first : NULL;

@@ -133,7 +133,7 @@ static void gather_speed(const struct gathering *on)
         ADD_FACT(on, DISK_SLOW, .value = member->fsync,
                  .text = TEXT("some syncs take %s", time_between(on, worst.low, worst.high)));
     } else if (commit > WRITE_VERY_SLOW) {
-        const struct histogram_bucket median = histogram_bucket_of(&on->first->commit, &on->now->commit, 0.5);
+        const struct histogram_bucket median = histogram_median_bucket(&on->first->commit, &on->now->commit);
         ADD_FACT(on, DISK_SLOW, .value = commit,
                  .text =
                      TEXT("a commit of the database takes %s", time_between(on, median.low, median.high)));
