@@ -81,7 +81,9 @@ def test_every_view_has_help_and_survives_every_size(top):
         top.send("q").wait("findings")
 
 
-def test_raft_shows_how_far_members_are(top, server):
+def test_raft_shows_how_far_members_are(etcdtop, server):
+    top = etcdtop("--read-only")  # so that it adds no entries of its own
+    top.wait("m1")
     top.send("7").wait("raft  term", "leader m1", like(r"m1 ★ +█+▒* +\d"), like(r"committed \d+ "), "terms and their leaders",
                        like("^│ ┴─+ now │$"), "according to the leader: m1")
     before = server.status().raftIndex
@@ -170,13 +172,14 @@ def test_the_hashes_of_several_members_get_a_verdict(etcdtop, cluster):
     top.send(":database\r", "H").wait("All 3 members have the same data at revision 1.")
 
 
-def test_looking_adds_nothing_to_the_log(etcdtop, server):
+def test_looking_with_read_only_adds_nothing_to_the_log(etcdtop, server):
     def after_rounds(count):
         wanted = server.metric("grpc_server_started_total", grpc_method="Status") + count
         top.until("more rounds", lambda: server.metric("grpc_server_started_total", grpc_method="Status") >= wanted)
         return server.status().raftIndex
-    top = etcdtop("-d", "200ms")
-    assert after_rounds(3) == after_rounds(6)
+    before = server.status().raftIndex
+    top = etcdtop("-d", "200ms", "--read-only")
+    assert after_rounds(6) == before
 
 
 def test_an_alarm_is_shown_while_it_lasts(own, member):

@@ -88,6 +88,13 @@ static void a_dashboard_probes_rarely_and_remembers_the_result(void **state)
         assert_false(probes_want_entry(model, model->members[0], now));
     }
     assert_true(probes_want_entry(model, model->members[0], now + SECOND));
+
+    /* The signs stand while the next probe runs. */
+    const Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+    answer_apply(&(struct answer){.kind = ANSWER_ENTRY, .serial = 1, .message = &response.base, .now = now},
+                 model);
+    refresh(model);
+    assert_all_good(model);
     model_free(model);
 }
 

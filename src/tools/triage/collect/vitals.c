@@ -163,8 +163,7 @@ static struct vital sync_from_report(const struct model_member *member)
 static struct vital sync_from_probe(const struct model *model, const struct model_member *member)
 {
     const struct probes *probes = &member->probes;
-    if (member->has_metrics || !is_probe_current(model, probes) || probes->answered < SYNCS_MIN)
-        return unknown(VITAL_GAP_METRICS);
+    if (!is_probe_current(model, probes) || probes->answered < SYNCS_MIN) return unknown(VITAL_GAP_METRICS);
 
     double travel = fmax(0, experience_quickest(&member->experience));
     double bound = fmax(probes->took[0] - travel, 0.001);
@@ -174,7 +173,12 @@ static struct vital sync_from_probe(const struct model *model, const struct mode
 static bool syncs_nothing(const struct model_member *member)
 {
     const char *setting = model_setting(member, "unsafe-no-fsync");
-    return setting != NULL && strcmp(setting, "true") == 0;
+    if (setting != NULL) return strcmp(setting, "true") == 0;
+
+    /* The original etcd does not tell its flags, but has then stored entries without a single sync. */
+    const struct scrape *scrape = model_scrape(member, 0);
+    bool has_stored = member->has_metrics && member->is_up && scrape->proposals_applied > 0;
+    return has_stored && scrape->fsync.size > 0 && histogram_observed(NULL, &scrape->fsync) == 0;
 }
 
 static struct vital sync_of(const struct model *model, struct model_member *member)
@@ -186,6 +190,11 @@ static struct vital sync_of(const struct model *model, struct model_member *memb
     struct vital sync = sync_from_metrics(model, member);
     if (sync.gap == VITAL_GAP_PENDING) return sync;
     if (sync.state == VITAL_UNKNOWN && !member->has_metrics) sync = sync_from_report(member);
+    if (sync.state == VITAL_UNKNOWN && !member->has_metrics && probes_have_ended(probes) && member->is_up) {
+        sync = sync_from_probe(model, member);
+        /* Slow writes withdraw what an earlier probe has shown. */
+        if (probes->sync.source == VITAL_FROM_PROBE) probes->synced_at = 0;
+    }
     if (sync.state != VITAL_UNKNOWN) {
         probes->sync = sync;
         probes->synced_at = model->now;
@@ -194,15 +203,7 @@ static struct vital sync_of(const struct model *model, struct model_member *memb
 
     if (!member->is_up && reported_vitals(member) == NULL) return unreached(member);
     if (probes->synced_at != 0 && model->now - probes->synced_at <= MEASUREMENT_LIFETIME) return probes->sync;
-    sync = sync_from_probe(model, member);
-    if (sync.state != VITAL_UNKNOWN) return sync;
 
-    /* An etcd with --unsafe-no-fsync stores entries without a sync. */
-    bool stores_without_sync = member->has_metrics && probes->answered == PROBE_ENTRIES &&
-                               model_scrape(member, 0)->at > probes->ended_at &&
-                               model_scrape(member, 0)->fsync.size > 0 &&
-                               histogram_observed(NULL, &model_scrape(member, 0)->fsync) == 0;
-    if (stores_without_sync) return not_applicable();
     return unknown(gap_without_entries(model, member->is_up ? VITAL_GAP_METRICS : VITAL_GAP_CLIENT_PORT));
 }
 
@@ -227,7 +228,8 @@ static struct vital write_of(const struct model *model, const struct model_membe
             return measured(median <= experience_limit(experience, EXPERIENCE_READ), VITAL_FROM_PROBE,
                             inside);
         }
-        if (model->may_probe && !probes_have_ended(probes)) return unknown(VITAL_GAP_PENDING);
+        if (model->is_glance && model->may_probe && !probes_have_ended(probes))
+            return unknown(VITAL_GAP_PENDING);
     }
 
     /* Without a time of our own, it must do that the member stores what others write. */
@@ -240,7 +242,7 @@ static struct vital write_of(const struct model *model, const struct model_membe
     /* It makes no syncs, so only its index shows that it stores entries. */
     bool has_entries =
         member->vitals[VITAL_LAG].low == 0 && (model->own_entries > 0 || model->proposal_rate > 0);
-    if (!member->is_up && has_entries) return measured(true, VITAL_FROM_REPORT, NAN);
+    if (has_entries) return measured(true, member->vitals[VITAL_LAG].source, NAN);
     return unknown(gap_without_entries(model, VITAL_GAP_CLIENT_PORT));
 }
 
