@@ -1,18 +1,10 @@
 """diagnose measures the vital signs of real members, without waiting for traffic."""
-import json
-
 import pytest
 from diagnosis import look
 from faults import inject
 from harness.certificates import Authority, Security
 from harness.programs import ETCD34, ETCD35, OURS, run
 from harness.waiting import wait_for
-
-
-def diagnose(member, *flags):
-    report = json.loads(member.ctl("diagnose", "-w", "json", *flags, status=None).stdout)
-    assert report["broken_invariant"] is None, report
-    return report
 
 
 def signs(report, name):
@@ -31,7 +23,7 @@ def test_slow_disks_are_found_at_idle(sandbox, release):
     cluster = sandbox.cluster([release] * 3).start()
     for member in cluster:
         inject(member, "delay_exit=90ms")
-    wait_for("the disks are named", lambda: "disks-slow" in [finding["id"] for finding in diagnose(cluster[0])["findings"]])
+    wait_for("the disks are named", lambda: "disks-slow" in [finding["id"] for finding in look(cluster[:1])["findings"]])
     assert cluster[0].client.revision() == 1
 
 
@@ -39,7 +31,7 @@ def test_slow_disks_are_found_at_idle(sandbox, release):
 def test_a_peer_port_shows_its_certificate_to_a_stranger(sandbox, release):
     """In TLS 1.2, which is all that 3.4 speaks, the refusal comes before the handshake has ended."""
     cluster, authority, pair = secure_cluster(sandbox, release)
-    assert [sign["state"] for sign in signs(diagnose(cluster[0]), "peer_certificate_seconds")] == ["good"] * 3
+    assert [sign["state"] for sign in signs(look(cluster[:1]), "peer_certificate_seconds")] == ["good"] * 3
 
     cluster[0].wait_for_log("etcdctl-diagnose.invalid")
     log = sandbox.path("member.log")
@@ -48,7 +40,7 @@ def test_a_peer_port_shows_its_certificate_to_a_stranger(sandbox, release):
     assert "etcdctl-diagnose.invalid" not in run(OURS.etcdctl, "diagnose", "-v", log, status=None).stdout
 
     pair.replace(authority.issue("expired", names="IP:127.0.0.1", start="200101000000Z", end="210101000000Z"))
-    report = diagnose(cluster[0])
+    report = look(cluster[:1])
     assert "peer-certificate.expired" in [finding["code"] for finding in report["findings"]]
 
 
@@ -60,7 +52,7 @@ def test_members_report_the_signs_of_those_that_cannot_be_reached(sandbox):
         member.start(f"--advertise-client-urls=http://127.0.0.1:{sandbox.port()}")
 
     def all_are_known():
-        report = diagnose(cluster[0])
+        report = look(cluster[:1])
         return all(sign["state"] == "good" for member in report["members"] for sign in member["vitals"].values()) and report
     report = wait_for("all signs are good", all_are_known)
     assert [sign["source"] for sign in signs(report, "disk_sync_seconds")] == ["metrics", "report", "report"]

@@ -46,24 +46,32 @@ static bool needs_client_handshake(const struct model *model, const struct model
     return lacks_page && model_member_is_ours(model, member);
 }
 
+/* Whether the member is known to make no reports, or runs beside an original etcd and cannot be asked. */
+static bool seems_original(const struct model *model, const struct model_member *member)
+{
+    if (member->metrics.answered != 0) return model_member_is_original(member);
+    if (member->status.good) return member->conditions.failures > 0;
+    EACH_ROW (other, model)
+        if (model_member_is_original(other)) return member->metrics.asked;
+    return false;
+}
+
 /* Only the original etcd needs one. cetcd tells about its certificates, and would count us as a rejected peer. */
-static bool needs_peer_handshake(const struct model_member *member)
+static bool needs_peer_handshake(const struct model *model, const struct model_member *member)
 {
     bool uses_tls =
         string_starts_with(member->peer_url, "https:") || string_starts_with(member->peer_url, "unixs:");
     /* On another host, localhost is not that member. */
     bool leads_there = !listening_is_loopback(member->peer_url) || listening_is_loopback(member->endpoint);
-    bool may_be_original =
-        member->metrics.answered != 0 ? model_member_is_original(member) : member->metrics.asked;
-    return member->listed && uses_tls && leads_there && may_be_original;
+    return member->listed && uses_tls && leads_there && seems_original(model, member);
 }
 
 bool probes_want_handshake(const struct model *model, const struct model_member *member, enum probe_port port,
                            int64_t now)
 {
     const struct probe_certificate *last = &member->probes.certificates[port];
-    bool is_needed =
-        port == PROBE_CLIENT_PORT ? needs_client_handshake(model, member) : needs_peer_handshake(member);
+    bool is_needed = port == PROBE_CLIENT_PORT ? needs_client_handshake(model, member)
+                                               : needs_peer_handshake(model, member);
     if (!is_needed || member->last_report != NULL || member->is_foreign || model->is_playback) return false;
     if (last->outcome == PROBE_UNSENT) return true;
 

@@ -370,8 +370,9 @@ static struct vital certificate_file(const struct model *model, const struct mod
 static bool awaits_handshake(const struct model *model, const struct model_member *member,
                              enum probe_port port)
 {
-    if (member->probes.certificates[port].outcome != PROBE_UNSENT) return false;
+    if (member->probes.certificates[port].outcome != PROBE_UNSENT || model->is_playback) return false;
     bool is_too_early = member->endpoint[0] != 0 && !(member->status.asked && member->metrics.asked);
+    is_too_early |= member->is_up && member->metrics.answered == 0 && !member->conditions.asked;
     return is_too_early || probes_want_handshake(model, member, port, model->now);
 }
 
