@@ -82,7 +82,7 @@ def test_no_list_of_keys_is_empty_while_the_member_is_silent(etcdtop, member):
     member.client.delete(b"/app/gone")
     top = open_top(etcdtop, member)
     member.freeze()
-    for keys, title in ("3", " keys "), (":watch --prefix /app/ --rev=1\r", " events "):
+    for keys, title in ("3", " keys "), (":watch --prefix /app/ --rev=1\r", " watch "):
         shown = top.send(keys).wait(like(rf"\A.*{title}"), like("reading|stopped"))
         assert not re.search("no (keys|changes)", shown)
     member.thaw()
@@ -128,7 +128,7 @@ def test_the_viewer_has_all_of_a_value_that_the_stream_has_cut(etcdtop, member):
         member.client.put(b"large", b"line\n" * 5000 + end)
     top = open_top(etcdtop, member)
     top.send(":watch large --rev=2", ENTER).wait("2 events")
-    top.send("y").wait("copy: the stream has only the start", "both values begin alike")
+    top.send("y").wait("copy value: the stream has only the start", "both values begin alike")
     top.send(RIGHT).wait("+ the end·")
 
 
