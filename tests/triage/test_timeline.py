@@ -387,6 +387,12 @@ def test_a_leader_is_not_drawn_as_leading_after_a_restart_or_without_a_quorum(li
     assert re.fullmatch(r"\*+[x?]+-+ *", lane)
 
 
+def test_a_member_that_finds_no_quorum_after_a_restart_is_drawn_without_a_leader():
+    lines = restarts("m1", AT, 8)[:-1] + lasting("m1", f"{IDS['m1']} is starting a new election at term 2", AT + 9, 12, 1)
+    said = diagnose("-", input="".join(until(logs_of(lines)["m1"], AT + 21))).stdout
+    assert re.search(r"x-*\?+ +m1$", said, re.M), said
+
+
 def test_an_outage_without_a_cause_ranks_above_a_cause_without_harm(tmp_path):
     lines = line("m3", 200, "slow fdatasync", took="1.5s") + slow("m2", error="context deadline exceeded")
     assert [episode["id"] for episode in incidents(tmp_path, lines)] == ["unexplained", "disk-slow"]

@@ -179,10 +179,9 @@ static enum timeline_state state_of(const struct fact *fact)
 {
     const struct fact_type *type = fact_type(fact->kind);
     if ((type->traits & MEMBER_DOWN) != 0) return TIMELINE_DOWN;
-    if (fact->degree < 0 || fact->kind == F_CLOCKS_DIFFERED) return TIMELINE_UNSEEN;
-    return fact->kind == F_HAD_NO_LEADER ? TIMELINE_NO_LEADER
-           : type->layer < LAYER_BUSY    ? TIMELINE_FAULT
-                                         : TIMELINE_UNSEEN;
+    if (fact->kind == F_HAD_NO_LEADER) return TIMELINE_NO_LEADER;
+    bool is_fault = type->layer < LAYER_BUSY && fact->degree >= 0 && fact->kind != F_CLOCKS_DIFFERED;
+    return is_fault ? TIMELINE_FAULT : TIMELINE_UNSEEN;
 }
 
 /* Whether the member led at the end of the cell. A leadership ends with a restart or the loss of the quorum, even
