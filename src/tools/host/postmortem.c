@@ -11,7 +11,6 @@
 #include "tools/host/survey.h"
 #include "tools/triage/collect/failure.h"
 #include "tools/triage/facts/facts.h"
-#include "tools/triage/past/ending.h"
 #include "tools/triage/units.h"
 
 #include <dirent.h>
@@ -323,13 +322,12 @@ static void inspect_stalls(const struct check *check, const struct run_end *endi
     double total = 0, longest = 0;
     for (size_t i = check->run; i < log->count; i++) {
         const struct member_log_line *line = &log->lines[i];
-        if (line->event.kind != EVENT_SLOW_SYNC || line->wall < ended - ENDING_STALLS_WINDOW * SECOND)
-            continue;
+        if (line->event.kind != EVENT_SLOW_SYNC || line->wall < ended - END_STALLS_WINDOW * SECOND) continue;
         count++;
         total += line->event.value;
         longest = fmax(longest, line->event.value);
     }
-    if (total >= ENDING_STALLS_MIN)
+    if (total >= END_STALLS_MIN)
         ADD_FACT(STALLED_AT_END, .value = longest,
                  .text = count == 1 ? "one fsync" : TEXT("%zu fsyncs", count));
 }

@@ -100,6 +100,10 @@ enum standing {
     STANDING_FORECAST, /* harm that may come; it counts as an incident only once it has happened */
 };
 
+/* F_STALLED_AT_END holds if the slow syncs in the last END_STALLS_WINDOW of a run add up to END_STALLS_MIN, both
+ * in seconds. A liveness probe then fails, and the signal that follows hides the cause. */
+enum { END_STALLS_WINDOW = 120, END_STALLS_MIN = 3 };
+
 enum { FACT_AGAINST_MAX = 4 };
 
 enum fact_kind {

@@ -3,7 +3,6 @@
  * both alike (gathering.recent). Times are in seconds, and ages count back from the last refresh. */
 #include "base/duration.h"
 #include "tools/triage/facts/gather_internal.h"
-#include "tools/triage/past/ending.h"
 
 #include <stdlib.h>
 
@@ -277,8 +276,8 @@ static void gather_stalls_at_end(const struct gathering *on)
     EACH_LISTED (condition, on->member->last_report, conditions) {
         if (gather_sign(condition) != SIGN_SLOW_SYNC) continue;
         const struct tally stalls =
-            gather_tally(condition->recent, condition->n_recent, ENDING_STALLS_WINDOW, SYNC_LATE);
-        if (stalls.seconds >= ENDING_STALLS_MIN)
+            gather_tally(condition->recent, condition->n_recent, END_STALLS_WINDOW, SYNC_LATE);
+        if (stalls.seconds >= END_STALLS_MIN)
             ADD_FACT(on, STALLED_AT_END, .value = stalls.longest,
                      .text = stalls.count == 1 ? "one fsync" : TEXT("%zu fsyncs", stalls.count));
     }

@@ -12,10 +12,6 @@
 
 #define ENDING_DURATION_MAX (3 * SECOND) /* lines that are further apart are not about the same end */
 
-/* A run ends on a stalled disk if its slow syncs in the last ENDING_STALLS_WINDOW add up to ENDING_STALLS_MIN. A
- * liveness probe then fails, and the signal that follows hides the cause. Both are in seconds. */
-enum { ENDING_STALLS_WINDOW = 120, ENDING_STALLS_MIN = 3 };
-
 /* The evidence so far about the end of one run. Initialize it with zeros. It borrows the events. */
 struct ending {
     const struct event *record;    /* the most informative record of the end, or NULL */
