@@ -61,6 +61,27 @@ def test_calls_of_former_peers_give_an_empty_member_away(sandbox, cluster):
     report_with(host, "two-clusters.called", health="DEGRADED")
 
 
+def test_a_wrong_member_add_is_undone_as_advised(sandbox, release):
+    """After a restart, the original etcd answers nobody, so only its data shows the member that was added."""
+    cluster = sandbox.cluster([release]).start()
+    member, host = cluster[0], Host(sandbox.path("host"))
+    host.path(str(member.data)).symlink_to(member.data)
+    os.link(member.log_path, host.path("/log"))
+    member.ctl("put", "old", "precious")
+    member.ctl("member", "add", "typo", f"--peer-urls=http://127.0.0.1:{sandbox.port()}")
+    wait_for("the way out", lambda: "--force-new-cluster" in member.ctl("diagnose", "-v", status=None).stdout)
+
+    member.stop()
+    member.spawn()
+    host.process(member.pid, ["/usr/bin/etcd", *map(str, member.command("--log-outputs=/log")[1:])], user=os.getuid())
+    wait_for("the way out after a restart", lambda: "--force-new-cluster" in host.ctl("--local", "diagnose", "-v", status=None).stdout)
+
+    member.kill()
+    member.start("--force-new-cluster")
+    member.ctl("put", "new", "value")
+    assert "precious" in member.ctl("get", "old").stdout
+
+
 def test_the_login_works_at_the_peers(sandbox):
     cluster = sandbox.cluster(3, "--bcrypt-cost=4", security=Certificates(sandbox.path("pki")).security(mutual=True, peers=True)).start()
     for command in "user add root:secret", "role add root", "user grant-role root root", "auth enable":

@@ -96,7 +96,7 @@ def test_a_wiped_member_whose_peers_only_an_old_log_names(sandbox):
         node.keep_log(text)
     shutil.rmtree(node.member.data)
     node.member.start()
-    replace(node, peers, node.finding("two-clusters.apart-replace", health="CRITICAL"), "local-member.own-cluster")
+    replace(node, peers, node.finding("two-clusters.apart", health="CRITICAL"), "local-member.own-cluster")
 
 
 def test_a_damaged_member_whose_peers_only_its_wal_names(sandbox):

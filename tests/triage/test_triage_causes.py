@@ -297,7 +297,8 @@ def test_left_out(cluster, release):
     for member in cluster:
         member.kill()
     forced.start("--force-new-cluster")
-    finding = first_is("left-out.forced" if release.ours else "left-out", cluster)
+    finding = first_is("left-out", cluster)
+    assert not release.ours or "--force-new-cluster" in " ".join(finding["evidence"])
     assert finding["member"] == forced.name
     assert all(other.address in " ".join(finding["evidence"]) for other in others)
 

@@ -66,9 +66,18 @@ def test_nothing_reachable(sandbox):
 
 def test_two_clusters(cluster, sandbox, release):
     other = sandbox.member(release=release).start()
-    first_is("two-clusters", [*cluster, other], says=other.endpoint)
+    first_is("two-clusters", [*cluster, other], health="CRITICAL", says=other.endpoint)
     first_is("two-clusters", [other, *cluster], says=other.endpoint)
     goes("two-clusters", cluster)
+
+
+def test_a_member_that_has_founded_its_own_cluster_is_to_be_stopped(cluster):
+    stray = cluster.followers()[0]
+    stray.kill()
+    stray.data, stray.initial_cluster = stray.data.with_name("empty"), None
+    stray.start()
+    finding = first_is("two-clusters.stray", [*cluster.others(stray), stray], health="CRITICAL")
+    assert finding["member"] == stray.name and finding["do"].startswith("stop the etcd at")
 
 
 def test_removed_behind_a_cut(sandbox, release):
@@ -226,7 +235,7 @@ def test_learner_catches_up(sandbox):
         "latency", "50ms")
     learner.spawn()
     cluster[0].wait_for_log("sending database snapshot")
-    assert "remove" not in str(first_is("member-joining.snapshot", [cluster[0]]))
+    assert "remove" not in str(first_is("member-joining", [cluster[0]]))
 
 
 def test_printed_commands_run_whatever_the_environment_says(cluster, sandbox):

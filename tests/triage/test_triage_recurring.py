@@ -58,7 +58,7 @@ def test_a_stop_is_no_finding_a_crash_is_a_note_and_three_are_a_warning(sandbox,
     assert faults(after(member.stop)) == []
     assert [(each["id"], each["severity"], each["sign"]) for each in faults(after(member.kill))] == [("restarts", "note", "SILENT_END")]
     after(member.kill)
-    assert warning(after(member.kill), "restarts.told")["sign"] == "SILENT_END"
+    assert warning(after(member.kill), "restarts")["sign"] == "SILENT_END"
 
 
 @pytest.mark.timed

@@ -268,7 +268,7 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
         if key == "key3":
             given.freeze()
             # Commands avoid it once its status has failed. The verdict has other causes, too.
-            top.send("2").wait(like(f"{given.name} (hangs|is fine for its peers, but cannot be reached)"))
+            top.send("2").wait(like(f"{given.name} (hangs|works with its peers, but this machine cannot reach)"))
             top.send(":watch --prefix key", ENTER).wait("watch  revision")
         top.send(f":put {key} v", ENTER).wait("OK")
         top.wait(like(f"new +{key}"))

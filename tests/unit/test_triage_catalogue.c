@@ -41,8 +41,8 @@ static void note(struct scene *scene, size_t subject, enum fact_kind kind)
     /* The signs take turns, so that all remedies are advised. Only errors carry one. */
     static enum sign turn;
     const bool is_error = AMONG(kind, F_LAST_WORDS, F_HOST_ERROR, F_HOST_DATA_BAD, F_LOGS_DAMAGE,
-                                F_LOGS_ERROR, F_LAST_END, F_HOST_RUN_BEFORE, F_HOST_END, F_KNOWN_ERROR,
-                                F_TLS_FAILS, F_TLS_EXPIRED, F_SPELL_SIGN, F_HOST_HINDRANCE);
+                                F_LOGS_ERROR, F_RESTART_LOOP, F_RESTARTED, F_HOST_RUN_BEFORE, F_HOST_END,
+                                F_KNOWN_ERROR, F_TLS_FAILS, F_TLS_EXPIRED, F_SPELL_SIGN, F_HOST_HINDRANCE);
     do turn = (turn + 1) % SIGNS;
     while (sign_entry(turn)->remedy[0] == 0 || sign_entry(turn)->meaning[0] == 0);
     assert_true(scene->note_count < NOTES_MAX);
@@ -375,7 +375,8 @@ static void nothing_outranks_the_alarm_that_alone_refuses_writes(void **state)
     const struct row *alarm = catalogue_find("alarm-left");
     for (size_t i = 0; i < present_rows(); i++) {
         const struct row *row = catalogue_row(i);
-        if (AMONG(row->needs[0], F_CORRUPT, F_QUOTA_FULL, F_ALARM_LEFT, F_SPLIT, F_TWINS, F_HOST_APART))
+        if (AMONG(row->needs[0], F_CORRUPT, F_QUOTA_FULL, F_ALARM_LEFT, F_TWINS, F_HOST_APART) ||
+            lists(row->needs, ROW_NEEDS_MAX, F_SPLIT))
             continue;
         struct scene scene = {.voters = 3, .size = 3};
         draw(&scene, alarm, 0);

@@ -389,14 +389,14 @@ static void a_member_that_is_cut_off_is_named(void **state)
     model = new_cluster();
     told[1].leader = 0;
     told[1].received[2] = 100; /* only the leader is silent, and its disk works */
-    finds(model, "partition.untold", 2);
+    finds(model, "partition", 2);
     model = new_cluster();
     told[0].active[1] = told[1].active[0] = told[1].fsync = 0;
     finds(model, "partition.or-disk", 2);
     model = new_cluster();
     told[0].active[2] = told[1].active[2] = 0; /* the connections from member 3 still work */
     told[0].received[1] = told[0].received[2] = told[1].received[0] = 100; /* and no disk holds anybody up */
-    finds(model, "peer-url-wrong.untold", 3);
+    finds(model, "peer-url-wrong", 3);
 }
 
 /* The leader's messages take seconds: the member loses the leader for a moment, but still hears it. */

@@ -177,6 +177,87 @@ static void a_member_that_keeps_restarting_is_not_counted_on(void **state)
     model_free(model);
 }
 
+static void clean_restarts_are_a_note_however_many(void **state)
+{
+    (void)state;
+    Cetcdpb__Run stopped = CETCDPB__RUN__INIT,
+                 *runs[] = {&stopped, &stopped, &stopped, &stopped, &stopped, &stopped};
+    stopped.end = CETCDPB__RUN__END__STOPPED;
+    for (size_t count = 1; count <= 6; count++) {
+        struct model *model = new_cluster();
+        struct mesh mesh;
+        mesh_init(&mesh);
+        for (size_t i = 0; i < MEMBERS; i++) {
+            mesh.reports[i].runs = runs;
+            mesh.reports[i].n_runs = count;
+            mesh.reports[i].uptime = 12000;
+        }
+        tell_mesh(model, &mesh);
+        assert_int_equal(model->finding_count, count >= 4);
+        assert_true(count < 4 || model->findings[0].severity == MODEL_NOTE);
+        assert_int_equal(model->verdict.spare, 1);
+        model_free(model);
+    }
+}
+
+static void a_listed_member_is_not_replaced_for_believing_itself_removed(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    struct mesh mesh;
+    mesh_init(&mesh);
+    refresh(model);
+    mesh.reports[2].last_words = TEXT("the member has been permanently removed from the cluster");
+    told[2].failure = MODEL_REFUSED;
+    const struct model_finding *finding = hear_mesh(model, &mesh);
+    assert_string_equal(finding->code, "member-failed.not-removed");
+    assert_has(finding->advice, "HTTP_PROXY");
+    model_free(model);
+}
+
+/* The member list has http://h3:2379. */
+static void a_peer_url_that_differs_from_the_list_is_a_note_while_the_links_work(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *flag;
+        bool differs;
+    } cases[] = {
+        {"http://h3:2379", false},        {"http://h9:2379,http://H3:2379/", false},
+        {"http://localhost:2380", false}, /* the default */
+        {"http://h9:2379", true},         {"http://h3:2380", true},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct model *model = new_cluster();
+        struct mesh mesh;
+        mesh_init(&mesh);
+        mesh.reports[2].advertise_peer_urls = TEXT(cases[i].flag);
+        mesh.reports[2].listen_peer_urls = TEXT("http://0.0.0.0:2379");
+        tell_mesh(model, &mesh);
+        assert_first(model, cases[i].differs ? "peer-url-wrong.differs" : "none");
+        assert_true(!cases[i].differs || model->findings[0].severity == MODEL_NOTE);
+        model_free(model);
+    }
+}
+
+static void a_loopback_peer_url_among_real_hosts_explains_the_failing_calls(void **state)
+{
+    (void)state;
+    for (int fails = 0; fails < 2; fails++) {
+        struct model *model = new_cluster();
+        struct mesh mesh;
+        mesh_init(&mesh);
+        if (fails)
+            mesh.links[0][2].dial_error = mesh.links[1][2].dial_error = TEXT("connect: connection refused");
+        tell_mesh(model, &mesh);
+        strcpy(model->members[2]->peer_url, "http://localhost:2380");
+        model_refresh(model, now, WALL + now);
+        assert_first(model, "peer-url-wrong.loopback");
+        assert_int_equal(model->findings[0].severity, fails ? MODEL_WARNING : MODEL_NOTE);
+        model_free(model);
+    }
+}
+
 static void the_commonest_error_of_the_calls_is_the_cause(void **state)
 {
     (void)state;
@@ -920,6 +1001,10 @@ int main(void)
         cmocka_unit_test(a_member_that_was_killed_in_its_start_does_not_wait),
         cmocka_unit_test(a_member_that_was_frozen_in_its_start_does_not_wait),
         cmocka_unit_test(a_member_that_keeps_restarting_is_not_counted_on),
+        cmocka_unit_test(clean_restarts_are_a_note_however_many),
+        cmocka_unit_test(a_listed_member_is_not_replaced_for_believing_itself_removed),
+        cmocka_unit_test(a_peer_url_that_differs_from_the_list_is_a_note_while_the_links_work),
+        cmocka_unit_test(a_loopback_peer_url_among_real_hosts_explains_the_failing_calls),
         cmocka_unit_test(the_commonest_error_of_the_calls_is_the_cause),
         cmocka_unit_test(syncs_that_are_off_are_a_finding),
         cmocka_unit_test(warnings_are_read_by_their_kinds),

@@ -161,7 +161,9 @@ const char *host_own_name(const struct host *host, struct arena *arena);
 
 struct host_stored_peers {
     struct words urls; /* a peer URL of each member, this one included */
-    bool is_complete;  /* no part of the WAL was missing or damaged */
+    /* The peer URL of the second of two voters, if it was added and has never started; otherwise NULL. */
+    const char *unstarted_url;
+    bool is_complete; /* no part of the WAL was missing or damaged */
 };
 /* Reads the cluster's members from a member's data directory, without locking it. */
 struct host_stored_peers host_read_stored_peers(const struct host *host, const struct host_member *member,

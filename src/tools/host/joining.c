@@ -111,6 +111,24 @@ static const char *check_listener(const char *url, const Etcdserverpb__MemberLis
     return arena_printf(arena, "something listens there, and %s", sign_entry(found.sign)->meaning);
 }
 
+/* Returns why a member on another host could not call one of the members that stay, or NULL. */
+static const char *check_members_are_routable(const Etcdserverpb__MemberListResponse *list,
+                                              const Etcdserverpb__Member *leaving, struct arena *arena)
+{
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+        bool has_only_loopback = member->n_peerurls > 0;
+        for (size_t k = 0; k < member->n_peerurls; k++)
+            has_only_loopback &= host_is_loopback(host_url_parse(arena, member->peerurls[k]).name);
+        if (has_only_loopback && member != leaving)
+            return arena_printf(arena,
+                                "that host cannot reach the member at %s, a loopback address; first run "
+                                "`etcdctl member update %llx --peer-urls=URL`",
+                                arena_shell_word(arena, member->peerurls[0]), (unsigned long long)member->id);
+    }
+    return NULL;
+}
+
 const char *joining_check_url(const char *text, const Etcdserverpb__MemberListResponse *list,
                               const Etcdserverpb__Member *leaving, const struct client_tls_options *tls,
                               struct arena *arena)
@@ -143,6 +161,9 @@ const char *joining_check_url(const char *text, const Etcdserverpb__MemberListRe
     if ((with_clients & SAME_ADDRESS) != 0 || (with_clients & ~with_peers & SAME_PORT) != 0)
         return arena_printf(arena, "%ld is a client port in this cluster; give the peer port", port);
     if (!resolves) return "its name does not resolve on this host";
+    bool is_on_other_host = !is_loopback && !host_is_own(url.name);
+    const char *unroutable = is_on_other_host ? check_members_are_routable(list, leaving, arena) : NULL;
+    if (unroutable != NULL) return unroutable;
     return (with_peers & SAME_ADDRESS) != 0 ? NULL : check_listener(text, list, tls, arena);
 }
 

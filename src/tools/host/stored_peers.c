@@ -1,5 +1,5 @@
 /* Reads the members from a data directory's snapshot and write-ahead log. The database is not needed, and may
- * be damaged. Only membership changes are read from the log, so a client cannot inject an address by writing
+ * be damaged. Peer URLs come only from membership changes, so a client cannot inject an address by writing
  * a value. */
 #include "tools/host/host_internal.h"
 
@@ -38,7 +38,14 @@ static void apply_entry(struct replay *replay, const struct raft_entry *entry)
 {
     replay->has_gap |= entry->index > replay->index + 1;
     replay->index = entry->index;
-    if (entry->type != RAFT_ENTRY_CONF_CHANGE || entry->data == NULL) return;
+    if (entry->data == NULL) return;
+    /* A member publishes its name in a normal entry, which shows that it has started. */
+    if (entry->type == RAFT_ENTRY_NORMAL && cluster_replays_entry(entry))
+        error_free(cluster_replay_entry(&(struct cluster_replay){.cluster = replay->cluster,
+                                                                 .rows = replay->cluster,
+                                                                 .logger = &log_discard},
+                                        entry));
+    if (entry->type != RAFT_ENTRY_CONF_CHANGE) return;
 
     struct raft_conf_change encoded = {0};
     struct cluster_change change = {0};
@@ -75,6 +82,19 @@ static bool read_segment(struct replay *replay, const char *path, uint64_t after
     return is_over;
 }
 
+/* With two voters, each has every committed entry, so one log proves that the other has never started. With more, this
+ * member may only have missed the start. */
+static const char *find_unstarted_url(const struct cluster *cluster, struct arena *arena)
+{
+    if (cluster_voter_count(cluster) != 2) return NULL;
+    for (size_t i = 0; i < cluster_member_count(cluster); i++) {
+        const struct cluster_member *member = cluster_member_at(cluster, i);
+        if (!member->is_learner && !cluster_member_has_started(member) && member->peer_urls.count > 0)
+            return arena_strdup(arena, member->peer_urls.items[0]);
+    }
+    return NULL;
+}
+
 struct host_stored_peers host_read_stored_peers(const struct host *host, const struct host_member *member,
                                                 struct arena *arena)
 {
@@ -103,6 +123,7 @@ struct host_stored_peers host_read_stored_peers(const struct host *host, const s
         if (urls->count > 0) words_add(&peers.urls, arena, bytes_from_string(urls->items[0]));
     }
     peers.is_complete = segments.count > 0 && !replay.has_gap;
+    if (peers.is_complete) peers.unstarted_url = find_unstarted_url(replay.cluster, arena);
     cluster_free(replay.cluster);
     return peers;
 }

@@ -362,6 +362,8 @@ void survey_peers(struct survey *survey)
     if (stored.is_complete && stored.urls.count == 1 &&
         has_url(&survey->own_urls, word_string(&stored.urls, 0)))
         ADD_FACT(HOST_DATA_ALONE);
+    if (stored.unstarted_url != NULL && !has_url(&survey->own_urls, stored.unstarted_url))
+        ADD_FACT(HOST_PEER_UNSTARTED, .text = stored.unstarted_url);
 
     if (subject->is_silent ? is_listed || !subject->is_guess || subject->lacks_login
                            : !is_listed && !subject->is_learner)

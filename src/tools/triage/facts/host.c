@@ -103,18 +103,19 @@ static void gather_unloaded_certificates(const struct gathering *on)
         return;
     }
 
-    bool may_keep_ca =
-        HAS(on, ORIGINAL) || (on->member->last_report == NULL && (refusal != NULL || HAS(on, TLS_FAILS)));
+    bool fails_handshakes = refusal != NULL || HAS(on, TLS_FAILS);
+    bool may_keep_ca = HAS(on, ORIGINAL) || (on->member->last_report == NULL && fails_handshakes);
+    bool serves_expired = refusal != NULL && refusal->sign == SIGN_SERVER_EXPIRED;
 
     EACH_OF (row, host->certificates, host->certificate_count) {
         if (row->member != on->member->serial || !row->is_needed || row->state > CERTIFICATE_NOT_CHECKED)
             continue;
         bool is_newer = (double)row->begins > started->value;
-        bool shows_older =
-            (refusal != NULL && refusal->sign == SIGN_SERVER_EXPIRED) ||
-            (HAS(on, CERTIFICATE_ENDS) && on->now != NULL && on->now->certificate_ends < (double)row->ends);
-        if ((row->role == CERTIFICATE_OF_CA && is_newer && may_keep_ca) ||
-            (row->role == CERTIFICATE_OF_SERVER && shows_older))
+        bool serves_older =
+            HAS(on, CERTIFICATE_ENDS) && on->now != NULL && on->now->certificate_ends < (double)row->ends;
+        bool is_unloaded_ca = row->role == CERTIFICATE_OF_CA && is_newer && may_keep_ca;
+        bool is_unloaded_server = row->role == CERTIFICATE_OF_SERVER && (serves_expired || serves_older);
+        if (is_unloaded_ca || is_unloaded_server)
             ADD_FACT(on, HOST_CERTS_UNUSED, .text = row->path, .degree = !on->member->is_up);
     }
 }
@@ -159,9 +160,9 @@ static void gather_replacement(const struct gathering *on)
     const struct gathering *listed = listed_row(on);
     uint64_t serving = MEMBERS_WITH(on, VOTER) & MEMBERS_WITH(on, ANSWERS) &
                        ~(MEMBERS_WITH(on, KNOWS_NO_LEADER) | MEMBERS_WITH(on, CANNOT_READ));
-    if (listed == NULL || serving == 0 || !HAS(on, HOST_REPLACE) || on->member->is_up ||
-        HAS(listed, HOST_PROCESS))
-        return;
+    if (listed == NULL || !HAS(on, HOST_REPLACE)) return;
+    bool is_running = on->member->is_up || HAS(listed, HOST_PROCESS);
+    if (is_running || serving == 0) return;
 
     for (size_t i = 0; i < ARRAY_COUNT(steps); i++) copy_fact(on, steps[i], listed, steps[i]);
     ADD_FACT(listed, REPLACE_AT, .text = LABEL(on->all[mask_first(serving)].member));
@@ -173,12 +174,22 @@ static void gather_replacement(const struct gathering *on)
 
     const struct fact *name = FACT_OF(on, HOST_NAME);
     const char *list = name == NULL ? NULL : gather_initial_cluster(on, name->text);
-    if (list != NULL && strlen(list) <= LIST_MAX &&
-        (MEMBERS_WITH(on, UNSTARTED) & ~facts_bit(listed->subject)) == 0)
+    bool are_all_named = (MEMBERS_WITH(on, UNSTARTED) & ~facts_bit(listed->subject)) == 0;
+    if (list != NULL && strlen(list) <= LIST_MAX && are_all_named)
         ADD_FACT(listed, INITIAL_CLUSTER, .text = list);
     if (!HAS(listed, UNSTARTED) || !HAS(listed, LEARNER) || has_other_fault) return;
     copy_fact(on, F_HOST_NAME, listed, F_HOST_NAME);
     ADD_FACT(listed, HOST_JOINS, .text = listed->member->peer_url, .others = facts_bit(on->subject));
+}
+
+/* etcd takes any status 403 from a peer URL for its removal, and exits, even if a proxy has sent it. So the member list
+ * decides whether a member was removed. One that was removed and added again is listed as never started. */
+static void gather_false_removal(const struct gathering *on)
+{
+    const struct fact *error = HAS(on, HOST_ERROR) ? FACT_OF(on, HOST_ERROR) : FACT_OF(on, LAST_WORDS);
+    bool is_member = HAS(on, LISTED) && !HAS(on, UNSTARTED);
+    if (error != NULL && error->sign == SIGN_REMOVED && is_member)
+        ADD_FACT(on, NOT_REMOVED, .text = error->text);
 }
 
 /* ---- Entry points ---- */
@@ -194,6 +205,7 @@ void gather_host(const struct gathering *on)
         const struct fact *refusal = FACT_OF(each, TLS_EXPIRED);
         if (refusal != NULL && refusal->sign == SIGN_SERVER_EXPIRED)
             ADD_FACT(each, SERVES_EXPIRED, .sign = refusal->sign);
+        gather_false_removal(each);
         if (each->local == NULL) continue;
 
         if (each->report != NULL) ADD_FACT(each, REPORTS);

@@ -20,10 +20,12 @@ void gather_identity(const struct gathering *on)
     const struct model *model = on->model;
     const struct model_member *member = on->member;
 
-    ADD_FACT(on, NAME, .text = member->is_foreign ? member->endpoint : TEXT("%s", LABEL(member)));
+    bool is_stranger = member->is_foreign && !member->listed;
+    ADD_FACT(on, NAME, .text = is_stranger ? member->endpoint : TEXT("%s", LABEL(member)));
     ADD_FACT(on, ENDPOINT, .text = member->endpoint);
     if (member->from_user) ADD_FACT(on, GIVEN);
-    if (member->is_foreign || member->metrics_endpoint[0] != 0 || (member->from_user && member->is_isolated))
+    bool is_given_but_cut_off = member->from_user && member->is_isolated;
+    if (member->is_foreign || member->metrics_endpoint[0] != 0 || is_given_but_cut_off)
         ADD_FACT(on, MISLEADS);
     if (member->is_foreign) return;
 
@@ -40,8 +42,8 @@ void gather_identity(const struct gathering *on)
     if (member->listed && member->intruder != 0 && model->now - member->intruded_at <= MINUTE)
         ADD_FACT(on, INTRUDED, .text = TEXT("%" PRIx64, member->intruder));
     /* Require a leader, too: while nothing is written, even a learner that is cut off does not lag. */
-    if (member->is_learner && member->lag < LEARNER_READY_LAG && member->leader != 0 &&
-        !comma_list_has(model->intent.standby, member->name))
+    bool has_caught_up = member->lag < LEARNER_READY_LAG && member->leader != 0;
+    if (member->is_learner && has_caught_up && !comma_list_has(model->intent.standby, member->name))
         ADD_FACT(on, LEARNER_READY, .value = member->lag);
 }
 
@@ -59,28 +61,46 @@ static const struct gathering *displaced_by(const struct gathering *foreign)
     return NULL;
 }
 
+/* Whether clients of this cluster also write into the cluster of the foreign member. A loopback address that only the
+ * member list names may lead to an unrelated etcd on this machine. */
+static bool takes_our_writes(const struct model *model, const struct model_member *foreign)
+{
+    bool both_have_leaders = model->leader != 0 && foreign->status.good && foreign->leader != 0;
+    bool is_used_by_clients = foreign->from_user || !listening_is_loopback(foreign->endpoint);
+    return both_have_leaders && is_used_by_clients;
+}
+
+static void gather_foreign_member(const struct gathering *on)
+{
+    const struct model_member *member = on->member;
+    const struct gathering *displaced = member->listed ? on : displaced_by(on);
+    if (displaced != NULL)
+        ADD_FACT(displaced, USURPED, .text = member->endpoint);
+    else
+        ADD_FACT(on, FOREIGN,
+                 .text = TEXT("%" PRIx64 ", and the others are in %" PRIx64, member->cluster_id,
+                              on->model->cluster_id));
+    if (takes_our_writes(on->model, member)) ADD_FACT(displaced != NULL ? displaced : on, SPLIT);
+}
+
+/* Whether the member was removed, but has not learned of it and waits for a leader. */
+static bool is_outcast(const struct model *model, const struct model_member *member)
+{
+    bool is_leaderless = member->is_up ? member->leader == 0 : member->has_id && model_member_waits(member);
+    bool is_list_current = model->member_list.good && model->leader != 0;
+    return is_leaderless && !member->listed && is_list_current;
+}
+
 static void gather_foreign_members(const struct gathering *on)
 {
     const struct model *model = on->model;
     EACH_MEMBER (each, on) {
-        const struct model_member *member = each->member;
-        bool is_leaderless =
-            member->is_up ? member->leader == 0 : member->has_id && model_member_waits(member);
-        if (is_leaderless && !member->listed && model->member_list.good && model->leader != 0)
-            ADD_FACT(each, OUTCAST);
-        if (!member->is_foreign) continue;
-
-        const struct gathering *displaced = member->listed ? each : displaced_by(each);
-        if (displaced != NULL)
-            ADD_FACT(displaced, USURPED, .text = member->endpoint);
-        else
-            ADD_FACT(each, FOREIGN,
-                     .text = TEXT("%" PRIx64 ", and the others are in %" PRIx64, member->cluster_id,
-                                  model->cluster_id));
+        if (is_outcast(model, each->member)) ADD_FACT(each, OUTCAST);
+        if (each->member->is_foreign) gather_foreign_member(each);
     }
 
-    if (model_is_successor(model) && model->has_cluster_id &&
-        model->wall - model->renewed <= SUCCESSOR_REPORT_TIME)
+    bool is_new_cluster = model->has_cluster_id && model->wall - model->renewed <= SUCCESSOR_REPORT_TIME;
+    if (model_is_successor(model) && is_new_cluster)
         ADD_FACT(on, SUCCESSOR, .text = units_clock(model->renewed).text);
 
     EACH_OF (alias, model->aliases, model->alias_count) {
@@ -89,44 +109,68 @@ static void gather_foreign_members(const struct gathering *on)
         if (alias->is_twin && member != NULL)
             ADD_FACT(on, TWINS, .text = TEXT("%s and %s", member->endpoint, alias->endpoint));
     }
+}
 
-    for (size_t i = 1; i < model->member_count; i++) {
+static void gather_same_names(const struct gathering *on)
+{
+    for (size_t i = 1; i < on->model->member_count; i++) {
         /* rows are sorted by name, so duplicates are adjacent */
-        const struct model_member *a = model->members[i - 1], *b = model->members[i];
+        const struct model_member *a = on->model->members[i - 1], *b = on->model->members[i];
+        bool has_same_name = a->name[0] != 0 && strcmp(a->name, b->name) == 0;
+        if (!a->listed || !b->listed || !has_same_name) continue;
+
         const struct gathering *at = &on->all[a->is_up ? i : i - 1];
-        if (!a->listed || !b->listed || a->name[0] == 0 || strcmp(a->name, b->name) != 0) continue;
+        bool has_same_url = a->client_url[0] != 0 && strcmp(a->client_url, b->client_url) == 0;
+        bool both_answer = a->is_up && b->is_up;
         ADD_FACT(at, SAME_NAME, .text = TEXT("%s and %s", a->peer_url, b->peer_url));
-        if (a->client_url[0] != 0 && strcmp(a->client_url, b->client_url) == 0 && !(a->is_up && b->is_up))
-            ADD_FACT(at, SAME_URL, .text = a->client_url);
+        if (has_same_url && !both_answer) ADD_FACT(at, SAME_URL, .text = a->client_url);
     }
 }
 
-/* Detects a split brain. A second quorum is proved by a read that began after the leader was known and succeeded
- * without that leader. A merely deposed leader cannot answer such a read. */
+/* Whether the member has a quorum without `leader`. The proof is a read that began after that leader was known, and
+ * succeeded while the two had no link. A merely deposed leader cannot answer such a read. */
+static bool has_own_quorum(const struct model *model, const struct model_member *member,
+                           const struct model_member *leader)
+{
+    int64_t leader_known = model->now - (model->wall - model->leader_since);
+    bool is_linked = link_carries(link_of(model, member, leader).state) ||
+                     link_carries(link_of(model, leader, member).state);
+    return !is_linked && experience_has_read_since(&member->experience, leader_known);
+}
+
+static const char *names_of(const struct gathering *on, uint64_t members)
+{
+    const char *names = NULL;
+    EACH_BIT (index, members) names = gather_join(on, names, ", ", LABEL(on->all[index].member));
+    return names;
+}
+
+/* Detects a split brain: two leaders in one cluster, each with a quorum. */
 static void gather_split(const struct gathering *on)
 {
     const struct model *model = on->model;
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    uint64_t sides[2] = {0, 0};
-    const char *names[2] = {NULL, NULL};
+    uint64_t with_leader = 0, apart = 0;
+    if (leader == NULL) return;
 
     EACH_MEMBER (each, on) {
         const struct model_member *member = each->member;
-        if (leader == NULL || !member->is_up || member->leader == 0) continue;
-        bool is_apart = member->leader != leader->id;
-        if (is_apart && (!experience_has_read_since(&member->experience,
-                                                    model->now - (model->wall - model->leader_since)) ||
-                         link_carries(link_of(model, member, leader).state) ||
-                         link_carries(link_of(model, leader, member).state)))
-            continue;
-        sides[is_apart] |= facts_bit(each->subject);
-        names[is_apart] = gather_join(on, names[is_apart], ", ", LABEL(member));
+        if (!member->is_up || member->leader == 0) continue;
+        if (member->leader == leader->id)
+            with_leader |= facts_bit(each->subject);
+        else if (has_own_quorum(model, member, leader))
+            apart |= facts_bit(each->subject);
     }
-    if (sides[0] == 0 || sides[1] == 0) return;
+    if (with_leader == 0 || apart == 0) return;
 
-    int counts[2] = {mask_count(sides[0]), mask_count(sides[1])}, fewer = counts[1] < counts[0];
-    ADD_FACT(counts[fewer] == 1 && counts[!fewer] > 1 ? &on->all[mask_first(sides[fewer])] : on, SPLIT,
-             .others = UINT64_MAX, .text = TEXT("one side is %s, and the other is %s", names[0], names[1]));
+    /* Name a member only if it stands alone against several. */
+    uint64_t smaller = mask_count(apart) < mask_count(with_leader) ? apart : with_leader;
+    bool is_one_against_many = mask_count(smaller) == 1 && mask_count(with_leader | apart) > 2;
+    const struct gathering *blamed = is_one_against_many ? &on->all[mask_first(smaller)] : on;
+    ADD_FACT(blamed, SPLIT);
+    ADD_FACT(blamed, TWO_LEADERS, .others = UINT64_MAX,
+             .text =
+                 TEXT("one side is %s, and the other is %s", names_of(on, with_leader), names_of(on, apart)));
 }
 
 /* Returns a text such as "1 of 3 done", for a change that is made on one member after another. */
@@ -233,8 +277,10 @@ static void gather_versions(const struct gathering *on)
         gather_releases(on);
 
     /* cetcd keeps the cluster version after taking over from etcd, so that a return to etcd stays possible. */
-    bool is_on_purpose = has_cetcd && (cluster == 3004 || cluster == 3005) && !HAS(on, DOWNGRADE);
-    if (is_whole && cluster != 0 && cluster < minor_of(oldest) && !is_on_purpose)
+    bool is_taken_over = has_cetcd && (cluster == 3004 || cluster == 3005);
+    bool is_on_purpose = is_taken_over && !HAS(on, DOWNGRADE);
+    bool is_held = cluster != 0 && cluster < minor_of(oldest);
+    if (is_whole && is_held && !is_on_purpose)
         ADD_FACT(on, VERSION_HELD, .text = TEXT("%d.%d", cluster / 1000, cluster % 1000));
 }
 
@@ -275,6 +321,7 @@ void gather_membership(const struct gathering *on)
     if (model->revision > 0) ADD_FACT(on, REVISION, .text = TEXT("%" PRId64, model->revision));
     if (model->endpoints_dropped > 0) ADD_FACT(on, TOO_MANY_MEMBERS);
     gather_foreign_members(on);
+    gather_same_names(on);
     gather_split(on);
     gather_versions(on);
     if (!gather_rotation(on, 0)) gather_rotation(on, 1);

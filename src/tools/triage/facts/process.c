@@ -12,8 +12,7 @@
 /* share of time stalled that counts as starvation if clients suffer and other members stall much less */
 #define STALLED_SUSPECT 0.08
 enum {
-    RESTARTS_RAPID =
-        120, /* several restarts within this time leave a member unreliable, whatever their reason */
+    RESTARTS_RAPID = 120,         /* two restarts of unknown reason within this time count as a loop */
     FAILURE_WARNING_SECONDS = 60, /* how long a repeated failure remains a warning */
     JUST_STARTED_SECONDS = 10,
     PLANNED_RESTART_SECONDS = 10,
@@ -49,10 +48,11 @@ static void gather_last_words(const struct gathering *on, const char *words)
 {
     const struct fact *dead = FACT_OF(on, DEAD);
     enum sign sign = sign_of_end(words);
-    bool is_closed = !HAS(on, HANGS) && !HAS(on, UNREACHABLE),
-         is_locked_out = HAS(on, HANGS) && sign == SIGN_LOCKED;
-    if (!is_closed && !is_locked_out && (dead == NULL || sign_of(AT_PEER, dead->text) != SIGN_PEER_REFUSES))
-        return;
+    bool is_closed = !HAS(on, HANGS) && !HAS(on, UNREACHABLE);
+    bool refuses_peers = dead != NULL && sign_of(AT_PEER, dead->text) == SIGN_PEER_REFUSES;
+    bool is_locked_out = HAS(on, HANGS) && sign == SIGN_LOCKED;
+    if (!is_closed && !refuses_peers && !is_locked_out) return;
+
     ADD_FACT(on, LAST_WORDS, .value = on->report_age, .age = on->report_age, .text = words, .sign = sign);
     /* keep a hint from the local host, which is more specific */
     if ((sign_entry(sign)->effects & NO_START) == 0 && !HAS(on, START_HINT))
@@ -86,9 +86,11 @@ static void gather_absence(const struct gathering *on)
     const Cetcdpb__Report *last = on->member->last_report;
     int64_t since = on->member->down_since;
     double away = (double)(since != 0 ? model->wall - since : model->now - model->watched_since) / 1e9;
-    if (2 * model->voters_up <= model->voters || HAS(on, LAST_WORDS) || HAS(on, RESTART_LOOP)) return;
     const struct fact *end = FACT_OF(on, HOST_END);
-    if (HAS(on, HOST_GONE) && (end == NULL || end->sign != SIGN_STOPPED) && !HAS(on, STOPPING)) return;
+    bool was_told_to_stop = HAS(on, STOPPING) || (end != NULL && end->sign == SIGN_STOPPED);
+    bool has_died_here = HAS(on, HOST_GONE) && !was_told_to_stop;
+    bool has_failed = has_died_here || HAS(on, LAST_WORDS) || HAS(on, RESTART_LOOP);
+    if (has_failed || 2 * model->voters_up <= model->voters) return;
 
     if (last != NULL) {
         bool is_back =
@@ -164,73 +166,107 @@ static struct restarts restarts_of(const struct gathering *on)
     return logged.all > 0 && logged.all >= seen.all ? logged : seen;
 }
 
-static void gather_restarts(const struct gathering *on)
+/* Returns why the run ended; SIGN_NONE if `run` is NULL, or has an end that a later release has added. */
+static enum sign sign_of_run(const Cetcdpb__Run *run)
 {
     static const enum sign ends[] = {[CETCDPB__RUN__END__KILLED] = SIGN_SILENT_END,
                                      [CETCDPB__RUN__END__STOPPED] = SIGN_STOPPED,
                                      [CETCDPB__RUN__END__FAILED] = SIGN_FAILED,
                                      [CETCDPB__RUN__END__OUT_OF_MEMORY] = SIGN_NO_MEMORY};
+    if (run == NULL || (size_t)run->end >= ARRAY_COUNT(ends)) return SIGN_NONE;
+    return run->end == CETCDPB__RUN__END__FAILED ? sign_of_end(run->error) : ends[run->end];
+}
 
+/* Whether the member has crashed again and again. Clean stops never count, since planned work causes any number of
+ * them. Without a record of how the runs ended, two rapid restarts that we have watched count as crashes. */
+static bool has_crashed_often(const struct gathering *on, const struct restarts *restarts)
+{
+    if (restarts->last != NULL) return restarts->crashes >= CRASHES_MANY;
+    return restarts->rapid >= 2 && on->member->start_count >= 2;
+}
+
+/* Whether the member has crashed repeatedly, the last time a moment ago and with an error. */
+static bool has_just_failed_again(const struct restarts *restarts)
+{
+    bool has_error = restarts->last != NULL && restarts->last->end >= CETCDPB__RUN__END__FAILED;
+    return has_error && restarts->crashes >= 2 && restarts->uptime < FAILURE_WARNING_SECONDS;
+}
+
+static void gather_restarts(const struct gathering *on)
+{
     const struct model_member *member = on->member;
     const struct restarts restarts = restarts_of(on);
-    const Cetcdpb__Run *run = restarts.last;
+    const enum sign end = sign_of_run(restarts.last);
     double count = (double)restarts.all, uptime = restarts.uptime;
-    /* Without a record of how the runs ended, a crash cannot be told from a stop. Two rapid restarts then
-     * count as a loop, since no planned work restarts a member twice while we watch. */
-    bool are_many = run == NULL ? restarts.rapid >= 2 && member->start_count >= 2
-                                : restarts.crashes >= CRASHES_MANY || restarts.rapid >= STOPS_MANY;
-    bool has_reason = run != NULL && restarts.crashes > 0 && run->end >= CETCDPB__RUN__END__FAILED;
+    bool are_ends_known = restarts.last != NULL;
 
     /* The original etcd does not report earlier runs, so wait to see a second restart. */
-    if (model_member_is_original(member) && run == NULL && restarts.rapid == 1 && uptime < 10)
+    bool has_just_restarted = restarts.rapid == 1 && uptime < JUST_STARTED_SECONDS;
+    if (model_member_is_original(member) && !are_ends_known && has_just_restarted)
         ADD_FACT(on, AWAIT_RESTART, .value = PATIENCE_MOST);
 
-    /* A restart loop is over once a run has lasted much longer than those before. */
+    /* A series of restarts is over once a run has lasted much longer than those before. */
     double loop_lasts = 30 + 3 * (restarts.span - uptime) / fmax(1, count) - uptime,
            stops_last = 30 + (restarts.span - uptime) / fmax(1, count - 1) - uptime;
-    if (are_many && !(loop_lasts <= 0))
-        ADD_FACT(on, RESTART_LOOP, .value = count, .text = gather_age(on, restarts.span),
+    bool is_loop_over = loop_lasts <= 0, are_stops_over = stops_last <= 0;
+    bool is_loop = has_crashed_often(on, &restarts);
+    bool is_often_stopped =
+        restarts.all - restarts.crashes >= STOPS_MANY && !has_just_failed_again(&restarts);
+
+    if (is_loop && !is_loop_over)
+        ADD_FACT(on, RESTART_LOOP, .value = count, .text = gather_age(on, restarts.span), .sign = end,
                  .age = restarts.span, .lasts = member->is_up ? loop_lasts : 0);
-    else if (restarts.all >= STOPS_MANY && !(stops_last <= 0))
+    else if (is_often_stopped && !are_stops_over)
+        /* Only stops that are known to be clean are a mere note. */
         ADD_FACT(on, OFTEN_STOPPED, .value = count, .text = gather_age(on, restarts.span),
-                 .age = restarts.span, .lasts = member->is_up ? stops_last : 0);
-    else if (are_many || (member->is_up && restarts.crashes > 0))
-        ADD_FACT(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span),
-                 .degree = has_reason && restarts.crashes >= 2 && uptime < FAILURE_WARNING_SECONDS,
-                 .lasts = FAILURE_WARNING_SECONDS - uptime);
+                 .degree = !are_ends_known, .age = restarts.span, .lasts = member->is_up ? stops_last : 0);
+    else if (is_loop || (member->is_up && restarts.crashes > 0))
+        ADD_FACT(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span), .sign = end,
+                 .degree = has_just_failed_again(&restarts), .lasts = FAILURE_WARNING_SECONDS - uptime);
     else
         return;
 
     if (!isnan(uptime)) ADD_FACT(on, JUST_STARTED, .value = uptime);
-    if (run != NULL && (size_t)run->end < ARRAY_COUNT(ends))
-        ADD_FACT(on, LAST_END, .text = run->error,
-                 .sign = run->end == CETCDPB__RUN__END__FAILED ? sign_of_end(run->error) : ends[run->end]);
+    if (end != SIGN_NONE) ADD_FACT(on, LAST_END, .text = restarts.last->error, .sign = end);
 }
 
 /* ---- Shortages of descriptors, memory and CPU ---- */
 
-static void gather_descriptors(const struct gathering *on)
+/* A member's open files and client connections, each with its limit. All zeros if unknown. */
+struct descriptors {
+    double used, limit, clients, allowed;
+};
+
+static struct descriptors descriptors_of(const struct gathering *on)
 {
     const Cetcdpb__Report *report = on->report;
-    const struct fact *counted = FACT_OF(on, HOST_OPEN_FILES), *most = FACT_OF(on, HOST_FILE_LIMIT);
-    if (report == NULL && on->now == NULL && (counted == NULL || most == NULL)) return;
-    double used = report != NULL    ? (double)report->descriptors_used
-                  : on->now != NULL ? on->now->open_files
-                                    : counted->value;
-    double limit = report != NULL    ? (double)report->descriptors_limit
-                   : on->now != NULL ? on->now->open_files_limit
-                                     : most->value;
-    double clients = report != NULL ? (double)report->connections : used;
-    double allowed = report != NULL ? (double)report->connection_limit : limit - ETCD_RESERVED_DESCRIPTORS;
-    bool is_full = limit > 0 && used >= NEARLY_ALL * limit;
-    if (!is_full && !(allowed > 0 && clients >= NEARLY_ALL * allowed)) return;
+    if (report != NULL)
+        return (struct descriptors){(double)report->descriptors_used, (double)report->descriptors_limit,
+                                    (double)report->connections, (double)report->connection_limit};
 
-    const struct suspect holder = suspect_find(on->model->clients.now, MEASURE_OPEN_CONNECTIONS,
-                                               SUSPECT_SHARE * (is_full ? used : clients), on->arena);
-    ADD_FACT(on, DESCRIPTORS_LOW, .value = used,
+    const struct fact *counted = FACT_OF(on, HOST_OPEN_FILES), *most = FACT_OF(on, HOST_FILE_LIMIT);
+    bool is_counted_here = counted != NULL && most != NULL;
+    if (on->now == NULL && !is_counted_here) return (struct descriptors){0};
+    double used = on->now != NULL ? on->now->open_files : counted->value;
+    double limit = on->now != NULL ? on->now->open_files_limit : most->value;
+    return (struct descriptors){used, limit, used, limit - ETCD_RESERVED_DESCRIPTORS};
+}
+
+static void gather_descriptors(const struct gathering *on)
+{
+    const struct descriptors open = descriptors_of(on);
+    bool is_full = open.limit > 0 && open.used >= NEARLY_ALL * open.limit;
+    bool takes_no_clients = open.allowed > 0 && open.clients >= NEARLY_ALL * open.allowed;
+    if (!is_full && !takes_no_clients) return;
+
+    const struct suspect holder =
+        suspect_find(on->model->clients.now, MEASURE_OPEN_CONNECTIONS,
+                     SUSPECT_SHARE * (is_full ? open.used : open.clients), on->arena);
+    ADD_FACT(on, DESCRIPTORS_LOW, .value = open.used,
              .client = gather_blamed(on, holder, MEASURE_OPEN_CONNECTIONS),
-             .text = is_full ? TEXT("and its limit is %.0f", limit)
-                             : TEXT("and its limit of %.0f lets clients have %.0f", limit, allowed));
+             .text = is_full
+                         ? TEXT("and its limit is %.0f", open.limit)
+                         : TEXT("and its limit of %.0f lets clients have %.0f", open.limit, open.allowed));
 }
 
 static bool is_starved(const struct gathering *on)
@@ -238,23 +274,35 @@ static bool is_starved(const struct gathering *on)
     const struct model_member *member = on->member;
     const struct tally stalls = gather_stalls(on, STALLS_WINDOW, 0);
     double others = 0, longest = gather_stalls(on, FREEZES_WINDOW, 0).longest;
-    if (HAS(on, THROTTLED) && !member->disk_hangs && (stalls.count >= 2 || HAS(on, SLOW))) return true;
+    bool is_delayed = stalls.count >= 2 || HAS(on, SLOW);
+    if (HAS(on, THROTTLED) && is_delayed && !member->disk_hangs) return true;
 
     /* Stalls cannot explain a sync or a read that takes much longer than the longest stall. */
-    if (model_log_wait(member) > 2 * longest || member->fsync_typical > longest ||
-        member->experience.read_typical > 4 * longest)
-        return false;
-    if (gather_stalls(on, FREEZES_WINDOW, 1).count >= 2 &&
-        gather_stalls(on, FREEZES_WINDOW / 2.0, 1).count > 0)
-        return true;
+    bool is_disk_slower = model_log_wait(member) > 2 * longest || member->fsync_typical > longest;
+    if (is_disk_slower || member->experience.read_typical > 4 * longest) return false;
+    bool keeps_freezing = gather_stalls(on, FREEZES_WINDOW, 1).count >= 2 &&
+                          gather_stalls(on, FREEZES_WINDOW / 2.0, 1).count > 0;
+    if (keeps_freezing) return true;
 
     /* A single stall is not starvation: it is over once the member answers. */
     if (stalls.count < 2 || stalls.seconds - stalls.longest < stalls.longest / 2) return false;
     EACH_MEMBER (each, on)
         if (each != on) others = fmax(others, gather_stalls(each, STALLS_WINDOW, 0).share);
-    return stalls.share >= STALLED_SHARE ||
-           (stalls.share >= STALLED_SUSPECT && stalls.share >= 3 * others &&
-            !(member->fsync > 2 * stalls.longest) && gather_has_symptoms(on));
+    if (stalls.share >= STALLED_SHARE) return true;
+
+    bool stands_out = stalls.share >= STALLED_SUSPECT && stalls.share >= 3 * others;
+    bool has_longer_syncs = member->fsync > 2 * stalls.longest;
+    return stands_out && !has_longer_syncs && gather_has_symptoms(on);
+}
+
+/* The original etcd shows stalls only indirectly: a slow Status with little CPU use, and late heartbeats. */
+static void gather_inferred_stalls(const struct gathering *on)
+{
+    const struct fact *status = FACT_OF(on, STATUS_SLOW);
+    if (status == NULL) return;
+    bool is_disk_slow = on->member->fsync_typical > status->value / 4;
+    if (HAS(on, CPU_LOW) && HAS(on, LATE_HEARTBEATS) && !is_disk_slow)
+        ADD_FACT(on, HELD_UP, .value = status->value, .text = units_percent(RATE(on, cpu)).text);
 }
 
 void gather_process(const struct gathering *on)
@@ -262,9 +310,9 @@ void gather_process(const struct gathering *on)
     const struct model_member *member = on->member;
     const Cetcdpb__Report *report = on->report;
     bool is_member = member->listed || on->model->member_list.answered == 0;
+    bool may_have_ended = !member->is_up && !HAS(on, WAITING);
 
-    if (!member->is_up && is_member && member->last_report != NULL && !HAS(on, WAITING))
-        gather_end(on, member->last_report);
+    if (is_member && may_have_ended && member->last_report != NULL) gather_end(on, member->last_report);
     if (report != NULL && report->is_stopping) ADD_FACT(on, NOT_SERVING);
     if (model_uptime(on->model, member) < JUST_STARTED_SECONDS) ADD_FACT(on, YOUNG);
     gather_restarts(on);
@@ -272,11 +320,7 @@ void gather_process(const struct gathering *on)
     gather_descriptors(on);
 
     if (report == NULL) {
-        /* The original etcd shows stalls only indirectly: a slow Status with little CPU use, and late heartbeats. */
-        const struct fact *status = FACT_OF(on, STATUS_SLOW);
-        if (status != NULL && HAS(on, CPU_LOW) && HAS(on, LATE_HEARTBEATS) &&
-            !(member->fsync_typical > status->value / 4))
-            ADD_FACT(on, HELD_UP, .value = status->value, .text = units_percent(RATE(on, cpu)).text);
+        gather_inferred_stalls(on);
         return;
     }
 
