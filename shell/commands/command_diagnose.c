@@ -290,14 +290,16 @@ const struct command command_diagnose = {
                 "# What happened last night\n"
                 "diagnose --since 12h\n"
                 "diagnose etcd.log",
-    .description = "Says whether clients can write and read, the likeliest cause of trouble, two facts that "
-                   "show it, and the next step. It watches for a second or two, or for up to ten while the "
-                   "facts do not decide, and changes nothing. A fault of the last minutes counts for as long "
-                   "as it keeps recurring. Ends with 0 when the cluster is healthy now, "
-                   "else with 1. --since adds a timeline, from the members' flight recorders and the logs on "
-                   "this host. With files, it tells their timeline and asks no cluster: logs, bundles, data "
-                   "directories, folders of them, or - for standard input. Then it ends with 0 if they show "
-                   "that all was well. -w json has all findings and episodes, for scripts.",
+    .description =
+        "Shows whether clients can write and read, each member's vital signs, the likeliest cause "
+        "of trouble, and the next step. It takes a second or two, or up to ten while the facts do "
+        "not decide. It times a few harmless log entries, and changes no data. A fault of the last "
+        "minutes counts for as long as it keeps recurring. Ends with 0 for HEALTHY, which needs "
+        "every vital sign measured and good, and else with 1, also for UNKNOWN. --since adds a "
+        "timeline, from the members' flight recorders and the logs on "
+        "this host. With files, it tells their timeline and asks no cluster: logs, bundles, data "
+        "directories, folders of them, or - for standard input. Then it ends with 0 if they show "
+        "that all was well. -w json has all findings and episodes, for scripts.",
     .flags = diagnose_flags,
     .operand = OPERAND_SOURCE_WORD,
     .check = check_diagnose,

@@ -30,7 +30,7 @@ def diagnose_on_host(sandbox, member):
 
 def warning(report, code):
     found = [each for each in report["findings"] if each["code"] == code and each["severity"] == "warning"]
-    assert found and report["health"] == "DEGRADED" and "ends in about" in found[0]["check"]
+    assert found and report["health"] == "DEGRADED" and "stays away for another" in found[0]["check"]
     return found[0]
 
 
@@ -83,4 +83,4 @@ def test_the_recorder_shows_a_cause_that_comes_and_goes(sandbox):
         member.ctl("alarm", "disarm")
         time.sleep(PAUSE)
     finding = wait_for("the finding", lambda: next((each for each in look([member])["findings"] if each["intermittent"]), None), limit=10)
-    assert finding["text"].startswith("now and then") and "ends in about" in finding["check"]
+    assert finding["text"].startswith("now and then") and "stays away for another" in finding["check"]

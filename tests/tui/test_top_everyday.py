@@ -135,7 +135,7 @@ def test_a_typed_prefix_is_watched_and_can_be_changed(top, server):
 
 def test_a_snapshot_is_saved_but_replaces_no_file(etcdtop, sandbox):
     top = etcdtop("--read-only")
-    top.wait("HEALTHY")
+    top.wait("no fault seen; read-only")
     top.send(":database\r", "f", str(sandbox.path("a b.db")), ENTER).wait("saved a snapshot of m1")
     assert sandbox.path("a b.db").stat().st_size > 0
     top.send("f", str(sandbox.path("a b.db")), ENTER).wait("already exists")

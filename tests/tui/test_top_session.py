@@ -80,7 +80,7 @@ def test_read_only_holds_in_every_wrapping(etcdtop, server, sandbox):
     sandbox.path("blocks").write_text("\nput k v\n\n\n")
     revision = server.client.revision()
     top = etcdtop("--read-only", width=120)
-    top.wait("HEALTHY")
+    top.wait("no fault seen; read-only")
     for line in ("get a; put k v", "x=$(put k v)", "c=put; $c k v", "\\i ~/script", "etcdctl PUT k v", "\\e k", "txn < ~/blocks", "lock k",
                  "get a && txn if mod(k) = 0 then put k v end", "get a | touch ~/ran", "watch k -- true &", "put k v --dry-run=false"):
         top.send("1").wait(absent="disabled")

@@ -232,7 +232,7 @@ def test_users_and_roles_are_shown_and_deleted(etcdtop, member):
 def test_read_only_turns_off_every_key_that_changes_something(etcdtop, server):
     lease = server.client.grant(1000).ID
     top = etcdtop("--read-only")
-    top.wait("HEALTHY")
+    top.wait("no fault seen; read-only")
     for view, keys in ("9", "xR"), ("6", "aLxD"), ("6]", "Dcx"), ("8", "xE"):
         for key in keys:
             top.send(view).wait(TITLES[view], absent="is disabled by")

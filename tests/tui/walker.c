@@ -782,7 +782,7 @@ static void walk_view(void)
 static bool has_verdict(const void *context)
 {
     (void)context;
-    return app->model->verdict.health != MODEL_UNKNOWN;
+    return app->model->verdict.health != MODEL_UNKNOWN || app->model->verdict.lacks_only_vitals;
 }
 
 static bool command_has_ended(const void *context)

@@ -805,7 +805,7 @@ static void a_bulk_load_is_a_note_that_ends_with_it(void **state)
             if (second < 15) told[i].size = told[i].in_use = 3 * second;
         }
         refresh(model);
-        assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+        assert_int_equal(model->verdict.health, second == 1 ? MODEL_UNKNOWN : MODEL_HEALTHY);
         assert_int_equal(model->finding_count, second > 3 && second <= 15); /* one pause is no end */
     }
     model_free(model);
@@ -815,6 +815,8 @@ static void a_flood_is_no_note_once_room_is_short(void **state)
 {
     (void)state;
     struct model *model = new_cluster();
+    for (size_t i = 0; i < MEMBERS; i++) told[i].size = told[i].in_use = 20;
+    refresh(model);
     for (int used = 20; used < 80; used += 2) {
         for (size_t i = 0; i < MEMBERS; i++) {
             told[i].growth = 1e-12;

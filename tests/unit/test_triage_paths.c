@@ -154,7 +154,9 @@ static void only_a_program_that_is_outside_excuses_a_member(void **state)
         if (way == ON_HOST) model_apply_local(model, 0, "member\t1\n");
         tell_mesh(model, &mesh);
         assert_int_equal(strcmp(model->findings[0].code, "client-path.outside") == 0, way == OUTSIDE);
-        assert_int_equal(model->verdict.health, way == OUTSIDE ? MODEL_HEALTHY : MODEL_DEGRADED);
+        /* These reports lack the members' vital signs. */
+        assert_int_equal(model->verdict.health, way == OUTSIDE ? MODEL_UNKNOWN : MODEL_DEGRADED);
+        assert_int_equal(model_sees_no_fault(&model->verdict), way == OUTSIDE);
         if (way == GIVEN) assert_int_equal(model->verdict.spare, 0);
         model_free(model);
     }

@@ -943,7 +943,8 @@ static void a_clean_stop_is_a_note_until_the_member_stays_down(void **state)
     mesh.reports[2].is_stopping = true;
     told[2].failure = MODEL_REFUSED;
     assert_string_equal(hear_mesh(model, &mesh)->code, "member-down.stopped");
-    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    assert_int_equal(model->verdict.health, MODEL_UNKNOWN);
+    assert_string_equal(model->verdict.why, "no fault seen; a member restarts");
     assert_int_equal(model->verdict.spare, 0);
     for (int i = 0; i < 5; i++) tell_mesh(model, &mesh);
     assert_int_equal(model->verdict.health, MODEL_DEGRADED);

@@ -90,7 +90,7 @@ static bool has_event(const struct model *model, const char *text)
     return false;
 }
 
-/* A cluster of three members, found through one endpoint. */
+/* A cluster of three members, found through one endpoint. Their disks are not measured. */
 static struct model *healthy_cluster(void)
 {
     static const char *const endpoints[] = {"h1:2379"};
@@ -108,14 +108,14 @@ static void the_members_of_a_cluster_are_found_from_one_endpoint(void **state)
 {
     (void)state;
     struct model *model = healthy_cluster();
-    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    assert_true(model_sees_no_fault(&model->verdict));
     assert_int_equal(model->voters_up, 3);
     assert_string_equal(model->members[0]->name, "m1");
     assert_string_equal(model->members[0]->endpoint, "h1:2379"); /* as the user has written it */
     assert_string_equal(model->members[2]->endpoint, "http://h3:2379");
     assert_int_equal(model->leader, 2);
     assert_false(model->leader_since_is_known);
-    assert_int_equal(report_status(model), 0);
+    assert_int_equal(report_status(model), 1);
     model_free(model);
 }
 
@@ -170,7 +170,7 @@ static void a_member_that_goes_away_is_down_and_comes_back(void **state)
 
     for (size_t i = 0; i < 3; i++) answer_status(model, i, i + 1, 2, 7);
     refresh(model);
-    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    assert_true(model_sees_no_fault(&model->verdict));
     assert_true(has_event(model, "m3 answers again"));
     assert_int_equal(model->finding_count, 0);
     model_free(model);
@@ -207,7 +207,7 @@ static void leader_changes_become_events(void **state)
     refresh(model);
     assert_true(has_event(model, "leader m1 (term 8)"));
     assert_true(model->leader_since_is_known);
-    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    assert_true(model_sees_no_fault(&model->verdict));
     model_free(model);
 }
 
@@ -282,7 +282,7 @@ static void alarms_and_quota_are_found(void **state)
     told_error = NULL;
     answer_all(model);
     assert_true(has_event(model, "m2 NOSPACE alarm cleared"));
-    assert_int_equal(model->verdict.health, MODEL_HEALTHY);
+    assert_true(model_sees_no_fault(&model->verdict));
     model_free(model);
 }
 
@@ -305,6 +305,7 @@ static void scrape_member(struct model *model, size_t row, double puts, double f
     scrape_read(&scrape, BYTES_EMPTY, now);
     scrape.puts = puts;
     histogram_add(&scrape.fsync, 0.001, fast);
+    histogram_add(&scrape.fsync, 0.016, fast);
     histogram_add(&scrape.fsync, 0.032, fast + slow);
     histogram_add(&scrape.fsync, INFINITY, fast + slow);
     model_apply_metrics(model, model->members[row]->serial, &scrape);
@@ -356,13 +357,13 @@ static void the_report_has_the_verdict_and_the_members(void **state)
     struct model *model = healthy_cluster();
     struct buf text = {0};
     report_text(model, NULL, &text);
-    assert_non_null(strstr(buf_string(&text), "HEALTHY"));
+    assert_non_null(strstr(buf_string(&text), "no fault seen"));
     assert_non_null(strstr(buf_string(&text), "m2"));
     buf_deinit(&text);
 
     struct buf json = {0};
     report_json(model, &json);
-    assert_non_null(strstr(buf_string(&json), "\"health\": \"HEALTHY\""));
+    assert_non_null(strstr(buf_string(&json), "\"no_fault_seen\": true"));
     buf_deinit(&json);
     model_free(model);
 }

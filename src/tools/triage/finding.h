@@ -4,7 +4,6 @@
 #define TOOLS_TRIAGE_FINDING_H
 
 #include "base/buf.h"
-#include "tools/triage/collect/vitals.h"
 #include "tools/triage/error_signatures.h"
 
 #include <stddef.h>
@@ -34,7 +33,6 @@ struct model_verdict {
     /* why the health is MODEL_UNKNOWN, in a few words; otherwise "". It lives as long as the facts. */
     const char *why;
     bool lacks_only_vitals; /* the health is MODEL_UNKNOWN only because a vital sign is missing */
-    enum vital_gap gap;     /* the foremost reason for which a voter's vital sign is missing, at any health */
 };
 
 /* Whether the cluster is healthy as far as it could be measured. */

@@ -25,8 +25,9 @@ struct facts *gather_facts(const struct model *model, struct arena *arena)
                                             gather_process,    gather_log,          gather_disk,
                                             gather_member_load};
     static gather_fn *const of_cluster[] = {
-        gather_membership, gather_access,          gather_links,       gather_slow_periods, gather_data,
-        gather_settings,   gather_shared_slowness, gather_client_load, gather_rules,        gather_host};
+        gather_membership, gather_access,   gather_links,           gather_slow_periods,
+        gather_data,       gather_settings, gather_shared_slowness, gather_client_load,
+        gather_rules,      gather_host,     gather_vital_signs};
 
     static const Cetcdpb__Report nothing = CETCDPB__REPORT__INIT;
     struct gathering *all = arena_zalloc(arena, (model->member_count + 1) * sizeof(*all)),

@@ -43,12 +43,9 @@ static void gather_missing(const struct gathering *on)
 static void gather_single_signs(const struct gathering *on)
 {
     const struct vital *write = &on->member->vitals[VITAL_WRITE];
-    const struct vital *certificate = &on->member->vitals[VITAL_PEER_CERTIFICATE];
     if (write->state == VITAL_GOOD || !isnan(write->low)) ADD_FACT(on, WRITE_TIMED);
     if (on->member->vitals[VITAL_SYNC].state == VITAL_UNKNOWN) ADD_FACT(on, SYNC_UNREAD);
-    if (certificate->state == VITAL_UNKNOWN) ADD_FACT(on, PEER_CERT_UNREAD);
-    if (certificate->state == VITAL_BAD && certificate->low <= 0)
-        ADD_FACT(on, PEER_CERT_ENDED, .value = -certificate->low);
+    if (on->member->vitals[VITAL_PEER_CERTIFICATE].state == VITAL_UNKNOWN) ADD_FACT(on, PEER_CERT_UNREAD);
 }
 
 void gather_vital_signs(const struct gathering *on)

@@ -301,7 +301,6 @@ void verdict_limit(const struct facts *facts, struct model_verdict *verdict)
 void verdict_require_vitals(const struct facts *facts, struct model_verdict *verdict)
 {
     const struct fact *missing = facts_own(facts, FACTS_CLUSTER, F_VITALS_MISSING);
-    if (missing != NULL) verdict->gap = (enum vital_gap)missing->value;
     if (verdict->health != MODEL_HEALTHY) return;
 
     if (HOLDS(VITALS_BAD)) {

@@ -1,6 +1,8 @@
 #include "tools/triage/report/vitals_table.h"
 
 #include "base/arena_text.h"
+#include "tools/triage/collect/links.h"
+#include "tools/triage/facts/facts.h"
 #include "tools/triage/report/json_fields.h"
 #include "tools/triage/units.h"
 
@@ -86,6 +88,22 @@ static const char *value_text(const struct model_member *member, enum vital_kind
     }
 }
 
+/* The round trip of the links that work says nothing about those that do not, so these are counted instead. */
+static const char *links_text(const struct model *model, const struct model_member *member,
+                              struct arena *arena)
+{
+    int counts[LINK_CUT + 1] = {0};
+    EACH_ROW (other, model)
+        if (other != member && model_member_is_voter(model, other))
+            counts[link_of(model, member, other).state]++;
+
+    enum link_state worst = LINK_CUT;
+    while (worst > LINK_SLOW && counts[worst] == 0) worst--;
+    bool is_broken = member->vitals[VITAL_LINKS].state == VITAL_BAD && worst > LINK_SLOW;
+    return is_broken ? arena_printf(arena, "%d %s", counts[worst], link_state_name(worst))
+                     : value_text(member, VITAL_LINKS, arena);
+}
+
 static bool is_worse(const struct vital *a, const struct vital *b)
 {
     static const int ranks[] = {[VITAL_GOOD] = 0, [VITAL_UNKNOWN] = 1, [VITAL_BAD] = 2};
@@ -111,8 +129,9 @@ static struct vitals_cell cell_of(const struct model *model, const struct model_
                                   struct arena *arena)
 {
     if (column == COLUMN_CERTIFICATES) return certificates_cell(member, arena);
-    const char *text = column == VITAL_ANSWER ? model_member_state(model, member)
-                                              : value_text(member, (enum vital_kind)column, arena);
+    const char *text = column == VITAL_ANSWER  ? model_member_state(model, member)
+                       : column == VITAL_LINKS ? links_text(model, member, arena)
+                                               : value_text(member, (enum vital_kind)column, arena);
     return (struct vitals_cell){.text = text, .state = member->vitals[column].state};
 }
 
@@ -252,7 +271,8 @@ static uint64_t lacking(const struct model *model, const struct model_member *me
 
 void vitals_table_explain_gap(const struct model *model, struct buf *out)
 {
-    enum vital_gap gap = model->verdict.gap;
+    const struct fact *missing = facts_own(model->facts, FACTS_CLUSTER, F_VITALS_MISSING);
+    enum vital_gap gap = missing == NULL ? VITAL_NO_GAP : (enum vital_gap)missing->value;
     if (gap == VITAL_NO_GAP) return;
 
     struct buf names = {0};

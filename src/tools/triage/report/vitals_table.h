@@ -1,7 +1,7 @@
 /* vitals_table: the members' vital signs (collect/vitals.h) as one small table, for the text report and for etcdtop.
  *
  *         ROLE      WRITE  DISK SYNC   LAG  LINKS  SPACE  CERTIFICATES
- *     m1  leader    4.1ms      1-2ms     -  0.3ms    12%      211 days
+ *     m1  leader    4.1ms      1-2ms     0  0.3ms    12%      211 days
  *     m2  follower  4.3ms  128-256ms <   0  0.3ms    12%        peer ?
  *
  * `<` marks a bad sign, and `?` an unknown one. A value from a histogram is shown as its bounds. */
@@ -32,7 +32,7 @@ struct json_t *vitals_table_json(const struct model_member *member)
     __attribute__((returns_nonnull, warn_unused_result));
 
 /* Appends one sentence on which signs of the voters are unknown, and how to get them. If there are several reasons, it
- * gives the one to deal with first. Appends nothing if all signs are known. */
+ * gives the one to deal with first. Appends nothing if all signs are known. The model must have been refreshed. */
 void vitals_table_explain_gap(const struct model *model, struct buf *out);
 
 #endif
