@@ -144,20 +144,27 @@ static double keepalive_rate(const struct model_member *member)
     return scrape_rate(before->received, after->received, now->at - first->at);
 }
 
-/* Returns the keepalive bytes that the member has received in one KEEPALIVE_PERIOD, or NAN if no two scrapes are that
- * far apart. */
-static double keepalives_in_period(const struct model_member *member)
+/* The keepalive bytes that a member has received in one KEEPALIVE_PERIOD lie between these. NAN: unknown. */
+struct keepalives {
+    double least, most;
+};
+
+static struct keepalives keepalives_in_period(const struct model_member *member)
 {
-    if (!member->has_metrics) return NAN;
-    const struct scrape *first = model_scrape(member, member->scrape_count - 1);
-    for (size_t age = 0; age < member->scrape_count; age++) {
-        const struct scrape *later = model_scrape(member, age);
-        const struct scrape_peer *before = scrape_peer(first, 0), *after = scrape_peer(later, 0);
-        int64_t excess = later->at - first->at - KEEPALIVE_PERIOD;
-        bool fits = excess >= 0 && excess <= KEEPALIVE_EXCESS_MAX;
-        if (fits && before != NULL && after != NULL) return after->received - before->received;
-    }
-    return NAN;
+    struct keepalives bytes = {NAN, NAN};
+    size_t count = member->has_metrics ? member->scrape_count : 0;
+    for (size_t newer = 0; newer < count; newer++)
+        for (size_t older = newer + 1; older < count; older++) {
+            const struct scrape *end = model_scrape(member, newer), *begin = model_scrape(member, older);
+            const struct scrape_peer *after = scrape_peer(end, 0), *before = scrape_peer(begin, 0);
+            if (before == NULL || after == NULL) continue;
+
+            int64_t excess = end->at - begin->at - KEEPALIVE_PERIOD;
+            if (excess <= KEEPALIVE_EXCESS_MAX)
+                bytes.least = fmax(bytes.least, after->received - before->received);
+            if (excess >= 0) bytes.most = fmin(bytes.most, after->received - before->received);
+        }
+    return bytes;
 }
 
 /* In one period, each open stream carries one keepalive. So a member that gets as many as the leader, whose links are
@@ -165,8 +172,8 @@ static double keepalives_in_period(const struct model_member *member)
 static bool has_all_keepalives(const struct model *model, const struct model_member *member)
 {
     const struct model_member *leader = model_member_by_id(model, model->leader);
-    double all = leader != NULL ? keepalives_in_period(leader) : NAN;
-    return all > 0 && keepalives_in_period(member) >= all;
+    double all = leader != NULL ? keepalives_in_period(leader).most : NAN;
+    return all > 0 && (member == leader || keepalives_in_period(member).least >= all);
 }
 
 bool links_need_watching(const struct model *model, const struct model_member *member)

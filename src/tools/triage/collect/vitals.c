@@ -175,10 +175,11 @@ static bool syncs_nothing(const struct model_member *member)
     const char *setting = model_setting(member, "unsafe-no-fsync");
     if (setting != NULL) return strcmp(setting, "true") == 0;
 
-    /* The original etcd does not tell its flags, but has then stored entries without a single sync. */
+    /* The original etcd does not tell its flags. But it then syncs only as it creates its log, and never for our
+     * entries. */
     const struct scrape *scrape = model_scrape(member, 0);
-    bool has_stored = member->has_metrics && member->is_up && scrape->proposals_applied > 0;
-    return has_stored && scrape->fsync.size > 0 && histogram_observed(NULL, &scrape->fsync) == 0;
+    bool has_stored = member->has_metrics && member->is_up && scrape->own_entries >= PROBE_ENTRIES;
+    return has_stored && scrape->fsync.size > 0 && histogram_observed(NULL, &scrape->fsync) < SYNCS_MIN;
 }
 
 static struct vital sync_of(const struct model *model, struct model_member *member)

@@ -158,7 +158,7 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
     for (unsigned informed = 0;;) {
         int64_t next = clock_monotonic() + examination->interval;
         run_round(examination, hooks);
-        if (informed == 1) first = clock_monotonic();
+        if (informed == 1 && first == 0) first = clock_monotonic();
 
         int64_t own = collector_clock(examination->collector), lost = clock_monotonic() - own;
         /* Keep watching a restarting member until it is back, for up to a minute, because scripts take
@@ -176,10 +176,13 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
             has_told = true;
         }
 
+        /* A round that comes early is an extra one, since patience counts whole intervals. */
         int64_t best = links_best_look(model);
-        if (best > clock_monotonic() && best < next) next = best;
+        bool is_extra = informed > 0 && best > clock_monotonic() && best < next;
+        if (is_extra) next = best;
         /* Always pause a little, or counters that are read twice in a row would seem to stand still. */
         pause_until(examination, MAX(next, clock_monotonic() + examination->interval / 4));
+        if (is_extra) continue;
         if (informed > 0 || (model->members_up > 0 ? model->member_list.asked : has_heard_of_all(model)))
             informed++;
     }

@@ -1,6 +1,6 @@
 /* examine: diagnoses a cluster once, for commands without a screen. It polls the members in rounds, one interval
  * apart: at least two, since rates need them, and for up to about ten seconds while the diagnosis is in doubt. It
- * blocks the calling thread and uses its own loop. */
+ * waits until the vital signs are measured. It blocks the calling thread and uses its own loop. */
 #ifndef TOOLS_TRIAGE_JUDGE_EXAMINE_H
 #define TOOLS_TRIAGE_JUDGE_EXAMINE_H
 
