@@ -171,15 +171,17 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
         bool is_late = next - begun > time_limit(examination, informed, lost);
         if (!awaits_return && !awaits_repeat && can_finish(examination, informed, first, is_late)) return;
 
-        if (!has_told && next - begun > PROGRESS_NOTICE_DELAY - ROUND_TIME_MAX && hooks->tell != NULL) {
-            hooks->tell(hooks->context, model->awaited[0] != 0 ? model->awaited : "the members' answers");
-            has_told = true;
-        }
-
         /* A round that comes early is an extra one, since patience counts whole intervals. */
         int64_t best = links_best_look(model);
         bool is_extra = informed > 0 && best > clock_monotonic() && best < next;
         if (is_extra) next = best;
+
+        bool takes_long = !is_extra && next - begun > PROGRESS_NOTICE_DELAY - ROUND_TIME_MAX;
+        if (takes_long && !has_told && hooks->tell != NULL) {
+            hooks->tell(hooks->context, model->awaited[0] != 0 ? model->awaited : "the members' answers");
+            has_told = true;
+        }
+
         /* Always pause a little, or counters that are read twice in a row would seem to stand still. */
         pause_until(examination, MAX(next, clock_monotonic() + examination->interval / 4));
         if (is_extra) continue;
