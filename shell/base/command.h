@@ -84,6 +84,10 @@ enum word_kind {
     WORD_TTL,
     WORD_REVISION,
     WORD_PROGRAM, /* a program to run; the words after it are its arguments */
+    WORD_LEARNER,
+    WORD_VOTER,
+    WORD_HELD_ROLE, /* a role of the user that the first word names */
+    WORD_GRANT,     /* the key or range end of a permission of the role that the first word names */
 };
 
 enum { COMMAND_WORDS_MAX = 4 };

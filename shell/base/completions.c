@@ -10,17 +10,19 @@ void completions_init(struct completions *completions, struct arena *arena, stru
     *completions = (struct completions){.arena = arena, .typed = typed, .from = typed};
 }
 
-void completions_add(struct completions *completions, struct bytes word)
+struct completion_extras *completions_add(struct completions *completions, struct bytes word)
 {
-    if (!bytes_starts_with(word, completions->typed)) return;
+    if (!bytes_starts_with(word, completions->typed)) return NULL;
     if (completions->count == COMPLETIONS_MAX) {
         completions->is_cut = true;
-        return;
+        completions->common.size = bytes_common_prefix(completions->common, word);
+        return NULL;
     }
     struct bytes copy = bytes_of(arena_string(completions->arena, word), word.size);
     completions->words[completions->count++] = copy;
     completions->common =
         completions->count == 1 ? copy : bytes_of(copy.data, bytes_common_prefix(completions->common, copy));
+    return &completions->extras[completions->count - 1];
 }
 
 /* ---- the next word of a command ---- */
@@ -39,14 +41,13 @@ static const struct flag *flag_awaiting_value(const struct flag_set *flags, cons
 }
 
 static enum word_kind kind_of_next_word(const struct command *command, struct flag_set *flags,
-                                        const struct words *rest)
+                                        const struct words *rest, struct words *operands)
 {
-    struct words positional;
     struct buf reason = {0};
-    enum flag_outcome outcome = flag_set_parse(flags, rest, &positional, &reason);
+    enum flag_outcome outcome = flag_set_parse(flags, rest, operands, &reason);
     buf_deinit(&reason);
-    return outcome == FLAG_PARSED && positional.count < COMMAND_WORDS_MAX ? command->takes[positional.count]
-                                                                          : WORD_TEXT;
+    return outcome == FLAG_PARSED && operands->count < COMMAND_WORDS_MAX ? command->takes[operands->count]
+                                                                         : WORD_TEXT;
 }
 
 struct next_word completions_next_word(const struct words *before, struct bytes typed, struct arena *arena)
@@ -67,8 +68,16 @@ struct next_word completions_next_word(const struct words *before, struct bytes 
     else if (command_of(&path)->children != NULL)
         next.child_of = command_of(&path);
     else
-        next.kind = kind_of_next_word(command_of(&path), flags, &rest);
+        next.kind = kind_of_next_word(command_of(&path), flags, &rest, &next.operands);
+    if (next.kind != WORD_TEXT) next.given = flags;
     return next;
+}
+
+enum word_kind completions_wider_kind(enum word_kind kind)
+{
+    if (kind == WORD_LEARNER || kind == WORD_VOTER) return WORD_MEMBER;
+    if (kind == WORD_HELD_ROLE) return WORD_ROLE;
+    return kind == WORD_GRANT ? WORD_KEY : kind;
 }
 
 /* ---- completing keys ---- */

@@ -18,11 +18,18 @@
 
 enum { COMPLETIONS_MAX = 100 };
 
+/* What goes with a candidate. Each field may be NULL. */
+struct completion_extras {
+    const char *before, *after; /* further words that the command needs, quoted and with their blanks */
+    const char *note;           /* describes the object; it is shown, but not inserted */
+};
+
 struct completions {
     struct arena *arena;
     struct bytes typed; /* the partial word before the cursor */
     struct bytes from;  /* the key at which the next page starts */
     struct bytes words[COMPLETIONS_MAX];
+    struct completion_extras extras[COMPLETIONS_MAX];
     size_t count;
     bool is_cut;     /* the list omits some candidates */
     const char *gap; /* why the list may be incomplete, such as a refusal; or NULL */
@@ -34,20 +41,26 @@ struct completions {
 };
 
 void completions_init(struct completions *completions, struct arena *arena, struct bytes typed);
-/* Adds the word if it begins with the typed text. */
-void completions_add(struct completions *completions, struct bytes word);
+/* Adds the word if it begins with the typed text. Returns its extras for the caller to fill in, or NULL if the
+ * word is not listed. */
+struct completion_extras *completions_add(struct completions *completions, struct bytes word);
 static inline void completions_add_string(struct completions *completions, const char *word)
 {
     completions_add(completions, bytes_from_string(word));
 }
 
-/* What may follow on an etcdctl command line. At most one field is set. */
+/* What may follow on an etcdctl command line. At most one of the first four fields is set. */
 struct next_word {
     const struct flag *value_of;    /* the value of this flag */
     const struct flag_set *flags;   /* one of these flags */
     const struct command *child_of; /* a subcommand of this group */
     enum word_kind kind;            /* an argument of this kind; otherwise WORD_TEXT */
+    struct words operands;          /* with `kind`: the arguments before this one */
+    const struct flag_set *given;   /* with `kind`: the flags before it */
 };
+
+/* For a kind that selects among members, roles or keys, returns the kind of all of them. */
+enum word_kind completions_wider_kind(enum word_kind kind);
 
 /* Classifies the partial word `typed`, which follows the words `before`. */
 struct next_word completions_next_word(const struct words *before, struct bytes typed, struct arena *arena);

@@ -36,19 +36,26 @@ static void write_command(struct buf *out, const char *command, const struct byt
     }
 }
 
+struct grant_words grant_text_words(const struct grant *grant)
+{
+    struct bytes key = is_everything(grant->key, grant->end) ? BYTES_EMPTY : grant->key;
+    if (key_is_open_end(grant->end)) return (struct grant_words){key, BYTES_EMPTY, "from-key"};
+    if (key_is_prefix_range(grant->key, grant->end)) return (struct grant_words){key, BYTES_EMPTY, "prefix"};
+    return (struct grant_words){key, grant->end, NULL};
+}
+
 /* Returns the command `role VERB-permission` for `grant`. `rights` is NULL for revoke, which has no such
  * argument. */
 static const char *permission_command(const char *verb, const struct grant *grant, const char *rights,
                                       struct arena *arena)
 {
-    const char *flag = key_is_open_end(grant->end)                   ? " --from-key"
-                       : key_is_prefix_range(grant->key, grant->end) ? " --prefix"
-                                                                     : "";
+    const struct grant_words keys = grant_text_words(grant);
+    const char *flag = keys.flag != NULL ? arena_printf(arena, " --%s", keys.flag) : "";
     struct bytes words[4] = {bytes_from_string(grant->role)};
     size_t count = 1;
     if (rights != NULL) words[count++] = bytes_from_string(rights);
-    words[count++] = is_everything(grant->key, grant->end) ? BYTES_EMPTY : grant->key;
-    if (flag[0] == 0 && grant->end.size > 0) words[count++] = grant->end;
+    words[count++] = keys.key;
+    if (keys.end.size > 0) words[count++] = keys.end;
 
     struct buf line = {0};
     write_command(&line, arena_printf(arena, "role %s-permission%s", verb, flag), words, count);

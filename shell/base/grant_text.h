@@ -7,6 +7,13 @@
 
 /* Names the keys of a range: `"k"`, `prefix "/app/"`, `"a" up to "c"`, `from "a"` or `all keys`. */
 const char *grant_text_keys(struct bytes key, struct bytes end, struct arena *arena);
+/* How the commands of `role` take the keys of a permission. */
+struct grant_words {
+    struct bytes key;
+    struct bytes end; /* empty if it is not typed */
+    const char *flag; /* "prefix", "from-key" or NULL */
+};
+struct grant_words grant_text_words(const struct grant *grant);
 /* Returns the `role grant-permission` command that adds `grant`, quoted for the interactive shell. */
 const char *grant_text_granting(const struct grant *grant, struct arena *arena);
 /* Returns the `role revoke-permission` command that removes `grant`. */

@@ -4,6 +4,7 @@
 #include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "shell/base/advice.h"
 
 #include <inttypes.h>
 #include <strings.h>
@@ -106,6 +107,12 @@ const Etcdserverpb__MemberListResponse *members_try_list(struct shell *shell, co
     return NULL;
 }
 
+const Etcdserverpb__MemberListResponse *members_for_names(struct shell *shell)
+{
+    bool is_read_by_user = shell->streams.manner == SHELL_INTERACTIVE && shell->style.on_terminal;
+    return is_read_by_user ? members_try_list(shell, NULL) : NULL;
+}
+
 const char *members_leader_endpoint(struct shell *shell, const char *endpoint)
 {
     const Etcdserverpb__StatusResponse *status =
@@ -119,6 +126,22 @@ const char *members_leader_endpoint(struct shell *shell, const char *endpoint)
 bool members_use_etcd_errors(const struct shell *shell, const struct invocation *line)
 {
     return shell->streams.manner == SHELL_ONE_SHOT && !flag_bool(&line->flags, "by-name");
+}
+
+/* Returns the only member whose name or id the word resembles, or NULL. */
+static const Etcdserverpb__Member *near_member(struct shell *shell,
+                                               const Etcdserverpb__MemberListResponse *list, const char *word)
+{
+    const Etcdserverpb__Member *near = NULL;
+    struct bytes typed = bytes_from_string(word);
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+        const char *id = arena_printf(shell->arena, "%" PRIx64, member->id);
+        if (!advice_is_near(member->name, typed) && !advice_is_near(id, typed)) continue;
+        if (near != NULL) return NULL;
+        near = member;
+    }
+    return near;
 }
 
 int members_find(struct shell *shell, const struct invocation *line, const char *before, const char *after,
@@ -142,6 +165,11 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
     if (member != NULL) *id = member->id;
     if (matches > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id", matches, word);
+    const Etcdserverpb__Member *near =
+        matches == 0 && !follows_etcd ? near_member(shell, members, word) : NULL;
+    if (near != NULL && (!is_id || shell->streams.manner == SHELL_INTERACTIVE))
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; did you mean %s (%" PRIx64 ")?",
+                          word, members_title(shell, near), near->id);
     if (matches == 1 || is_id) return SHELL_OK;
     if (!follows_etcd)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s", word,

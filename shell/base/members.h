@@ -21,6 +21,10 @@ const Etcdserverpb__MemberListResponse *members_read(struct shell *shell, const 
  * after any error. */
 const Etcdserverpb__MemberListResponse *members_try_list(struct shell *shell, const char *endpoint);
 
+/* Returns the list by which a result names members in the interactive shell. Returns NULL elsewhere, where
+ * programs read the result, and after any error. */
+const Etcdserverpb__MemberListResponse *members_for_names(struct shell *shell);
+
 /* Returns the member with this id, or NULL. `list` may be NULL. */
 const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListResponse *list, uint64_t id);
 /* Returns how many members the word names: by id if `may_be_id`, or else by name or peer URL. Sets *found to the last

@@ -2,6 +2,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/arena_text.h"
+#include "shell/base/grant_text.h"
 #include "shell/base/shell.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"
@@ -421,7 +422,7 @@ static const struct command user_revoke_role = {
     .summary = "Revokes a role from a user",
     .examples = "user revoke-role alice app",
     .run = run_user_revoke_role,
-    .takes = {WORD_USER, WORD_ROLE}};
+    .takes = {WORD_USER, WORD_HELD_ROLE}};
 static const struct command *const user_children[] = {
     &user_add, &user_delete, &user_get, &user_list, &user_passwd, &user_grant_role, &user_revoke_role, NULL,
 };
@@ -543,6 +544,39 @@ static const char *check_role_revoke(const struct invocation *line)
     return check_range(line, 1);
 }
 
+/* Names the role's permission whose key is most like `key`, with the command that revokes it. */
+static void hint_near_permission(struct shell *shell, char *role, struct bytes key)
+{
+    Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    const Etcdserverpb__AuthRoleGetResponse *response;
+    struct grants grants = {0};
+    if (strcmp(role, GRANTS_ROOT) == 0) return;
+    request.role = role;
+    struct client_error *error =
+        shell_call(shell, CLIENT_ROLE_GET, &request.base, SHELL_BOUNDED, NULL, &response);
+    if (error != NULL) {
+        client_error_free(error);
+        return;
+    }
+    grants_add_role(&grants, role, response->perm, response->n_perm, shell->arena);
+
+    const struct grant *nearest = NULL;
+    size_t best = 0;
+    for (size_t i = 0; i < grants.count; i++) {
+        const struct grant *grant = &grants.items[i];
+        size_t likeness = bytes_common_prefix(grant->key, key) + bytes_equal(grant->key, key);
+        if (nearest != NULL && likeness <= best) continue;
+        nearest = grant;
+        best = likeness;
+    }
+    shell_hint(shell, nearest == NULL
+                          ? "the role has no permissions"
+                          : arena_printf(shell->arena, "the nearest is %s on %s; to revoke it: %s",
+                                         grant_rights_name(nearest->rights),
+                                         grant_text_keys(nearest->key, nearest->end, shell->arena),
+                                         grant_text_revoking(nearest, shell->arena)));
+}
+
 static int run_role_revoke(struct shell *shell, const struct invocation *line)
 {
     if (line->words.count < 2)
@@ -557,8 +591,18 @@ static int run_role_revoke(struct shell *shell, const struct invocation *line)
     request.key = message_binary(detail.key);
     request.range_end = message_binary(detail.range_end);
     detail.key = line->words.items[1]; /* as it was typed: an empty key is sent as a zero byte */
-    return shell_call_and_show(shell, line, CLIENT_ROLE_REVOKE_PERMISSION, &request.base, SHELL_PATIENT,
-                               &present_role_revoke_permission, &detail);
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+
+    ProtobufCMessage *response;
+    struct client_error *error =
+        shell_call(shell, CLIENT_ROLE_REVOKE_PERMISSION, &request.base, SHELL_PATIENT, NULL, &response);
+    if (error == NULL) return shell_show(shell, &present_role_revoke_permission, response, &detail);
+    bool is_not_granted = client_error_is(error, API_ERROR_PERMISSION_NOT_GRANTED);
+    status = shell_fail_call(shell, SHELL_FAILED, error);
+    if (is_not_granted && shell->streams.manner != SHELL_ONE_SHOT)
+        hint_near_permission(shell, request.role, detail.key);
+    return status;
 }
 
 static const struct command role_add = {.name = "add",
@@ -607,7 +651,7 @@ static const struct command role_revoke = {.name = "revoke-permission",
                                            .flags = permission_flags,
                                            .check = check_role_revoke,
                                            .run = run_role_revoke,
-                                           .takes = {WORD_ROLE, WORD_KEY, WORD_KEY}};
+                                           .takes = {WORD_ROLE, WORD_GRANT, WORD_GRANT}};
 static const struct command *const role_children[] = {
     &role_add, &role_delete, &role_get, &role_list, &role_grant, &role_revoke, NULL,
 };

@@ -12,6 +12,7 @@
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
 #include "shell/present/present_kv.h"
+#include "shell/present/present_lease.h"
 #include "shell/transfer/dry_run.h"
 
 #include <unistd.h>
@@ -178,6 +179,31 @@ static void note_nothing_found(struct shell *shell, const Etcdserverpb__RangeReq
         shell_note(shell, "no key %s", key);
 }
 
+/* Tells the user which of the keys will expire. */
+static void note_leases(struct shell *shell, const Etcdserverpb__RangeResponse *range)
+{
+    size_t leased = 0;
+    for (size_t i = 0; i < range->n_kvs; i++) leased += range->kvs[i]->lease != 0;
+    if (leased == 0) return;
+    if (range->n_kvs > 1) {
+        shell_note(shell, "%zu of these keys %s leased; ls -l shows the leases", leased,
+                   leased == 1 ? "is" : "are");
+        return;
+    }
+
+    /* Only the leader knows the time, and a serializable get must not wait long for one. */
+    const struct client_call_options options = {.deadline = client_deadline_after(SECOND),
+                                                .is_automatic = true};
+    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    const Etcdserverpb__LeaseTimeToLiveResponse *lease = NULL;
+    request.id = range->kvs[0]->lease;
+    if (shell->source == NULL)
+        client_error_free(blocking_call(shell->client, CLIENT_LEASE_TIME_TO_LIVE, &request.base, &options,
+                                        shell->arena, &lease));
+    shell_note(shell, "lease %016llx%s%s", (unsigned long long)request.id, lease != NULL ? ", " : "",
+               lease != NULL ? present_lease_left(lease, shell->arena) : "");
+}
+
 /* Prints the count in the simple format. The original etcdctl prints it only with -w fields. */
 static int show_count(struct shell *shell, const ProtobufCMessage *response)
 {
@@ -273,6 +299,8 @@ static int run_get(struct shell *shell, const struct invocation *typed)
     if (status == SHELL_OK && shell->style.decodes) status = report_damage(shell, range);
     if (shell->streams.manner != SHELL_INTERACTIVE || status != SHELL_OK) return status;
     if (range->n_kvs == 0 && !request.count_only) note_nothing_found(shell, &request);
+    if (shell->style.on_terminal && format == OUTPUT_SIMPLE && !shell->style.value_only)
+        note_leases(shell, range);
     if (has_default_limit && range->more)
         shell_note(shell, "the first %d of %lld keys; --limit=0 shows all", KEYS_ON_TERMINAL,
                    (long long)range->count);

@@ -1,20 +1,96 @@
 /* lease grant, revoke, timetolive, list and keep-alive. */
+#include "api/message.h"
+#include "base/duration.h"
 #include "base/text.h"
+#include "shell/base/advice.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
 #include "shell/present/present_lease.h"
+#include "shell/present/value_text.h"
 #include "shell/transfer/key_reader.h"
 #include "shell/transfer/plan.h"
 
-/* Reads the id of the lease from the first word. Returns 0, or 128 after the error was printed. */
+/* Reads a lease with its keys. Returns NULL after any error. */
+static const Etcdserverpb__LeaseTimeToLiveResponse *try_read_lease(struct shell *shell, int64_t id)
+{
+    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    const Etcdserverpb__LeaseTimeToLiveResponse *lease;
+    request.id = id;
+    request.keys = true;
+    struct client_error *error =
+        shell_call(shell, CLIENT_LEASE_TIME_TO_LIVE, &request.base, SHELL_BOUNDED, NULL, &lease);
+    if (error == NULL) return lease;
+    client_error_free(error);
+    return NULL;
+}
+
+static bool has_near_key(struct shell *shell, const Etcdserverpb__LeaseTimeToLiveResponse *lease,
+                         struct bytes word)
+{
+    for (size_t i = 0; lease != NULL && i < lease->n_keys; i++)
+        if (advice_is_near(arena_string(shell->arena, message_bytes(lease->keys[i])), word)) return true;
+    return false;
+}
+
+/* Tells a user, after `word` has named no lease, which leases have a similar id or key. Each lease's keys
+ * cost a call, so the search among them ends after a second. */
+static void hint_near_leases(struct shell *shell, struct bytes word)
+{
+    enum { HINTS_MAX = 3 };
+    const Etcdserverpb__LeaseLeasesResponse *list;
+    if (shell->streams.manner != SHELL_INTERACTIVE) return;
+    struct client_error *error =
+        shell_call(shell, CLIENT_LEASE_LEASES, EMPTY_REQUEST, SHELL_BOUNDED, NULL, &list);
+    if (error != NULL) {
+        client_error_free(error);
+        return;
+    }
+
+    int64_t deadline = client_now() + SECOND;
+    for (size_t i = 0, hints = 0; i < list->n_leases && hints < HINTS_MAX; i++) {
+        const char *id = arena_printf(shell->arena, "%016llx", (unsigned long long)list->leases[i]->id);
+        bool has_near_id = advice_is_near(id, word);
+        if (!has_near_id && client_now() > deadline) continue;
+        const Etcdserverpb__LeaseTimeToLiveResponse *lease = try_read_lease(shell, list->leases[i]->id);
+        if (lease == NULL || !(has_near_id || has_near_key(shell, lease, word))) continue;
+        shell_hint(shell, arena_printf(shell->arena, "a similar lease is %s (%s)", id,
+                                       present_lease_summary(lease, shell->arena)));
+        hints++;
+    }
+}
+
+/* Finds the lease of the key in the first word. Returns SHELL_OK, or an exit code after printing the error. */
+static int read_lease_of_key(struct shell *shell, const struct invocation *line, int64_t *lease)
+{
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    const Etcdserverpb__RangeResponse *found;
+    struct bytes key = line->words.items[0];
+    request.key = message_binary(key);
+    struct client_error *error = shell_call(shell, CLIENT_RANGE, &request.base, SHELL_BOUNDED, NULL, &found);
+    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+
+    *lease = found->n_kvs > 0 ? found->kvs[0]->lease : 0;
+    if (*lease != 0) return SHELL_OK;
+    shell_fail(shell, SHELL_FAILED, found->n_kvs > 0 ? "key %s has no lease" : "there is no lease or key %s",
+               value_line_text(key, shell->arena));
+    hint_near_leases(shell, key);
+    return SHELL_FAILED;
+}
+
+/* Reads the id of the lease from the first word. Except in one-shot commands, a word that is no id is a key
+ * of the lease. Returns SHELL_OK, or an exit code after printing the error. */
 static int read_id(struct shell *shell, const struct invocation *line, int64_t *lease)
 {
     struct buf reason = {0};
     int status = SHELL_OK;
     if (!text_parse_int64(word_string(&line->words, 0), 16, lease, &reason))
-        status = shell_fail(shell, SHELL_BAD_ARGUMENTS, "bad lease ID arg (%s), expecting ID in Hex",
-                            buf_string(&reason));
+        status = shell->streams.manner != SHELL_ONE_SHOT
+                     ? read_lease_of_key(shell, line, lease)
+                     : shell_fail(shell, SHELL_BAD_ARGUMENTS, "bad lease ID arg (%s), expecting ID in Hex",
+                                  buf_string(&reason));
     buf_deinit(&reason);
     return status;
 }
@@ -88,8 +164,13 @@ static int run_revoke(struct shell *shell, const struct invocation *line)
     ProtobufCMessage *response;
     struct client_error *error =
         shell_call(shell, CLIENT_LEASE_REVOKE, &request.base, SHELL_BOUNDED, NULL, &response);
-    if (error != NULL) return fail_to(shell, "revoke", error);
-    return shell_show(shell, &present_lease_revoke, response, &(struct lease_detail){.lease = request.id});
+    if (error == NULL)
+        return shell_show(shell, &present_lease_revoke, response,
+                          &(struct lease_detail){.lease = request.id});
+    bool is_unknown = client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
+    status = fail_to(shell, "revoke", error);
+    if (is_unknown) hint_near_leases(shell, line->words.items[0]);
+    return status;
 }
 
 static const struct flag time_to_live_flags[] = {
@@ -108,8 +189,11 @@ static int run_time_to_live(struct shell *shell, const struct invocation *line)
     struct client_error *error =
         shell_call(shell, CLIENT_LEASE_TIME_TO_LIVE, &request.base, SHELL_PATIENT, NULL, &response);
     if (error != NULL) return shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
-    return shell_show(shell, &present_lease_time_to_live, response,
-                      &(struct lease_detail){.lease = request.id, .keys = request.keys});
+    status = shell_show(shell, &present_lease_time_to_live, response,
+                        &(struct lease_detail){.lease = request.id, .keys = request.keys});
+    if (((const Etcdserverpb__LeaseTimeToLiveResponse *)response)->grantedttl == 0)
+        hint_near_leases(shell, line->words.items[0]);
+    return status;
 }
 
 /* Prints the leases with their TTLs and keys. That takes one call per lease, so it looks up at most
@@ -117,18 +201,13 @@ static int run_time_to_live(struct shell *shell, const struct invocation *line)
 static int show_leases(struct shell *shell, const Etcdserverpb__LeaseLeasesResponse *list)
 {
     enum { LOOKUPS_MAX = 1000 };
-    ProtobufCMessage **leases = arena_zalloc(shell->arena, list->n_leases * sizeof(*leases));
+    const Etcdserverpb__LeaseTimeToLiveResponse **leases =
+        arena_zalloc(shell->arena, list->n_leases * sizeof(*leases));
     int64_t deadline = client_now() + shell->command_timeout;
     size_t known = 0;
     for (size_t i = 0; i < list->n_leases && i < LOOKUPS_MAX && client_now() < deadline; i++) {
-        Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-        request.id = list->leases[i]->id;
-        request.keys = true;
-        struct client_error *error =
-            shell_call(shell, CLIENT_LEASE_TIME_TO_LIVE, &request.base, SHELL_BOUNDED, NULL, &leases[i]);
-        if (error != NULL) leases[i] = NULL;
-        known += error == NULL;
-        client_error_free(error);
+        leases[i] = try_read_lease(shell, list->leases[i]->id);
+        known += leases[i] != NULL;
     }
     int status = shell_show(shell, &present_lease_table, list, leases);
     if (known < list->n_leases)

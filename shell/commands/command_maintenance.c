@@ -11,7 +11,10 @@
 static int run_alarm_list(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
-    return shell_call_and_show(shell, line, CLIENT_ALARM, &request.base, SHELL_BOUNDED, &present_alarm, NULL);
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    return shell_call_and_show(shell, line, CLIENT_ALARM, &request.base, SHELL_BOUNDED, &present_alarm,
+                               members_for_names(shell));
 }
 
 /* Clears all alarms one by one and prints them. */
@@ -24,7 +27,8 @@ static int run_alarm_disarm(struct shell *shell, const struct invocation *line)
     struct client_error *error = shell_call(shell, CLIENT_ALARM, &get.base, SHELL_BOUNDED, NULL, &message);
     if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
     const Etcdserverpb__AlarmResponse *active = (const Etcdserverpb__AlarmResponse *)message;
-    if (shell->streams.confirm != NULL) shell_show(shell, &present_alarm, active, NULL);
+    const Etcdserverpb__MemberListResponse *names = members_for_names(shell);
+    if (shell->streams.confirm != NULL) shell_show(shell, &present_alarm, active, names);
     if (active->n_alarms > 0 && !shell_confirm(shell, "Clear %zu alarm(s)?", active->n_alarms))
         return SHELL_FAILED;
     Etcdserverpb__AlarmResponse cleared = ETCDSERVERPB__ALARM_RESPONSE__INIT;
@@ -40,7 +44,7 @@ static int run_alarm_disarm(struct shell *shell, const struct invocation *line)
         cleared.header = response->header;
         if (response->n_alarms > 0) cleared.alarms[cleared.n_alarms++] = response->alarms[0];
     }
-    return shell_show(shell, &present_alarm, &cleared, NULL);
+    return shell_show(shell, &present_alarm, &cleared, names);
 }
 
 static const struct command alarm_list = {.name = "list",
@@ -118,6 +122,7 @@ static int run_move_leader(struct shell *shell, const struct invocation *line)
     if (status == SHELL_OK) endpoints = leader_candidates(shell, line, request.targetid);
     if (status == SHELL_OK) status = find_leader(shell, &endpoints, &leader, &detail.from);
     if (status != SHELL_OK) return status;
+    detail.names = members_for_names(shell);
     ProtobufCMessage *response;
     struct client_error *error =
         shell_call(shell, CLIENT_MOVE_LEADER, &request.base, SHELL_BOUNDED, leader, &response);
@@ -135,7 +140,7 @@ const struct command command_move_leader = {
     .description = "With an id instead of a name, the current leader must be among the endpoints.",
     .flags = move_leader_flags,
     .run = run_move_leader,
-    .takes = {WORD_MEMBER},
+    .takes = {WORD_VOTER},
 };
 
 /* ---- downgrade ---- */

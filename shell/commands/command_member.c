@@ -223,8 +223,11 @@ static int run_remove(struct shell *shell, const struct invocation *line)
     int status = read_id(shell, line, &request.id);
     if (status != SHELL_OK) return status;
     if (shell->streams.confirm != NULL) status = confirm_removal(shell, line, request.id);
+    if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
-    const struct member_detail detail = {.id = request.id, .change = "removed from"};
+    const struct member_detail detail = {.id = request.id,
+                                         .change = "removed from",
+                                         .names = members_for_names(shell)};
     return shell_call_and_show(shell, line, CLIENT_MEMBER_REMOVE, &request.base, SHELL_BOUNDED,
                                &present_member_change, &detail);
 }
@@ -261,7 +264,9 @@ static int run_update(struct shell *shell, const struct invocation *line)
     if (has_user_present && !confirm_update(shell, request.id, &urls)) return SHELL_FAILED;
     request.n_peerurls = urls.count;
     request.peerurls = urls.items;
-    const struct member_detail detail = {.id = request.id, .change = "updated in"};
+    const struct member_detail detail = {.id = request.id,
+                                         .change = "updated in",
+                                         .names = members_for_names(shell)};
     return shell_call_and_show(shell, line, CLIENT_MEMBER_UPDATE, &request.base, SHELL_BOUNDED,
                                &present_member_change, &detail);
 }
@@ -270,9 +275,11 @@ static int run_promote(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__MemberPromoteRequest request = ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
     int status = read_id(shell, line, &request.id);
-    const struct member_detail detail = {.id = request.id, .change = "promoted in"};
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
+    const struct member_detail detail = {.id = request.id,
+                                         .change = "promoted in",
+                                         .names = members_for_names(shell)};
 
     /* With a client certificate, call the leader directly. A follower can forward the caller's token to the
      * leader, but not a certificate. */
@@ -328,7 +335,7 @@ static const struct command member_promote = {.name = "promote",
                                               .examples = "member promote m4",
                                               .flags = by_name_flags,
                                               .run = run_promote,
-                                              .takes = {WORD_MEMBER}};
+                                              .takes = {WORD_LEARNER}};
 
 static const struct command *const member_children[] = {&member_list,
                                                         &command_member_grow,

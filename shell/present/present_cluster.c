@@ -5,6 +5,7 @@
 #include "api/response.h"
 #include "base/arena.h"
 #include "base/arena_text.h"
+#include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "shell/present/text_table.h"
@@ -167,10 +168,26 @@ const struct presentation present_member_list = {
 
 /* ---- Changes of members ---- */
 
+/* Appends " (NAME)" if `names`, which may be NULL, has a name for the member. */
+static void print_member_name(struct print_target *target, const Etcdserverpb__MemberListResponse *names,
+                              uint64_t id)
+{
+    for (size_t i = 0; names != NULL && i < names->n_members; i++) {
+        const Etcdserverpb__Member *member = names->members[i];
+        if (member->id != id || member->name[0] == 0) continue;
+        buf_append_string(target->out, " (");
+        escape_line(target->out, bytes_from_string(member->name));
+        buf_append_byte(target->out, ')');
+    }
+}
+
 static void member_sentence(struct print_target *target, uint64_t member, const char *what,
                             const void *message)
 {
-    buf_printf(target->out, "Member %16llx %s cluster %16llx\n", (unsigned long long)member, what,
+    const struct member_detail *detail = target->detail;
+    buf_printf(target->out, "Member %16llx", (unsigned long long)member);
+    print_member_name(target, detail->names, member);
+    buf_printf(target->out, " %s cluster %16llx\n", what,
                (unsigned long long)response_header(message)->cluster_id);
 }
 
@@ -457,9 +474,12 @@ static const char *alarm_name(Etcdserverpb__AlarmType alarm)
 static void alarm_simple(struct print_target *target, const void *message)
 {
     const Etcdserverpb__AlarmResponse *response = message;
-    for (size_t i = 0; i < response->n_alarms; i++)
-        buf_printf(target->out, "memberID:%llu alarm:%s \n",
-                   (unsigned long long)response->alarms[i]->memberid, alarm_name(response->alarms[i]->alarm));
+    for (size_t i = 0; i < response->n_alarms; i++) {
+        const Etcdserverpb__AlarmMember *alarm = response->alarms[i];
+        buf_printf(target->out, "memberID:%llu", (unsigned long long)alarm->memberid);
+        print_member_name(target, target->detail, alarm->memberid);
+        buf_printf(target->out, " alarm:%s \n", alarm_name(alarm->alarm));
+    }
 }
 
 static void alarm_fields(struct print_target *target, const void *message)
@@ -483,8 +503,11 @@ static void move_leader_simple(struct print_target *target, const void *message)
 {
     (void)message;
     const struct move_leader_detail *move = target->detail;
-    buf_printf(target->out, "Leadership transferred from %llx to %llx\n", (unsigned long long)move->from,
-               (unsigned long long)move->to);
+    buf_printf(target->out, "Leadership transferred from %llx", (unsigned long long)move->from);
+    print_member_name(target, move->names, move->from);
+    buf_printf(target->out, " to %llx", (unsigned long long)move->to);
+    print_member_name(target, move->names, move->to);
+    buf_append_byte(target->out, '\n');
 }
 
 const struct presentation present_move_leader = {

@@ -9,9 +9,10 @@ extern const struct presentation present_member_list;
 
 struct member_detail {
     uint64_t id;
-    const char *change;    /* the verb for the message, such as "removed from" */
-    const char *name;      /* the name of an added member */
-    const char *peer_urls; /* an added member's --peer-urls, as typed */
+    const char *change;                            /* the verb for the message, such as "removed from" */
+    const char *name;                              /* the name of an added member */
+    const char *peer_urls;                         /* an added member's --peer-urls, as typed */
+    const Etcdserverpb__MemberListResponse *names; /* to name the member beside its id; or NULL */
 };
 /* For Etcdserverpb__MemberAddResponse, MemberRemoveResponse, MemberUpdateResponse and MemberPromoteResponse.
  * detail: struct member_detail. */
@@ -53,11 +54,12 @@ struct endpoint_healths {
  * to the error stream. */
 extern const struct presentation present_endpoint_health;
 
-/* For Etcdserverpb__AlarmResponse, without detail. */
+/* For Etcdserverpb__AlarmResponse. detail: a MemberListResponse to name the members, or NULL. */
 extern const struct presentation present_alarm;
 
 struct move_leader_detail {
     uint64_t from, to;
+    const Etcdserverpb__MemberListResponse *names; /* as in member_detail */
 };
 /* For Etcdserverpb__MoveLeaderResponse. */
 extern const struct presentation present_move_leader;

@@ -162,6 +162,17 @@ static const char *keys_text(const Etcdserverpb__LeaseTimeToLiveResponse *lease,
     return arena_take_text(arena, &text);
 }
 
+const char *present_lease_left(const Etcdserverpb__LeaseTimeToLiveResponse *lease, struct arena *arena)
+{
+    return arena_printf(arena, "%s%s", seconds_text(lease->ttl, arena), lease->ttl < 0 ? "" : " left");
+}
+
+const char *present_lease_summary(const Etcdserverpb__LeaseTimeToLiveResponse *lease, struct arena *arena)
+{
+    return arena_printf(arena, "%s, %s", lease->n_keys > 0 ? keys_text(lease, arena) : "no keys",
+                        present_lease_left(lease, arena));
+}
+
 static void list_table(struct print_target *target, const void *message)
 {
     const Etcdserverpb__LeaseLeasesResponse *response = message;

@@ -2,6 +2,7 @@
  * readline, quoted as they must be typed. */
 #include "shell/repl/repl_internal.h"
 
+#include "base/arena_text.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -65,11 +66,11 @@ static void offer_flags(struct completions *completions, const struct flag_set *
 static enum word_kind offer_for_command(struct completions *completions, const struct words *words)
 {
     struct next_word next = completions_next_word(words, completions->typed, completions->arena);
-    enum word_kind kind = next.value_of != NULL ? kind_of_flag(next.value_of) : next.kind;
+    if (next.value_of != NULL) next.kind = kind_of_flag(next.value_of);
     if (next.value_of != NULL) offer_choices(completions, "", next.value_of->choices);
     if (next.flags != NULL) offer_flags(completions, next.flags);
     if (next.child_of != NULL) offer_children(completions, next.child_of);
-    if (kind == WORD_COMMAND) {
+    if (next.kind == WORD_COMMAND) {
         struct command_path path;
         struct words rest;
         struct bytes unknown;
@@ -77,21 +78,23 @@ static enum word_kind offer_for_command(struct completions *completions, const s
         if (command_find(&command_root, &names, completions->arena, &path, &rest, &unknown))
             offer_children(completions, command_of(&path));
     }
-    repl_add_names(completing_repl, completions, kind);
-    return kind;
+    repl_add_names(completing_repl, completions, &next);
+    return next.kind;
 }
 
 static enum word_kind offer_for_meta(struct completions *completions, const struct words *words)
 {
-    enum word_kind kind = words->count == 1 ? repl_meta_argument_kind(word_string(words, 0)) : WORD_TEXT;
+    bool has_operand = words->count > 1 && strcmp(word_string(words, words->count - 1), "-l") != 0;
+    enum word_kind kind = !has_operand ? repl_meta_argument_kind(word_string(words, 0)) : WORD_TEXT;
     if (kind == WORD_TEXT) offer_choices(completions, "", repl_meta_choices(word_string(words, 0)));
-    repl_add_names(completing_repl, completions, kind);
+    repl_add_names(completing_repl, completions, &(struct next_word){.kind = kind});
     return kind;
 }
 
 static enum word_kind offer(struct completions *completions, const struct words *words)
 {
-    if (words->count > 0 && word_string(words, 0)[0] == '\\') return offer_for_meta(completions, words);
+    if (words->count > 0 && (word_string(words, 0)[0] == '\\' || strcmp(word_string(words, 0), "ls") == 0))
+        return offer_for_meta(completions, words);
     if (words->count > 0) return offer_for_command(completions, words);
     if (completions->typed.size > 0 && completions->typed.data[0] == '\\')
         for (size_t i = 0; repl_meta_name(i) != NULL; i++)
@@ -140,19 +143,42 @@ static char *escaped_copy(struct bytes word)
     return copy;
 }
 
+/* Returns a candidate as it must be typed, with the further words that go with it. */
+static const char *phrase_of(const struct completions *completions, size_t index, char quote)
+{
+    const struct completion_extras *extras = &completions->extras[index];
+    struct buf text = {0};
+    if (extras->before != NULL && quote == 0) buf_append_string(&text, extras->before);
+    line_quote_word(&text, completions->words[index], quote);
+    if (quote != 0) buf_append_byte(&text, (uint8_t)quote);
+    if (extras->after != NULL) buf_append_string(&text, extras->after);
+    return arena_take_text(completions->arena, &text);
+}
+
+/* Returns a candidate as the list shows it. */
+static char *entry_of(const struct completions *completions, size_t index)
+{
+    const char *note = completions->extras[index].note;
+    if (note == NULL) return escaped_copy(completions->words[index]);
+    return escaped_copy(bytes_from_string(
+        arena_printf(completions->arena, "%s (%s)", phrase_of(completions, index, 0), note)));
+}
+
 /* Builds readline's array of matches: element 0 is the text to insert, and the other elements are the
  * candidates to list. */
 static char **matches_of(const struct completions *completions, char quote)
 {
     if (completions->count == 0) return NULL;
     char **matches = mem_zalloc(completions->count + 3, sizeof(*matches));
-    bool is_folder = completions->count == 1 && completions->common.size > 0 &&
-                     completions->common.data[completions->common.size - 1] == '/';
-    matches[0] = encode(completions->common, quote, completions->count > 1 || is_folder);
+    bool is_object = completions->count == 1 && completions->extras[0].note != NULL;
+    bool is_folder =
+        completions->count == 1 && !is_object && bytes_ends_with(completions->common, BYTES_LITERAL("/"));
+    matches[0] = is_object ? mem_strdup(phrase_of(completions, 0, quote))
+                           : encode(completions->common, quote, completions->count > 1 || is_folder);
     rl_completion_append_character = is_folder ? '\0' : ' ';
-    rl_completion_suppress_quote = is_folder;
+    rl_completion_suppress_quote = is_folder || is_object;
     if (completions->count == 1) return matches;
-    for (size_t i = 0; i < completions->count; i++) matches[1 + i] = escaped_copy(completions->words[i]);
+    for (size_t i = 0; i < completions->count; i++) matches[1 + i] = entry_of(completions, i);
     if (completions->is_cut)
         matches[1 + completions->count] = mem_strdup(completing_repl->utf8 ? "…and more" : "~and more");
     return matches;
@@ -171,12 +197,16 @@ static char **complete(const char *text, int start, int end)
     bool completes = line_words_before(bytes_of(rl_line_buffer, before), arena, &words, &in_file);
     enum word_kind kind = completes && !in_file ? offer(completions, &words) : WORD_FILE;
     char **matches = matches_of(completions, quote);
-    if (matches == NULL && completions->gap != NULL) {
-        char *gap = escaped_copy(bytes_from_string(completions->gap));
+    /* readline lists neither a single candidate, whose note would be lost, nor why there is none. */
+    const char *remark = completions->count == 0   ? completions->gap
+                         : completions->count == 1 ? completions->extras[0].note
+                                                   : NULL;
+    if (remark != NULL) {
+        char *shown = escaped_copy(bytes_from_string(remark));
         rl_clear_visible_line();
-        repl_say(completing_repl, "(%s)\n", gap);
+        repl_say(completing_repl, "(%s)\n", shown);
         rl_forced_update_display();
-        free(gap);
+        free(shown);
     }
     /* readline completes file names itself. */
     rl_attempted_completion_over = kind != WORD_FILE;

@@ -256,11 +256,11 @@ const struct command *repl_meta_command(const char *name);
 int repl_show_history(struct repl *repl, const struct words *words);
 /* Lists the keys below a prefix, one path segment deep. */
 int repl_list(struct repl *repl, const struct words *words);
-/* Finds the prefix among the words of `ls`. Returns a mistake, or NULL. */
-const char *repl_list_prefix(const struct words *words, struct bytes *prefix);
+/* Finds the prefix and -l among the words of `ls`. Returns a mistake, or NULL. */
+const char *repl_list_arguments(const struct words *words, struct bytes *prefix, bool *is_long);
 
-/* Adds the existing names of this kind. If the cluster does not answer in time, there are none. */
-void repl_add_names(struct repl *repl, struct completions *completions, enum word_kind kind);
+/* Adds the existing names of the kind next->kind. If the cluster does not answer in time, there are none. */
+void repl_add_names(struct repl *repl, struct completions *completions, const struct next_word *next);
 /* Adds the keys that match the typed text. `patience` limits the time in nanoseconds; with 0, only
  * --command-timeout limits each call. */
 struct client_error *repl_add_keys(struct repl *repl, struct completions *completions, int64_t patience)

@@ -14,14 +14,70 @@
 #include "shell/base/broadcast.h"
 #include "shell/base/value_options.h"
 #include "shell/present/difference.h"
+#include "shell/present/present_lease.h"
 #include "shell/present/present_value.h"
 
 #include <string.h>
 
 /* ---- \ls: lists keys one path segment deep, like Tab completion ---- */
 
+#define LONG_COLUMNS "%9s  %10s  %-32s  "
+
+/* Returns the lease's id, with its time if that can be read. */
+static const char *lease_cell(struct repl *repl, int64_t id, struct arena *arena)
+{
+    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    const Etcdserverpb__LeaseTimeToLiveResponse *lease = NULL;
+    if (id == 0) return "-";
+    request.id = id;
+    if (repl->shell->session_source == NULL)
+        client_error_free(
+            repl_call(repl, CLIENT_LEASE_TIME_TO_LIVE, &request.base, REPL_TAB_TIMEOUT, arena, &lease));
+    return arena_printf(arena, "%016llx %s", (unsigned long long)id,
+                        lease != NULL ? present_lease_left(lease, arena) : "");
+}
+
+/* Writes the columns of ls -l before a name. They are empty for a folder that is not a key itself. */
+static struct client_error *write_details(struct repl *repl, struct bytes name, struct buf *line)
+{
+    struct arena *arena = arena_new();
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    const Etcdserverpb__RangeResponse *found = NULL;
+    struct client_error *error = NULL;
+    request.key = message_binary(name);
+    request.serializable = true;
+    if (access_to_prefix(repl_access(repl), name) == ACCESS_TO_ALL ||
+        !bytes_ends_with(name, BYTES_LITERAL("/")))
+        error = repl_call(repl, CLIENT_RANGE, &request.base, 0, arena, &found);
+
+    if (found == NULL || found->n_kvs == 0) {
+        buf_printf(line, LONG_COLUMNS, "-", "-", "-");
+    } else {
+        const Mvccpb__KeyValue *kv = found->kvs[0];
+        struct buf size = {0};
+        text_humanize_bytes(&size, kv->value.len);
+        buf_printf(line, LONG_COLUMNS, arena_take_text(arena, &size),
+                   arena_printf(arena, "%lld", (long long)kv->mod_revision),
+                   lease_cell(repl, kv->lease, arena));
+    }
+    arena_free(arena);
+    return error;
+}
+
+static struct client_error *print_name_line(struct repl *repl, struct bytes name, bool is_long, bool is_first)
+{
+    struct buf line = {0};
+    if (is_long && is_first) buf_printf(&line, LONG_COLUMNS "KEY\n", "SIZE", "REVISION", "LEASE");
+    struct client_error *error = is_long ? write_details(repl, name, &line) : NULL;
+    (repl->shell->streams.style.on_terminal ? escape_line : buf_append_bytes)(&line, name);
+    buf_append_byte(&line, '\n');
+    if (error == NULL) repl_write_out(repl, buf_bytes(&line));
+    buf_deinit(&line);
+    return error;
+}
+
 /* Prints the path segments below the prefix, one page at a time, and adds their number to *count. */
-static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
+static int list_below(struct repl *repl, struct bytes prefix, bool is_long, size_t *count)
 {
     struct arena *arena = arena_new();
     struct buf from = {0};
@@ -33,14 +89,13 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
         completions_init(&completions, arena, prefix);
         completions.from = arena_copy(arena, buf_bytes(&from));
         error = repl_add_keys(repl, &completions, 0);
-        for (size_t i = 0; i < completions.count; i++) {
-            struct buf line = {0};
-            (repl->shell->streams.style.on_terminal ? escape_line : buf_append_bytes)(&line,
-                                                                                      completions.words[i]);
-            buf_append_byte(&line, '\n');
-            repl_write_out(repl, buf_bytes(&line));
-            buf_deinit(&line);
-        }
+        struct client_error *unread = NULL;
+        for (size_t i = 0; i < completions.count && unread == NULL && !repl_was_interrupted(repl); i++)
+            unread = print_name_line(repl, completions.words[i], is_long, *count + i == 0);
+        if (error == NULL)
+            error = unread;
+        else
+            client_error_free(unread);
         *count += completions.count;
         buf_clear(&from);
         buf_append_bytes(&from, completions.from);
@@ -54,16 +109,20 @@ static int list_below(struct repl *repl, struct bytes prefix, size_t *count)
     return status;
 }
 
-const char *repl_list_prefix(const struct words *words, struct bytes *prefix)
+const char *repl_list_arguments(const struct words *words, struct bytes *prefix, bool *is_long)
 {
     const struct bytes joined = BYTES_LITERAL("--prefix=");
     *prefix = BYTES_LITERAL("");
+    *is_long = false;
     for (size_t i = 1; i < words->count; i++) {
         struct bytes word = words->items[i];
         bool is_joined = bytes_starts_with(word, joined);
-        if (bytes_equal(word, BYTES_LITERAL("--prefix"))) continue;
+        bool is_long_flag = bytes_equal(word, BYTES_LITERAL("-l"));
+        *is_long |= is_long_flag;
+        if (is_long_flag || bytes_equal(word, BYTES_LITERAL("--prefix"))) continue;
         if (prefix->size > 0 || (!is_joined && word.data[0] == '-'))
-            return "ls takes one prefix and no options; get --prefix --keys-only lists all keys below it";
+            return "ls takes one prefix and no options but -l; get --prefix --keys-only lists all keys below "
+                   "it";
         *prefix = is_joined ? bytes_skip(word, joined.size) : word;
     }
     return NULL;
@@ -72,7 +131,8 @@ const char *repl_list_prefix(const struct words *words, struct bytes *prefix)
 int repl_list(struct repl *repl, const struct words *words)
 {
     struct bytes typed;
-    const char *mistake = repl_list_prefix(words, &typed);
+    bool is_long;
+    const char *mistake = repl_list_arguments(words, &typed, &is_long);
     if (mistake != NULL) return repl_fail(repl, "%s", mistake);
 
     const struct access *access = access_query_wait(repl->shell->session, 0);
@@ -87,9 +147,9 @@ int repl_list(struct repl *repl, const struct words *words)
     buf_append_bytes(&folder, typed);
     buf_append_byte(&folder, '/');
     if (typed.size > 0 && typed.data[typed.size - 1] != '/')
-        status = list_below(repl, buf_bytes(&folder), &count);
+        status = list_below(repl, buf_bytes(&folder), is_long, &count);
     if (count > 0) share = access_to_prefix(access, buf_bytes(&folder));
-    if (status == SHELL_OK && count == 0) status = list_below(repl, typed, &count);
+    if (status == SHELL_OK && count == 0) status = list_below(repl, typed, is_long, &count);
 
     if (status == SHELL_OK && share == ACCESS_TO_SOME)
         repl_say(repl, "(%s%s)\n", count == 0 ? "no readable keys: " : "", access_text(access, repl->arena));

@@ -381,7 +381,7 @@ static const struct meta {
     const struct command *command; /* the etcdctl command for which this is an alias, or NULL */
 } metas[] = {
     {"\\?", "", "this list; help lists etcdctl's commands", help, WORD_TEXT, NULL, NULL},
-    {"\\ls", "[PREFIX]", "list keys one path segment deep (also ls)", repl_list, WORD_KEY, NULL, NULL},
+    {"\\ls", "[-l] [PREFIX]", "list keys one path segment deep (also ls)", repl_list, WORD_KEY, NULL, NULL},
     {"\\history", "KEY", "show every retained value of a key, with what changed", repl_show_history, WORD_KEY,
      NULL, NULL},
     {"\\e", "KEY", "edit a value in $EDITOR, see what changed, put it back (also edit)", run_command,
@@ -512,7 +512,7 @@ static const char *check_arguments(const struct meta *meta, const struct words *
         return count != 1 || words->count > 3 ? "\\i takes a file, and optionally --dry-run" : NULL;
     if (meta->command == &command_undo)
         return count > 0 ? "\\undo reverts one command at a time; its only option is --dry-run" : NULL;
-    if (meta->run == repl_list) return repl_list_prefix(words, &(struct bytes){0});
+    if (meta->run == repl_list) return repl_list_arguments(words, &(struct bytes){0}, &(bool){false});
     if (meta->run == set_endpoints && count > 1) return "endpoints are separated by commas, without spaces";
     if (meta->run == login && count > 1) return "\\login takes a user, and then asks for the password";
     if (meta->run == quit && is_known && !read_exit_code(words, &code))

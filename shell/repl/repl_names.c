@@ -2,9 +2,14 @@
 #include "shell/repl/repl_internal.h"
 
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "base/array.h"
 #include "base/duration.h"
+#include "base/text.h"
 #include "client/access_query.h"
+#include "shell/base/grant_text.h"
+#include "shell/base/members.h"
+#include "shell/present/present_lease.h"
 
 /* How long Tab completion caches the user's permissions. */
 #define ACCESS_AGE_MAX (5 * SECOND)
@@ -49,58 +54,184 @@ static void add_keys(struct repl *repl, struct completions *completions)
     note_failure(completions, repl_add_keys(repl, completions, REPL_TAB_TIMEOUT));
 }
 
-/* Makes a call whose request has no fields set. Returns the response, or NULL after noting the failure. */
-static const void *read_list(struct repl *repl, struct completions *completions, enum client_rpc rpc)
+/* Makes a call for Tab. Returns the response, or NULL after noting the failure. */
+static const void *ask(struct repl *repl, struct completions *completions, enum client_rpc rpc,
+                       const ProtobufCMessage *request)
 {
-    const ProtobufCMessage *response;
-    note_failure(completions,
-                 repl_call(repl, rpc, EMPTY_REQUEST, REPL_TAB_TIMEOUT, completions->arena, &response));
+    const ProtobufCMessage *response = NULL;
+    note_failure(completions, repl_call(repl, rpc, request, REPL_TAB_TIMEOUT, completions->arena, &response));
     return response;
 }
 
-static void add_members(struct repl *repl, struct completions *completions)
+static void add_members(struct repl *repl, struct completions *completions, enum word_kind kind)
 {
-    const Etcdserverpb__MemberListResponse *response = read_list(repl, completions, CLIENT_MEMBER_LIST);
+    const Etcdserverpb__MemberListResponse *response =
+        ask(repl, completions, CLIENT_MEMBER_LIST, EMPTY_REQUEST);
     for (size_t i = 0; response != NULL && i < response->n_members; i++) {
-        const Etcdserverpb__Member *member = response->members[i];
+        const Etcdserverpb__Member *member = response->members[i], *named;
+        if (kind == (member->islearner ? WORD_VOTER : WORD_LEARNER)) continue;
+        if (members_match(response, member->name, false, &named) == 1) {
+            completions_add_string(completions, member->name);
+            continue;
+        }
+
+        /* The member has not started yet, or shares its name. */
         const char *id = arena_printf(completions->arena, "%llx", (unsigned long long)member->id);
-        completions_add_string(completions, member->name[0] != 0 ? member->name : id);
+        struct completion_extras *extras = completions_add(completions, bytes_from_string(id));
+        if (extras != NULL && member->n_peerurls > 0) extras->note = member->peerurls[0];
+    }
+    if (response != NULL && kind == WORD_LEARNER && completions->count == 0)
+        completions->gap = "no such learner";
+}
+
+/* ---- leases ---- */
+
+static const Etcdserverpb__LeaseTimeToLiveResponse *read_lease(struct repl *repl,
+                                                               struct completions *completions, int64_t id)
+{
+    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    request.id = id;
+    request.keys = true;
+    return ask(repl, completions, CLIENT_LEASE_TIME_TO_LIVE, &request.base);
+}
+
+/* Offers the leases' ids. Each lease costs a call, so those that come after the deadline have no note. */
+static void add_lease_ids(struct repl *repl, struct completions *completions,
+                          const Etcdserverpb__LeaseLeasesResponse *list, int64_t deadline)
+{
+    for (size_t i = 0; i < list->n_leases; i++) {
+        const char *id = arena_printf(completions->arena, "%016llx", (unsigned long long)list->leases[i]->id);
+        struct completion_extras *extras = completions_add(completions, bytes_from_string(id));
+        if (extras == NULL || client_now() > deadline) continue;
+        const Etcdserverpb__LeaseTimeToLiveResponse *lease =
+            read_lease(repl, completions, list->leases[i]->id);
+        if (lease != NULL) extras->note = present_lease_summary(lease, completions->arena);
     }
 }
 
-static void add_leases(struct repl *repl, struct completions *completions)
+/* Offers the keys that name a lease. A key that reads as an id does not. */
+static void add_leased_keys(struct repl *repl, struct completions *completions,
+                            const Etcdserverpb__LeaseLeasesResponse *list, int64_t deadline)
 {
-    const Etcdserverpb__LeaseLeasesResponse *response = read_list(repl, completions, CLIENT_LEASE_LEASES);
-    for (size_t i = 0; response != NULL && i < response->n_leases; i++)
-        completions_add_string(completions, arena_printf(completions->arena, "%016llx",
-                                                         (unsigned long long)response->leases[i]->id));
+    size_t read = 0;
+    for (; read < list->n_leases && client_now() <= deadline; read++) {
+        const Etcdserverpb__LeaseTimeToLiveResponse *lease =
+            read_lease(repl, completions, list->leases[read]->id);
+        for (size_t i = 0; lease != NULL && i < lease->n_keys; i++) {
+            struct bytes key = message_bytes(lease->keys[i]);
+            if (text_parse_int64(arena_string(completions->arena, key), 16, &(int64_t){0}, NULL)) continue;
+            struct completion_extras *extras = completions_add(completions, key);
+            if (extras != NULL) extras->note = present_lease_left(lease, completions->arena);
+        }
+    }
+    if (read == list->n_leases) return;
+
+    /* Too many leases to read in time. The leased keys are among all keys, which can be searched. */
+    completions_init(completions, completions->arena, completions->typed);
+    add_keys(repl, completions);
 }
+
+static void add_leases(struct repl *repl, struct completions *completions, bool takes_key)
+{
+    const Etcdserverpb__LeaseLeasesResponse *list =
+        ask(repl, completions, CLIENT_LEASE_LEASES, EMPTY_REQUEST);
+    if (list == NULL) return;
+    int64_t deadline = client_now() + REPL_TAB_TIMEOUT;
+    add_lease_ids(repl, completions, list, deadline);
+    if (takes_key && completions->count == 0) add_leased_keys(repl, completions, list, deadline);
+}
+
+/* ---- users, roles and permissions ---- */
 
 static void add_users(struct repl *repl, struct completions *completions)
 {
-    const Etcdserverpb__AuthUserListResponse *response = read_list(repl, completions, CLIENT_USER_LIST);
+    const Etcdserverpb__AuthUserListResponse *response =
+        ask(repl, completions, CLIENT_USER_LIST, EMPTY_REQUEST);
     for (size_t i = 0; response != NULL && i < response->n_users; i++)
         completions_add_string(completions, response->users[i]);
 }
 
 static void add_roles(struct repl *repl, struct completions *completions)
 {
-    const Etcdserverpb__AuthRoleListResponse *response = read_list(repl, completions, CLIENT_ROLE_LIST);
+    const Etcdserverpb__AuthRoleListResponse *response =
+        ask(repl, completions, CLIENT_ROLE_LIST, EMPTY_REQUEST);
     for (size_t i = 0; response != NULL && i < response->n_roles; i++)
         completions_add_string(completions, response->roles[i]);
 }
 
-void repl_add_names(struct repl *repl, struct completions *completions, enum word_kind kind)
+static void add_held_roles(struct repl *repl, struct completions *completions, struct bytes user)
+{
+    Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    request.name = arena_string(completions->arena, user);
+    const Etcdserverpb__AuthUserGetResponse *response =
+        ask(repl, completions, CLIENT_USER_GET, &request.base);
+    for (size_t i = 0; response != NULL && i < response->n_roles; i++)
+        completions_add_string(completions, response->roles[i]);
+    if (response != NULL && response->n_roles == 0) completions->gap = "the user has no roles";
+}
+
+/* Offers what the line still lacks to name this permission, unless the line names another one. */
+static void add_grant(struct completions *completions, const struct next_word *next,
+                      const struct grant *grant)
+{
+    struct arena *arena = completions->arena;
+    const struct grant_words words = grant_text_words(grant);
+    bool has_flag = flag_bool(next->given, "prefix") || flag_bool(next->given, "from-key");
+    if (has_flag && (words.flag == NULL || !flag_bool(next->given, words.flag))) return;
+    const char *flag = words.flag != NULL && !has_flag ? arena_printf(arena, "--%s", words.flag) : NULL;
+
+    if (next->operands.count > 1) {
+        struct bytes rest = flag != NULL ? bytes_from_string(flag) : words.end;
+        if (bytes_equal(next->operands.items[1], words.key) && rest.size > 0)
+            completions_add(completions, rest);
+        return;
+    }
+
+    struct completion_extras *extras = completions_add(completions, words.key);
+    if (extras == NULL) return;
+    struct buf before = {0}, after = {0};
+    bool resembles_flag =
+        bytes_starts_with(words.key, BYTES_LITERAL("-")) || bytes_starts_with(words.end, BYTES_LITERAL("-"));
+    if (flag != NULL) buf_printf(resembles_flag ? &before : &after, resembles_flag ? "%s " : " %s", flag);
+    if (resembles_flag) buf_append_string(&before, "-- ");
+    if (words.end.size > 0) {
+        buf_append_byte(&after, ' ');
+        line_quote_word(&after, words.end, 0);
+    }
+    *extras = (struct completion_extras){arena_take_text(arena, &before), arena_take_text(arena, &after),
+                                         grant_rights_name(grant->rights)};
+}
+
+static void add_grants(struct repl *repl, struct completions *completions, const struct next_word *next)
+{
+    Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    request.role = arena_string(completions->arena, next->operands.items[0]);
+    const Etcdserverpb__AuthRoleGetResponse *role = ask(repl, completions, CLIENT_ROLE_GET, &request.base);
+    if (role == NULL) return;
+
+    struct grants grants = {0};
+    /* What root may do is built in, and cannot be revoked. */
+    if (strcmp(request.role, GRANTS_ROOT) != 0)
+        grants_add_role(&grants, request.role, role->perm, role->n_perm, completions->arena);
+    for (size_t i = 0; i < grants.count; i++) add_grant(completions, next, &grants.items[i]);
+    if (grants.count == 0) completions->gap = "the role has no permission to revoke";
+}
+
+void repl_add_names(struct repl *repl, struct completions *completions, const struct next_word *next)
 {
     static const char *const permissions[] = {"read", "write", "readwrite"};
+    enum word_kind kind = next->kind, wider = completions_wider_kind(kind);
     /* Refresh the user's permissions: if they have changed, a list that was refused is requested again. */
-    if (kind == WORD_LEASE || kind == WORD_USER || kind == WORD_ROLE) (void)repl_access(repl);
+    if (kind == WORD_LEASE || kind == WORD_USER || wider == WORD_ROLE || kind == WORD_GRANT)
+        (void)repl_access(repl);
 
     if (kind == WORD_KEY) add_keys(repl, completions);
-    if (kind == WORD_MEMBER) add_members(repl, completions);
-    if (kind == WORD_LEASE) add_leases(repl, completions);
+    if (wider == WORD_MEMBER) add_members(repl, completions, kind);
+    if (kind == WORD_LEASE) add_leases(repl, completions, next->value_of == NULL);
     if (kind == WORD_USER) add_users(repl, completions);
     if (kind == WORD_ROLE) add_roles(repl, completions);
+    if (kind == WORD_HELD_ROLE) add_held_roles(repl, completions, next->operands.items[0]);
+    if (kind == WORD_GRANT) add_grants(repl, completions, next);
     for (size_t i = 0; kind == WORD_PERMISSION && i < ARRAY_COUNT(permissions); i++)
         completions_add_string(completions, permissions[i]);
 }

@@ -366,15 +366,19 @@ static int build_request(struct check *check, struct buf *reason)
                : SHELL_OK;
 }
 
-/* Checks a TTL, lease id or revision in the first argument, with a clearer message than etcd's. */
-static const char *check_number(const struct invocation *line, struct arena *arena)
+/* Checks a TTL, lease id or revision in the first argument, with a clearer message than etcd's. A key
+ * can name a lease, too. But in a script, a word of only letters and digits counts as a mistyped id. */
+static const char *check_number(const struct invocation *line, bool is_alone, struct arena *arena)
 {
     if (line->words.count == 0) return NULL;
     const char *word = word_string(&line->words, 0);
     int64_t number = 0;
     if (line->command->takes[0] == WORD_TTL && !kv_parse_ttl(word, &number))
         return arena_printf(arena, KV_NO_TTL, word);
-    if (line->command->takes[0] == WORD_LEASE && !text_parse_int64(word, 16, &number, NULL))
+    size_t plain = 0;
+    while (isalnum((unsigned char)word[plain])) plain++;
+    bool may_be_key = word[0] != 0 && (is_alone || word[plain] != 0);
+    if (line->command->takes[0] == WORD_LEASE && !may_be_key && !text_parse_int64(word, 16, &number, NULL))
         return arena_printf(arena,
                             "bad lease ID \"%s\": expected a hexadecimal number, as shown by lease list",
                             word);
@@ -420,7 +424,7 @@ static bool check_words(struct check *check, struct buf *reason)
         line->words.count > command_words_most(line->command))
         mistake = arena_printf(parser->scratch, "too many arguments: %s %s", line->path,
                                line->command->usage[0] != 0 ? line->command->usage : "takes only options");
-    if (mistake == NULL && !check->has_unknown_value) mistake = check_number(line, parser->scratch);
+    if (mistake == NULL && !check->has_unknown_value) mistake = check_number(line, is_alone, parser->scratch);
     if (mistake == NULL && check->statement->in_background && line->command != &command_watch)
         mistake = "only watch runs in the background; && and ; chain commands";
 

@@ -174,7 +174,7 @@ def test_exit_sets_the_status_and_ends_only_its_file(shell, server, sandbox):
 @pytest.mark.parametrize(("line", "advice"), [
     ("\\c db", "\\endpoints"), ("\\d", "ls lists"), ("cd /app", "no current directory"), ("FLUSHALL", "del --prefix"),
     ("use prod", "\\endpoints"), ("move a b", "mv does"),
-    ("echo a", "\\set lists"), ("\\udno", "did you mean \\undo"), ("\\get a", "without a backslash"), ("ls -l", "no options"),
+    ("echo a", "\\set lists"), ("\\udno", "did you mean \\undo"), ("\\get a", "without a backslash"), ("ls -R", "no options"),
     ("\\timing of", "on off"), ("\\history", "takes KEY"), ("\\dry-run on", "on its own"),
     ("--dry-run", "have no command"), ("> del b", "marks a quotation"),
     ("import none.json", "No such file"), ("put b < none", "No such file"), ("\\i none", "No such file")])

@@ -152,7 +152,7 @@ static void offer(struct app *app, struct candidates *candidates, const struct w
     if (next.value_of != NULL) offer_value(app, candidates, next.value_of);
     if (next.flags != NULL) offer_flags(app, candidates, next.flags);
     if (next.child_of != NULL) offer_names(candidates, next.child_of);
-    offer_kind(app, candidates, next.kind);
+    offer_kind(app, candidates, completions_wider_kind(next.kind));
 }
 
 void app_complete(struct app *app)
