@@ -239,13 +239,16 @@ static const struct flag keep_alive_flags[] = {
     {0},
 };
 
-static int keep_alive_once(struct shell *shell, int64_t lease)
+static int keep_alive_once(struct shell *shell, int64_t lease, struct bytes typed)
 {
     ProtobufCMessage *response;
     struct client_error *error =
         blocking_keep_alive_once(shell->client, lease, NULL, shell->arena, &response);
-    if (error != NULL) return shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
-    return shell_show(shell, &present_lease_keep_alive, response, NULL);
+    if (error == NULL) return shell_show(shell, &present_lease_keep_alive, response, NULL);
+    bool is_unknown = client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
+    int status = shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
+    if (is_unknown) hint_near_leases(shell, typed);
+    return status;
 }
 
 /* Reports the end of the keep-alive stream, which means that the lease has expired or an error occurred. */
@@ -267,7 +270,7 @@ static int run_keep_alive(struct shell *shell, const struct invocation *line)
     int status = read_id(shell, line, &lease);
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
-    if (flag_bool(&line->flags, "once")) return keep_alive_once(shell, lease);
+    if (flag_bool(&line->flags, "once")) return keep_alive_once(shell, lease, line->words.items[0]);
     struct blocking_inbox *inbox = blocking_inbox_new(shell->client);
     blocking_keep_alive(inbox, lease, NULL);
     struct blocking_event event;
@@ -342,6 +345,7 @@ const struct command command_lease = {
     .topic = TOPIC_LEASES,
     .usage = "<subcommand>",
     .summary = "Manages leases, which make keys expire",
+    .description = "In the shell, a lease is given by its id or by one of its keys.",
     .children = lease_children,
     .properties = COMMAND_DEFAULTS_TO_HELP,
 };
