@@ -234,6 +234,22 @@ static void only_missing_keepalives_prolong_the_look_at_an_etcd(void **state)
     model_free(model);
 }
 
+static void links_with_missing_keepalives_are_not_good(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    for (int round = 0; round <= LINKS_WATCH_SECONDS; round++) refresh(model);
+    for (size_t i = 0; i < MEMBERS; i++)
+        for (size_t k = 0; k < model->members[i]->scrape_count; k++) {
+            struct scrape *scrape = &model->members[i]->scrapes[k];
+            scrape->peers[scrape->peer_count++] =
+                (struct scrape_peer){.received = (double)k * (i == 0 ? 72 : 36)};
+        }
+    model_refresh(model, now, WALL + now);
+    assert_int_equal(vital(model, 1, VITAL_LINKS)->state, VITAL_UNKNOWN);
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -246,6 +262,7 @@ int main(void)
         cmocka_unit_test(without_metrics_a_slow_write_leaves_the_disk_unknown),
         cmocka_unit_test(our_entries_are_no_load),
         cmocka_unit_test(a_peer_port_is_unknown_until_it_shows_its_certificate),
+        cmocka_unit_test(links_with_missing_keepalives_are_not_good),
         cmocka_unit_test(only_missing_keepalives_prolong_the_look_at_an_etcd),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -205,6 +205,11 @@ static bool misses_keepalives(const struct model *model, const struct model_memb
     return senders > 1 && keepalive_rate(member) < most * (1 - 0.55 / senders);
 }
 
+bool links_lack_keepalives(const struct model *model, const struct model_member *member)
+{
+    return !isnan(keepalive_rate(member)) && misses_keepalives(model, member);
+}
+
 /* Infers failing probes of a peer from their frequency. etcd records the round trip every 30 seconds, but every 5
  * while the probes fail. */
 static bool probes_fail(const struct model *model, const struct model_member *from,

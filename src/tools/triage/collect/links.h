@@ -37,6 +37,8 @@ bool link_has_traffic(const struct model_member *from, const struct model_member
 bool link_withholds_entries(const struct model *model, const struct model_member *follower);
 /* Whether a cut between this original etcd and another follower cannot be ruled out before LINKS_WATCH_SECONDS. */
 bool links_need_watching(const struct model *model, const struct model_member *member);
+/* Whether that watch has shown too few keepalives. The link stays LINK_UNKNOWN until etcd's probes confirm a cut. */
+bool links_lack_keepalives(const struct model *model, const struct model_member *member);
 /* Returns the monotonic time at which a further scrape can rule out such cuts early; 0 if none is needed. */
 int64_t links_best_look(const struct model *model);
 /* Whether messages pass, however badly. */

@@ -289,7 +289,7 @@ static struct vital links_of(const struct model *model, const struct model_membe
         const struct link link = link_of(model, member, other);
         slowest = fmax(slowest, link.round_trip);
         if (link.state == LINK_UNKNOWN)
-            is_known &= is_connected_to(member, other);
+            is_known &= is_connected_to(member, other) && !links_lack_keepalives(model, member);
         else
             is_good &= link.state == LINK_WHOLE;
     }
