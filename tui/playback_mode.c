@@ -203,8 +203,12 @@ struct error *playback_mode_run_paths(struct options *options, int *status)
     struct error *error = incident_read_files(incident, options->paths, options->path_count);
     if (error == NULL) {
         const struct timeline *timeline = incident_timeline(incident);
+        /* The notes on logs that were read whole do not say why there is no recorder. */
+        bool has_only_logs = timeline->has_seen && timeline->reading.problems == 0 &&
+                             recorder_data_count(incident_recorders(incident)) == 0;
+        const char *lacks = timeline->note_count > 0 && !has_only_logs ? timeline->notes[0] : "";
         const struct app_history history = {.recorders = incident_recorders(incident),
-                                            .lacks = timeline->note_count > 0 ? timeline->notes[0] : "",
+                                            .lacks = lacks,
                                             .timeline = timeline,
                                             .is_of_files = true};
         error = timeline->has_seen
