@@ -180,9 +180,8 @@ def test_a_finding_says_what_to_do_on_a_small_screen_and_leads_to_its_member(etc
     top = etcdtop(on=cluster[0].address)
     top.wait("● HEALTHY")
     cluster[2].kill()
-    top.send("2").wait(like("what +m3 is down"), like(r"do +(.*\n)?.*start it"), like("member +→ m3"))
-    top.send(TAB)
-    follow(top, "member  ").wait(cluster[2].peer_url)
+    top.send("2").wait(like("what +m3 is down"), like(r"do +(.*\n)?.*start it"), like("m3 +down <"))
+    top.send(ENTER).wait(cluster[2].peer_url)
 
 
 @WITH_NEWEST

@@ -24,7 +24,7 @@ def test_the_text_is_the_report_of_diagnose(server):
     text = once("--endpoints", server.address)
     assert text.startswith("HEALTHY  can write: yes  can read: yes")
     assert f"cluster {server.status().header.cluster_id:016x}" in text
-    assert re.search(r"^ +ROLE +WRITE .*\n +m1 +leader +[\d.]+m?s ", text, re.MULTILINE)
+    assert re.search(r"^ +ROLE +WRITE .*\n +m1 +leader +[\d.]+.?s ", text, re.MULTILINE)
     assert "\x1b" not in text
 
 

@@ -136,7 +136,9 @@ def test_it_uses_no_more_colours_than_it_may(etcdtop, variables, colours):
 
 @pytest.mark.quick
 def test_a_finding_is_explained_and_its_next_command_runs(degraded):
-    degraded.send("2").wait(like(r"triage  \d finding"), "evidence", "connect: connection", "maybe", "who reaches whom",
+    degraded.send("2").wait("vital signs", like("m1 +leader "), like("^│ do "), like("^│ next "))
+    degraded.resize(80, 30)
+    degraded.wait(like(r"triage  \d finding"), "evidence", "connect: connection", "maybe", "who reaches whom",
                             like("next +→ etcdctl member list -w table"), "DEGRADED")
     degraded.wait(like(r"^│ maybe [\s\S]*^│ do [\s\S]*^│ next [\s\S]*^│ evidence "))
     degraded.send(TAB, "G").wait("from here down")
@@ -165,8 +167,8 @@ def test_triage_says_that_nothing_is_wrong(etcdtop, member):
     top = etcdtop(on=member.address)
     top.wait("● HEALTHY", "all is well")
     top.send("2").wait("triage  0 findings", "nothing is wrong that can be seen from here")
-    top.wait("no link is lost", absent=("its peers", "new leases/s"))
-    top.send("F").wait("its peers", "new leases/s", absent="no link is lost")
+    top.wait("vital signs", like(r"m1 +leader +[\d.]+.?s "), absent=("its peers", "new leases/s"))
+    top.send("F").wait("its peers", "new leases/s", absent="vital signs")
 
 
 def test_a_note_leaves_the_changes_on_a_small_screen(etcdtop, sandbox):

@@ -146,7 +146,7 @@ def test_the_cluster_is_switched_in_place(etcdtop, server, member, sandbox, dead
     enter(top, "context use other").wait("@other")
     assert stored(server) == {b"here": b"first", b"b": b"2"} and stored(member) == {b"there": b"second", b"a": b"1"}
     assert enter(top, "exit").ended() == 0
-    etcdtop("--replay", sandbox.path("record.2")).wait("HEALTHY")
+    etcdtop("--replay", sandbox.path("record.2")).wait("leader m1")
 
 
 def test_streams_end_with_a_switch_and_stored_data_stay_read_only(etcdtop, server, sandbox):
