@@ -73,12 +73,40 @@ static const struct format *format_of(const struct record *record, struct arena 
     return form == VALUE_YAML && check_yaml(record->value, arena) == NULL ? &yaml : &plain;
 }
 
+/* ---- Line endings ---- */
+
+/* The line ending at the end of the text: CR LF, LF, CR, or none. */
+static struct bytes final_ending(struct bytes text)
+{
+    static const char *const endings[] = {"\r\n", "\n", "\r"};
+    for (size_t i = 0; i < ARRAY_COUNT(endings); i++)
+        if (bytes_ends_with(text, bytes_from_string(endings[i]))) return bytes_from_string(endings[i]);
+    return BYTES_EMPTY;
+}
+
+/* Editors end the last line of a file, in the style of its other lines. Returns the ending that an editor has added
+ * to `text`, which began as the value `old`. */
+static struct bytes added_ending(struct bytes old, struct bytes text)
+{
+    if (bytes_ends_with(old, BYTES_LITERAL("\n"))) return BYTES_EMPTY;
+    struct bytes ending = final_ending(text);
+    bool is_old_ended_by_cr = bytes_ends_with(old, BYTES_LITERAL("\r"));
+
+    if (bytes_equal(ending, BYTES_LITERAL("\r"))) {
+        bool has_cr_lines = bytes_find_byte(old, '\r') != NULL && bytes_find_byte(old, '\n') == NULL;
+        return has_cr_lines && !is_old_ended_by_cr ? ending : BYTES_EMPTY;
+    }
+    bool is_cr_of_value = is_old_ended_by_cr && !bytes_ends_with(text, BYTES_LITERAL("\r\r\n"));
+    return ending.size > 0 && is_cr_of_value ? bytes_from_string("\n") : ending;
+}
+
 /* ---- JSON that is stored on one line ---- */
 
 /* Where a program has put blanks into its JSON. Such a value is indented for the editor, and gets the same spacing
  * again afterwards. */
 struct spacing {
-    bool after_colon, after_comma, has_final_newline;
+    bool after_colon, after_comma;
+    struct bytes ending;
 };
 
 static struct bytes join_json(struct bytes text, struct spacing spacing, struct arena *arena)
@@ -89,7 +117,7 @@ static struct bytes join_json(struct bytes text, struct spacing spacing, struct 
         if (token.data[0] == ':' && spacing.after_colon) buf_append_byte(&line, ' ');
         if (token.data[0] == ',' && spacing.after_comma) buf_append_byte(&line, ' ');
     }
-    if (spacing.has_final_newline) buf_append_byte(&line, '\n');
+    buf_append_bytes(&line, spacing.ending);
     return arena_take_bytes(arena, &line);
 }
 
@@ -104,7 +132,7 @@ static const struct spacing *spacing_of(struct bytes text, struct arena *arena)
     struct spacing *spacing = arena_alloc(arena, sizeof(*spacing));
     for (size_t i = 0; i < ARRAY_COUNT(usual); i++) {
         *spacing = usual[i];
-        spacing->has_final_newline = bytes_ends_with(text, BYTES_LITERAL("\n"));
+        spacing->ending = final_ending(text);
         if (bytes_equal(join_json(text, *spacing, arena), text)) return spacing;
     }
     return NULL;
@@ -142,10 +170,15 @@ static bool is_indented_in_file(const struct edit *edit)
 
 static struct bytes text_for_file(const struct edit *edit)
 {
-    if (!is_indented_in_file(edit)) return edit->after.value;
     struct buf text = {0};
-    value_write_indented(edit->after.value, &text);
-    buf_append_byte(&text, '\n');
+    if (is_indented_in_file(edit)) {
+        value_write_indented(edit->after.value, &text);
+        buf_append_byte(&text, '\n');
+    } else {
+        /* An ending that belongs to the new value is doubled, because read_file removes one. */
+        buf_append_bytes(&text, edit->after.value);
+        buf_append_bytes(&text, added_ending(old_value(edit), edit->after.value));
+    }
     return arena_take_bytes(edit->shell->arena, &text);
 }
 
@@ -175,10 +208,7 @@ static struct error *read_file(struct edit *edit, const char *path)
     while (!feof(file) && !ferror(file)) text.size += fread(buf_reserve(&text, CHUNK), 1, CHUNK, file);
     struct error *error = ferror(file) ? error_system(errno, "read %s", path) : NULL;
     fclose(file);
-    /* Remove the final newline that editors add, unless the old value ended in one. */
-    if (bytes_ends_with(buf_bytes(&text), BYTES_LITERAL("\n")) &&
-        !bytes_ends_with(old_value(edit), BYTES_LITERAL("\n")))
-        text.size--;
+    text.size -= added_ending(old_value(edit), buf_bytes(&text)).size;
     edit->after.value = arena_take_bytes(edit->shell->arena, &text);
     if (is_indented_in_file(edit))
         edit->after.value = join_json(edit->after.value, *edit->spacing, edit->shell->arena);

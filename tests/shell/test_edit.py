@@ -110,3 +110,17 @@ def test_no_damaged_kubernetes_object_is_written(server, sandbox):
         assert "damaged Kubernetes object, so nothing was written" in edit(value, 1)
         assert server.client.get(b"doc").kvs[0].value == value
     edit(widget, 0)
+
+
+@pytest.mark.parametrize("old, saved, meant", [
+    (b"a\r\nb", b"a\r\nc\r\n", b"a\r\nc"), (b"a\r\nb", b"a\r\nb\r\n", b"a\r\nb"), (b"a", b"b\r\n", b"b"),
+    (b"a\r\n", b"b\r\n", b"b\r\n"), (b"a\r", b"b\r\n", b"b\r"), (b"a\r\nb\r", b"a\r\nc\r\r\n", b"a\r\nc\r"),
+    (b"a\rb", b"a\rc\r", b"a\rc"), (b"a", b"a\r\n\r\n", b"a\r\n"), (b"a", b"a\n\n", b"a\n"),
+    (b'{"a":1}\r\n', b'{\r\n  "a": 2\r\n}\r\n', b'{"a":2}\r\n')])
+def test_only_the_line_ending_that_the_editor_has_added_is_dropped(server, sandbox, old, saved, meant):
+    file = sandbox.path("saved")
+    file.write_bytes(saved)
+    for editor, flags in (f"cp {file}", ()), ("true", ("--resume", file)):
+        server.client.put(b"doc", old)
+        server.ctl("edit", "doc", *flags, env={"EDITOR": editor})
+        assert server.client.get(b"doc").kvs[0].value == meant
