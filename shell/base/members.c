@@ -3,7 +3,7 @@
 #include "api/response.h"
 #include "base/arena_text.h"
 #include "base/duration.h"
-#include "base/text.h"
+#include "base/id.h"
 #include "shell/base/advice.h"
 
 #include <inttypes.h>
@@ -45,7 +45,7 @@ size_t members_match(const Etcdserverpb__MemberListResponse *list, const char *w
                      const Etcdserverpb__Member **found)
 {
     uint64_t id;
-    *found = may_be_id && text_parse_uint64(word, 16, &id, NULL) ? members_with_id(list, id) : NULL;
+    *found = may_be_id && id_parse_member(word, &id, NULL) ? members_with_id(list, id) : NULL;
     if (*found != NULL) return 1;
 
     size_t count = 0;
@@ -150,7 +150,7 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
     struct buf reason = {0};
     const char *word = word_string(&line->words, 0);
     bool follows_etcd = members_use_etcd_errors(shell, line);
-    bool is_id = !flag_bool(&line->flags, "by-name") && text_parse_uint64(word, 16, id, &reason);
+    bool is_id = !flag_bool(&line->flags, "by-name") && id_parse_member(word, id, &reason);
     const char *why_no_id = arena_take_text(shell->arena, &reason);
     if (is_id && follows_etcd && strlen(word) > HEX_NAME_MAX) return SHELL_OK;
 

@@ -1,6 +1,7 @@
 /* lease grant, revoke, timetolive, list and keep-alive. */
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/id.h"
 #include "base/text.h"
 #include "shell/base/advice.h"
 #include "shell/base/shell.h"
@@ -86,7 +87,7 @@ static int read_id(struct shell *shell, const struct invocation *line, int64_t *
 {
     struct buf reason = {0};
     int status = SHELL_OK;
-    if (!text_parse_int64(word_string(&line->words, 0), 16, lease, &reason))
+    if (!id_parse_lease(word_string(&line->words, 0), lease, &reason))
         status = shell->streams.manner != SHELL_ONE_SHOT
                      ? read_lease_of_key(shell, line, lease)
                      : shell_fail(shell, SHELL_BAD_ARGUMENTS, "bad lease ID arg (%s), expecting ID in Hex",
@@ -260,7 +261,7 @@ static int keep_alive_ended(struct shell *shell, int64_t lease, struct blocking_
         return shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
     }
     if (shell->style.format == OUTPUT_SIMPLE)
-        shell_print(shell, "lease %016llx expired or revoked.\n", (unsigned long long)lease);
+        shell_print(shell, "lease %s expired or revoked.\n", id_of_lease(lease).text);
     return SHELL_OK;
 }
 

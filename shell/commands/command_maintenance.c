@@ -1,6 +1,6 @@
 /* alarm, move-leader and downgrade. */
 #include "base/arena_text.h"
-#include "base/text.h"
+#include "base/id.h"
 #include "shell/base/endpoints.h"
 #include "shell/base/members.h"
 #include "shell/commands/commands.h"
@@ -98,7 +98,7 @@ static struct endpoint_list leader_candidates(struct shell *shell, const struct 
                                               uint64_t target)
 {
     uint64_t id;
-    bool is_id = text_parse_uint64(word_string(&line->words, 0), 16, &id, NULL) && id == target;
+    bool is_id = id_parse_member(word_string(&line->words, 0), &id, NULL) && id == target;
     const char **leader = (const char **)arena_alloc(shell->arena, sizeof(*leader));
     *leader = is_id && members_use_etcd_errors(shell, line) ? NULL : members_leader_endpoint(shell, NULL);
     if (*leader != NULL) return (struct endpoint_list){leader, 1, NULL};

@@ -1,7 +1,7 @@
 /* member ok-to-stop: examines the cluster as `diagnose` does, and tells whether members may be stopped now. */
 #include "base/arena_text.h"
 #include "base/duration.h"
-#include "base/text.h"
+#include "base/id.h"
 #include "shell/commands/inspection.h"
 #include "shell/commands/member.h"
 #include "shell/commands/stop_turn.h"
@@ -49,7 +49,7 @@ static const char *listed(struct words names, struct arena *arena)
 static uint64_t find_in_model(const struct model *model, const char *word)
 {
     uint64_t id = 0, named = 0;
-    bool is_id = text_parse_uint64(word, 16, &id, NULL);
+    bool is_id = id_parse_member(word, &id, NULL);
     for (size_t i = 0; i < model->member_count; i++) {
         const struct model_member *member = model->members[i];
         if (!member->listed) continue;

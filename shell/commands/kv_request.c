@@ -3,6 +3,7 @@
 #include "api/keys.h"
 #include "api/message.h"
 #include "base/duration.h"
+#include "base/id.h"
 #include "base/quantity.h"
 #include "base/text.h"
 #include "shell/base/shell.h"
@@ -118,7 +119,7 @@ int kv_put_request(const struct invocation *line, struct bytes input, Etcdserver
     if (kv_put_wants_input(line) && input.size == 0) return refuse(reason, SHELL_BAD_ARGUMENTS, needs);
     int64_t lease = 0;
     struct buf why = {0};
-    bool good = text_parse_int64(flag_string(&line->flags, "lease"), 16, &lease, &why);
+    bool good = id_parse_lease(flag_string(&line->flags, "lease"), &lease, &why);
     if (!good) buf_printf(reason, "bad lease ID (%s), expecting ID in Hex", buf_string(&why));
     buf_deinit(&why);
     if (!good) return SHELL_BAD_ARGUMENTS;

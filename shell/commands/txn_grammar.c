@@ -2,6 +2,7 @@
 
 #include "api/message.h"
 #include "base/array.h"
+#include "base/id.h"
 #include "base/text.h"
 #include "shell/base/help.h"
 #include "shell/commands/commands.h"
@@ -156,7 +157,10 @@ static bool read_value(const struct target *target, struct bytes value, struct a
     int64_t number = 0;
     if (target->base > 0) {
         const char *text = arena_string(arena, value);
-        if (strlen(text) != value.size || !text_parse_int64(text, target->base, &number, NULL)) return false;
+        bool is_number = target->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE
+                             ? id_parse_lease(text, &number, NULL)
+                             : text_parse_int64(text, target->base, &number, NULL);
+        if (strlen(text) != value.size || !is_number) return false;
     }
     switch (target->target) {
     case ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION:

@@ -3,6 +3,7 @@
 #include "api/message.h"
 #include "api/response.h"
 #include "base/duration.h"
+#include "base/id.h"
 #include "base/json_writer.h"
 #include "base/text.h"
 #include "shell/present/text_table.h"
@@ -20,7 +21,7 @@ static void header_protobuf(struct print_target *target, const void *message)
 static void grant_simple(struct print_target *target, const void *message)
 {
     const Etcdserverpb__LeaseGrantResponse *response = message;
-    buf_printf(target->out, "lease %016llx granted with TTL(%llds)\n", (unsigned long long)response->id,
+    buf_printf(target->out, "lease %s granted with TTL(%llds)\n", id_of_lease(response->id).text,
                (long long)response->ttl);
 }
 
@@ -51,7 +52,7 @@ static void revoke_simple(struct print_target *target, const void *message)
 {
     (void)message;
     const struct lease_detail *lease = target->detail;
-    buf_printf(target->out, "lease %016llx revoked\n", (unsigned long long)lease->lease);
+    buf_printf(target->out, "lease %s revoked\n", id_of_lease(lease->lease).text);
 }
 
 const struct presentation present_lease_revoke = {
@@ -65,11 +66,11 @@ static void time_to_live_simple(struct print_target *target, const void *message
     const Etcdserverpb__LeaseTimeToLiveResponse *response = message;
     const struct lease_detail *lease = target->detail;
     if (response->ttl < 0 && response->grantedttl == 0) {
-        buf_printf(target->out, "lease %016llx already expired\n", (unsigned long long)response->id);
+        buf_printf(target->out, "lease %s already expired\n", id_of_lease(response->id).text);
         return;
     }
-    buf_printf(target->out, "lease %016llx granted with TTL(%llds), remaining(%llds)",
-               (unsigned long long)response->id, (long long)response->grantedttl, (long long)response->ttl);
+    buf_printf(target->out, "lease %s granted with TTL(%llds), remaining(%llds)",
+               id_of_lease(response->id).text, (long long)response->grantedttl, (long long)response->ttl);
     if (lease->keys) {
         buf_append_string(target->out, ", attached keys([");
         for (size_t i = 0; i < response->n_keys; i++) {
@@ -117,7 +118,7 @@ static void list_simple(struct print_target *target, const void *message)
     const Etcdserverpb__LeaseLeasesResponse *response = message;
     buf_printf(target->out, "found %zu leases\n", response->n_leases);
     for (size_t i = 0; i < response->n_leases; i++)
-        buf_printf(target->out, "%016llx\n", (unsigned long long)response->leases[i]->id);
+        buf_printf(target->out, "%s\n", id_of_lease(response->leases[i]->id).text);
 }
 
 static void list_fields(struct print_target *target, const void *message)
@@ -179,7 +180,7 @@ static void list_table(struct print_target *target, const void *message)
     const Etcdserverpb__LeaseTimeToLiveResponse *const *leases = target->detail;
     struct text_table table = TEXT_TABLE("ID", "LEFT", "TTL", "KEYS");
     for (size_t i = 0; i < response->n_leases; i++) {
-        text_table_printf(&table, "%016llx", (unsigned long long)response->leases[i]->id);
+        text_table_printf(&table, "%s", id_of_lease(response->leases[i]->id).text);
         text_table_add(&table, leases[i] != NULL ? seconds_text(leases[i]->ttl, table.arena) : "?");
         text_table_add(&table, leases[i] != NULL ? seconds_text(leases[i]->grantedttl, table.arena) : "?");
         text_table_add(&table, leases[i] != NULL ? keys_text(leases[i], table.arena) : "?");
@@ -195,7 +196,7 @@ const struct presentation present_lease_table = {
 static void keep_alive_simple(struct print_target *target, const void *message)
 {
     const Etcdserverpb__LeaseKeepAliveResponse *response = message;
-    buf_printf(target->out, "lease %016llx keepalived with TTL(%lld)\n", (unsigned long long)response->id,
+    buf_printf(target->out, "lease %s keepalived with TTL(%lld)\n", id_of_lease(response->id).text,
                (long long)response->ttl);
 }
 

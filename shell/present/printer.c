@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "api/response.h"
 #include "base/escape.h"
+#include "base/id.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -130,7 +131,7 @@ void print_field_id(struct print_target *target, const char *name, uint64_t id)
 void print_field_lease(struct print_target *target, const char *name, int64_t lease)
 {
     if (target->style.hex)
-        buf_printf(target->out, "\"%s\" : %016llx\n", name, (unsigned long long)lease);
+        buf_printf(target->out, "\"%s\" : %s\n", name, id_of_lease(lease).text);
     else
         print_field_int(target, name, lease);
 }

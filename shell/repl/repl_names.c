@@ -5,7 +5,7 @@
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/duration.h"
-#include "base/text.h"
+#include "base/id.h"
 #include "client/access_query.h"
 #include "shell/base/grant_text.h"
 #include "shell/base/members.h"
@@ -119,7 +119,7 @@ static void add_leased_keys(struct repl *repl, struct completions *completions,
             read_lease(repl, completions, list->leases[read]->id);
         for (size_t i = 0; lease != NULL && i < lease->n_keys; i++) {
             struct bytes key = message_bytes(lease->keys[i]);
-            if (text_parse_int64(arena_string(completions->arena, key), 16, &(int64_t){0}, NULL)) continue;
+            if (id_parse_lease(arena_string(completions->arena, key), &(int64_t){0}, NULL)) continue;
             struct completion_extras *extras = completions_add(completions, key);
             if (extras != NULL) extras->note = present_lease_left(lease, completions->arena);
         }

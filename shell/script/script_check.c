@@ -2,6 +2,7 @@
 #include "shell/script/script_internal.h"
 
 #include "base/array.h"
+#include "base/id.h"
 #include "base/text.h"
 #include "mvcc/kv_check.h"
 #include "shell/base/advice.h"
@@ -378,7 +379,7 @@ static const char *check_number(const struct invocation *line, bool is_alone, st
     size_t plain = 0;
     while (isalnum((unsigned char)word[plain])) plain++;
     bool may_be_key = word[0] != 0 && (is_alone || word[plain] != 0);
-    if (line->command->takes[0] == WORD_LEASE && !may_be_key && !text_parse_int64(word, 16, &number, NULL))
+    if (line->command->takes[0] == WORD_LEASE && !may_be_key && !id_parse_lease(word, &number, NULL))
         return arena_printf(arena,
                             "bad lease ID \"%s\": expected a hexadecimal number, as shown by lease list",
                             word);

@@ -4,6 +4,7 @@
 #include "archive/write/member_archive.h"
 #include "auth/store.h"
 #include "base/error_combine.h"
+#include "base/id.h"
 #include "base/text.h"
 #include "node/replay.h"
 #include "raft/codec.h"
@@ -175,8 +176,7 @@ static struct error *find_member(const struct cluster *cluster, const char *name
         *id = member->id;
         matches++;
     }
-    bool is_id =
-        matches == 0 && text_parse_uint64(name, 16, id, NULL) && cluster_member(cluster, *id) != NULL;
+    bool is_id = matches == 0 && id_parse_member(name, id, NULL) && cluster_member(cluster, *id) != NULL;
     struct error *error = matches == 1 || is_id
                               ? NULL
                               : error_new(ERROR_INVALID, "%s member is called %s; the members are %s",

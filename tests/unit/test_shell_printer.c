@@ -122,7 +122,7 @@ static void lease_answers_show_the_header_flat(void **state)
     grant.id = -1;
     grant.ttl = 60;
     expect(&present_lease_grant, STYLE(SIMPLE), &grant, NULL,
-           "lease ffffffffffffffff granted with TTL(60s)\n");
+           "lease -000000000000001 granted with TTL(60s)\n");
     expect(&present_lease_grant, STYLE(JSON), &grant, NULL,
            "{\"cluster_id\":10,\"member_id\":11,\"revision\":7,\"raft_term\":2,\"ID\":-1,\"TTL\":60,"
            "\"Error\":\"\"}\n");
