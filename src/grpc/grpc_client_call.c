@@ -667,7 +667,7 @@ static void on_work(struct loop *loop, struct loop_deferred *deferred)
     bool writable = call->writable, resumed = call->resume;
     call->writable = call->resume = false;
     call->references++;
-    if (call->too_large) client_call_end(call, call->code, call->text, true);
+    if (call->too_large) client_call_end(call, call->code, call->text, false);
     if (writable && !call->done && call->handler->on_writable != NULL) call->handler->on_writable(call);
     if (resumed && !call->done) resume(call);
     call_unref(call);
