@@ -17,7 +17,7 @@
 #include "base/url.h"
 #include "http/http1.h"
 #include "net/loop.h"
-#include "server/peer/proxy_environment.h"
+#include "net/proxy_environment.h"
 #include "tls/tls.h"
 
 #include <ctype.h>

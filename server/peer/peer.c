@@ -3,9 +3,9 @@
 #include "base/container.h"
 #include "base/log_code.h"
 #include "cluster/url.h"
+#include "net/proxy_environment.h"
 #include "server/conditions/conditions.h"
 #include "server/engine/rpc.h"
-#include "server/peer/proxy_environment.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -7,9 +7,9 @@
 #include "base/container.h"
 #include "base/log_code.h"
 #include "base/secret.h"
+#include "net/proxy_environment.h"
 #include "server/conditions/conditions.h"
 #include "server/conditions/tcp_counters.h"
-#include "server/peer/proxy_environment.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/metrics_writer.h"
 #include "client/relay.h"
+#include "client/route.h"
 #include "http/http1.h"
 #include "server/http/http_endpoints.h"
 #include "server/http/profiles.h"
@@ -154,8 +155,10 @@ static void ask_next(struct scrape *scrape)
         return;
     }
 
+    struct tunnel_proxy tunnel = route_proxy(members, &endpoint);
     const struct http1_client_config config = {
         .address = endpoint.address,
+        .proxy = &tunnel,
         .security = client_http1_security(members, endpoint.tls),
         .server_name = endpoint.server_name,
     };
@@ -170,6 +173,7 @@ static void ask_next(struct scrape *scrape)
 
     scrape->client = http1_client_new(status->proxy->loop, &config);
     http1_client_request(scrape->client, &options);
+    tunnel_proxy_deinit(&tunnel);
     endpoint_deinit(&endpoint);
 }
 

@@ -337,6 +337,11 @@ int context_apply(struct shell *shell, const struct invocation *line)
 
 /* ---- Keeping credentials away from untrusted local processes ---- */
 
+static bool uses_guessed_endpoint(const struct shell *shell, const struct client_options *options)
+{
+    return options->endpoint_count == 1 && strcmp(options->endpoints[0], shell->guess.endpoint) == 0;
+}
+
 static struct error *limit_credential_recipients(struct shell *shell, struct client_options *options)
 {
     struct host host;
@@ -344,12 +349,10 @@ static struct error *limit_credential_recipients(struct shell *shell, struct cli
     host_scan(&host);
     options->recipients = host_trusted_users(&host);
     host_deinit(&host);
-    options->is_authority_found = shell->guess.is_found;
 
     bool is_verified =
         !shell->guess.is_found && options->tls.ca_file != NULL && !options->tls.insecure_skip_verify;
-    bool is_guessed =
-        options->endpoint_count == 1 && strcmp(options->endpoints[0], shell->guess.endpoint) == 0;
+    bool is_guessed = uses_guessed_endpoint(shell, options);
     if (is_guessed && is_verified) return NULL;
     if (is_guessed) {
         /* Check which user is behind the endpoint: another user's process could advertise any address, and a
@@ -365,8 +368,6 @@ static struct error *limit_credential_recipients(struct shell *shell, struct cli
         uid_t owner;
         if (host_find_owner(options->endpoints[i], &owner)) peer_users_add(&options->recipients, owner);
     }
-    options->named = options->endpoints;
-    options->named_count = options->endpoint_count;
     return NULL;
 }
 
@@ -391,6 +392,11 @@ int context_guard(struct shell *shell, const struct invocation *line, struct cli
     bool has_credentials = options->token != NULL || flag_string(&line->flags, "user")[0] != 0;
     bool is_cetcd_extension = !shell->is_of_etcd || shell->streams.manner != SHELL_ONE_SHOT;
     bool is_guarded = update_guessed_endpoint(shell, &line->flags, is_cetcd_extension) || is_cetcd_extension;
+    options->is_authority_found = is_guarded && shell->guess.is_found;
+    if (!uses_guessed_endpoint(shell, options)) {
+        options->named = options->endpoints;
+        options->named_count = options->endpoint_count;
+    }
     if (!has_credentials || !is_guarded) return SHELL_OK;
     return shell_status_of(shell, SHELL_BAD_CONNECTION, limit_credential_recipients(shell, options));
 }

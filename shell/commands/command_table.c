@@ -152,6 +152,9 @@ static const struct help_section sections[] = {
      ".BR ETCDCTL_ENDPOINTS .\nGiving both the variable and the option is an error.\n.B "
      "ETCDCTL_WATCH_KEY\nand\n"
      ".B ETCDCTL_WATCH_RANGE_END\nname what\n.B watch\nwatches.\n.B NO_COLOR\nturns colours off.\n"
+     ".PP\nConnections, with or without TLS, go through the proxy in\n.BR HTTPS_PROXY ,\n"
+     "except those to loopback, to the hosts in\n.BR NO_PROXY ,\n"
+     "and to a member that was found on this host.\n"
      ".PP\nIn the shell, text is UTF\\-8 in every locale, and a typed line that is not is refused. An "
      "unknown or unset\n.B TERM\nis treated as screen\\-256color.\n"},
     {"EXIT STATUS", ".TP\n.B 0\nsuccess\n.TP\n.B 1\nthe request failed, or the command line could not be "

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "client/endpoint.h"
+#include "client/route.h"
 #include "http/http1.h"
 #include "net/loop.h"
 #include "tls/tls.h"
@@ -196,12 +197,14 @@ static void on_done(struct http1_client_request *request, const struct error *er
 
 static const struct http1_client_handler page_handler = {.on_done = on_done};
 
-static void fetch(const struct endpoint *endpoint, const struct transport_security *security,
-                  const char *target, int64_t timeout, struct http_page *page)
+static void fetch(const struct endpoint *endpoint, const struct tunnel_proxy *proxy,
+                  const struct transport_security *security, const char *target, int64_t timeout,
+                  struct http_page *page)
 {
     struct loop *loop = loop_new();
     struct http1_client *client =
         http1_client_new(loop, &(struct http1_client_config){.address = endpoint->address,
+                                                             .proxy = proxy,
                                                              .security = security,
                                                              .server_name = endpoint->server_name,
                                                              .connect_timeout = timeout});
@@ -227,8 +230,10 @@ struct error *load_read_page(const struct client_options *options, const char *t
     struct http_page page = {.body = body};
     struct tls *tls = NULL;
     if (client_wants_tls(options, &where)) page.error = client_tls_new(&options->tls, &log_discard, &tls);
+    struct tunnel_proxy proxy = route_proxy_of_options(options, &where);
     if (page.error == NULL)
-        fetch(&where, tls == NULL ? NULL : tls_http1_security(tls), target, timeout, &page);
+        fetch(&where, &proxy, tls == NULL ? NULL : tls_http1_security(tls), target, timeout, &page);
+    tunnel_proxy_deinit(&proxy);
     tls_free(tls);
     endpoint_deinit(&where);
     if (page.error != NULL || page.status == 200) return page.error;

@@ -6,6 +6,7 @@
 #include "base/container.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "client/route.h"
 #include "rpc.pb-c.h"
 
 #include <assert.h>
@@ -74,7 +75,10 @@ static struct connection *connection_new(struct client *client, const struct end
     config.server_name = client->server_name != NULL ? client->server_name : endpoint->server_name;
     config.seed = rng_next(&client->rng);
     config.context = connection;
+    struct tunnel_proxy proxy = route_proxy(client, endpoint);
+    config.proxy = &proxy;
     connection->channel = grpc_channel_new(client->loop, &config);
+    tunnel_proxy_deinit(&proxy);
     grpc_channel_connect(connection->channel);
     return connection;
 }
@@ -177,6 +181,7 @@ static void set_options(struct client *client, const struct client_options *opti
     client->user = copy_of(options->user);
     client->password = copy_of(options->password);
     client->server_name = copy_of(options->tls.server_name);
+    client->is_found_here = route_is_found_here(options);
     client->dial_timeout = or_default(options->dial_timeout, default_dial_timeout);
     client->max_send_bytes = options->max_send_bytes == 0 ? DEFAULT_MAX_SEND_BYTES : options->max_send_bytes;
     client->max_receive_bytes =
@@ -229,7 +234,7 @@ static struct error *check_options(const struct client_options *options, bool *s
     if (count == 0) return error_new(ERROR_INVALID, "etcdclient: no available endpoints");
     if (options->endpoint_count > CLIENT_ENDPOINTS_MAX)
         return error_new(ERROR_LIMIT, "more than %d endpoints", (int)CLIENT_ENDPOINTS_MAX);
-    return NULL;
+    return route_check(options);
 }
 
 /* Reads the files even if no endpoint uses TLS, because an unusable file is an error in any case. */

@@ -96,8 +96,9 @@ struct client {
     struct grpc_channel_config channel_config; /* settings shared by all channels */
     char *user, *password, *token;
     struct peer_users recipients;
-    struct tls *tls;   /* NULL: not needed */
-    char *server_name; /* expected in certificates; NULL: the endpoint's host */
+    bool is_found_here; /* the user has not named the endpoints: they are those of a member on this host */
+    struct tls *tls;    /* NULL: not needed */
+    char *server_name;  /* expected in certificates; NULL: the endpoint's host */
     uint64_t token_generation;
     bool may_log_in;           /* a user and a password are set */
     bool auth_disabled;        /* a server has reported that authentication is disabled */

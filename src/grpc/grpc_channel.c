@@ -83,6 +83,20 @@ static void dialing_failed(struct grpc_channel *channel, const struct error *err
 
 static void connection_new(struct grpc_channel *channel, struct transport *transport);
 
+/* The transport leads to the server, directly or through a tunnel. */
+static void on_reached(void *context, struct transport *transport, struct error *error)
+{
+    struct grpc_channel *channel = context;
+    channel->tunnel = NULL;
+    if (error != NULL) {
+        loop_timer_clear(channel->loop, &channel->timer);
+        dialing_failed(channel, error);
+        error_free(error);
+        return;
+    }
+    connection_new(channel, transport);
+}
+
 static void on_dialed(void *context, struct transport *transport, struct error *error)
 {
     struct grpc_channel *channel = context;
@@ -91,13 +105,19 @@ static void on_dialed(void *context, struct transport *transport, struct error *
         error = channel->config.admit(channel->config.context, transport_socket(transport));
         if (error != NULL) transport_close(transport, NULL);
     }
-    if (error != NULL) {
-        loop_timer_clear(channel->loop, &channel->timer);
-        dialing_failed(channel, error);
-        error_free(error);
-        return;
-    }
-    connection_new(channel, transport);
+
+    if (channel->proxy.kind == TUNNEL_NONE)
+        on_reached(channel, transport, error);
+    else if (error != NULL)
+        on_reached(channel, NULL, error_wrap(error, "the proxy for %s", channel->address));
+    else
+        channel->tunnel = tunnel_open(transport, &channel->proxy, channel->address, on_reached, channel);
+}
+
+static void cancel_tunnel(struct grpc_channel *channel)
+{
+    if (channel->tunnel != NULL) tunnel_cancel(channel->tunnel);
+    channel->tunnel = NULL;
 }
 
 static void dial_at_once(struct grpc_channel *channel)
@@ -118,8 +138,9 @@ static void start_connecting(struct grpc_channel *channel)
         dial_at_once(channel);
         return;
     }
-    channel->dialing = transport_connect(channel->loop, channel->address, channel->config.connect_timeout,
-                                         on_dialed, channel);
+    const char *address = channel->proxy.kind == TUNNEL_NONE ? channel->address : channel->proxy.address;
+    channel->dialing =
+        transport_connect(channel->loop, address, channel->config.connect_timeout, on_dialed, channel);
     set_state(channel, GRPC_CHANNEL_CONNECTING);
 }
 
@@ -148,6 +169,10 @@ static void on_channel_timer(struct loop *loop, struct loop_timer *timer)
         start_connecting(channel);
     } else if (channel->state == GRPC_CHANNEL_CONNECTING && channel->current != NULL) {
         abandon(channel->current, error_new(ERROR_TIMEOUT, "context deadline exceeded"));
+    } else if (channel->tunnel != NULL) {
+        cancel_tunnel(channel);
+        on_reached(channel, NULL,
+                   error_new(ERROR_TIMEOUT, "the proxy %s does not answer", channel->proxy.address));
     } /* else: dialing has the same time limit and reports its own error */
 }
 
@@ -165,6 +190,7 @@ static void channel_destroy(struct grpc_channel *channel)
     loop_defer_cancel(channel->loop, &channel->work);
     nghttp2_session_callbacks_del(channel->callbacks);
     nghttp2_option_del(channel->option);
+    tunnel_proxy_deinit(&channel->proxy);
     free(channel->address);
     free(channel->authority);
     free(channel->user_agent);
@@ -503,7 +529,10 @@ static void connection_new(struct grpc_channel *channel, struct transport *trans
     LIST_INSERT_HEAD(&channel->connections, connection, link);
     channel->current = connection;
     transport_set_handler(transport, &client_transport_handler, connection);
-    transport_start(transport);
+    if (transport_is_open(transport))
+        on_open(connection); /* a tunnel */
+    else
+        transport_start(transport);
 }
 
 /* ---- the channel ---- */
@@ -561,6 +590,8 @@ struct grpc_channel *grpc_channel_new(struct loop *loop, const struct grpc_chann
                               : mem_printf("%s/" PACKAGE_VERSION, program_invocation_short_name);
     channel->server_name =
         config->server_name != NULL ? mem_strdup(config->server_name) : host_of(config->address);
+    if (config->proxy != NULL) channel->proxy = tunnel_proxy_copy(config->proxy);
+    assert(channel->proxy.kind != TUNNEL_HTTPS);
     channel->work.run = on_channel_work;
     channel->timer.run = on_channel_timer;
     rng_init(&channel->rng, config->seed);
@@ -579,6 +610,7 @@ void grpc_channel_free(struct grpc_channel *channel)
     loop_timer_clear(channel->loop, &channel->timer);
     if (channel->dialing != NULL) transport_connect_cancel(channel->dialing);
     channel->dialing = NULL;
+    cancel_tunnel(channel);
     static const struct bytes closing = BYTES_LITERAL("grpc: the client connection is closing");
     struct grpc_client_call *call;
     while ((call = LIST_FIRST(&channel->calls)) != NULL)

@@ -34,6 +34,8 @@ enum grpc_channel_state {
     GRPC_CHANNEL_SHUTDOWN,
 };
 
+struct tunnel_proxy;
+
 struct grpc_channel_config {
     const char *address;   /* "host:port" or "unix:PATH"; copied */
     const char *authority; /* :authority; NULL: the address ("localhost" for unix); copied */
@@ -41,6 +43,7 @@ struct grpc_channel_config {
     const char *user_agent;                    /* NULL: "PROGRAM/VERSION"; copied */
     const struct transport_security *security; /* NULL: plain text; borrowed */
     const char *server_name; /* expected in the server's certificate; NULL: the host of the address; copied */
+    const struct tunnel_proxy *proxy; /* NULL: none; not TUNNEL_HTTPS; copied */
     /* Optional; replaces transport_connect, and must return a connected socket for the address at once. */
     struct error *(*dial)(const char *address, int *descriptor);
     /* Optional; sees each connected socket before anything is sent. An error ends the attempt. */
@@ -78,7 +81,7 @@ struct grpc_client_status {
     enum grpc_code code;
     struct bytes text;
     /* The server has certainly not processed the call, so it is safe to retry: the stream was refused, a
-     * GOAWAY excluded it, or it was never sent. */
+     * GOAWAY excluded it, or it was never sent. False for a message above send_limit, which no retry can send. */
     bool unprocessed;
     /* The status came in the server's trailers. Otherwise this side produced it, for example after a lost
      * connection. */

@@ -8,6 +8,7 @@
 #include "grpc/grpc_client.h"
 #include "grpc/grpc_frame.h"
 #include "net/backoff.h"
+#include "net/tunnel.h"
 
 #include <nghttp2/nghttp2.h>
 
@@ -21,7 +22,9 @@ struct grpc_channel {
     char *address, *authority, *user_agent, *server_name;
     enum grpc_channel_state state;
     struct error *error; /* the last connection failure, with gRPC's text */
+    struct tunnel_proxy proxy;
     struct transport_connect *dialing;
+    struct tunnel *tunnel;                      /* after dialing, until the proxy has answered */
     struct client_connection *current;          /* connecting or ready; NULL: only draining ones are left */
     LIST_HEAD(, client_connection) connections; /* including draining ones */
     TAILQ_HEAD(waiting_list, grpc_client_call) waiting; /* calls without a stream */

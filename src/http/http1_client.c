@@ -407,7 +407,7 @@ static struct transport *secure_to_proxy(const struct http1_client *client, stru
  * has to open a tunnel. */
 static bool is_forwarded(const struct http1_client *client)
 {
-    return client->security == NULL &&
+    return client->security == NULL && !client->proxy.is_for_tunnels_only &&
            (client->proxy.kind == TUNNEL_HTTP || client->proxy.kind == TUNNEL_HTTPS);
 }
 

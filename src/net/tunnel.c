@@ -30,24 +30,6 @@ struct tunnel {
 
 /* ---- proxies ---- */
 
-struct tunnel_proxy tunnel_proxy_copy(const struct tunnel_proxy *proxy)
-{
-    return (struct tunnel_proxy){
-        .kind = proxy->kind,
-        .address = proxy->address == NULL ? NULL : mem_strdup(proxy->address),
-        .user = proxy->user == NULL ? NULL : mem_strdup(proxy->user),
-        .password = proxy->password == NULL ? NULL : mem_strdup(proxy->password),
-    };
-}
-
-void tunnel_proxy_deinit(struct tunnel_proxy *proxy)
-{
-    free(proxy->address);
-    free(proxy->user);
-    free(proxy->password);
-    *proxy = (struct tunnel_proxy){0};
-}
-
 void tunnel_authorize(struct buf *head, const struct tunnel_proxy *proxy)
 {
     struct buf login = {0};

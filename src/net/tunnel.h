@@ -14,8 +14,9 @@ enum tunnel_kind { TUNNEL_NONE, TUNNEL_HTTP, TUNNEL_HTTPS, TUNNEL_SOCKS5 };
 /* Owns its strings. */
 struct tunnel_proxy {
     enum tunnel_kind kind;
-    char *address;         /* "host:port" */
-    char *user, *password; /* NULL: no login */
+    char *address;            /* "host:port" */
+    char *user, *password;    /* NULL: no login */
+    bool is_for_tunnels_only; /* even plain HTTP requests go through a tunnel, instead of being forwarded */
 };
 
 struct tunnel_proxy tunnel_proxy_copy(const struct tunnel_proxy *proxy);

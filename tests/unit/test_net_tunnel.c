@@ -71,10 +71,10 @@ static void run(const struct exchange *exchange, size_t step)
 static void proxies_are_asked_and_understood(void **state)
 {
     char user[] = "u", password[] = "pw", address[] = "proxy:1";
-    const struct tunnel_proxy http = {TUNNEL_HTTP, address, user, password},
-                              plain = {TUNNEL_HTTP, address, NULL, NULL};
-    const struct tunnel_proxy socks = {TUNNEL_SOCKS5, address, user, password},
-                              open = {TUNNEL_SOCKS5, address, NULL, NULL};
+    const struct tunnel_proxy http = {TUNNEL_HTTP, address, user, password, false},
+                              plain = {TUNNEL_HTTP, address, NULL, NULL, false};
+    const struct tunnel_proxy socks = {TUNNEL_SOCKS5, address, user, password, false},
+                              open = {TUNNEL_SOCKS5, address, NULL, NULL, false};
     const struct exchange exchanges[] = {
         {"CONNECT",
          http,
@@ -144,7 +144,7 @@ static void proxies_are_asked_and_understood(void **state)
 static void answers_have_a_limit_and_nothing_follows_them(void **state)
 {
     char address[] = "proxy:1";
-    const struct tunnel_proxy http = {TUNNEL_HTTP, address, NULL, NULL};
+    const struct tunnel_proxy http = {TUNNEL_HTTP, address, NULL, NULL, false};
     struct buf endless = {0};
     (void)state;
     for (int i = 0; i < 5000; i++) buf_append_byte(&endless, 'x');
@@ -168,7 +168,7 @@ static void answers_have_a_limit_and_nothing_follows_them(void **state)
 static void a_canceled_tunnel_does_not_report(void **state)
 {
     char address[] = "proxy:1";
-    const struct tunnel_proxy http = {TUNNEL_HTTP, address, NULL, NULL};
+    const struct tunnel_proxy http = {TUNNEL_HTTP, address, NULL, NULL, false};
     struct loop *loop = loop_new();
     struct outcome outcome = {0};
     (void)state;

@@ -1,6 +1,6 @@
 /* The proxy that the environment selects. The expected results are those of http.ProxyFromEnvironment in Go
  * 1.26. */
-#include "server/peer/proxy_environment.h"
+#include "net/proxy_environment.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

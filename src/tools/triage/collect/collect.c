@@ -7,6 +7,7 @@
 #include "base/flag.h"
 #include "base/list.h"
 #include "client/endpoint.h"
+#include "client/route.h"
 #include "http/http1.h"
 #include "net/early_probe.h"
 #include "tls/tls.h"
@@ -1087,7 +1088,9 @@ static struct scraper *scraper_of(struct collector *collector, const struct mode
     if (scraper != NULL && strcmp(scraper->endpoint, metrics_endpoint(member)) == 0) return scraper;
     if (scraper != NULL) scraper_free(scraper);
 
+    struct tunnel_proxy proxy = route_proxy(collector->client, endpoint);
     struct http1_client_config config = {.address = endpoint->address,
+                                         .proxy = &proxy,
                                          .security = client_http1_security(collector->client, endpoint->tls),
                                          .server_name = endpoint->server_name,
                                          .connect_timeout = connect_timeout(collector)};
@@ -1098,6 +1101,7 @@ static struct scraper *scraper_of(struct collector *collector, const struct mode
                                 .is_plain = config.security == NULL,
                                 .connect_timeout = config.connect_timeout,
                                 .begun = clock_monotonic()};
+    tunnel_proxy_deinit(&proxy);
     LIST_INSERT_HEAD(&collector->scrapers, scraper, all);
     return scraper;
 }

@@ -1,11 +1,11 @@
-/* proxy_environment: finds the proxy for connections to other members in the environment variables HTTP_PROXY,
+/* proxy_environment: finds the proxy for connections to members in the environment variables HTTP_PROXY,
  * HTTPS_PROXY and NO_PROXY, or their lower-case names. The rules are those of Go's http.ProxyFromEnvironment,
  * which etcd uses: for example, there is never a proxy for addresses of this host.
  *
  * Any thread may call these functions. The environment must not change.
  */
-#ifndef SERVER_PEER_PROXY_ENVIRONMENT_H
-#define SERVER_PEER_PROXY_ENVIRONMENT_H
+#ifndef NET_PROXY_ENVIRONMENT_H
+#define NET_PROXY_ENVIRONMENT_H
 
 #include "net/tunnel.h"
 

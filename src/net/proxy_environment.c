@@ -1,4 +1,4 @@
-#include "server/peer/proxy_environment.h"
+#include "net/proxy_environment.h"
 
 #include "base/buf.h"
 #include "base/memory.h"

@@ -1,0 +1,67 @@
+"""Tools that reach a member only through the proxy in HTTPS_PROXY, and requests that are too large to send."""
+import select
+import socket
+import socketserver
+import threading
+
+import pytest
+from harness.network import isolated
+from harness.programs import OURS, run
+from harness.waiting import LIMIT
+
+FAR = "192.0.2.10:2379"  # without a route in the test's namespace
+
+
+class Tunnel(socketserver.BaseRequestHandler):
+    """Leads every CONNECT to the member."""
+
+    def handle(self):
+        head = b""
+        while not head.endswith(b"\r\n\r\n"):
+            head += self.request.recv(1) or b"\r\n\r\n"
+        self.server.heads.append(head.decode())
+        with socket.create_connection(self.server.member) as member:
+            self.request.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+            while data := (source := select.select([self.request, member], [], [])[0][0]).recv(65536):
+                (member if source is self.request else self.request).sendall(data)
+
+
+@pytest.fixture
+def tunnels(sandbox):
+    with isolated(), socketserver.ThreadingTCPServer(("127.0.0.1", 0), Tunnel) as proxy:
+        member = sandbox.member().start()
+        member.client.put(b"k", b"v")
+        proxy.daemon_threads, proxy.heads, proxy.member = True, [], (member.host, member.port)
+        proxy.address = f"127.0.0.1:{proxy.server_address[1]}"
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        yield proxy
+        proxy.shutdown()
+
+
+def get(endpoint, timeout=LIMIT, status=0, **env):
+    return run(OURS.etcdctl, f"--endpoints={endpoint}", f"--command-timeout={timeout}s", "get", "k", env=env, status=status)
+
+
+def test_clients_go_through_the_proxy_unless_the_host_is_excepted(sandbox, tunnels):
+    direct = "{}:{}".format(*tunnels.member)
+    assert get(direct, HTTPS_PROXY=tunnels.address).stdout == "k\nv\n"
+    get(FAR, 0.3, 1, HTTPS_PROXY=tunnels.address, NO_PROXY="192.0.2.0/24")
+    get(FAR, 0.3, 1, HTTP_PROXY=tunnels.address)
+    assert "without TLS" in get(FAR, status=2, HTTPS_PROXY=f"https://me:pw@{tunnels.address}").stderr
+    assert tunnels.heads == []
+
+    assert get(FAR, HTTPS_PROXY=f"http://me:pw@{tunnels.address}").stdout == "k\nv\n"
+    assert tunnels.heads[0].startswith(f"CONNECT {FAR} ")
+    assert "Basic bWU6cHc=" in tunnels.heads[0]
+    assert get("member.invalid:2379", https_proxy=f"https://{tunnels.address}").stdout == "k\nv\n"
+
+    gateway = sandbox.proxy([FAR], env={"HTTPS_PROXY": tunnels.address}).start()
+    assert gateway.client.get(b"k").kvs[0].value == b"v"
+    with gateway.http_stream("/metrics") as page:
+        assert b"etcd_server_has_leader 1" in page.read()
+
+
+def test_a_request_that_is_too_large_to_send_is_not_repeated(member):
+    """A hundred attempts, with their pauses, would take longer than this timeout."""
+    done = member.ctl("--command-timeout=2s", "--max-request-bytes=100", "put", "k", "v" * 200, status=1)
+    assert "trying to send message larger than max" in done.stderr
