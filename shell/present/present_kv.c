@@ -2,6 +2,7 @@
 
 #include "api/json.h"
 #include "api/message.h"
+#include "api/release.h"
 #include "api/response.h"
 #include "base/arena.h"
 #include "base/json_writer.h"
@@ -222,13 +223,16 @@ static void watch_json(struct print_target *target, const void *message)
     json_open(out, NULL, '{');
     enum json_dialect dialect = target->style.readable ? JSON_READABLE : JSON_GO;
     json_write(json_key(out, "Header"), &response_header(message)->base, dialect);
-    /* Without a header it is no response of the server, and Go has no list at all. */
-    buf_append_string(json_key(out, "Events"), response->header != NULL ? "[" : "null");
+    /* Go has no list at all if the response is not the server's, and since 3.7 if it has no events. */
+    bool is_later = release_from_environment()->is_later;
+    bool has_list = is_later ? response->n_events > 0 : response->header != NULL;
+    buf_append_string(json_key(out, "Events"), has_list ? "[" : "null");
     for (size_t i = 0; i < response->n_events; i++) event_json(target, response->events[i], dialect);
-    if (response->header != NULL) json_close(out, ']');
+    if (has_list) json_close(out, ']');
     json_add_int(out, "CompactRevision", response->compact_revision);
     json_add_bool(out, "Canceled", response->canceled);
     json_add_bool(out, "Created", response->created);
+    if (is_later) json_add_go_string(out, "CancelReason", response->cancel_reason);
     json_close_line(out, '}');
 }
 

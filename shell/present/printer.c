@@ -2,6 +2,7 @@
 
 #include "api/json.h"
 #include "api/message.h"
+#include "api/release.h"
 #include "api/response.h"
 #include "base/escape.h"
 #include "base/id.h"
@@ -215,33 +216,54 @@ static void wrap_cell(const char *cell, struct cell_lines *wrapped)
     } while (*cell != 0 && wrapped->count < TABLE_LINES_MAX);
 }
 
-static void write_rule(struct buf *out, size_t columns, const size_t *widths)
+struct joints {
+    const char *left, *between, *right;
+};
+
+struct borders {
+    const char *horizontal, *vertical;
+    struct joints top, middle, bottom;
+};
+
+/* etcdctl draws boxes since 3.7. */
+static const struct borders *table_borders(void)
 {
-    for (size_t column = 0; column < columns; column++) {
-        buf_append_byte(out, '+');
-        for (size_t i = 0; i < widths[column] + 2; i++) buf_append_byte(out, '-');
-    }
-    buf_append_string(out, "+\n");
+    static const struct borders ascii = {"-", "|", {"+", "+", "+"}, {"+", "+", "+"}, {"+", "+", "+"}};
+    static const struct borders boxes = {"─", "│", {"┌", "┬", "┐"}, {"├", "┼", "┤"}, {"└", "┴", "┘"}};
+    return release_from_environment()->is_later ? &boxes : &ascii;
 }
 
-static void write_padded(struct buf *out, struct bytes text, size_t left, size_t right)
+static void write_rule(struct buf *out, const struct borders *borders, struct joints joints, size_t columns,
+                       const size_t *widths)
 {
-    buf_printf(out, "| %*s", (int)left, "");
+    for (size_t column = 0; column < columns; column++) {
+        buf_append_string(out, column == 0 ? joints.left : joints.between);
+        for (size_t i = 0; i < widths[column] + 2; i++) buf_append_string(out, borders->horizontal);
+    }
+    buf_printf(out, "%s\n", joints.right);
+}
+
+static void write_padded(struct buf *out, const struct borders *borders, struct bytes text, size_t left,
+                         size_t right)
+{
+    buf_printf(out, "%s %*s", borders->vertical, (int)left, "");
     buf_append_bytes(out, text);
     buf_printf(out, "%*s ", (int)right, "");
 }
 
-static void write_header(struct buf *out, size_t columns, const char *const *header, const size_t *widths)
+static void write_header(struct buf *out, const struct borders *borders, size_t columns,
+                         const char *const *header, const size_t *widths)
 {
     for (size_t column = 0; column < columns; column++) {
         struct bytes text = bytes_from_string(header[column]);
         size_t space = widths[column] - print_text_width(text);
-        write_padded(out, text, space / 2, space - space / 2);
+        write_padded(out, borders, text, space / 2, space - space / 2);
     }
-    buf_append_string(out, "|\n");
+    buf_printf(out, "%s\n", borders->vertical);
 }
 
-static void write_row(struct buf *out, size_t columns, const struct cell_lines *cells, const size_t *widths)
+static void write_row(struct buf *out, const struct borders *borders, size_t columns,
+                      const struct cell_lines *cells, const size_t *widths)
 {
     size_t height = 1;
     for (size_t column = 0; column < columns; column++)
@@ -249,9 +271,9 @@ static void write_row(struct buf *out, size_t columns, const struct cell_lines *
     for (size_t i = 0; i < height; i++) {
         for (size_t column = 0; column < columns; column++) {
             struct bytes text = i < cells[column].count ? cells[column].lines[i] : BYTES_EMPTY;
-            write_padded(out, text, widths[column] - print_text_width(text), 0);
+            write_padded(out, borders, text, widths[column] - print_text_width(text), 0);
         }
-        buf_append_string(out, "|\n");
+        buf_printf(out, "%s\n", borders->vertical);
     }
 }
 
@@ -334,10 +356,11 @@ void print_table(struct print_target *target, size_t columns, const char *const 
             write_records(out, columns, header, cells, rows);
         return;
     }
-    write_rule(out, columns, widths);
-    write_header(out, columns, header, widths);
-    write_rule(out, columns, widths);
-    for (size_t row = 0; row < rows; row++) write_row(out, columns, &wrapped[row * columns], widths);
-    write_rule(out, columns, widths);
+    const struct borders *borders = table_borders();
+    write_rule(out, borders, borders->top, columns, widths);
+    write_header(out, borders, columns, header, widths);
+    write_rule(out, borders, borders->middle, columns, widths);
+    for (size_t row = 0; row < rows; row++) write_row(out, borders, columns, &wrapped[row * columns], widths);
+    write_rule(out, borders, borders->bottom, columns, widths);
     free(wrapped);
 }

@@ -101,7 +101,7 @@ void print_field_lease(struct print_target *target, const char *name, int64_t le
 /* Opens a JSON object that begins with the header's fields, as Go's lease responses do. */
 void print_json_open_with_header(struct buf *out, const Etcdserverpb__ResponseHeader *header);
 
-/* Writes a table with ASCII borders, centred headings and cells aligned to the right, with `columns` cells
+/* Writes a table with borders, centred headings and cells aligned to the right, with `columns` cells
  * per row. Cells are UTF-8. The style may ask for one record after the other. */
 void print_table(struct print_target *target, size_t columns, const char *const *header,
                  const char *const *cells, size_t rows);

@@ -129,6 +129,18 @@ def test_member_commands_write_hexadecimal_ids_at_3_7(sandbox):
     assert [each["ID"] for each in ask("3.7", "remove", learner["ID"])["members"]] == [added["header"]["member_id"]]
 
 
+def test_tables_and_watches_are_printed_as_at_3_7(sandbox):
+    member, later = sandbox.member().start(), {"ETCD_MAX_CLUSTER_VERSION": "3.7"}
+    table = member.ctl("member", "list", "-w", "table", env=later).stdout
+    assert [line[0] + line[-1] for line in table.splitlines()] == ["┌┐", "││", "├┤", "││", "└┘"]
+    assert table.translate(str.maketrans("─│┌┬┐├┼┤└┴┘", "-|" + "+" * 9)) == member.ctl("member", "list", "-w", "table").stdout
+
+    member.client.put(b"k", b"v")
+    member.ctl("compaction", "2")
+    canceled = json.loads(member.ctl("watch", "k", "--rev=1", "-w", "json", env=later, status=None).stdout)
+    assert (canceled["Events"], canceled["CancelReason"]) == (None, "")
+
+
 def test_migrate_reaches_3_7_only_with_the_setting(sandbox):
     member = sandbox.member().start()
     all_say([member], "3.6.0")
