@@ -165,8 +165,8 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
     if (member != NULL) *id = member->id;
     if (matches > 1)
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id", matches, word);
-    const Etcdserverpb__Member *near =
-        matches == 0 && !follows_etcd ? near_member(shell, members, word) : NULL;
+    bool is_known = matches == 1 || (is_id && members_with_id(members, *id) != NULL);
+    const Etcdserverpb__Member *near = !is_known && !follows_etcd ? near_member(shell, members, word) : NULL;
     if (near != NULL && (!is_id || shell->streams.manner == SHELL_INTERACTIVE))
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; did you mean %s (%" PRIx64 ")?",
                           word, members_title(shell, near), near->id);

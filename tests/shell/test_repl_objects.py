@@ -104,6 +104,8 @@ def test_a_lease_goes_by_its_key(member, furnished):
 
 
 def test_results_and_errors_name_members(member, furnished):
-    assert f"to {member.id():x} (m1)\n" in furnished.run("move-leader m1")
+    for word in ("m1", f"{member.id():x}"):
+        assert f"to {member.id():x} (m1)\n" in furnished.run(f"move-leader {word}")
+    assert "did you mean m1" in furnished.run(f"move-leader {member.id() ^ 1:x}")
     assert "did you mean m1" in furnished.run("move-leader m11")
     assert "m1" not in member.ctl("move-leader", "m1").stdout
