@@ -94,13 +94,13 @@ def test_raft_shows_how_far_members_are(etcdtop, server):
 
 
 def test_watches_are_counted(top, server, sandbox):
-    top.send(":watchers", ENTER).wait("0 watchers", "none is behind")
+    top.send(":watchers", ENTER).wait("nobody watches")
     watcher = sandbox.spawn(*server.ctl_command("watch", "--prefix", "a"))
-    top.wait("1 watcher,", like(r"127.0.0.1 \(.*\) +a… +1 +0 "))
+    top.wait("1 watcher in all; none is behind", like(r"127.0.0.1 \(.*\) +a… +1 +0 "))
     top.send("2", "F").wait("sent, 1 watcher,")
     top.send(":watchers", ENTER)
     watcher.kill()
-    top.wait("0 watchers")
+    top.wait("nobody watches")
 
 
 def test_leases_show_time_and_keys_and_can_be_revoked(etcdtop, server):
@@ -135,7 +135,7 @@ def test_views_fill_a_large_terminal(etcdtop, member):
 def test_without_an_answer_no_view_claims_anything(etcdtop, dead):
     top = etcdtop(on=dead)
     top.wait("nothing answers")
-    for key, text in (("3", "no connection"), ("9", "the leases cannot be read: no member answers"), (":watchers\r", "Not all members report"),
+    for key, text in (("3", "no connection"), ("9", "the leases cannot be read: no member answers"), (":watchers\r", "the clients cannot be read"),
                       ("6]", "? not all members answer"), ("7", "term ?")):
         top.send(key).wait(text)
 
