@@ -118,7 +118,7 @@ def test_a_lowered_limit_is_not_advised_for_the_others(cluster):
     wait_for("starts that can be told apart", lambda: time.monotonic() > apart)
     cluster[2].stop()
     text = " ".join(cluster[2].start("--max-request-bytes=1000").ctl("diagnose", "-v", status=None).stdout.split())
-    assert "another --max-request-bytes" in text and "set --max-request-bytes=1000" not in text
+    assert "a different --max-request-bytes" in text and "set --max-request-bytes=1000" not in text
 
 
 def test_a_limit_that_hurts_is_not_spread_though_most_members_have_it(cluster):
@@ -128,7 +128,7 @@ def test_a_limit_that_hurts_is_not_spread_though_most_members_have_it(cluster):
         member.start(f"--{QUOTA}=1000000")
     cluster[1].ctl("put", "key", "value", status=1)
     text = " ".join(cluster[0].ctl("diagnose", "-v", status=None).stdout.split())
-    assert f"another --{QUOTA}" in text and f"set --{QUOTA}=1000000" not in text
+    assert f"a different --{QUOTA}" in text and f"set --{QUOTA}=1000000" not in text
 
 
 def test_a_difference_that_hurt_nobody_is_no_incident(cluster):
