@@ -6,7 +6,7 @@ import pytest
 from harness import users
 from harness.load import Worker
 from harness.programs import ETCD35, OURS
-from harness.terminal import CLEAR, ENTER, ESCAPE, TAB, UP, like
+from harness.terminal import CLEAR, DOWN, ENTER, ESCAPE, TAB, UP, like
 from harness.waiting import wait_for
 
 SEND = "\x18"
@@ -150,7 +150,8 @@ def test_large_values_are_sampled_and_a_pause_shows_them_all(etcdtop, sandbox, r
 
     top.until("changes are newer than the revision in the top line", shows_samples_before_the_next_refresh)
     busy.is_shown_by(top)
-    top.send(":events", ENTER).wait(SHARE, "where they go", like("▸/large/ "))
+    top.send(":events", ENTER).wait(SHARE, "where they go", like("▸.*new +/large/"), "Space pause")
+    top.wait(like(r"\d+ watchers?; "))
     busy.is_shown_by(top)
 
     def is_complete():
@@ -159,9 +160,14 @@ def test_large_values_are_sampled_and_a_pause_shows_them_all(etcdtop, sandbox, r
 
     top.send(" ").wait("paused", absent="where they go")
     top.until("no change is missing", is_complete)
-    top.send(" ").wait(SHARE)
+    top.send(" ").wait(SHARE, "where they go")
+    top.send(UP).wait("End follows", like("▸.*new +/large/"), absent="where they go")
+    top.until("no change is missing", is_complete)
+    top.send("G").wait(SHARE, "where they go")
+    top.send(DOWN).wait(like("▸/large/ "), "Enter follow  Space pause  / filter")
     busy.finish()
-    top.wait(f"n{busy.number - 1:05}", absent="a second")
+    top.wait(f"n{busy.number - 1:05}", like("▸/large/ +0/s"), absent="a second")  # the cursor stays where it was put
+    top.send(UP).wait(like(f"▸.*n{busy.number - 1:05}"), absent="where they go")
 
 
 def test_a_sample_takes_a_very_large_value_if_there_is_no_other(etcdtop, sandbox):
@@ -185,14 +191,15 @@ def test_a_limited_user_follows_a_busy_prefix_in_full(etcdtop, sandbox):
     top.wait("alice")
     top.send(":events", ENTER).wait("no changes to these keys yet")
     busy = Busy(cluster, {b"/app/jobs/#": 10_000, b"/app/jobs/#b": 10_000, b"/app/hot": 10_000, b"/secret/#": 1}, root)
-    top.wait(SHARE, like(r"▸/app/jobs/ +[\d,]+/s"), like(r"/app/hot +[\d,]+/s"), absent="/secret")
-    top.send(ENTER).wait("[#2 /app/jobs/...]", like("new +/app/jobs/"), absent="a second")
+    top.wait(SHARE, like(r"/app/jobs/ +[\d,]+/s"), like(r"/app/hot +[\d,]+/s"), absent="/secret")
+    top.send(DOWN, ENTER).wait("[#2 /app/jobs/...]", like("new +/app/jobs/"), absent="a second")
+    top.send(ESCAPE).wait(SHARE, "▸/app/jobs/ ", absent="#2")
     busy.finish()
 
 
 def test_a_filter_follows_a_prefix_in_full_or_says_that_it_sees_a_sample(etcdtop, sandbox):
     cluster = sandbox.cluster(1).start()
-    cluster[0].client.put(b"/nodes/a", b"v")
+    cluster[0].client.fill([(b"/nodes/a", b"v"), (b"/svc/a", b"v")])
     top = etcdtop(on=cluster[0].address)
     top.settle_limit = 0
     top.wait("live watch")
@@ -202,6 +209,8 @@ def test_a_filter_follows_a_prefix_in_full_or_says_that_it_sees_a_sample(etcdtop
     top.send("/", CLEAR, "/nodes/", ENTER).wait("[#2 /nodes/...]", "live", absent="sample")
     cluster[0].client.put(b"/nodes/b", b"v")
     top.wait(like("new +/nodes/b"))
+    top.send("/", "/svc", ENTER).wait("[#2 /svc...]", "Esc stops following", absent="/nodes/")
+    top.send(ESCAPE).wait("all keys", SHARE, absent="#2")
     busy.finish()
 
 

@@ -92,16 +92,23 @@ static bool is_in_future(const struct stream *stream)
            stream->start_revision > stream->feed.seen + 1;
 }
 
-/* Takes over the sampler's state after it may have changed. */
-static void note_sampling(struct stream *stream)
+static void estimate_prefixes(struct stream *stream)
 {
     const struct event_queue *recent = &stream->recent;
+    if (recent->count == 0) return;
+    stream_prefixes_update(&stream->prefixes, recent,
+                           MAX(event_queue_at(recent, recent->count - 1)->wall - PREFIX_PERIOD, 0));
+}
+
+/* Takes over the sampler's state after it may have changed. The prefixes outlast the samples while they have the
+ * cursor. */
+static void note_sampling(struct stream *stream)
+{
     stream->window.follows_samples = stream->sampler.is_sampling;
-    if (!stream->sampler.shows_part)
+    if (!stream->sampler.shows_part && !stream->prefixes.is_chosen)
         stream_prefixes_clear(&stream->prefixes);
-    else if (stream->sampler.is_cut && recent->count > 0)
-        stream_prefixes_update(&stream->prefixes, recent,
-                               MAX(event_queue_at(recent, recent->count - 1)->wall - PREFIX_PERIOD, 0));
+    else if (stream->sampler.shows_part && stream->sampler.is_cut)
+        estimate_prefixes(stream);
 }
 
 static void on_progress(struct feed *feed)
@@ -240,6 +247,7 @@ void stream_tick(struct stream *stream, double seconds)
     if (stream->feed.stops != stream->ticked_stops) stream->live_ticks = 0;
     stream->live_ticks = stream->feed.state == FEED_LIVE ? MIN(stream->live_ticks + 1, 2) : 0;
     stream->ticked_stops = stream->feed.stops;
+    if (stream->prefixes.is_chosen && !stream->sampler.shows_part) estimate_prefixes(stream);
 }
 
 double stream_rate(const struct stream *stream)

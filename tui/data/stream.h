@@ -24,10 +24,11 @@ struct stream {
     struct value_options values; /* how values are decoded for summaries, the filter and the file */
     struct watch_budget *budget; /* limits an automatic stream; NULL if the user asked for the stream */
     uint64_t serial;             /* unique id of the stream */
+    uint64_t followed_from;      /* the serial of the stream that Esc returns to; 0: none */
 
     struct feed feed;
     struct watch_sampler sampler;    /* all zero unless there is a budget */
-    struct stream_prefixes prefixes; /* empty unless the sampler leaves events out */
+    struct stream_prefixes prefixes; /* empty unless events are left out, or one is chosen */
     struct position whole_from;      /* the recent events have no holes from here on */
     struct event_queue recent;       /* the newest events of the feed, without regard to the filter */
     struct stream_window window;

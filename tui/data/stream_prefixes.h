@@ -14,7 +14,7 @@ struct stream_prefixes {
         double share;             /* of all events, including those under longer prefixes */
     } items[STREAM_PREFIXES_MAX]; /* the largest share first */
     size_t count, selected;
-    bool is_chosen; /* the user has moved the selection, so it stays with its prefix */
+    bool is_chosen; /* the user has moved the cursor into the list, where it stays with its prefix */
 };
 
 /* Replaces the list with the prefixes of the newest events, of those that have arrived after the wall time `since`.

@@ -33,6 +33,12 @@ struct stream_prefixes *stream_view_prefixes(const struct view *view)
     return stream->prefixes.count > 0 ? &stream->prefixes : NULL;
 }
 
+const struct stream_prefix *stream_view_chosen_prefix(const struct view *view)
+{
+    const struct stream_prefixes *prefixes = stream_view_prefixes(view);
+    return prefixes != NULL && prefixes->is_chosen ? &prefixes->items[prefixes->selected] : NULL;
+}
+
 struct value_options stream_view_values(const struct view *view)
 {
     const struct stream_view *own = (const struct stream_view *)view;
@@ -41,21 +47,61 @@ struct value_options stream_view_values(const struct view *view)
     return options;
 }
 
+/* ---- following a prefix ---- */
+
+struct stream *stream_view_origin(const struct view *view)
+{
+    const struct stream_list *streams = ((const struct stream_view *)view)->streams;
+    const struct stream *stream = stream_view_stream(view);
+    size_t at = stream != NULL ? stream_list_find(streams, stream->followed_from) : streams->count;
+    return at < streams->count ? streams->items[at] : NULL;
+}
+
+/* Returns from a followed prefix to the stream where it was chosen, and ends it unless it is being saved. A filter
+ * is cleared first, by the app. */
+static bool stop_following(struct view *view)
+{
+    struct stream_list *streams = view_of(view)->streams;
+    const struct stream *origin = stream_view_origin(view);
+    if (origin == NULL || view->filter[0] != 0) return false;
+    if (stream_view_stream(view)->file == NULL) app_unwatch(view->app, stream_view_stream(view));
+    streams->selected = stream_list_find(streams, origin->serial);
+    return true;
+}
+
+void stream_view_follow(struct view *view, struct bytes key, struct bytes range_end)
+{
+    const struct stream_list *streams = view_of(view)->streams;
+    stop_following(view);
+    uint64_t origin = stream_view_stream(view)->serial;
+    size_t first_new = streams->count;
+    app_watch(view->app, key, range_end);
+    for (size_t i = first_new; i < streams->count; i++) streams->items[i]->followed_from = origin;
+}
+
 /* ---- moving the selection ---- */
 
 static void move_in_events(struct view *view, long rows)
 {
     struct stream *stream = stream_view_stream(view);
+    stream->prefixes.is_chosen = false;
     stream_window_move(&stream->window, rows);
     if (stream_is_held(stream)) stream_make_whole(stream);
 }
 
+/* The prefixes are the rows below the newest event. */
 static void move_by(struct view *view, long rows)
 {
-    if (stream_view_prefixes(view) != NULL)
-        stream_prefixes_move(stream_view_prefixes(view), rows);
-    else if (stream_view_stream(view) != NULL)
+    struct stream_prefixes *prefixes = stream_view_prefixes(view);
+    if (stream_view_stream(view) == NULL) return;
+    if (prefixes == NULL || (!prefixes->is_chosen && rows <= 0))
         move_in_events(view, rows);
+    else if (!prefixes->is_chosen)
+        stream_prefixes_move(prefixes, -(long)prefixes->selected);
+    else if (prefixes->selected == 0 && rows < 0)
+        prefixes->is_chosen = false;
+    else
+        stream_prefixes_move(prefixes, rows);
 }
 
 static long page_size(const struct view *view)
@@ -166,13 +212,13 @@ static const char *why_no_stream(const struct view *view)
 static const char *why_no_event(const struct view *view)
 {
     const struct stream_event *event = stream_view_event(view);
-    if (stream_view_prefixes(view) != NULL) return "no event is selected; Space pauses and selects one";
+    if (stream_view_chosen_prefix(view) != NULL) return "a prefix is selected; Up goes to the events";
     return event == NULL || event->kind == STREAM_GAP ? "no event is selected" : NULL;
 }
 
 static const char *why_not_follow(const struct view *view)
 {
-    if (stream_view_prefixes(view) != NULL) return NULL;
+    if (stream_view_chosen_prefix(view) != NULL) return NULL;
     return pane_current(&((const struct stream_view *)view)->pane) == NULL ? "no event is selected" : NULL;
 }
 
@@ -223,7 +269,7 @@ static const char *tab_label(const struct view *view)
 
 static const char *follow_label(const struct view *view)
 {
-    if (stream_view_prefixes(view) != NULL) return "follow";
+    if (stream_view_chosen_prefix(view) != NULL) return "follow";
     return stream_event_is_put(stream_view_event(view)) ? "key" : "open";
 }
 
@@ -249,6 +295,7 @@ static void run_start(struct view *view, struct app *app)
 static void run_newest(struct view *view, struct app *app)
 {
     (void)app;
+    stream_view_stream(view)->prefixes.is_chosen = false;
     stream_window_go_to_end(&stream_view_stream(view)->window);
 }
 
@@ -277,11 +324,10 @@ static void run_pause(struct view *view, struct app *app)
 
 static void run_follow(struct view *view, struct app *app)
 {
-    const struct stream_prefixes *prefixes = stream_view_prefixes(view);
-    if (prefixes != NULL) {
-        const struct stream_prefix *prefix = &prefixes->items[prefixes->selected];
+    const struct stream_prefix *prefix = stream_view_chosen_prefix(view);
+    if (prefix != NULL) {
         struct bytes name = arena_copy(app_scratch(app), buf_bytes(&prefix->name));
-        app_watch(app, name, prefix->is_key ? BYTES_EMPTY : key_prefix_end(name, app_scratch(app)));
+        stream_view_follow(view, name, prefix->is_key ? BYTES_EMPTY : key_prefix_end(name, app_scratch(app)));
         return;
     }
     pin_selection(view);
@@ -342,6 +388,18 @@ static void run_end(struct view *view, struct app *app)
     if (view_of(view)->streams->count == 0) app_leave(app);
 }
 
+static void run_left(struct view *view, struct app *app)
+{
+    if (!stop_following(view)) app_leave(app);
+}
+
+/* Enter, Space and / are the ways from a sample to all changes, and Space is also the way back. */
+static const char *foremost_keys(const struct view *view)
+{
+    const struct stream *stream = stream_view_stream(view);
+    return stream != NULL && (stream->sampler.is_sampling || stream->window.is_paused) ? "\n /" : "";
+}
+
 static const struct binding bindings[] = {
     {{INPUT_ENTER},
      "Enter",
@@ -398,7 +456,12 @@ static const struct binding bindings[] = {
      0,
      run_reveal,
      .why_not = why_not_reveal},
-    {{INPUT_LEFT}, "Left", "back", "back to the previous view", 0, .run = view_leave},
+    {{INPUT_LEFT},
+     "Left",
+     "back",
+     "back from a followed prefix, or to the previous view",
+     0,
+     .run = run_left},
     {{INPUT_HOME, 'g'},
      "Home g",
      "oldest",
@@ -498,6 +561,8 @@ const struct view_type view_stream = {
     .wheel_rows = 3,
     .where = where,
     .go = go,
+    .back = stop_following,
+    .foremost_keys = foremost_keys,
     .find = find,
     .next_request = stream_view_next_request,
     .answer = stream_view_answer,

@@ -154,7 +154,7 @@ static void describe_change(const struct stream_event *event, const struct glyph
 static void describe(struct stream_view *own)
 {
     const struct stream_event *event =
-        stream_view_prefixes(&own->view) == NULL ? stream_view_event(&own->view) : NULL;
+        stream_view_chosen_prefix(&own->view) == NULL ? stream_view_event(&own->view) : NULL;
     pane_begin(&own->pane, own->view.app,
                event != NULL ? bytes_of(&event->at, sizeof(event->at)) : BYTES_EMPTY);
     if (event != NULL && event->kind == STREAM_GAP)
@@ -214,6 +214,7 @@ void stream_view_layout(struct view *view, const struct model *model, int width,
     /* While the details pane has the focus, pin the selection, so that new events do not replace the one
      * being read. */
     if (stream != NULL && own->pane.at.has_focus) stream->window.is_pinned = true;
+    if (stream != NULL && stream_is_held(stream)) stream->prefixes.is_chosen = false;
     /* A filter searches the complete history, unless the samples go on. */
     bool searches = stream != NULL && view->filter[0] != 0 && !stream->sampler.is_sampling;
     if (searches || (stream != NULL && stream_is_held(stream))) stream_make_whole(stream);
@@ -230,6 +231,7 @@ void stream_view_layout(struct view *view, const struct model *model, int width,
                  &own->pane);
     own->prefixes = (struct panel){0};
     if (stream_view_prefixes(view) != NULL) {
+        pane_layout(&own->pane, (struct panel){.width = width}); /* hidden, but Enter follows its link */
         own->prefixes = body;
         own->frame.table = panel_cut_rows(&own->prefixes, body.height - MIN(STREAM_PREFIXES_MAX + PANEL_FRAME,
                                                                             body.height * 2 / 5));
@@ -364,7 +366,7 @@ static void draw_table(const struct stream_view *own, const struct stream_table 
         view_draw_empty_wrapped(canvas, inside.x, inside.y, inside.width, inside.height, &state,
                                 why_empty(stream));
     else if (inside.height > 1)
-        draw_events(table, model, canvas, has_focus && own->prefixes.height == 0);
+        draw_events(table, model, canvas, has_focus && stream_view_chosen_prefix(&own->view) == NULL);
 }
 
 static void draw_difference(const struct stream_view *own, const struct stream_event *event,
@@ -409,19 +411,21 @@ static void draw_prefixes(const struct stream *stream, struct panel panel, struc
     struct panel area = panel_inside(panel);
     if (area.height < 1) return;
     panel_remark(canvas, panel, panel_draw(canvas, panel, STYLE_TITLE, "where they go"), STYLE_DIM,
-                 "estimated; for a quiet prefix, type / and its name");
+                 "estimated; Down selects one, / finds a quiet one");
 
     int name_width = MIN(area.width / 2, NAME_WIDTH_MAX), bar_x = area.x + name_width + RATE_WIDTH + GAP;
     int bar_width = MIN(area.x + area.width - bar_x, BAR_WIDTH_MAX);
+    double rate = stream->sampler.shows_part ? stream->sampler.rate : stream->rate;
     size_t top = (size_t)MAX((int)prefixes->selected + 1 - area.height, 0);
     for (size_t i = top; i < prefixes->count && area.height > 0; i++) {
         const struct stream_prefix *prefix = &prefixes->items[i];
         struct panel row = panel_cut_rows(&area, 1);
         canvas_middle(canvas, row.x, row.y, name_width, STYLE_NORMAL, buf_bytes(&prefix->name));
         canvas_printf(canvas, row.x + name_width, row.y, STYLE_NORMAL, "%*s/s", RATE_WIDTH - 2,
-                      units_grouped(llround(prefix->share * stream->sampler.rate)).text);
+                      units_grouped(llround(prefix->share * rate)).text);
         if (bar_width > 0) bar_draw(canvas, bar_x, row.y, bar_width, STYLE_ACCENT, prefix->share);
-        if (i == prefixes->selected) view_draw_cursor(canvas, row.x - 1, row.y, name_width + RATE_WIDTH + 1);
+        if (prefixes->is_chosen && i == prefixes->selected)
+            view_draw_cursor(canvas, row.x - 1, row.y, name_width + RATE_WIDTH + 1);
     }
 }
 
@@ -471,16 +475,20 @@ static void draw_top_line(const struct stream_view *own, const struct model *mod
     if (own->view.filter[0] != 0)
         canvas_printf(canvas, x + 2, 0, STYLE_WARNING, "/%s%s", own->view.filter,
                       stream != NULL && stream_shows_sample(stream) ? "  (in a sample only)" : "");
+    else if (stream_view_origin(&own->view) != NULL)
+        canvas_text(canvas, x + 2, 0, STYLE_DIM, "Esc stops following");
     else if (own->table_count < own->streams->count)
         canvas_text(canvas, x + 2, 0, STYLE_DIM, "Tab shows the next");
     else if (model->revision > 0)
         canvas_printf(canvas, x + 2, 0, STYLE_DIM, "revision %s", units_grouped(model->revision).text);
 }
 
-static void draw_summary(const struct model *model, struct canvas *canvas, int y)
+static void draw_summary(const struct stream *stream, const struct model *model, struct canvas *canvas, int y)
 {
+    /* A sample is taken in a moment, so the members seldom count its watcher. */
+    bool is_watching = stream != NULL && stream->feed.state == FEED_LIVE && !stream->sampler.is_sampling;
     struct buf text = {0};
-    enum style style = watchers_summarize(model, &text);
+    enum style style = watchers_summarize(model, is_watching, &text);
     canvas_printf(canvas, 1, y, style, "%s. Press ] to see them.", buf_string(&text));
     buf_deinit(&text);
 }
@@ -506,5 +514,5 @@ void stream_view_draw(const struct view *view, const struct model *model, struct
         pane_draw(&own->pane, canvas);
         if (event != NULL && event->kind != STREAM_GAP) draw_difference(own, event, canvas);
     }
-    if (own->has_summary) draw_summary(model, canvas, body.y + body.height);
+    if (own->has_summary) draw_summary(stream_view_stream(view), model, canvas, body.y + body.height);
 }

@@ -63,8 +63,15 @@ struct stream_view {
  * none. */
 struct stream *stream_view_stream(const struct view *view);
 const struct stream_event *stream_view_event(const struct view *view);
-/* Returns the selected stream's prefixes if they are shown, and so have the cursor; otherwise NULL. */
+/* Returns the selected stream's prefixes if they are shown; otherwise NULL. */
 struct stream_prefixes *stream_view_prefixes(const struct view *view);
+/* Returns the prefix that has the cursor, or NULL if the events have it. Only the user moves it between the two. */
+const struct stream_prefix *stream_view_chosen_prefix(const struct view *view);
+/* Shows all changes of the range in a stream of its own, which Esc ends. If the selected stream was opened in this
+ * way, the new one replaces it. There must be a selected stream. */
+void stream_view_follow(struct view *view, struct bytes key, struct bytes range_end);
+/* Returns the stream that Esc returns to from the selected one, or NULL. */
+struct stream *stream_view_origin(const struct view *view);
 /* Returns the options for displaying the selected event's values, including whether its Secret is
  * revealed. */
 struct value_options stream_view_values(const struct view *view);

@@ -3,6 +3,7 @@
 #include "tui/views/stream_internal.h"
 
 #include "accounting/summary.h"
+#include "api/keys.h"
 #include "api/time_message.h"
 
 enum { TIMES_REQUEST_ID = 1 << 30, PROBE_REQUEST_ID };
@@ -75,13 +76,22 @@ static void store_times(struct stream_view *own, const Cetcdpb__RevisionTimesRes
     own->timed_count = 0;
 }
 
-/* A filter sees only the sample of a busy stream. Once it is entered, asks whether any key begins with it. */
+/* Whether filtering the selected stream cannot show the changes under this prefix: the stream is a sample, or it
+ * watches other keys and has no match. */
+static bool misses_prefix(const struct view *view, struct bytes prefix)
+{
+    const struct stream *stream = stream_view_stream(view);
+    if (stream == NULL) return false;
+    bool is_watched = key_in_range(prefix, buf_bytes(&stream->key), buf_bytes(&stream->range_end));
+    return stream_shows_sample(stream) || (!is_watched && stream->window.events.count == 0);
+}
+
+/* Once a filter is entered, asks whether any key begins with it, if the stream would miss such keys. */
 static bool probe_filter(struct stream_view *own, struct key_request *request)
 {
-    const struct stream *stream = stream_view_stream(&own->view);
     if (!own->is_filter_new || !app_may_ask(own->view.app, &own->view)) return false;
     own->is_filter_new = false;
-    if (stream == NULL || !stream_shows_sample(stream)) return false;
+    if (!misses_prefix(&own->view, bytes_from_string(own->view.filter))) return false;
 
     buf_clear(&own->probed_prefix);
     buf_clear(&own->probed_end);
@@ -100,9 +110,10 @@ static void follow_probed_prefix(struct stream_view *own, const struct key_answe
     bool is_current =
         app_may_ask(app, &own->view) && bytes_equal(prefix, bytes_from_string(own->view.filter));
     if (answer->error != NULL || answer->count == 0 || !is_current) return;
+    if (!misses_prefix(&own->view, prefix)) return;
     view_set_filter(&own->view, "");
     app_message(app, MODEL_NOTE, "following all changes under %s", buf_string(&own->probed_prefix));
-    app_watch(app, prefix, buf_bytes(&own->probed_end));
+    stream_view_follow(&own->view, prefix, buf_bytes(&own->probed_end));
 }
 
 bool stream_view_next_request(struct view *view, struct key_request *request)

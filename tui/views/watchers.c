@@ -52,7 +52,7 @@ static enum style write_behind(double slow, struct buf *out)
     return slow > 0 ? STYLE_WARNING : STYLE_DIM;
 }
 
-enum style watchers_summarize(const struct model *model, struct buf *out)
+enum style watchers_summarize(const struct model *model, bool is_watching, struct buf *out)
 {
     double slow = 0;
     bool is_known = model->member_count > 0;
@@ -64,8 +64,9 @@ enum style watchers_summarize(const struct model *model, struct buf *out)
     }
 
     if (is_known)
-        buf_printf(out, "%s watcher%s, yours included; ", units_whole(model->watchers).text,
-                   model->watchers == 1 ? "" : "s");
+        buf_printf(out, "%s watcher%s%s; ", units_whole(model->watchers).text,
+                   model->watchers == 1 ? "" : "s",
+                   is_watching && model->watchers > 0 ? ", yours included" : "");
     else
         buf_printf(out, "Not all members report their watchers%s", slow > 0 ? "; " : "");
     return slow > 0 || is_known ? write_behind(slow, out) : STYLE_DIM;
@@ -419,7 +420,7 @@ static struct completeness fill(struct list *list, const struct model *model)
 
     struct buf summary = {0};
     enum style style =
-        own->is_by_member ? watchers_summarize(model, &summary) : summarize_rows(own, &summary);
+        own->is_by_member ? watchers_summarize(model, false, &summary) : summarize_rows(own, &summary);
     list_note(list, style, "%s.", buf_string(&summary));
     buf_deinit(&summary);
     return state;

@@ -5,7 +5,7 @@
 #include "tui/app/view.h"
 
 /* Appends a summary such as "412 watchers, yours included; none is behind", and returns the style to draw it
- * in. */
-enum style watchers_summarize(const struct model *model, struct buf *out);
+ * in. `is_watching`: this program has a lasting watch. */
+enum style watchers_summarize(const struct model *model, bool is_watching, struct buf *out);
 
 #endif
