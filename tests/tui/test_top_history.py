@@ -117,7 +117,8 @@ def test_the_viewer_searches_wraps_and_steps_through_versions(etcdtop, member):
     top.send(">").wait('+   "timeout": 7003')
 
     top.send(LEFT, "h").wait("7001", "7002")
-    top.send(ENTER).wait("(created)", absent="all keys")
+    top.send("<", "<", ">", ENTER).wait("version 2 of 3", absent="PAST")
+    top.send(LEFT, ">").wait("(created)", "< older", absent=("all keys", "> newer"))
     top.send(DOWN, ENTER).wait("version 2 of 3", '+   "timeout": 7002')
     top.send("y").wait("copied")
     assert json.loads(top.clipboard())["timeout"] == 7002

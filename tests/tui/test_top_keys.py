@@ -15,7 +15,7 @@ def browse(etcdtop, server):
     def start(*arguments, more=(), **settings):
         server.client.fill([*KEYS.items(), *((key, b"x") for key in more)])
         top = etcdtop(*arguments, **settings)
-        top.wait("HEALTHY")
+        top.wait(like("HEALTHY|no fault seen; read-only"))
         top.send("3").wait("all keys", f" {len(KEYS) + len(more)} keys", "▸ /app/", "/bin")
         return top
     return start
@@ -138,13 +138,20 @@ def test_deleting_a_prefix_asks_for_the_number_of_its_keys(browse, server):
 def test_marked_keys_are_deleted_by_their_number(top, server):
     server.client.fill((key, b"x") for key in (b"a", b"b", b"c", b"d/1", b"d/2"))
     top.send("3").wait("5 keys", like("d/ .* 2 "))
-    top.send(" ", "G", " ", "x").wait("delete the 2 marked, 3 keys? Type 3 to confirm:")
+    top.send(" ", "G", " ", "x").wait("delete a and d/ (3 keys)? Type 3 to confirm:")
     top.send("2", ENTER).wait("not done")
     assert len(stored(server)) == 5
     server.client.put(b"d/3", b"x")
-    top.send("x").wait("4 keys? Type 4 to confirm:")
+    top.send("x").wait("(4 keys)? Type 4 to confirm:")
     top.send("4", ENTER).wait("2 keys", absent="d/")
     assert list(stored(server)) == [b"b", b"c"]
+
+
+def test_a_question_names_the_first_marked_keys(top, server):
+    server.client.fill((key, b"x") for key in (b"a", b"b", b"c", b"d", b"e/1"))
+    top.send("3").wait("5 keys", like("e/ .* 1 "))
+    top.send("G", "h").wait("history: a prefix has no value; select one of its keys")
+    top.send("g", *" " * 5, "x").wait("delete a, b, c and 2 more (5 keys)?")
 
 
 def test_no_more_keys_are_deleted_than_were_confirmed(top, server):

@@ -5,7 +5,7 @@ import time
 import pytest
 from harness import flight
 from harness.programs import ETCD35, OURS, SOURCE
-from harness.terminal import ENTER, like
+from harness.terminal import CLEAR, ENTER, like
 
 
 def clock(seconds):
@@ -89,6 +89,7 @@ def test_a_search_finds_a_deleted_key_and_b_restores_it(etcdtop, sandbox, releas
     top.send("y").wait("1 created", absent="was deleted at")
     assert member.client.get(b"config/gone").kvs[0].value == b"wanted"
     top.send("@", str(deleted - 1), ENTER).wait("It has the same value now", absent="b restore")
+    top.send("z", "/", CLEAR, "never", ENTER).wait("no name matches", "Searching the deletions" if release is OURS else "find deleted")
 
 
 def test_a_narrow_footer_offers_b_wherever_old_versions_are_shown(etcdtop, member):

@@ -80,7 +80,7 @@ static const struct binding pane_bindings[] = {
 
 /* ---- Finding a binding ---- */
 
-enum { TABLES_MAX = 4 };
+enum { TABLES_MAX = 5 };
 
 struct table {
     const struct binding *bindings;
@@ -94,6 +94,10 @@ static size_t tables_of(const struct app *app, struct table tables[TABLES_MAX])
     const struct view *view = app_current(app);
     size_t count = 0, size;
     if (is_in_pane(view)) tables[count++] = (struct table){pane_bindings, ARRAY_COUNT(pane_bindings)};
+    if (view->type->inner_bindings != NULL) {
+        const struct binding *inner = view->type->inner_bindings(view, &size);
+        tables[count++] = (struct table){inner, size};
+    }
     tables[count++] = (struct table){view->type->bindings, view->type->binding_count};
     if (view->type->list != NULL) {
         const struct binding *of_lists = list_bindings(&size);

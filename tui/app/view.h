@@ -146,6 +146,9 @@ struct view_type {
     bool (*has_marks)(const struct view *view);
     /* Returns the keys of the actions that the screen is for now, which the bottom line lists first; or "". */
     const char *(*foremost_keys)(const struct view *view);
+    /* Returns the bindings of what is open inside the view, which take precedence over the view's and the common ones,
+     * and sets *count. That is 0 while nothing is open. */
+    const struct binding *(*inner_bindings)(const struct view *view, size_t *count);
     /* Esc: closes what is open inside the view. Returns false if nothing is. */
     bool (*back)(struct view *view);
     /* Sets the filter's text; "" removes the filter. */

@@ -2,6 +2,7 @@
 #include "tui/views/keys.h"
 
 #include "api/keys.h"
+#include "base/array.h"
 #include "base/duration.h"
 #include "shell/present/value_text.h"
 #include "tools/triage/units.h"
@@ -401,6 +402,57 @@ static void run_history(struct view *view, struct app *app)
     key_detail_want_history(&keys->detail, keys->with_history);
 }
 
+static const char *why_not_older(const struct view *view)
+{
+    const struct keys_view *keys = (const struct keys_view *)view;
+    return keys->version < keys->detail.history_count ? NULL : "no older version is listed";
+}
+
+static const char *why_not_newer(const struct view *view)
+{
+    return ((const struct keys_view *)view)->version > 0 ? NULL : "no newer version is listed";
+}
+
+static void run_older(struct view *view, struct app *app)
+{
+    struct keys_view *keys = keys_of(view);
+    (void)app;
+    keys->pane.at.has_focus = false;
+    keys->focus_value = true;
+    move_by(view, 1);
+}
+
+static void run_newer(struct view *view, struct app *app)
+{
+    (void)app;
+    move_by(view, -1);
+}
+
+/* In a key's history, the keys for time step through its versions, as they do in the viewer. */
+static const struct binding *history_bindings(const struct view *view, size_t *count)
+{
+    static const struct binding steps[] = {
+        {{'<', ','},
+         "< ,",
+         "older",
+         "the version before this one",
+         BINDING_BOTTOM,
+         run_older,
+         .why_not = why_not_older},
+        {{'>', '.'},
+         "> .",
+         "newer",
+         "the version after this one",
+         BINDING_BOTTOM,
+         run_newer,
+         .why_not = why_not_newer},
+    };
+    const struct keys_view *keys = (const struct keys_view *)view;
+    bool is_open = keys->with_history && keys->detail.state != KEY_DETAIL_NONE;
+    *count = is_open ? ARRAY_COUNT(steps) : 0;
+    return steps;
+}
+
 static const char *why_not_reveal(const struct view *view)
 {
     const struct keys_view *keys = (const struct keys_view *)view;
@@ -593,7 +645,8 @@ static void run_watch(struct view *view, struct app *app)
 static const char *foremost_keys(const struct view *view)
 {
     const struct keys_view *keys = (const struct keys_view *)view;
-    return keys->with_history || keys_shows_past(keys) || keys_has_found_deleted(keys) ? "b" : "";
+    if (keys->with_history) return "b<>";
+    return keys_shows_past(keys) || keys_has_found_deleted(keys) ? "b" : "";
 }
 
 static const struct binding bindings[] = {
@@ -966,6 +1019,7 @@ const struct view_type view_keys = {
     .move = move_by,
     .page = page_size,
     .foremost_keys = foremost_keys,
+    .inner_bindings = history_bindings,
     .wheel_rows = 3,
     .where = keys_where,
     .go = keys_go,

@@ -19,12 +19,18 @@ static void begin_change(struct keys_view *keys, struct bytes key, bool is_prefi
     buf_append_bytes(&keys->change_key, key);
 }
 
-/* Formats the key that is being changed for a question or a message, and cuts it if it is long. */
+/* Formats a key for a question or a message, and cuts it if it is long. */
+static const char *key_text(struct app *app, struct bytes key)
+{
+    const char *text = value_line_text(key, app_scratch(app));
+    return app_format(app, "%.*s%s", SHOWN_KEY_BYTES_MAX, text,
+                      strlen(text) > SHOWN_KEY_BYTES_MAX ? "..." : "");
+}
+
+/* Formats the key that is being changed. */
 static const char *shown_key(const struct keys_view *keys)
 {
-    const char *key = value_line_text(buf_bytes(&keys->change_key), app_scratch(keys->view.app));
-    return app_format(keys->view.app, "%.*s%s", SHOWN_KEY_BYTES_MAX, key,
-                      strlen(key) > SHOWN_KEY_BYTES_MAX ? "..." : "");
+    return key_text(keys->view.app, buf_bytes(&keys->change_key));
 }
 
 static void run_transaction(struct app *app, const char *text, struct app_job job)
@@ -56,7 +62,7 @@ const char *keys_why_no_value(const struct view *view)
     const struct key_detail *detail = &((const struct keys_view *)view)->detail;
     if (detail->state == KEY_DETAIL_NONE)
         return keys_why_no_row(view) != NULL ? keys_why_no_row(view)
-                                             : "a prefix has no value; Enter opens it";
+                                             : "a prefix has no value; select one of its keys";
     if (detail->state == KEY_DETAIL_GONE)
         return detail->revision != 0 ? "this key did not exist then"
                                      : "this key does not exist; @ goes back in time";
@@ -452,6 +458,20 @@ static void delete_counted(struct view *view, struct app *app)
     buf_deinit(&text);
 }
 
+/* Names the first keys and prefixes of a deletion: "a, b, c and 4 more". */
+static const char *name_ranges(struct app *app, const struct deletion *deletion)
+{
+    enum { NAMED_MAX = 3 };
+    const char *names = "";
+    for (size_t i = 0; i < deletion->count; i++) {
+        if (i == NAMED_MAX) return app_format(app, "%s and %zu more", names, deletion->count - i);
+        const char *separator = i + 1 < deletion->count ? ", " : " and ";
+        names = app_format(app, "%s%s%s", names, i > 0 ? separator : "",
+                           key_text(app, buf_bytes(&deletion->ranges[i].key)));
+    }
+    return names;
+}
+
 static void ask_to_delete_counted(struct keys_view *keys, struct app *app)
 {
     int64_t number = keys->deletion.keys;
@@ -460,7 +480,7 @@ static void ask_to_delete_counted(struct keys_view *keys, struct app *app)
         keys->view.type->reload(&keys->view, app);
     } else if (keys->deletes_marked) {
         app_ask_number(app, delete_counted, number,
-                       app_format(app, "delete the %zu marked, %s %s?", keys->deletion.count,
+                       app_format(app, "delete %s (%s %s)?", name_ranges(app, &keys->deletion),
                                   units_grouped(number).text, number == 1 ? "key" : "keys"));
     } else if (number == 1) {
         app_ask(app, delete_counted, "delete the only key with prefix %s?", shown_key(keys));

@@ -67,7 +67,9 @@ const char *keys_deleted_text(const struct keys_view *keys)
     if (!is_searching(keys)) return "";
     if (watch_feed_has_failed(&last->feed))
         return app_format(app, "The deleted keys cannot be read: %s.", last->feed.why);
-    if (last->revision == 0) return "No deletion since the last compaction has been found so far.";
+    if (last->revision == 0)
+        return "Searching the deletions since the last compaction. A match appears here, usually within "
+               "seconds.";
 
     const struct moment_text time = times_period_text(last->made, app_present(app)->wall);
     return app_format(app, "%s was deleted at rev %s%s%s. Enter shows its last value; b restores it.%s",

@@ -141,6 +141,13 @@ static void draw_charts(const struct list *list, struct canvas *canvas, struct p
     panel_draw_charts(canvas, area, list->model, charts, 0);
 }
 
+/* A narrow footer has more use for moving the leader than for filtering a few members. */
+static const char *foremost_keys(const struct view *view)
+{
+    (void)view;
+    return "\naexL";
+}
+
 static const struct list_type members_list = {
     .none = "no member is known",
     LIST_COLUMNS(columns),
@@ -158,4 +165,5 @@ const struct view_type view_members = {
     VIEW_BINDINGS(member_actions),
     LIST(members_list),
     .legend = MEMBER_LEGEND,
+    .foremost_keys = foremost_keys,
 };
