@@ -108,7 +108,7 @@ def take_pictures(sandbox, folder):
     top.wait("● HEALTHY")
     cluster[2].kill()
     top.send("6").wait("press % to replace it")
-    top.send("%").wait("peer URL of the new m3")
+    top.send("G", "%").wait("peer URL of the new m3")
     top.send(ENTER).wait("and add it again?")
     top.send("y").wait("step 3 of 4", "not started")
     top.send("g").pump(3)
