@@ -261,7 +261,7 @@ def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
     server.client.put(b"alien", b"x")
     top = terminal(OURS.etcdtop, ETCDCTL_ENDPOINTS=f"{given.address},{server.address}", ETCDCTL_KEEPALIVE_TIME="1h")
     top.settle_limit = 0.3  # four members seldom rest at the same moment, and each step below waits for its effect
-    top.wait("foreign", "tolerates 1 failure")
+    top.wait("foreign", "CRITICAL  write ok  read ok", *(like(f"{member.name} .*(leader|follower) .*ms") for member in cluster))
     top.send("6").wait("MAY STOP", "foreign", absent="down")
     top.send(":database\r").wait(" database ")
     top.send("G", "D").wait("defrag: this member belongs to another cluster")
