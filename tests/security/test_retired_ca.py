@@ -8,10 +8,18 @@ from pathlib import Path
 import pytest
 from harness.certificates import Authority, Pair, Security
 from harness.programs import ETCD35, OURS
+from harness.sandbox import Sandbox
 from harness.waiting import wait_for
 
 HERE = "IP:127.0.0.1"
 CLOSING = "closing a connection, because the CA of its certificate was retired"
+
+
+@pytest.fixture
+def sandbox():
+    """diagnose measures the disks, and would rightly not call a busy one healthy."""
+    with Sandbox(in_memory=True) as made:
+        yield made
 
 
 def pem(*pairs):

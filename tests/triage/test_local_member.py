@@ -744,7 +744,7 @@ def test_an_open_dashboard_says_that_the_member_has_moved(sandbox, host, termina
     top.wait("node-1 is down on this host")
     address = f"127.0.0.1:{sandbox.port()}"
     set_up(host, address)
-    top.wait("now reached in another way", address)
+    top.wait("the address or the certificates of this host's member have changed", address)
 
 
 def test_80_columns_show_the_certificate_that_was_taken(host, terminal, secure):

@@ -247,7 +247,7 @@ def test_the_next_command_runs_as_it_is_printed(member):
 def test_a_member_without_a_name_is_not_taken_for_another(member):
     member.ctl("member", "add", "m2", "--learner", f"--peer-urls=http://127.0.0.1:{member.sandbox.port()}")
     member.wait_for_log("prober detected")
-    report = wait_for("the addition is told", lambda: "was added as a learner" in (
+    report = wait_for("the addition is told", lambda: "was added to the cluster" in (
         said := member.ctl("diagnose", "--since=1h", "-v", status=None).stdout) and said)
     assert "m1 was added" not in report and "peer-url-wrong" not in report
 

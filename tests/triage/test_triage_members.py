@@ -209,7 +209,9 @@ def test_etcdctl_diagnoses_by_the_same_rules_and_bundles_no_values(cluster, sand
     victim.kill()
     text = asked.ctl("diagnose", status=1).stdout
     assert "[member-down" in text
-    assert len([line for line in text.splitlines() if "itself held up" not in line]) <= 10
+    verdict, signs, *rest = text.split("\n\n")
+    assert len(signs.splitlines()) == 1 + 3  # a heading, and the members
+    assert len([line for line in "\n\n".join([verdict, *rest]).splitlines() if "itself held up" not in line]) <= 10
     assert victim.endpoint in asked.ctl("diagnose", "--verbose", status=1).stdout
     assert asked.ctl("diagnose", "--explain", "member-down").stdout.startswith("member-down ")
     assert "--explain all" in asked.ctl("diagnose", "--explain", "nonsense", status=None).stderr

@@ -139,7 +139,7 @@ def test_a_repair_is_told_though_the_recorder_has_samples_of_the_unfit_member(sa
     for member in donors:
         member.thaw()
     victim.wait_for_log(FIT)
-    assert "recovered by itself from a damaged database" in titles_of_the_past(victim)
+    assert "a damaged database, and recovered by itself" in titles_of_the_past(victim)
 
 
 def test_a_repair_is_remembered_and_repeated_damage_is_graver(sandbox):
@@ -151,7 +151,7 @@ def test_a_repair_is_remembered_and_repeated_damage_is_graver(sandbox):
     wait_for_samples(victim)
     for source in ["--since=10m"], [victim.log_path]:
         told = json.loads(victim.ctl("diagnose", *source, "-w", "json", status=None).stdout)
-        assert "recovered by itself from a damaged database" in str(told)
+        assert "a damaged database, and recovered by itself" in str(told)
     for times in 2, 3, 4:
         damage(victim)
         victim.wait_for_log(FIT, times=times)
