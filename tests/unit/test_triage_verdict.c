@@ -155,9 +155,9 @@ static void a_report_says_what_is_missing(void **state)
                         "UNKNOWN  can write: yes  can read: yes  no fault seen; port out of reach\n"
                         "\n"
                         "      ROLE      WRITE  DISK SYNC  LAG  LINKS  SPACE  CERTIFICATES\n"
-                        "  m1  leader    3.6ms      1-2ms    0     ok    50%        peer ?\n"
-                        "  m2  follower  3.6ms      1-2ms    0     ok    50%      100 days\n"
-                        "  m3  follower  3.6ms      1-2ms    0     ok    50%        peer ?\n"
+                        "  m1  leader    4.0ms      1-2ms    0     ok    50%        peer ?\n"
+                        "  m2  follower  4.0ms      1-2ms    0     ok    50%      100 days\n"
+                        "  m3  follower  4.0ms      1-2ms    0     ok    50%        peer ?\n"
                         "\n"
                         "not measured at m1, m3: peer certificate, because the peer port cannot be\n"
                         "reached from here; run this on a member's host\n");

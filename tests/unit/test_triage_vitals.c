@@ -147,6 +147,18 @@ static void distance_is_no_slow_disk(void **state)
     }
 }
 
+static void a_write_nearby_is_shown_as_measured(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    model->may_probe = true;
+    for (size_t i = 0; i < MEMBERS; i++) told[i].status = told[i].read = 3 * MILLISECOND;
+    refresh(model);
+    probe(model, 2 * MILLISECOND, 0.001);
+    assert_true(vital(model, 0, VITAL_WRITE)->low > 0.0019 && vital(model, 0, VITAL_WRITE)->high < 0.0021);
+    model_free(model);
+}
+
 static void without_metrics_a_slow_write_leaves_the_disk_unknown(void **state)
 {
     (void)state;
@@ -259,6 +271,7 @@ int main(void)
         cmocka_unit_test(old_slow_syncs_condemn_no_fast_disk),
         cmocka_unit_test(history_decides_on_a_few_syncs_near_the_limit),
         cmocka_unit_test(distance_is_no_slow_disk),
+        cmocka_unit_test(a_write_nearby_is_shown_as_measured),
         cmocka_unit_test(without_metrics_a_slow_write_leaves_the_disk_unknown),
         cmocka_unit_test(our_entries_are_no_load),
         cmocka_unit_test(a_peer_port_is_unknown_until_it_shows_its_certificate),

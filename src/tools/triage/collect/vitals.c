@@ -14,6 +14,8 @@
 #define SYNCS_SHOW_WITHIN (2 * SECOND)
 /* Seconds from which a few syncs prove a slow disk: the first bound of etcd's histogram above MODEL_FSYNC_SLOW. */
 #define SYNC_SURELY_SLOW 0.016
+/* Seconds of a round trip from which the way to a member stands out from the noise of a busy host. */
+#define PATH_LONG 0.020
 
 enum {
     SYNCS_MIN = 3,   /* fewer say nothing about a disk */
@@ -210,6 +212,18 @@ static struct vital sync_of(const struct model *model, struct model_member *memb
 
 /* ---- Write time ---- */
 
+/* The way from here is no part of the write. Its time is an estimate, so a short way is left in. */
+static struct vital write_from_probe(const struct model_member *member)
+{
+    const struct probes *probes = &member->probes;
+    double median = probes->took[(probes->answered - 1) / 2], path = member->experience.distance.path;
+    bool is_good = median <= experience_limit(&member->experience, EXPERIENCE_READ);
+
+    if (isnan(path) || path < PATH_LONG) return measured(is_good, VITAL_FROM_PROBE, median);
+    if (median > path) return measured(is_good, VITAL_FROM_PROBE, median - path);
+    return between(is_good, VITAL_FROM_PROBE, 0, median);
+}
+
 /* Needs the member's sync sign. */
 static struct vital write_of(const struct model *model, const struct model_member *member)
 {
@@ -222,13 +236,7 @@ static struct vital write_of(const struct model *model, const struct model_membe
         /* One failure may be an election. */
         if (probes->outcome == PROBE_FAILED && probes->failed > 1)
             return measured(false, VITAL_FROM_PROBE, NAN);
-        if (probes->answered >= SYNCS_MIN) {
-            double median = probes->took[(probes->answered - 1) / 2];
-            /* The way from here is no part of the write, but no estimate of it may leave less than nothing. */
-            double inside = fmax(median - experience->distance.path, median / 10);
-            return measured(median <= experience_limit(experience, EXPERIENCE_READ), VITAL_FROM_PROBE,
-                            inside);
-        }
+        if (probes->answered >= SYNCS_MIN) return write_from_probe(member);
         if (model->is_glance && model->may_probe && !probes_have_ended(probes))
             return unknown(VITAL_GAP_PENDING);
     }

@@ -43,7 +43,9 @@ static void gather_missing(const struct gathering *on)
 static void gather_single_signs(const struct gathering *on)
 {
     const struct vital *write = &on->member->vitals[VITAL_WRITE];
-    if (write->state == VITAL_GOOD || !isnan(write->low)) ADD_FACT(on, WRITE_TIMED);
+    /* Over a slow way, the look may end before there are enough test entries for the sign. */
+    bool has_written = on->member->is_up && on->member->probes.outcome == PROBE_ANSWERED;
+    if (has_written || write->state == VITAL_GOOD || !isnan(write->low)) ADD_FACT(on, WRITE_TIMED);
     if (on->member->vitals[VITAL_SYNC].state == VITAL_UNKNOWN) ADD_FACT(on, SYNC_UNREAD);
     if (on->member->vitals[VITAL_PEER_CERTIFICATE].state == VITAL_UNKNOWN) ADD_FACT(on, PEER_CERT_UNREAD);
 }
