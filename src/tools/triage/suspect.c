@@ -66,6 +66,15 @@ bool suspect_matches_rule(const Cetcdpb__Client *client, const Cetcdpb__Rule *ru
     return uses_prefix && rule_matches_client(rule, &names);
 }
 
+/* Leaves out etcdtop and diagnose, whose test entries count as writes, too. */
+static double writes_of_others(const Cetcdpb__ClientListResponse *list)
+{
+    double writes = measure_of(list->load, MEASURE_WRITES);
+    EACH_LISTED (client, list, clients)
+        if (suspect_is_dashboard(client)) writes -= measure_of(client->load, MEASURE_WRITES);
+    return writes;
+}
+
 double suspect_share_of_writes(const Cetcdpb__ClientListResponse *list, const Cetcdpb__Rule *rule)
 {
     double writes = 0;
@@ -75,7 +84,7 @@ double suspect_share_of_writes(const Cetcdpb__ClientListResponse *list, const Ce
                 (rule->prefix.len == 0 || may_touch_rule_prefix(rule, kind)) &&
                 (rule->method[0] == 0 || strcmp(rule->method, kind->method) == 0))
                 writes += measure_of(kind->load, MEASURE_WRITES);
-    return writes > 0 ? writes / measure_of(list->load, MEASURE_WRITES) : 0;
+    return writes > 0 ? writes / fmax(writes, writes_of_others(list)) : 0;
 }
 
 /* ---- Groups ---- */
