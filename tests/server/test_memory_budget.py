@@ -14,7 +14,7 @@ import pytest
 from harness import raw_http2 as h2
 from harness.certificates import Certificates
 from harness.client import Client, grpc, put_op, range_op, rpc
-from harness.programs import installed, run
+from harness.programs import OPTIMIZED, installed, run
 from harness.waiting import LIMIT, wait_for
 from http2_calls import NO_WINDOW, begin, call, window
 from json_calls import WebSocket
@@ -286,10 +286,7 @@ def test_a_large_json_answer_needs_no_more_memory_than_its_encoding(member):
 
 
 def test_a_member_refuses_a_response_of_more_than_half_its_memory(sandbox):
-    limited = ["prlimit", f"--data={2 << 30}"]
-    if run(*limited, *sandbox.member().command("--version"), status=None).returncode != 0:
-        pytest.skip("a sanitizer needs more address space")
-    member = sandbox.member(wrapper=limited).start()
+    member = sandbox.member(release=OPTIMIZED, wrapper=["prlimit", f"--data={2 << 30}"]).start()  # a sanitizer needs more
     member.client.fill((b"data/%d" % number, bytes(1000000)) for number in range(10))
     with pytest.raises(grpc.RpcError, match="half of this member's memory"):
         member.client.txn(success=[put_op(b"mark"), *[range_op(**LIST)] * 120])
