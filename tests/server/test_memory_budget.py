@@ -274,7 +274,9 @@ def test_a_large_json_answer_is_one_message_of_a_websocket(member):
     assert b"".join(payload for _, payload in frames).decode() == member.http("/v3/kv/txn", body).text
 
 
-def test_a_large_json_answer_needs_no_more_memory_than_its_encoding(member):
+def test_a_large_json_answer_needs_no_more_memory_than_its_encoding(sandbox):
+    member = sandbox.member(f"--max-inflight-bytes={BUDGET}", release=OPTIMIZED).start()  # a sanitizer's memory would count
+    member.client.fill((b"data/%d" % number, bytes(VALUE)) for number in range(KEYS))
     member.client.fill((b"data/large/%d" % number, bytes(1000000)) for number in range(2))
     size, before = 2500000 * 40, member.memory("VmHWM")
     body = json_txn({"request_put": {"key": "eA=="}}, *[json_range()] * 40)
