@@ -67,13 +67,13 @@ static bool send_back(struct grpc_call *call)
 }
 
 /* A repetition has waited for the greeting, and still has the old deadline. Another call with the same request and
- * timeout is either too early, or its deadline is too late. */
+ * timeout has a deadline that is later by the time between the two. Delays on the way blur both, so the nearer counts. */
 static bool repeats(struct sent_stream later, struct sent_stream earlier)
 {
     int64_t away = later.sent_at - earlier.sent_at;
     bool has_waited = away >= GREETING_DELAY / 2 && away < RETURN_TIME;
-    return later.kind == earlier.kind && has_waited &&
-           llabs(later.deadline - earlier.deadline) < GREETING_DELAY / 4;
+    bool has_old_deadline = llabs(later.deadline - earlier.deadline) < away / 2;
+    return later.kind == earlier.kind && has_waited && has_old_deadline;
 }
 
 bool turn_away_stream_is_back(const struct grpc_call *call)

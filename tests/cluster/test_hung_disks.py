@@ -125,15 +125,19 @@ def channel_like_go(sandbox, *members):
     return channel
 
 
-def stream_list(channel):
-    """Repeats the stream once if it was reset as refused, as grpc-go does."""
+def stream_list(channel, key=b"meanwhile", is_late=False):
+    """Repeats the stream once if it was reset as refused, as grpc-go does. A late repetition is also slow on its way, which
+    moves the deadline that the member computes."""
     method = channel.unary_stream("/etcdserverpb.KV/RangeStream", rpc.RangeRequest.SerializeToString)
-    request, deadline = rpc.RangeRequest(key=b"meanwhile"), time.monotonic() + 60
+    request, deadline = rpc.RangeRequest(key=key), time.monotonic() + 60
     try:
         return list(method(request, deadline - time.monotonic(), wait_for_ready=True))
     except grpc.RpcError as error:
         if "RST_STREAM with error code 7" not in error.details():
             raise
+    if is_late:
+        time.sleep(0.9)
+        deadline += 0.1
     return list(method(request, deadline - time.monotonic(), wait_for_ready=True))
 
 
@@ -149,6 +153,8 @@ def test_streams_leave_a_hung_member_if_they_can_and_otherwise_wait_for_it(sandb
     while not watchers_at_victim():  # a proxy begins at either endpoint
         proxied.append(sandbox.proxy(endpoints).start().client.watch([rpc.WatchRequest(create_request=create)], 120))
         assert next(proxied[-1]).created
+    channel = channel_like_go(sandbox, victim, leader)
+    stream_list(channel)
     hang_until_unfit(cluster, victim)
     wait_for("the proxy has left", lambda: not watchers_at_victim())
 
@@ -162,9 +168,9 @@ def test_streams_leave_a_hung_member_if_they_can_and_otherwise_wait_for_it(sandb
     assert all(next(watch).events for watch in proxied)
 
     with ThreadPoolExecutor(2) as threads:
-        patient = threads.submit(stream_list, channel_like_go(sandbox, victim))
-        channel = channel_like_go(sandbox, victim, leader)
-        holds_for("lists succeed", lambda: stream_list(channel) and not patient.done(), 1.5)
+        patient = threads.submit(stream_list, channel_like_go(sandbox, victim), b"flag", is_late=True)
+        holds_for("lists succeed", lambda: stream_list(channel), 2)
+        assert not patient.done(), patient.exception()
         delay_syncs(victim, 0, 0)
         assert patient.result()
     wait_for("the event from during the hang", lambda: "PUT" in alone.log())
