@@ -174,6 +174,13 @@ def crash(cluster: LargeCluster) -> None:
     cluster.wait_until_current(cluster.spare)
 
 
+def read_file(cluster: LargeCluster) -> None:
+    """The control for a restart, which must read the same file."""
+    with open(cluster.spare.db, "rb", buffering=0) as file:
+        while file.read(2**20):
+            pass
+
+
 def change_members(cluster: LargeCluster, verb: str, fields: dict[str, object]) -> None:
     """A cluster refuses changes for some seconds after a member has connected."""
     cluster.leader.wait_until(f"ready to {verb} a member", lambda: cluster.leader.post(f"/v3/cluster/member/{verb}", fields), pause=0.2)
@@ -212,6 +219,7 @@ JOBS: list[tuple[str, Step, Step | None]] = [
     ("backup", back_up, None),
     ("follower restarts", restart, None),
     ("follower crashes", crash, None),
+    ("plain read", read_file, None),
     ("member joins", join, make_room_for_member),
     ("defragmentation", defragment, None),
 ]
