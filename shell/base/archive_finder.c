@@ -98,7 +98,7 @@ static bool is_before(struct time_period a, struct time_period b)
     return a.latest != 0 && a.latest + CLOCK_TOLERANCE < b.earliest;
 }
 
-static bool has_cluster_history(struct finder *finder)
+static bool has_cluster_history(struct finder *finder, bool is_newest)
 {
     int64_t revision = finder->search->revision, oldest, end, shared = 0;
     source_revisions(finder->archive->source, &oldest, &end);
@@ -115,19 +115,19 @@ static bool has_cluster_history(struct finder *finder)
 
     finder->archive->shared_revision = max_int64(shared, revision);
     bool are_both_dated = live.earliest != 0 && stored.earliest != 0;
-    return shared >= revision || are_both_dated;
+    return shared >= revision || (is_newest && are_both_dated);
 }
 
 /* ---- Searching a directory ---- */
 
-static struct error *open_series(struct finder *finder, const char *path)
+static struct error *open_series(struct finder *finder, const char *path, bool is_newest)
 {
     const char *endpoint = arena_printf(finder->arena, ENDPOINT_FILE "%s", path);
     const struct client_options options = {&endpoint, 1, .dial_file = source_dial, .keep_alive_time = -1};
     struct client_error *no_login = NULL;
     TRY(source_open(path, "", &finder->archive->source));
     TRY(blocking_new(&options, &finder->archive->client, &no_login));
-    if (has_cluster_history(finder)) return NULL;
+    if (has_cluster_history(finder, is_newest)) return NULL;
     return error_new(ERROR_INVALID, "the files here are not known to have this cluster's history");
 }
 
@@ -151,12 +151,14 @@ static struct error *search_directory(struct finder *finder, const char *directo
     TRY(series_list(fs_real(), directory, finder->arena, &series, &count));
 
     struct error *error = error_new(ERROR_NOT_FOUND, "this host has no archive of this cluster there");
+    bool is_newest = true;
     for (size_t i = count; i > 0 && error != NULL; i--) {
         if (series[i - 1].cluster != finder->cluster) continue;
         error_free(error);
         error = check_series(finder, series[i - 1].path);
-        if (error == NULL) error = open_series(finder, series[i - 1].path);
+        if (error == NULL) error = open_series(finder, series[i - 1].path, is_newest);
         if (error != NULL) found_archive_close(finder->archive);
+        is_newest = false;
     }
     return error;
 }

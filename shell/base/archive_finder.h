@@ -6,7 +6,8 @@
  *
  * A path proves nothing, and neither does a cluster id, which is the same for clusters that were set up alike. So a
  * series (archive/format/series.h) is used only if it agrees with the cluster on the latest writes that it should have,
- * and on when the revision was made.
+ * and on when the revision was made. A series that a newer one follows may be a history that a restore has abandoned,
+ * so it must also share a write at or after the revision.
  *
  * Finding blocks, for as long as it takes to restore a database. Any thread may do it.
  */

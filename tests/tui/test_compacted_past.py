@@ -91,6 +91,21 @@ def test_the_archive_of_a_cluster_with_the_same_id_is_named_but_not_read(sandbox
     top.send("3", "@", str(revision), ENTER).wait("this revision is compacted; m1 on 127.0.0.1", "history", absent="SINCE THEN")
 
 
+def test_an_abandoned_history_is_not_read_although_its_revision_has_the_same_time(sandbox, backups):
+    member = sandbox.member().start(f"--backup-dir={backups}")
+    wait_until_archived(member, backups)
+    revision = member.client.put(b"/t/a", b"abandoned").header.revision
+    wait_until_archived(member, backups)
+    member.stop()
+    shutil.rmtree(member.data)
+    assert member.start().client.put(b"/t/a", b"real").header.revision == revision
+    member.client.delete(b"/t/a")
+    member.stop()
+    member.start(f"--backup-dir={backups}").client.compact(member.client.put(b"/t/b").header.revision)
+    wait_until_archived(member, backups)
+    assert "this cluster's history" in member.ctl("revert", "/t/a", f"--rev={revision}", status=1).stderr
+
+
 def test_the_archive_does_not_answer_for_keys_that_the_cluster_denies(sandbox, archiver, backups):
     then, _ = lose_a_key(archiver, backups)
     for words in ("user", "add", "ada:secret"), ("role", "add", "r"), ("role", "grant-permission", "r", "read", "/t/b"), \
