@@ -187,6 +187,7 @@ static struct error *get(struct dry_run *dry_run, const Etcdserverpb__RangeReque
         if (request->limit > 0 && (int64_t)response->n_kvs == request->limit) break;
         Mvccpb__KeyValue *kv = (Mvccpb__KeyValue *)message_new(&mvccpb__key_value__descriptor, arena);
         kv->key = message_binary(found.items[i].key);
+        kv->lease = found.items[i].lease;
         if (!request->keys_only) kv->value = message_binary(found.items[i].value);
         response->kvs[response->n_kvs++] = kv;
     }

@@ -317,6 +317,14 @@ def test_a_failed_change_of_cluster_can_be_handled(server, member, contexts):
     assert (keys(server), keys(member)) == ([b"k"], [])
 
 
+def test_a_dry_run_finds_a_lease_by_its_key(server, sandbox):
+    server.client.put(b"/leased", b"1", lease=server.client.grant(600).ID)
+    script = sandbox.path("script")
+    script.write_text("lease revoke /leased\n")
+    assert "- /leased" in server.ctl("-f", script, "--dry-run").stdout
+    assert b"/leased" in keys(server)
+
+
 @pytest.mark.parametrize("line", ["context use other", "\\endpoints {other}"])
 def test_a_dry_run_visits_another_cluster_and_returns(server, member, sandbox, contexts, line):
     inner = sandbox.path("inner")
