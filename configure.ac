@@ -151,6 +151,15 @@ AS_IF([test -n "$missing"], [AC_MSG_ERROR([missing: $missing. Install with
     apt-get install$missing_debs    (Debian, Ubuntu)
     dnf install$missing_rpms    (Fedora; RHEL with the CRB and EPEL repositories)$llhttp_advice])])
 
+dnl A shared libarchive is not linked, but loaded by the name that the linker would record. src/tools/logs/libarchive.h says why.
+AC_MSG_CHECKING([for the name of the shared libarchive])
+other_libs=$LIBS LIBS="$LIBARCHIVE_LIBS $LIBS" libarchive_soname=
+AC_LINK_IFELSE([AC_LANG_CALL([], [archive_read_new])], [libarchive_soname=`grep -aom1 'libarchive\.so[[.0-9]]*' conftest$EXEEXT`])
+LIBS=$other_libs
+AC_MSG_RESULT([${libarchive_soname:-none}])
+AS_IF([test -n "$libarchive_soname"], [LIBARCHIVE_LIBS=-ldl])
+AC_SUBST([LIBARCHIVE_SONAME], [$libarchive_soname])
+
 dnl The warnings of a newer compiler or library must not stop a user's build.
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [turn warnings into errors, as CI does])])
 WARNING_CFLAGS="-Wall -Wextra -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wvla -Wundef"

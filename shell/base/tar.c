@@ -3,9 +3,8 @@
 #include "base/escape.h"
 #include "base/memory.h"
 #include "fs/output_file.h"
+#include "tools/logs/libarchive.h"
 
-#include <archive.h>
-#include <archive_entry.h>
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,13 +17,14 @@ struct tar {
 
 struct error *tar_open(const char *path, struct tar **result)
 {
+    if (libarchive() == NULL) return error_new(ERROR_IO, LIBARCHIVE_MISSING);
     struct output_file target;
     TRY(output_file_open(&target, path, OUTPUT_FILE_PRIVATE | OUTPUT_FILE_FIRST));
     struct tar *tar = mem_alloc(sizeof(*tar));
-    *tar = (struct tar){target, .archive = archive_write_new()};
-    tar->failed = archive_write_set_format_gnutar(tar->archive) != ARCHIVE_OK ||
-                  archive_write_add_filter_gzip(tar->archive) != ARCHIVE_OK ||
-                  archive_write_open_fd(tar->archive, fileno(target.stream)) != ARCHIVE_OK;
+    *tar = (struct tar){target, .archive = libarchive()->write_new()};
+    tar->failed = libarchive()->write_set_format_gnutar(tar->archive) != ARCHIVE_OK ||
+                  libarchive()->write_add_filter_gzip(tar->archive) != ARCHIVE_OK ||
+                  libarchive()->write_open_fd(tar->archive, fileno(target.stream)) != ARCHIVE_OK;
     *result = tar;
     return NULL;
 }
@@ -33,24 +33,24 @@ void tar_add(struct tar *tar, const char *name, struct bytes text, int64_t modif
 {
     struct buf content = {0};
     (fnmatch("*.json", name, 0) == 0 ? escape_json : escape_text)(&content, text);
-    struct archive_entry *entry = archive_entry_new();
-    archive_entry_set_pathname(entry, name);
-    archive_entry_set_mode(entry, AE_IFREG | 0600);
-    archive_entry_set_size(entry, (int64_t)content.size);
-    archive_entry_set_mtime(entry, modified, 0);
+    struct archive_entry *entry = libarchive()->entry_new();
+    libarchive()->entry_set_pathname(entry, name);
+    libarchive()->entry_set_mode(entry, AE_IFREG | 0600);
+    libarchive()->entry_set_size(entry, (int64_t)content.size);
+    libarchive()->entry_set_mtime(entry, modified, 0);
 
-    tar->failed = tar->failed || archive_write_header(tar->archive, entry) < ARCHIVE_WARN ||
-                  archive_write_data(tar->archive, content.data, content.size) != (ssize_t)content.size;
-    archive_entry_free(entry);
+    tar->failed = tar->failed || libarchive()->write_header(tar->archive, entry) < ARCHIVE_WARN ||
+                  libarchive()->write_data(tar->archive, content.data, content.size) != (ssize_t)content.size;
+    libarchive()->entry_free(entry);
     buf_deinit(&content);
 }
 
 struct error *tar_close(struct tar *tar)
 {
     struct error *error = NULL;
-    if (archive_write_close(tar->archive) != ARCHIVE_OK || tar->failed)
+    if (libarchive()->write_close(tar->archive) != ARCHIVE_OK || tar->failed)
         error = error_new(ERROR_IO, "%s could not be written", tar->target.destination.path);
-    archive_write_free(tar->archive);
+    libarchive()->write_free(tar->archive);
     error = output_file_close(&tar->target, error);
     free(tar);
     return error;

@@ -77,7 +77,7 @@ src/tools/host           base fs raft wal cluster member logs net tls http clien
 src/tools/playback       base api fs net client logs triage triage/collect triage/facts triage/judge flight
 src/tools/incident       base flight logs host playback triage/judge triage/past
 shell/present            base api value
-shell/base               base api value host fs net client source rules archive/format archive/restore shell/present
+shell/base               base api value host fs net client source logs rules archive/format archive/restore shell/present
 shell/transfer           base api value fs mvcc lease member archive/ship archive/retain archive/write net http client shell/present
                          shell/base
 shell/offline            base api raft fs backend mvcc auth cluster net client member archive/format archive/restore archive/ship rescue shell/present

@@ -1,9 +1,8 @@
 #include "tools/logs/log_input.h"
 
 #include "base/memory.h"
+#include "tools/logs/libarchive.h"
 
-#include <archive.h>
-#include <archive_entry.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -71,7 +70,7 @@ static void fill_from_file(struct log_input *input)
 static void fill_from_archive(struct log_input *input)
 {
     ssize_t size =
-        archive_read_data(input->archive, input->window + input->end, LOG_INPUT_WINDOW - input->end);
+        libarchive()->read_data(input->archive, input->window + input->end, LOG_INPUT_WINDOW - input->end);
     if (size > 0)
         input->end += (size_t)size;
     else
@@ -140,17 +139,17 @@ static struct log_input *open_archive(struct log_input *outer, struct archive *a
 {
     struct log_input *input =
         input_new((struct log_input){.fill = fill_from_archive, .outer = outer, .archive = archive});
-    if (archive_read_open(archive, outer, NULL, feed_archive, NULL) != ARCHIVE_OK)
+    if (libarchive()->read_open(archive, outer, NULL, feed_archive, NULL) != ARCHIVE_OK)
         end_with(input, BROKEN_ARCHIVE);
     return input;
 }
 
 static struct archive *new_archive_reader(void)
 {
-    struct archive *archive = archive_read_new();
-    archive_read_support_format_tar(archive);
-    archive_read_support_format_zip_streamable(archive);
-    archive_read_set_format_option(archive, "tar", "read_concatenated_archives", "1");
+    struct archive *archive = libarchive()->read_new();
+    libarchive()->read_support_format_tar(archive);
+    libarchive()->read_support_format_zip_streamable(archive);
+    libarchive()->read_set_format_option(archive, "tar", "read_concatenated_archives", "1");
     return archive;
 }
 
@@ -160,10 +159,14 @@ static bool is_archive(struct log_input *input)
     enum { TAR_HEADER_SIZE = 512 };
     struct bytes head = log_input_peek(input, TAR_HEADER_SIZE);
     if (head.size == 0 || head.data[0] == 0) return false;
+    if (libarchive() == NULL) {
+        end_with(input, LIBARCHIVE_MISSING);
+        return false;
+    }
 
     struct archive *archive = new_archive_reader();
-    bool is_known = archive_read_open_memory(archive, head.data, head.size) == ARCHIVE_OK;
-    archive_read_free(archive);
+    bool is_known = libarchive()->read_open_memory(archive, head.data, head.size) == ARCHIVE_OK;
+    libarchive()->read_free(archive);
     return is_known;
 }
 
@@ -184,12 +187,12 @@ struct archive_entry *log_input_next_entry(struct log_input *input)
     input->start = input->end = 0;
     input->has_ended = false;
 
-    int status = archive_read_next_header(input->archive, &entry);
+    int status = libarchive()->read_next_header(input->archive, &entry);
     if (status == ARCHIVE_EOF)
         end_with(input, input->outer->problem);
     else if (status != ARCHIVE_OK && status != ARCHIVE_WARN)
         end_with(input, BROKEN_ARCHIVE);
-    else if (archive_entry_is_encrypted(entry))
+    else if (libarchive()->entry_is_encrypted(entry))
         end_with(input, "this zip archive is encrypted: unpack it with `unzip FILE`");
     return input->has_ended ? NULL : entry;
 }
@@ -198,12 +201,15 @@ struct archive_entry *log_input_next_entry(struct log_input *input)
  * entry. */
 static struct log_input *unpack_other(struct log_input *outer)
 {
-    struct archive *archive = archive_read_new();
-    archive_read_support_filter_xz(archive);
-    archive_read_support_filter_bzip2(archive);
-    archive_read_support_filter_lz4(archive);
-    archive_read_support_format_raw(archive);
-    archive_read_support_format_empty(archive);
+    if (libarchive() == NULL)
+        return input_new((struct log_input){.has_ended = true, .problem = LIBARCHIVE_MISSING});
+
+    struct archive *archive = libarchive()->read_new();
+    libarchive()->read_support_filter_xz(archive);
+    libarchive()->read_support_filter_bzip2(archive);
+    libarchive()->read_support_filter_lz4(archive);
+    libarchive()->read_support_format_raw(archive);
+    libarchive()->read_support_format_empty(archive);
     struct log_input *input = open_archive(outer, archive);
     (void)log_input_next_entry(input);
     return input;
@@ -231,7 +237,7 @@ void log_input_free(struct log_input *input)
 {
     if (input->fill == fill_from_zlib) inflateEnd(&input->zlib);
     ZSTD_freeDStream(input->zstd);
-    archive_read_free(input->archive);
+    if (input->archive != NULL) libarchive()->read_free(input->archive);
     free(input);
 }
 

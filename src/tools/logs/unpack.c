@@ -3,8 +3,8 @@
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "tools/logs/libarchive.h"
 
-#include <archive_entry.h>
 #include <stdlib.h>
 
 enum { NESTING_MAX = 8 };
@@ -25,16 +25,17 @@ static const char *visit_archive(const struct unpack_visitor *visitor, struct un
                                  struct log_input *input)
 {
     for (struct archive_entry *entry; (entry = log_input_next_entry(input)) != NULL;) {
-        const char *path = archive_entry_pathname(entry) != NULL ? archive_entry_pathname(entry) : "?";
-        const char *link = archive_entry_hardlink(entry);
+        const char *path =
+            libarchive()->entry_pathname(entry) != NULL ? libarchive()->entry_pathname(entry) : "?";
+        const char *link = libarchive()->entry_hardlink(entry);
         char *name = entry_name(visitor, archive, path);
         char *original = link != NULL ? entry_name(visitor, archive, link) : NULL;
-        const struct unpack_item item = {name, unpack_time(archive_entry_mtime(entry)),
+        const struct unpack_item item = {name, unpack_time(libarchive()->entry_mtime(entry)),
                                          .nesting = archive.nesting + 1};
 
-        if (archive_entry_filetype(entry) == AE_IFREG && link == NULL)
+        if (libarchive()->entry_filetype(entry) == AE_IFREG && link == NULL)
             unpack_visit(visitor, item, input);
-        else if (archive_entry_filetype(entry) != AE_IFDIR && visitor->on_special != NULL)
+        else if (libarchive()->entry_filetype(entry) != AE_IFDIR && visitor->on_special != NULL)
             visitor->on_special(visitor->context, name, original);
         free(original);
         free(name);
