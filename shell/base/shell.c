@@ -460,6 +460,13 @@ int shell_fail_call(struct shell *shell, int code, struct client_error *error)
     return shell_fail(shell, code, "%s", client_error_take_text(error, shell->arena));
 }
 
+static void show_text(void *context, struct bytes text)
+{
+    struct shell *shell = context;
+    if (text.size > 0) shell->showed_nothing = false;
+    write_output(shell, text);
+}
+
 int shell_show(struct shell *shell, const struct presentation *presentation, const void *response,
                const void *detail)
 {
@@ -477,10 +484,14 @@ int shell_show(struct shell *shell, const struct presentation *presentation, con
                           output_format_name(shell->style.format));
     struct buf text = {0};
     struct print_target target = {.out = &text, .style = shell->style, .detail = detail};
+    if (shell->streams.manner == SHELL_ONE_SHOT) {
+        target.flush = show_text;
+        target.flush_context = shell;
+    }
+
+    shell->showed_nothing = shell->has_reported = true;
     print(&target, response);
-    shell->showed_nothing = text.size == 0;
-    shell->has_reported = true;
-    write_output(shell, buf_bytes(&text));
+    show_text(shell, buf_bytes(&text));
     buf_deinit(&text);
     return SHELL_OK;
 }

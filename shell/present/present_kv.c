@@ -21,7 +21,7 @@ static void put_fields(struct print_target *target, const void *message)
 {
     const Etcdserverpb__PutResponse *response = message;
     print_header_fields(target, response->header);
-    if (response->prev_kv != NULL) print_kv_fields(target, "Prev", response->prev_kv);
+    if (response->prev_kv != NULL) print_kv_fields(target, KV_PREVIOUS, response->prev_kv);
 }
 
 const struct presentation present_put = {
@@ -59,7 +59,7 @@ static void get_fields(struct print_target *target, const void *message)
 {
     const Etcdserverpb__RangeResponse *response = message;
     print_header_fields(target, response->header);
-    for (size_t i = 0; i < response->n_kvs; i++) print_kv_fields(target, "", response->kvs[i]);
+    for (size_t i = 0; i < response->n_kvs; i++) print_kv_fields(target, KV_CURRENT, response->kvs[i]);
     print_field_bool(target, "More", response->more);
     print_field_int(target, "Count", response->count);
 }
@@ -119,7 +119,8 @@ static void del_fields(struct print_target *target, const void *message)
     const Etcdserverpb__DeleteRangeResponse *response = message;
     print_header_fields(target, response->header);
     print_field_int(target, "Deleted", response->deleted);
-    for (size_t i = 0; i < response->n_prev_kvs; i++) print_kv_fields(target, "Prev", response->prev_kvs[i]);
+    for (size_t i = 0; i < response->n_prev_kvs; i++)
+        print_kv_fields(target, KV_PREVIOUS, response->prev_kvs[i]);
 }
 
 const struct presentation present_del = {
@@ -195,8 +196,8 @@ static void watch_fields(struct print_target *target, const void *message)
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__Event *event = response->events[i];
         print_field_raw(target, "Type", event_name(event));
-        if (event->prev_kv != NULL) print_kv_fields(target, "Prev", event->prev_kv);
-        if (event->kv != NULL) print_kv_fields(target, "", event->kv);
+        if (event->prev_kv != NULL) print_kv_fields(target, KV_PREVIOUS, event->prev_kv);
+        if (event->kv != NULL) print_kv_fields(target, KV_CURRENT, event->kv);
     }
 }
 

@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "api/release.h"
 #include "api/response.h"
+#include "base/digits.h"
 #include "base/escape.h"
 #include "base/id.h"
 #include "base/json_writer.h"
@@ -13,7 +14,6 @@
 #include "shell/present/present_value.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <wchar.h>
 
@@ -35,6 +35,15 @@ bool output_format_parse(const char *name, enum output_format *format)
         return true;
     }
     return false;
+}
+
+/* A buffer that is reused stays in the processor's cache. One that grows costs a page fault for every 4 kB. */
+static void flush_if_long(struct print_target *target)
+{
+    enum { LONG_OUTPUT = 128 * 1024 };
+    if (target->flush == NULL || target->out->size < LONG_OUTPUT) return;
+    target->flush(target->flush_context, buf_bytes(target->out));
+    buf_clear(target->out);
 }
 
 /* ---- json and protobuf ---- */
@@ -78,7 +87,7 @@ void print_name(struct print_target *target, const char *name)
 static void print_line_of_bytes(struct print_target *target, ProtobufCBinaryData data)
 {
     if (target->style.hex)
-        for (size_t i = 0; i < data.len; i++) buf_printf(target->out, "\\x%02x", data.data[i]);
+        digits_hex_escapes(target->out, message_bytes(data));
     else
         buf_append(target->out, data.data, data.len);
     buf_append_byte(target->out, '\n');
@@ -92,18 +101,30 @@ void print_kv_simple(struct print_target *target, const Mvccpb__KeyValue *kv)
         present_value(target, kv);
     else
         print_line_of_bytes(target, present_masked_value(target, kv));
+    flush_if_long(target);
 }
 
 /* ---- fields ---- */
 
+/* Prints the name, and returns the buffer for the value. */
+static struct buf *begin_field(struct print_target *target, const char *name)
+{
+    buf_append_byte(target->out, '"');
+    buf_append_string(target->out, name);
+    buf_append_string(target->out, "\" : ");
+    return target->out;
+}
+
 void print_field_int(struct print_target *target, const char *name, int64_t value)
 {
-    buf_printf(target->out, "\"%s\" : %lld\n", name, (long long)value);
+    digits_int(begin_field(target, name), value);
+    buf_append_byte(target->out, '\n');
 }
 
 void print_field_uint(struct print_target *target, const char *name, uint64_t value)
 {
-    buf_printf(target->out, "\"%s\" : %llu\n", name, (unsigned long long)value);
+    digits_uint(begin_field(target, name), value);
+    buf_append_byte(target->out, '\n');
 }
 
 void print_field_bool(struct print_target *target, const char *name, bool value)
@@ -113,26 +134,25 @@ void print_field_bool(struct print_target *target, const char *name, bool value)
 
 void print_field_raw(struct print_target *target, const char *name, const char *value)
 {
-    buf_printf(target->out, "\"%s\" : %s\n", name, value);
+    buf_append_string(begin_field(target, name), value);
+    buf_append_byte(target->out, '\n');
 }
 
 void print_field_quoted(struct print_target *target, const char *name, struct bytes value)
 {
-    buf_printf(target->out, "\"%s\" : ", name);
-    text_go_quote(target->out, value);
+    text_go_quote(begin_field(target, name), value);
     buf_append_byte(target->out, '\n');
 }
 
 void print_field_id(struct print_target *target, const char *name, uint64_t id)
 {
-    buf_printf(target->out, target->style.hex ? "\"%s\" : %llx\n" : "\"%s\" : %llu\n", name,
-               (unsigned long long)id);
+    buf_printf(begin_field(target, name), target->style.hex ? "%llx\n" : "%llu\n", (unsigned long long)id);
 }
 
 void print_field_lease(struct print_target *target, const char *name, int64_t lease)
 {
     if (target->style.hex)
-        buf_printf(target->out, "\"%s\" : %s\n", name, id_of_lease(lease).text);
+        print_field_raw(target, name, id_of_lease(lease).text);
     else
         print_field_int(target, name, lease);
 }
@@ -152,10 +172,9 @@ void print_header_only(struct print_target *target, const void *response)
     print_header_fields(target, response_header(response));
 }
 
-void print_kv_fields(struct print_target *target, const char *prefix, const Mvccpb__KeyValue *kv)
+void print_kv_fields(struct print_target *target, enum kv_age age, const Mvccpb__KeyValue *kv)
 {
-    char name[64];
-#define NAME(part) (snprintf(name, sizeof(name), "%s%s", prefix, part), name)
+#define NAME(part) (age == KV_PREVIOUS ? "Prev" part : (part))
     print_field_quoted(target, NAME("Key"), message_bytes(kv->key));
     print_field_int(target, NAME("CreateRevision"), kv->create_revision);
     print_field_int(target, NAME("ModRevision"), kv->mod_revision);
@@ -163,6 +182,7 @@ void print_kv_fields(struct print_target *target, const char *prefix, const Mvcc
     print_field_quoted(target, NAME("Value"), message_bytes(present_masked_value(target, kv)));
     print_field_lease(target, NAME("Lease"), kv->lease);
 #undef NAME
+    flush_if_long(target);
 }
 
 /* ---- table ---- */

@@ -64,6 +64,9 @@ struct print_target {
     struct buf *out;
     struct output_style style;
     const void *detail; /* what the presentation needs besides the response; each defines its type */
+    /* May be NULL. Otherwise, it gets the start of a long list of keys, in whole lines, and `out` keeps only the rest. */
+    void (*flush)(void *context, struct bytes lines);
+    void *flush_context;
 };
 
 typedef void print_fn(struct print_target *target, const void *response);
@@ -87,7 +90,8 @@ void print_name(struct print_target *target, const char *name);
 
 /* Prints a key and its value in the simple format: "key\nvalue\n". */
 void print_kv_simple(struct print_target *target, const Mvccpb__KeyValue *kv);
-void print_kv_fields(struct print_target *target, const char *prefix, const Mvccpb__KeyValue *kv);
+enum kv_age { KV_CURRENT, KV_PREVIOUS /* its names begin with "Prev" */ };
+void print_kv_fields(struct print_target *target, enum kv_age age, const Mvccpb__KeyValue *kv);
 void print_header_fields(struct print_target *target, const Etcdserverpb__ResponseHeader *header);
 /* Each print_field function prints one line of the fields format: `"Name" : value`. */
 void print_field_int(struct print_target *target, const char *name, int64_t value);

@@ -2,6 +2,7 @@
 #include "api/json_internal.h"
 #include "api/message.h"
 #include "base/array.h"
+#include "base/digits.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -74,12 +75,16 @@ static bool is_zero(ProtobufCType type, const void *at)
 
 static void write_integer(struct buf *out, int64_t value, enum json_dialect dialect)
 {
-    buf_printf(out, dialect == JSON_GATEWAY ? "\"%" PRId64 "\"" : "%" PRId64, value);
+    if (dialect == JSON_GATEWAY) buf_append_byte(out, '"');
+    digits_int(out, value);
+    if (dialect == JSON_GATEWAY) buf_append_byte(out, '"');
 }
 
 static void write_unsigned(struct buf *out, uint64_t value, enum json_dialect dialect)
 {
-    buf_printf(out, dialect == JSON_GATEWAY ? "\"%" PRIu64 "\"" : "%" PRIu64, value);
+    if (dialect == JSON_GATEWAY) buf_append_byte(out, '"');
+    digits_uint(out, value);
+    if (dialect == JSON_GATEWAY) buf_append_byte(out, '"');
 }
 
 static void write_enum(struct buf *out, const ProtobufCEnumDescriptor *descriptor, int value,
@@ -205,7 +210,9 @@ static void write_member(struct buf *out, const ProtobufCMessage *message,
     bool renamed = dialect == JSON_READABLE && field->type == PROTOBUF_C_TYPE_BYTES &&
                    field->label != PROTOBUF_C_LABEL_REPEATED &&
                    !text_is_utf8(message_bytes(LOAD(ProtobufCBinaryData, member_of(message, field->offset))));
-    buf_printf(out, "\"%s%s\":", field->name, renamed ? "_base64" : "");
+    buf_append_byte(out, '"');
+    buf_append_string(out, field->name);
+    buf_append_string(out, renamed ? "_base64\":" : "\":");
     if (field->label == PROTOBUF_C_LABEL_REPEATED)
         write_array(out, message, field, dialect);
     else

@@ -47,10 +47,12 @@ void buf_vprintf(struct buf *buf, const char *format, va_list arguments)
 {
     va_list again;
     va_copy(again, arguments);
-    int length = vsnprintf(NULL, 0, format, arguments);
+    char *end = (char *)buf_reserve(buf, 1);
+    size_t room = buf->capacity - buf->size;
+    int length = vsnprintf(end, room, format, arguments);
     assert(length >= 0);
     size_t size = (size_t)length;
-    vsnprintf((char *)buf_reserve(buf, size + 1), size + 1, format, again);
+    if (size >= room) vsnprintf((char *)buf_reserve(buf, size + 1), size + 1, format, again);
     va_end(again);
     buf->size += size;
 }

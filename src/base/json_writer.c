@@ -1,5 +1,6 @@
 #include "base/json_writer.h"
 
+#include "base/digits.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -58,12 +59,12 @@ void json_add_bool(struct buf *out, const char *name, bool value)
 
 void json_add_int(struct buf *out, const char *name, int64_t value)
 {
-    buf_printf(json_key(out, name), "%" PRId64, value);
+    digits_int(json_key(out, name), value);
 }
 
 void json_add_uint(struct buf *out, const char *name, uint64_t value)
 {
-    buf_printf(json_key(out, name), "%" PRIu64, value);
+    digits_uint(json_key(out, name), value);
 }
 
 void json_add_hex(struct buf *out, const char *name, uint64_t value)

@@ -1,12 +1,11 @@
 #include "base/text.h"
 
+#include "base/digits.h"
 #include "base/duration.h"
 #include "base/iso_time.h"
 
 #include <assert.h>
 #include <inttypes.h>
-
-static const char hex_digits[] = "0123456789abcdef";
 
 enum { REPLACEMENT_CHARACTER = 0xfffd, LARGEST_CODE_POINT = 0x10ffff };
 
@@ -99,12 +98,6 @@ static bool is_printable(uint32_t code_point)
     return false;
 }
 
-static void append_hex_escape(struct buf *out, uint8_t byte)
-{
-    const uint8_t text[] = {'\\', 'x', (uint8_t)hex_digits[byte >> 4], (uint8_t)hex_digits[byte & 15]};
-    buf_append(out, text, sizeof(text));
-}
-
 /* Appends one character, whose UTF-8 form is `encoded`. */
 static void append_go_character(struct buf *out, uint32_t code_point, struct bytes encoded)
 {
@@ -118,19 +111,36 @@ static void append_go_character(struct buf *out, uint32_t code_point, struct byt
     if (is_printable(code_point))
         buf_append_bytes(out, encoded);
     else if (code_point < 0x80)
-        append_hex_escape(out, (uint8_t)code_point);
+        digits_hex_escapes(out, encoded);
     else
         buf_printf(out, code_point < 0x10000 ? "\\u%04" PRIx32 : "\\U%08" PRIx32, code_point);
+}
+
+/* The number of bytes at the start that are ASCII and need no escape. */
+static size_t plain_size(struct bytes text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t byte = text.data[i];
+        if (byte < ' ' || byte > '~' || byte == '"' || byte == '\\') return i;
+    }
+    return text.size;
 }
 
 void text_go_quote(struct buf *out, struct bytes bytes)
 {
     buf_append_byte(out, '"');
     for (size_t at = 0; at < bytes.size;) {
+        size_t plain = plain_size(bytes_skip(bytes, at));
+        if (plain > 0) {
+            buf_append(out, bytes.data + at, plain);
+            at += plain;
+            continue;
+        }
+
         uint32_t code_point;
         size_t length = text_utf8_decode(bytes_skip(bytes, at), &code_point);
         if (length == 0) {
-            append_hex_escape(out, bytes.data[at++]);
+            digits_hex_escapes(out, bytes_of(bytes.data + at++, 1));
             continue;
         }
         append_go_character(out, code_point, bytes_of(bytes.data + at, length));
@@ -362,7 +372,7 @@ static void append_time_quoted(struct buf *out, const char *text, size_t size)
     for (size_t i = 0; i < size; i++) {
         uint8_t byte = (uint8_t)text[i];
         if (byte < 0x20 || byte >= 0x80) {
-            append_hex_escape(out, byte);
+            digits_hex_escapes(out, bytes_of(&byte, 1));
             continue;
         }
         if (byte == '"' || byte == '\\') buf_append_byte(out, '\\');

@@ -79,6 +79,39 @@ static void a_range_has_all_its_formats(void **state)
     assert_null(present_get.by_format[OUTPUT_TABLE]);
 }
 
+static void collect_lines(void *pieces, struct bytes lines)
+{
+    assert_int_equal(lines.data[lines.size - 1], '\n');
+    buf_append_bytes(pieces, lines);
+}
+
+static void a_long_list_is_passed_on_in_pieces(void **state)
+{
+    (void)state;
+    enum { KEYS = 50000 };
+    static Mvccpb__KeyValue *kvs[KEYS];
+    Mvccpb__KeyValue kv = sample_kv();
+    for (size_t i = 0; i < KEYS; i++) kvs[i] = &kv;
+    Etcdserverpb__RangeResponse response = ETCDSERVERPB__RANGE_RESPONSE__INIT;
+    response.n_kvs = KEYS;
+    response.kvs = kvs;
+
+    for (enum output_format format = OUTPUT_SIMPLE; format <= OUTPUT_FIELDS; format++) {
+        struct buf rest = {0}, pieces = {0};
+        struct print_target target = {.out = &rest,
+                                      .style.format = format,
+                                      .flush = collect_lines,
+                                      .flush_context = &pieces};
+        present_get.by_format[format](&target, &response);
+        assert_true(rest.size < pieces.size);
+
+        buf_append_bytes(&pieces, buf_bytes(&rest));
+        expect(&present_get, target.style, &response, NULL, buf_string(&pieces));
+        buf_deinit(&rest);
+        buf_deinit(&pieces);
+    }
+}
+
 static void protobuf_is_the_bare_message(void **state)
 {
     (void)state;
@@ -240,6 +273,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_range_has_all_its_formats),
+        cmocka_unit_test(a_long_list_is_passed_on_in_pieces),
         cmocka_unit_test(protobuf_is_the_bare_message),
         cmocka_unit_test(a_watchs_json_has_gos_own_names),
         cmocka_unit_test(lease_answers_show_the_header_flat),

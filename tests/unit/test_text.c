@@ -1,4 +1,5 @@
 /* Tests of the text formats in src/base. The expected texts for Go's formats come from Go itself. */
+#include "base/digits.h"
 #include "base/iso_time.h"
 #include "base/json_writer.h"
 #include "base/rng.h"
@@ -361,6 +362,33 @@ static void text_humanize_bytes_matches_go_humanize(void **state)
     }
 }
 
+static void digits_cover_the_extremes(void **state)
+{
+    (void)state;
+    CLEANUP_BUF out = {0};
+    digits_int(&out, 0);
+    digits_int(&out, -10);
+    digits_int(&out, INT64_MIN);
+    expect_text(&out, "0-10-9223372036854775808");
+    digits_uint(&out, UINT64_MAX);
+    expect_text(&out, "18446744073709551615");
+    digits_hex_escapes(&out, BYTES_EMPTY);
+    digits_hex_escapes(&out, BYTES_LITERAL("\0a\xff"));
+    expect_text(&out, "\\x00\\x61\\xff");
+}
+
+static void formatted_text_is_whole_whatever_room_was_left(void **state)
+{
+    (void)state;
+    for (int width = 1; width < 300; width++) {
+        CLEANUP_BUF out = {0};
+        buf_printf(&out, "[");
+        buf_printf(&out, "%*s", width, "]");
+        assert_int_equal(strlen(buf_string(&out)), 1 + width);
+        assert_int_equal(out.data[width], ']');
+    }
+}
+
 static void text_hex_is_lower_case(void **state)
 {
     (void)state;
@@ -668,6 +696,8 @@ int main(void)
         cmocka_unit_test(text_parse_go_duration_accepts_what_go_does),
         cmocka_unit_test(text_parse_go_duration_fails_with_gos_texts),
         cmocka_unit_test(text_humanize_bytes_matches_go_humanize),
+        cmocka_unit_test(digits_cover_the_extremes),
+        cmocka_unit_test(formatted_text_is_whole_whatever_room_was_left),
         cmocka_unit_test(text_hex_is_lower_case),
         cmocka_unit_test(text_base64_follows_rfc_4648),
         cmocka_unit_test(text_parse_base64_rejects_malformed_text),
