@@ -159,6 +159,7 @@ static void draw(void *context)
     terminal_show(&dashboard->frontend.terminal, &dashboard->frontend.canvas);
     send_requests(dashboard);
     struct app *app = dashboard->frontend.app;
+    dashboard->core.model->tests_disks = app_tests_disks(app);
     if (dashboard->host_reader != NULL)
         host_reader_poll(dashboard->host_reader, dashboard->core.model,
                          app_shows(app, &view_log) ? view_log_wanted(app_view(app, &view_log)) : SIZE_MAX);

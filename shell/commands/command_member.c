@@ -1,9 +1,9 @@
 /* member list, add, remove, update and promote. */
 #include "base/arena_text.h"
-#include "base/duration.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/inspection.h"
 #include "shell/commands/member.h"
 #include "shell/present/present_cluster.h"
 #include "tools/host/joining.h"
@@ -170,38 +170,57 @@ static const struct flag by_name_flags[] = {
     {0},
 };
 
-/* Whether the member answers a Status call within a second. If so, sets *leader to the id of the leader that
- * it knows. */
-static bool member_answers(struct shell *shell, const Etcdserverpb__Member *member, uint64_t *leader)
+/* Polls until it is known which voters the cluster can count on without this member. */
+static struct tolerance_answer await_remaining(struct inspection *inspection, uint64_t id)
 {
-    if (member->n_clienturls == 0) return false;
-    const Etcdserverpb__StatusResponse *status =
-        blocking_status(shell->client, member->clienturls[0], SECOND, shell->arena);
-    if (status != NULL) *leader = status->leader;
-    return status != NULL;
+    examine_round(inspection->examination); /* the first round only finds the members */
+    for (;;) {
+        examine_round(inspection->examination);
+        struct tolerance_answer answer =
+            inspection_may_stop(inspection, inspection_member_bit(inspection, id));
+        /* The member list has just been read through a quorum, so the lack of one means that answers are still due. */
+        bool is_awaited = answer.quorum == 0 || answer.awaits_links || answer.awaits_disks;
+        if (!is_awaited || !inspection_may_wait(inspection)) return answer;
+    }
 }
 
-static const char *describe_removal_effect(struct shell *shell,
-                                           const Etcdserverpb__MemberListResponse *members,
-                                           const Etcdserverpb__Member *removed)
+static const char *describe_tolerance(struct arena *arena, int sound, int voters)
 {
-    if (removed->islearner) return "It is a learner, so the quorum stays as it is.";
-    size_t voters = 0, up = 0;
-    uint64_t leader = 0;
-    for (size_t i = 0; i < members->n_members; i++) {
-        if (members->members[i] == removed || members->members[i]->islearner) continue;
-        voters++;
-        up += member_answers(shell, members->members[i], &leader);
-    }
-    if (voters == 0) return "It is the only voter.";
-    size_t quorum = voters / 2 + 1;
-    const char *then = up < quorum    ? "NO QUORUM is left"
-                       : up == quorum ? "no more can fail"
-                                      : arena_printf(shell->arena, "%zu can fail", up - quorum);
-    return arena_printf(shell->arena, "%sAfterwards %zu of %zu %s: %s.",
-                        leader == removed->id ? "It is the leader, so writes will wait for an election. "
-                                              : "",
-                        up, voters, voters == 1 ? "voter answers" : "voters answer", then);
+    int spare = sound - (voters / 2 + 1);
+    const char *then = spare < 0    ? "NO QUORUM is left"
+                       : spare == 0 ? "no more can fail"
+                                    : arena_printf(arena, "%d can fail", spare);
+    return arena_printf(arena, "Afterwards %d of %d %s can be counted on: %s.", sound, voters,
+                        voters == 1 ? "voter" : "voters", then);
+}
+
+/* Counts the remaining voters as ok-to-stop does, but against the quorum of the smaller cluster. Returns a shell
+ * status. */
+static int describe_removal(struct shell *shell, const struct invocation *line,
+                            const Etcdserverpb__MemberListResponse *members,
+                            const Etcdserverpb__Member *removed, const char **effect)
+{
+    int voters = 0;
+    EACH_LISTED (member, members, members) voters += member != removed && !member->islearner;
+    *effect = removed->islearner ? "It is a learner, so the quorum stays as it is." : "It is the only voter.";
+    if (removed->islearner || voters == 0) return SHELL_OK;
+
+    struct inspection inspection;
+    int status = inspection_open_testing_disks(&inspection, shell, line);
+    if (status != SHELL_OK) return status;
+    const struct tolerance_answer answer = await_remaining(&inspection, removed->id);
+    bool is_leader = examine_model(inspection.examination)->leader == removed->id;
+    inspection_close(&inspection);
+    if (shell->interrupted) return shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
+
+    struct buf text = {0};
+    int sound = mask_count(answer.remaining);
+    if (is_leader) buf_append_string(&text, "It is the leader, so writes will wait for an election. ");
+    buf_append_string(&text, describe_tolerance(shell->arena, sound, voters));
+    for (size_t i = 0; sound < voters && i < answer.reasons.count; i++)
+        buf_printf(&text, " %s.", arena_escape_line(shell->arena, word_string(&answer.reasons, i)));
+    *effect = arena_take_text(shell->arena, &text);
+    return SHELL_OK;
 }
 
 static int confirm_removal(struct shell *shell, const struct invocation *line, uint64_t id)
@@ -210,10 +229,14 @@ static int confirm_removal(struct shell *shell, const struct invocation *line, u
     const Etcdserverpb__MemberListResponse *members = members_read(shell, line, &status);
     const Etcdserverpb__Member *member = members_with_id(members, id);
     if (member == NULL) return status;
+    const char *effect;
+    status = describe_removal(shell, line, members, member, &effect);
+    if (status != SHELL_OK) return status;
+
     const char *name = member->name[0] != 0 ? arena_escape_line(shell->arena, member->name) : "unstarted";
     bool agrees =
         shell_confirm(shell, "%s It cannot rejoin with its data. Remove member %s (%llx) from the cluster?",
-                      describe_removal_effect(shell, members, member), name, (unsigned long long)id);
+                      effect, name, (unsigned long long)id);
     return agrees ? SHELL_OK : SHELL_FAILED;
 }
 

@@ -15,8 +15,8 @@
 #include "shell/base/environment.h"
 #include "shell/base/members.h"
 #include "shell/base/shell.h"
+#include "shell/commands/inspection.h"
 #include "shell/commands/member.h"
-#include "shell/commands/write_probe.h"
 #include "shell/offline/cert_setup.h"
 #include "tools/host/joining.h"
 
@@ -62,8 +62,6 @@ struct replacement {
     /* Set by check_quorum and check_others_can_store: the cluster has no quorum without the member that they leave
      * out. */
     bool needs_subject;
-    struct write_probe_member *others; /* the voters that check_quorum has looked at */
-    size_t other_count;
     struct member_peer_urls urls;    /* the URLs given in --peer-urls */
     const Etcdserverpb__Member *old; /* the member to remove, or NULL */
     uint64_t id;                     /* the new member's id; 0 until it has been added */
@@ -106,14 +104,11 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
     const Etcdserverpb__MemberListResponse *list = replacement->list;
     const char *silent = "";
     size_t others = 0, answering = 0;
-    replacement->others = arena_alloc(shell->arena, list->n_members * sizeof(*replacement->others));
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
         if (member->islearner || (subject != NULL && member->id == subject->id)) continue;
         const char *endpoint = members_endpoint(shell, member);
-        replacement->others[others++] = (struct write_probe_member){.id = member->id,
-                                                                    .endpoint = endpoint,
-                                                                    .is_tested = endpoint != NULL};
+        others++;
         answering += endpoint != NULL;
         if (endpoint != NULL)
             replacement->endpoint = endpoint;
@@ -122,7 +117,6 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                                   members_title(shell, member));
     }
 
-    replacement->other_count = others;
     replacement->needs_subject = answering <= (others + 1) / 2;
     if (others == 0)
         return shell_fail(shell, SHELL_FAILED,
@@ -136,17 +130,47 @@ static int check_quorum(struct replacement *replacement, const Etcdserverpb__Mem
                       answering, others, silent);
 }
 
+/* Returns the bit set (facts_bit) of the voters other than the old member. */
+static uint64_t other_voters(const struct replacement *replacement, const struct inspection *inspection)
+{
+    uint64_t voters = 0;
+    EACH_LISTED (member, replacement->list, members)
+        if (!member->islearner && member->id != replacement->old->id)
+            voters |= inspection_member_bit(inspection, member->id);
+    return voters;
+}
+
+/* Polls until all the `others` are seen to store a test entry, or their time is up. Returns how many are. */
+static size_t count_storing(const struct replacement *replacement, struct inspection *inspection,
+                            size_t others)
+{
+    const struct model *model = examine_model(inspection->examination);
+    for (;;) {
+        examine_round(inspection->examination);
+        uint64_t voters = other_voters(replacement, inspection);
+        bool are_all_known = (size_t)mask_count(voters) == others;
+        bool is_awaited = !are_all_known || (voters & facts_having(model->facts, F_STORE_AWAITED)) != 0;
+        if (!is_awaited || !inspection_may_wait(inspection))
+            return (size_t)mask_count(voters & facts_having(model->facts, F_STORES));
+    }
+}
+
 /* Checks that a majority of the other voters can store a test entry, which a voter with a hung disk cannot.
- * Call it after check_quorum, before removing a working voter. */
+ * Call it before removing a working voter. */
 static int check_others_can_store(struct replacement *replacement)
 {
     struct shell *shell = replacement->shell;
-    size_t others = replacement->other_count, storing = 0;
-    write_probe_run((struct bulk_client){shell->client, shell->command_timeout, shell}, replacement->others,
-                    others, shell->arena);
-    if (blocking_is_interrupted(shell->client))
-        return shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
-    for (size_t i = 0; i < others; i++) storing += replacement->others[i].stores;
+    size_t others = 0;
+    EACH_LISTED (member, replacement->list, members)
+        others += !member->islearner && member->id != replacement->old->id;
+
+    struct inspection inspection;
+    int status = inspection_open_testing_disks(&inspection, shell, replacement->line);
+    if (status != SHELL_OK) return status;
+    model_add_endpoint(examine_model(inspection.examination), replacement->endpoint);
+    size_t storing = count_storing(replacement, &inspection, others);
+    inspection_close(&inspection);
+    if (shell->interrupted) return shell_fail(shell, SHELL_INTERRUPTED, "context canceled");
 
     replacement->needs_subject = storing <= (others + 1) / 2;
     if (storing > others / 2) return SHELL_OK;
@@ -797,6 +821,9 @@ static int run(struct shell *shell, const struct invocation *line)
                                       .certificates = flag_string(&line->flags, "certificates"),
                                       .settings_location = ""};
     int status = urls[0] == 0 ? SHELL_OK : member_read_peer_urls(shell, urls, &replacement.urls);
+    if (status == SHELL_OK) status = shell_prepare(shell, line);
+    /* A member that does not answer is expected here, and the command says so in its own words. */
+    if (!flag_bool(&line->flags, "debug")) shell->options.logger = NULL;
     if (status == SHELL_OK) status = shell_open(shell, line);
     if (status == SHELL_OK) status = read_members(&replacement);
     if (status == SHELL_OK && job != &growing) status = find_name(&replacement);

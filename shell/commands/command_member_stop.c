@@ -5,14 +5,10 @@
 #include "shell/commands/inspection.h"
 #include "shell/commands/member.h"
 #include "shell/commands/stop_turn.h"
-#include "shell/commands/write_probe.h"
 #include "tools/triage/judge/tolerance.h"
 
 #include <jansson.h>
 #include <strings.h>
-
-/* How long to wait for the state of the links between members. */
-#define LINKS_WAIT_MAX (12 * SECOND)
 
 /* How long a plain yes reserves the turn. Once the member is down, the others see that for themselves. */
 #define BRIEF_RESERVATION MINUTE
@@ -133,29 +129,7 @@ static bool check_reservation(const struct flag_set *flags, struct stop_turn tur
     return is_reserved;
 }
 
-/* Returns the bit set of those `tested` members that succeed in storing a test entry. */
-static uint64_t find_storing(struct bulk_client bulk, const struct model *model, uint64_t tested,
-                             struct arena *arena)
-{
-    struct write_probe_member members[MODEL_MEMBERS_MAX];
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
-        members[i] =
-            (struct write_probe_member){.id = member->id,
-                                        .endpoint =
-                                            model_member_is_ours(model, member) ? member->endpoint : NULL,
-                                        .is_tested = (tested & facts_bit(i)) != 0};
-    }
-    write_probe_run(bulk, members, model->member_count, arena);
-
-    uint64_t storing = 0;
-    for (size_t i = 0; i < model->member_count; i++)
-        if (members[i].stores) storing |= facts_bit(i);
-    return storing;
-}
-
-/* Verifies a yes with the checks that passive observation cannot make: that the remaining voters can write to
- * their disks, and then that no other member holds the reservation. Returns a shell status. */
+/* Verifies a yes by checking that no other member holds the reservation. Returns a shell status. */
 static int verify_may_stop(struct shell *shell, const struct flag_set *flags, const struct model *model,
                            uint64_t stopped, struct outcome *outcome)
 {
@@ -167,12 +141,11 @@ static int verify_may_stop(struct shell *shell, const struct flag_set *flags, co
     int status = shell_dial(shell, &quiet, &bulk.client);
     if (status != SHELL_OK) return status;
 
-    tolerance_confirm(model->facts, find_storing(bulk, model, answer->remaining, arena), answer, arena);
     const struct stop_turn turn = {.bulk = bulk,
                                    .model = model,
                                    .stopped = stopped,
                                    .sound = answer->remaining};
-    if (answer->may_stop == MODEL_YES) outcome->is_reserved = check_reservation(flags, turn, answer, arena);
+    outcome->is_reserved = check_reservation(flags, turn, answer, arena);
     blocking_free(bulk.client);
     return SHELL_OK;
 }
@@ -180,8 +153,7 @@ static int verify_may_stop(struct shell *shell, const struct flag_set *flags, co
 static int examine(struct shell *shell, const struct invocation *line, struct outcome *outcome)
 {
     struct inspection inspection;
-    int64_t begun = clock_monotonic();
-    int status = inspection_open(&inspection, shell, line);
+    int status = inspection_open_testing_disks(&inspection, shell, line);
     if (status != SHELL_OK) return status;
 
     const struct model *model = examine_model(inspection.examination);
@@ -191,10 +163,9 @@ static int examine(struct shell *shell, const struct invocation *line, struct ou
     do {
         inspection_observe(&inspection);
         status = choose_members_to_stop(&inspection, &line->words, &stopped);
-        *answer = tolerance_may_stop(model->facts, &model->verdict, stopped,
-                                     (double)(model->now - begun) / 1e9, shell->arena);
-    } while (status == SHELL_OK && answer->awaits_links && shell->interrupted == 0 &&
-             model->now - begun < LINKS_WAIT_MAX);
+        *answer = inspection_may_stop(&inspection, stopped);
+    } while (status == SHELL_OK && (answer->awaits_links || answer->awaits_disks) &&
+             inspection_may_wait(&inspection));
     if (status == SHELL_OK && answer->may_stop == MODEL_YES)
         status = verify_may_stop(shell, &line->flags, model, stopped, outcome);
 

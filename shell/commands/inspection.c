@@ -11,6 +11,8 @@
 #include <string.h>
 
 #define INTERVAL SECOND
+/* How long to wait for the tests of the links and the disks. */
+#define TESTS_WAIT_MAX (12 * SECOND)
 
 struct report_program inspection_program(struct shell *shell, const struct invocation *line)
 {
@@ -45,6 +47,7 @@ int inspection_open(struct inspection *inspection, struct shell *shell, const st
 
     *inspection = (struct inspection){.postmortem.obstacle = shell->found.obstacle,
                                       .shell = shell,
+                                      .begun = clock_monotonic(),
                                       .program = inspection_program(shell, line)};
     struct error *error = examine_open(&shell->options, INTERVAL, &inspection->examination);
     if (error != NULL) return shell_status_of(shell, SHELL_BAD_CONNECTION, error);
@@ -72,6 +75,40 @@ void inspection_observe(struct inspection *inspection)
                  &(struct examine_hooks){inspection, postmortem_explain, is_quiet ? NULL : announce_wait});
     recall_examined(inspection->examination);
     if (!inspection->postmortem.is_scanned) host_scan(&inspection->postmortem.host);
+}
+
+int inspection_open_testing_disks(struct inspection *inspection, struct shell *shell,
+                                  const struct invocation *line)
+{
+    int status = inspection_open(inspection, shell, line);
+    if (status != SHELL_OK) return status;
+
+    /* There is no safe answer without test entries. They change no data, so even a dry run sends them. */
+    struct model *model = examine_model(inspection->examination);
+    model->tests_disks = model->may_probe = shell->options.dial_file == NULL;
+    return SHELL_OK;
+}
+
+uint64_t inspection_member_bit(const struct inspection *inspection, uint64_t id)
+{
+    const struct model *model = examine_model(inspection->examination);
+    for (size_t i = 0; i < model->member_count; i++)
+        if (model->members[i]->listed && model->members[i]->id == id) return facts_bit(i);
+    return 0;
+}
+
+struct tolerance_answer inspection_may_stop(const struct inspection *inspection, uint64_t stopped)
+{
+    const struct model *model = examine_model(inspection->examination);
+    double watched = (double)(model->now - inspection->begun) / 1e9;
+    return tolerance_may_stop(model->facts, &model->verdict, stopped, watched, inspection->shell->arena);
+}
+
+bool inspection_may_wait(const struct inspection *inspection)
+{
+    const struct model *model = examine_model(inspection->examination);
+    return model->now - inspection->begun < TESTS_WAIT_MAX + model->slack &&
+           inspection->shell->interrupted == 0;
 }
 
 void inspection_close(struct inspection *inspection)

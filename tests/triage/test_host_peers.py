@@ -53,6 +53,17 @@ def test_a_member_that_is_down_and_then_starts_empty(sandbox, release, source):
     report_with(host, "two-clusters.apart", health="CRITICAL")
 
 
+def test_a_silent_member_has_one_row_though_it_is_asked_at_another_address(sandbox):
+    cluster = sandbox.cluster(3)
+    member, own = cluster[0], f"http://127.0.0.1:{sandbox.port()}"
+    member.flags.append(f"--listen-client-urls={own},http://{member.address}")
+    cluster.start()
+    host = host_of(sandbox, cluster, "flags")
+    member.kill()
+    report = report_with(host, "local-member", can_write=True)
+    assert [row["name"] for row in report["members"]] == ["m1", "m2", "m3"]
+
+
 def test_calls_of_former_peers_give_an_empty_member_away(sandbox, cluster):
     host = host_of(sandbox, cluster, "log")
     wipe(cluster[0])

@@ -3,7 +3,7 @@ import re
 import shutil
 
 import pytest
-from harness.programs import ETCD35, OURS
+from harness.programs import ETCD35, OURS, built
 from harness.terminal import ENTER, TAB, like
 
 
@@ -130,3 +130,17 @@ def test_a_leader_has_an_age_only_if_its_election_was_seen(etcdtop, cluster):
     assert not re.search(r"leader m1 \(", top.wait("leader m1 ", "m3"))
     cluster.move_leader(cluster[1])
     top.wait(like(r"leader m2 \(\ds\)"))
+
+
+def test_a_disk_that_hangs_in_a_quiet_cluster_is_not_counted_on(etcdtop, sandbox):
+    cluster, delays = sandbox.cluster(3), sandbox.path("delays")
+    delays.write_text("0 0")
+    sandbox.defer(delays.write_text, "0 0")
+    cluster[2].wrapper = [built("tests/bench/slow_sync"), delays]
+    cluster.start().move_leader(cluster[1])
+    top = show_members(etcdtop, cluster, width=250)
+    top.wait(like("m1 .* yes"))
+
+    delays.write_text("1000000 1000000")
+    top.send("g", "x").wait("Afterwards 1 of 2 voters can be counted on: NO QUORUM is left")
+    top.send("n").wait(like("m3 .* yes"), like(r"may stop +(not known|no): 1 voter left"))

@@ -166,7 +166,7 @@ def test_removing_a_member_says_what_it_costs(etcdtop, cluster):
     cluster[2].kill()
     top = etcdtop(on=cluster[0].address, width=200)
     top.send("6").wait(like("m1 +(★ leader|follower)"), "answering 2")
-    top.send("g", "x").wait("Afterwards 1 of 2 voters answer: NO QUORUM is left", like(r"Remove member m\d \([0-9a-f]+\)"))
+    top.send("g", "x").wait("Afterwards 1 of 2 voters can be counted on: NO QUORUM is left", like(r"Remove member m\d \([0-9a-f]+\)"))
 
 
 @pytest.mark.parametrize("text, message", [('theme = "light"  # mine', None), ("Theme: 'light'", None),

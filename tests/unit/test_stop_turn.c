@@ -2,7 +2,6 @@
 #include "base/duration.h"
 #include "base/rng.h"
 #include "shell/commands/stop_turn.h"
-#include "shell/commands/write_probe.h"
 #include "tools/triage/judge/tolerance.h"
 
 #include <setjmp.h>
@@ -16,7 +15,7 @@ enum { MEMBERS_MOST = 5, SEEDS = 60000 };
 struct process {
     enum { SERVES, IS_CUT_OFF, IS_DOWN, CONDITIONS } condition;
     int64_t started;
-    bool disk_hangs; /* which no fact shows, because nothing has been written since */
+    bool disk_hangs; /* which shows only in that it is not seen to store */
 };
 
 /* What a host learns of a member that serves. Of any other, it has at most what is stale. */
@@ -65,34 +64,12 @@ static void see_member(struct cluster *cluster, size_t index, struct model_membe
         [F_ANSWERS] = member->is_up,
         [F_LINKS_TESTED] = sight == BY_METRICS || sight == BY_RELAYED_REPORT,
         [F_CONNECTED] = process->condition == SERVES,
+        [F_STORES] = !process->disk_hangs && rng_chance(&cluster->rng, 9, 10),
         [F_DEAD] = process->condition != SERVES,
         [F_REFUSES] = process->condition == IS_DOWN && rng_chance(&cluster->rng, 1, 2),
     };
     for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
         if (holds[kind]) facts_add(facts, (struct fact){.kind = kind, .subject = index});
-}
-
-/* Whether the test entry is seen to be stored. A report may be from before the entry, or from before its arrival. */
-static bool is_seen_storing(struct cluster *cluster, size_t index, const struct model_member *member)
-{
-    const struct process *process = &cluster->processes[index];
-    if (member->is_up) return !process->disk_hangs && rng_chance(&cluster->rng, 9, 10);
-
-    /* Milliseconds since the entry was committed. Only indexes can tell about an entry that is late. */
-    enum { ENTRY = 7 };
-    bool is_index_known = rng_chance(&cluster->rng, 2, 3);
-    int64_t arrived = (int64_t)rng_below(&cluster->rng, is_index_known ? 5000 : 500);
-    int64_t asked = (int64_t)rng_below(&cluster->rng, 8000);
-
-    Cetcdpb__Report *report = report_of(process->started, cluster->arena);
-    report->age = (uint32_t)rng_below(&cluster->rng, 3000);
-    int64_t made = asked - report->age, measured = made - (int64_t)rng_below(&cluster->rng, 1000);
-    if (measured > arrived) report->log_wait = process->disk_hangs ? (uint32_t)(measured - arrived) : 5;
-    report->stored_index = measured > arrived && !process->disk_hangs ? ENTRY : ENTRY - 1;
-
-    bool is_seen = write_probe_is_confirmed(report, is_index_known ? ENTRY : 0, asked * MILLISECOND);
-    if (made >= 2000 && measured > arrived && !process->disk_hangs) assert_true(is_seen);
-    return is_seen;
 }
 
 /* Examines the cluster for a host that wants to stop a member. Returns whether the quorum can spare it. */
@@ -106,13 +83,11 @@ static bool examine(struct cluster *cluster, size_t stopped, struct stop_turn *t
     struct facts *facts = facts_new(cluster->arena);
     facts_add(facts, (struct fact){.kind = F_MEMBERS_KNOWN, .subject = FACTS_CLUSTER});
     size_t left = 0;
-    uint64_t storing = 0;
     for (size_t i = 0; i < cluster->size; i++) {
         model->members[i] = &reused_members[i];
         see_member(cluster, i, model->members[i], facts);
         left +=
             i != stopped && cluster->processes[i].condition == SERVES && !cluster->processes[i].disk_hangs;
-        if (is_seen_storing(cluster, i, model->members[i])) storing |= facts_bit(i);
     }
     model->facts = facts;
 
@@ -120,7 +95,6 @@ static bool examine(struct cluster *cluster, size_t stopped, struct stop_turn *t
                                               rng_chance(&cluster->rng, 9, 10) ? MODEL_YES : MODEL_NOT_KNOWN};
     struct tolerance_answer answer =
         tolerance_may_stop(facts, &verdict, facts_bit(stopped), 2, cluster->arena);
-    tolerance_confirm(facts, storing, &answer, cluster->arena);
     *turn = (struct stop_turn){.model = model, .stopped = facts_bit(stopped), .sound = answer.remaining};
     if (answer.may_stop != MODEL_YES) return false;
     assert_true(verdict.reads == MODEL_YES && 2 * left > cluster->size);

@@ -9,7 +9,7 @@
 
 static void a_fault_of_the_first_of_three_voters_decides_who_may_stop(void **state)
 {
-    static const enum fact_kind sound[] = {F_NAME, F_VOTER, F_ANSWERS, F_LINKS_TESTED};
+    static const enum fact_kind sound[] = {F_NAME, F_VOTER, F_ANSWERS, F_LINKS_TESTED, F_STORES};
     static const struct {
         enum fact_kind fault;
         int spare;

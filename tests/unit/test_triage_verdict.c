@@ -30,6 +30,8 @@ static void tell_probes(struct model_member *member, const struct position *posi
                                    now,
                                    {WALL / SECOND - 100 * DAY_SECONDS,
                                     (WALL + now) / SECOND + position->days[i] * DAY_SECONDS + 60}};
+    member->storing.stored_at =
+        position->probe == PROBE_ANSWERED && !position->hides_client_port[i] ? now : 0;
     if (position->hides_client_port[i] || rounds > 1) return;
 
     probes->outcome = position->probe;
@@ -206,7 +208,7 @@ static void the_table_fits_80_columns_and_cuts_no_name(void **state)
         report_brief(model, NULL, &report);
         assert_has(buf_string(&report), model->members[0]->name);
         assert_has(buf_string(&report), " 128-256ms < ");
-        assert_has(buf_string(&report), " client expired <\n");
+        assert_has(buf_string(&report), " server expired <\n");
         for (const char *line = buf_string(&report); *line != 0; line = strchr(line, '\n') + 1)
             assert_in_range(strcspn(line, "\n"), 0, 80);
         buf_deinit(&report);

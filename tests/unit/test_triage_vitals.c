@@ -1,6 +1,7 @@
 /* How the vital signs are derived from probes, metrics and reports. */
 #include "tests/unit/triage_cluster.h"
 
+#include "base/rng.h"
 #include "tools/triage/collect/answer.h"
 #include "tools/triage/collect/links.h"
 
@@ -103,8 +104,121 @@ static void old_fast_syncs_hide_no_slow_disk(void **state)
     (void)state;
     struct model *model = idle_cluster(0.001);
     probe(model, 130 * MILLISECOND, 0.12);
+    while (vitals_doubt_a_disk(model)) probe(model, 130 * MILLISECOND, 0.12);
     assert_true(vital(model, 1, VITAL_SYNC)->low == 0.064 && vital(model, 1, VITAL_SYNC)->high == 0.128);
     finds(model, "disks-slow", 0);
+}
+
+/* Another program slows all syncs of the first probe, and every fifth one after that. */
+static void a_busy_moment_is_no_slow_disk(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 30; seed++) {
+        struct rng rng;
+        rng_init(&rng, seed);
+        struct model *model = idle_cluster(0.001);
+        probe(model, 50 * MILLISECOND, 0.04);
+        while (vitals_doubt_a_disk(model)) {
+            assert_int_equal(model->finding_count, 0);
+            assert_true(probes_want_entry(model, model->members[0], now));
+            for (size_t sync = 0; sync < 8 * MEMBERS; sync++)
+                add_syncs(sync % MEMBERS, rng_chance(&rng, 1, 5) ? 0.04 : 0.002, 1);
+            refresh(model);
+        }
+        assert_all_good(model);
+        model_free(model);
+    }
+}
+
+static void answer_entry(struct model *model, size_t member, const char *failure)
+{
+    const Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+    answer_apply(&(struct answer){.kind = ANSWER_ENTRY,
+                                  .serial = member + 1,
+                                  .message = &response.base,
+                                  .failure = {MODEL_HANGS, failure},
+                                  .now = now},
+                 model);
+}
+
+static void a_member_counts_as_storing_only_after_two_recent_entries(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    const struct model_member *member = model->members[1];
+    model->is_glance = false;
+    probe(model, 2 * MILLISECOND, 0.001);
+    for (int second = 0; second < 20; second++) refresh(model);
+    assert_int_equal(member->storing.state, STORING_UNSEEN);
+    assert_false(probes_want_entry(model, member, now));
+
+    model->tests_disks = true;
+    for (int entry = 0; entry < 2; entry++) {
+        refresh(model);
+        assert_int_equal(member->storing.state, STORING_AWAITED);
+        assert_true(probes_want_entry(model, member, now));
+        answer_entry(model, 1, NULL);
+    }
+    refresh(model);
+    assert_int_equal(member->storing.state, STORING_SEEN);
+    assert_false(probes_want_entry(model, member, now));
+
+    answer_entry(model, 1, "context deadline exceeded");
+    for (int second = 0; second < 10; second++) {
+        refresh(model);
+        assert_int_not_equal(member->storing.state, STORING_SEEN);
+    }
+    assert_int_equal(member->storing.state, STORING_UNSEEN);
+    model_free(model);
+}
+
+static void a_member_out_of_reach_must_report_an_index_beyond_all_known(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    Cetcdpb__Report report = healthy_report(2);
+    told[1].failure = MODEL_UNREACHABLE;
+    const uint64_t known = model->members[0]->index;
+    for (report.stored_index = known - 2; report.stored_index <= known + 1; report.stored_index++) {
+        hear(model, &report);
+        assert_int_equal(model->members[1]->storing.state == STORING_SEEN, report.stored_index > known);
+    }
+    model_free(model);
+}
+
+static void a_peer_certificate_that_the_others_refuse_is_bad(void **state)
+{
+    (void)state;
+    struct model *model = idle_cluster(0.001);
+    for (uint64_t id = 1; id <= MEMBERS; id++) {
+        Cetcdpb__Link links[2] = {CETCDPB__LINK__INIT, CETCDPB__LINK__INIT}, *list[] = {links, links + 1};
+        for (uint64_t k = 0; k < 2; k++) {
+            links[k].peer = (id + k) % MEMBERS + 1;
+            if (id == 3 || links[k].peer == 3)
+                links[k].dial_error = (char *)(uintptr_t) "x509: certificate signed by unknown authority";
+        }
+        Cetcdpb__Report report = healthy_report(id);
+        report.links = list;
+        report.n_links = 2;
+        model_apply_conditions(model, id, &(Cetcdpb__ConditionsResponse){.report = &report}, now);
+        snprintf(model->members[id - 1]->peer_url, MODEL_TEXT, "https://h:2380");
+    }
+    model_refresh(model, now, WALL + now);
+    for (size_t i = 0; i < MEMBERS; i++)
+        assert_int_equal(vital(model, i, VITAL_PEER_CERTIFICATE)->is_refused, i == 2);
+    model_free(model);
+}
+
+static void an_unstarted_member_of_a_plain_cluster_lacks_no_certificate(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    told[2].failure = MODEL_REFUSED;
+    told[2].name = told[2].url = "";
+    refresh(model);
+    refresh(model);
+    EACH_ROW (member, model) assert_int_equal(member->vitals[VITAL_CLIENT_CERTIFICATE].state, VITAL_GOOD);
+    model_free(model);
 }
 
 static void old_slow_syncs_condemn_no_fast_disk(void **state)
@@ -268,6 +382,11 @@ int main(void)
         cmocka_unit_test(an_idle_cluster_is_unknown_until_it_is_probed),
         cmocka_unit_test(a_dashboard_probes_rarely_and_remembers_the_result),
         cmocka_unit_test(old_fast_syncs_hide_no_slow_disk),
+        cmocka_unit_test(a_busy_moment_is_no_slow_disk),
+        cmocka_unit_test(a_member_counts_as_storing_only_after_two_recent_entries),
+        cmocka_unit_test(a_member_out_of_reach_must_report_an_index_beyond_all_known),
+        cmocka_unit_test(a_peer_certificate_that_the_others_refuse_is_bad),
+        cmocka_unit_test(an_unstarted_member_of_a_plain_cluster_lacks_no_certificate),
         cmocka_unit_test(old_slow_syncs_condemn_no_fast_disk),
         cmocka_unit_test(history_decides_on_a_few_syncs_near_the_limit),
         cmocka_unit_test(distance_is_no_slow_disk),

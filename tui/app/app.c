@@ -310,6 +310,11 @@ void app_tick(struct app *app)
     if (app_current(app)->type->tick != NULL) app_current(app)->type->tick(app_current(app), app);
 }
 
+bool app_tests_disks(const struct app *app)
+{
+    return app_current(app)->type->tests_disks && !app_is_past(app);
+}
+
 void app_set_stored(struct app *app, const char *title)
 {
     app->stored = title;

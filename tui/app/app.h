@@ -248,6 +248,8 @@ const struct feed_source *app_feeds(const struct app *app);
 struct view *app_view(struct app *app, const struct view_type *type);
 /* Whether the view works with the source of data, wherever the time cursor is. */
 bool app_can_show(const struct app *app, const struct view_type *type);
+/* Whether the visible view needs the members' disks tested (view_type.tests_disks). */
+bool app_tests_disks(const struct app *app);
 /* Whether there is a cluster to run commands on. */
 bool app_accepts_commands(const struct app *app);
 /* Opens the view in its current state. app_leave then returns to the view and position that were visible

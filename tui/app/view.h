@@ -163,6 +163,8 @@ struct view_type {
     /* The requests of this view; see key_request.h. */
     bool (*next_request)(struct view *view, struct key_request *request);
     void (*answer)(struct view *view, const struct key_answer *answer);
+    bool
+        tests_disks; /* it says whether members may be stopped, which needs model.tests_disks while it is visible */
     bool asks_while_hidden; /* otherwise only the visible view is asked for requests */
 };
 

@@ -141,6 +141,7 @@ const struct view_type view_member = {
     .size = sizeof(struct list),
     VIEW_BINDINGS(member_actions),
     LIST(member_page),
+    .tests_disks = true,
     .legend = "history\tthe last refreshes, the newest at the right; a dot: nothing was measured\n"
               "p99\tthe time that 99 of 100 calls stay below\n",
 };

@@ -185,6 +185,11 @@ void member_describe_stopping(const struct model *model, const struct model_memb
         return;
     }
 
+    if (answer.may_stop == MODEL_NOT_KNOWN && answer.awaits_disks) {
+        pane_say(pane, "may stop", style, "not known yet: the disks of the other members are being tested");
+        return;
+    }
+
     if (answer.quorum == 0)
         pane_say(pane, "may stop", style, "%s", answers[answer.may_stop]);
     else

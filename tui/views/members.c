@@ -19,7 +19,7 @@ static const struct column columns[] = {
                   "that size as a share of the quota, at which writes are refused"},
     [MAY_STOP] = {"MAY STOP", COLUMN_TEXT, 2,
                   "whether it may be stopped or restarted now, by the rules of `member ok-to-stop`. That "
-                  "command also tests the others' disks, and looks for another host's reservation"},
+                  "command also looks for another host's reservation"},
     [PEER] = {"ADDRESS", COLUMN_NAME, 1, "where the other members reach it; unlike its name, it is unique"},
     [RELEASE] = {"VERSION", COLUMN_TEXT, 6, "the version of etcd that it reports"},
     [ID] = {"ID", COLUMN_NAME, 7, "its id, which y copies"},
@@ -166,4 +166,5 @@ const struct view_type view_members = {
     LIST(members_list),
     .legend = MEMBER_LEGEND,
     .foremost_keys = foremost_keys,
+    .tests_disks = true,
 };

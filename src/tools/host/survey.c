@@ -146,10 +146,23 @@ static void survey_replacement(const struct survey *survey)
     ADD_FACT(HOST_START, .text = STEP(START));
 }
 
+/* Finds a second row for a silent member: an endpoint such as 127.0.0.1, which the member list does not have. Only this
+ * host can tell that both are the same. */
+static void survey_duplicate(const struct survey *survey)
+{
+    if (!survey->subject->is_silent || survey->subject->peer_url[0] == 0) return;
+    EACH_OF (row, survey->rows, survey->row_count) {
+        bool is_unclaimed = row->is_silent && row->peer_url[0] == 0;
+        if (is_unclaimed && host_member_at(survey->host, row->endpoint, "", "") == survey->member)
+            host_report_write_duplicate(survey->out, row->serial);
+    }
+}
+
 static void survey_member(struct survey *survey)
 {
     survey->facts = facts_new(survey->arena);
     host_report_write_member(survey->out, survey->subject->serial);
+    survey_duplicate(survey);
 
     ADD_FACT(HOST_INSTALLER, .text = STEP(NAME));
     if (!installer_is_parked(survey->host, survey->member)) ADD_FACT(HOST_STOP, .text = STEP(STOP));
@@ -221,8 +234,7 @@ struct survey_options survey_options_of(const struct model *model)
 uint64_t survey_fingerprint(const struct model *model)
 {
     uint64_t hash = 1;
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         bool is_silent = member->status.asked && !member->status.good;
         if (member->status.good && !model->member_list.asked) return 0;
         hash = hash * 1000003 + 4 * member->serial + (member->listed ? 2 : 0) + is_silent;

@@ -46,9 +46,6 @@ enum { METRICS_PAGE_MAX = 32 * 1024 * 1024 };
 #define RECONNECT_PERIOD (10 * SECOND)
 /* The longest that test reads wait for the permission query, which tells them a key that they may read. */
 #define ACCESS_QUERY_WAIT_MAX (500 * MILLISECOND)
-/* Between a member's test entries. With pauses, each one gets a sync of its own on every disk, and a hiccup hits
- * only one. */
-#define ENTRY_PAUSE (110 * MILLISECOND)
 
 /* One request in flight. */
 struct question {
@@ -782,7 +779,7 @@ static void send_probes(struct collector *collector)
             if (probes_want_handshake(model, member, port, now)) ask_certificate(collector, member, port);
         if (!probes_want_entry(model, member, now)) continue;
 
-        int64_t due = member->probes.ended_at + ENTRY_PAUSE;
+        int64_t due = probes_pause_end(&member->probes);
         if (due > now)
             next = MIN(next, due);
         else

@@ -581,5 +581,6 @@ void model_derive(struct model *model, int64_t now, int64_t wall)
     extend_histories(model);
     clients_derive(model);
     derive_connections(model);
+    storing_derive(model);
     vitals_derive(model);
 }

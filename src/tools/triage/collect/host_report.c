@@ -39,6 +39,11 @@ void host_report_write_member(struct buf *out, uint64_t serial)
     buf_printf(out, "member\t%" PRIu64 "\n", serial);
 }
 
+void host_report_write_duplicate(struct buf *out, uint64_t serial)
+{
+    buf_printf(out, "duplicate\t%" PRIu64 "\n", serial);
+}
+
 void host_report_write_certificate(struct buf *out, const struct model_certificate *certificate)
 {
     buf_printf(out, "certificate\t%s\t%s\t%d\t%u\t%" PRId64 "\t%" PRId64 "\t", roles[certificate->role],
@@ -124,6 +129,7 @@ struct model_host *host_report_read(const char *text)
 
         member->lines.size += (size_t)(next - at);
         if (strcmp(fields[TYPE], "certificate") == 0) read_certificate(host, member->serial, fields);
+        if (strcmp(fields[TYPE], "duplicate") == 0) member->duplicate = strtoull(fields[1], NULL, 10);
         if (strcmp(fields[TYPE], "log") == 0) read_log(member, fields, arena);
         if (strcmp(fields[TYPE], "endpoint") == 0 && host->endpoint_count < MODEL_MEMBERS_MAX)
             host->endpoints[host->endpoint_count++] = fields[1];

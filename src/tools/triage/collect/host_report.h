@@ -5,6 +5,7 @@
  *     member SERIAL            the lines up to the next such one are about this row of the model
  *     certificate ROLE STATE NEEDED POSITION BEGINS ENDS PATH
  *     endpoint URL             where another member of its cluster can be asked
+ *     duplicate SERIAL         another row, not from the member list, whose endpoint is this silent member's, too
  *     log TIME REPORT          what its log says (tools/host/log_report.h), in base64; TIME is in nanoseconds
  *     0 HOST_...               a fact (facts/facts.h) */
 #ifndef TOOLS_TRIAGE_COLLECT_HOST_REPORT_H
@@ -56,6 +57,7 @@ struct model_host {
     struct arena *arena;
     struct host_report_member {
         uint64_t serial;
+        uint64_t duplicate; /* the serial of a second row for this member; 0: none */
         struct bytes lines;
         /* a report built from the member's log (tools/host/log_report.h), or NULL */
         const Cetcdpb__Report *log;
@@ -67,6 +69,7 @@ struct model_host {
 };
 
 void host_report_write_member(struct buf *out, uint64_t serial);
+void host_report_write_duplicate(struct buf *out, uint64_t serial);
 void host_report_write_certificate(struct buf *out, const struct model_certificate *certificate);
 void host_report_write_endpoint(struct buf *out, const char *url);
 void host_report_write_log(struct buf *out, int64_t wall, const Cetcdpb__Report *report);

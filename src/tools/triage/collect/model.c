@@ -485,12 +485,29 @@ void model_fail_status(struct model *model, uint64_t serial, struct model_failur
         release_endpoint(model, member);
 }
 
+/* Joins the two rows of a silent member of this host. The row from the member list stays, and takes over the user's
+ * endpoint, as if the member had answered there. */
+static void join_duplicate(struct model *model, const struct host_report_member *local)
+{
+    struct model_member *member = model_member_by_serial(model, local->serial),
+                        *given = model_member_by_serial(model, local->duplicate);
+    if (member == NULL || !member->listed || member->from_user || member->status.good) return;
+    if (given == NULL || given->listed || given->status.good) return;
+
+    set_text(member->endpoint, sizeof(member->endpoint), given->endpoint);
+    set_text(member->metrics_endpoint, sizeof(member->metrics_endpoint), given->metrics_endpoint);
+    member->from_user = given->from_user;
+    member->status = given->status;
+    remove_member(model, given);
+}
+
 /* Stores the survey of this host. Until a member list is known, also adds a row for each endpoint that the
  * survey has found. */
 static void record_survey(struct model *model, const char *account)
 {
     host_report_free(model->host);
     model->host = host_report_read(account);
+    EACH_OF (local, model->host->members, model->host->member_count) join_duplicate(model, local);
 
     for (size_t i = 0; i < model->host->endpoint_count && model->member_list.answered == 0; i++) {
         size_t row = model->member_count;

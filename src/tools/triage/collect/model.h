@@ -23,6 +23,7 @@
 #include "tools/triage/collect/experience.h"
 #include "tools/triage/collect/probes.h"
 #include "tools/triage/collect/scrape.h"
+#include "tools/triage/collect/storing.h"
 #include "tools/triage/collect/traffic.h"
 #include "tools/triage/collect/vitals.h"
 #include "tools/triage/each.h"
@@ -191,6 +192,7 @@ struct model_member {
     struct model_fetch read; /* our linearizable reads */
     struct experience experience;
     struct probes probes;
+    struct storing storing;
 
     /* Derived by model_derive; NAN: unknown. */
     const Cetcdpb__Report *report; /* last_report while it is current; otherwise NULL */
@@ -281,6 +283,7 @@ struct model {
     bool is_playback;     /* the model is fed from a recording, so the cluster cannot be asked */
     bool may_probe;       /* the collector may send test entries through the log (probes.h) */
     uint64_t own_entries; /* how many of those were committed; they are left out of the cluster's load */
+    bool tests_disks;     /* somebody needs to know which members can store an entry now (storing.h) */
     /* The user's options for the diagnosis. `far` and `standby` list, with commas, the members that are meant
      * to be distant or to stay learners. The strings are borrowed, and may be NULL. */
     struct model_intent {

@@ -10,10 +10,16 @@
 #define PERIOD_WHILE_BAD (15 * SECOND)
 /* Each handshake may leave a line in etcd's log, and certificates change seldom. */
 #define HANDSHAKE_PERIOD (10 * MINUTE)
+/* Between a member's test entries. With pauses, each one gets a sync of its own on every disk, and a hiccup hits
+ * only one. */
+#define ENTRY_PAUSE (110 * MILLISECOND)
+/* Before an extra entry, if the member has not applied the last one. */
+#define RETRY_PAUSE SECOND
 
 const Etcdserverpb__AlarmRequest probes_entry = ETCDSERVERPB__ALARM_REQUEST__INIT;
 
-bool probes_is_applied_by(const Etcdserverpb__AlarmResponse *response, uint64_t member_id)
+/* Whether this member has applied the entry itself, rather than one to which a load balancer has sent it. */
+static bool is_applied_by(const Etcdserverpb__AlarmResponse *response, uint64_t member_id)
 {
     /* etcd 3.4 does not say who answers. */
     uint64_t answerer = response->header != NULL ? response->header->member_id : 0;
@@ -27,16 +33,33 @@ bool probes_have_ended(const struct probes *probes)
 
 /* ---- When to probe ---- */
 
+static bool is_next_probe_due(const struct model *model, const struct model_member *member, int64_t now)
+{
+    bool is_bad =
+        member->vitals[VITAL_WRITE].state == VITAL_BAD || member->vitals[VITAL_SYNC].state == VITAL_BAD;
+    return !model->is_glance && now - member->probes.ended_at >= (is_bad ? PERIOD_WHILE_BAD : PERIOD);
+}
+
+static bool wants_extra_entry(const struct model *model, const struct model_member *member, int64_t now)
+{
+    /* A dashboard that went on trying would look like a failing client. */
+    if (member->probes.last_outcome == PROBE_DENIED && !model->is_glance) return false;
+    return vitals_doubt_a_disk(model) || storing_wants_entry(model, member, now);
+}
+
 bool probes_want_entry(const struct model *model, const struct model_member *member, int64_t now)
 {
     bool can_write = model_member_is_ours(model, member) && !member->is_learner && member->leader != 0;
     /* The metrics must be read first, or they could not show which syncs are new. */
     if (!model->may_probe || !can_write || !member->metrics.asked) return false;
-    if (!probes_have_ended(&member->probes)) return true;
+    return !probes_have_ended(&member->probes) || is_next_probe_due(model, member, now) ||
+           wants_extra_entry(model, member, now);
+}
 
-    bool is_bad =
-        member->vitals[VITAL_WRITE].state == VITAL_BAD || member->vitals[VITAL_SYNC].state == VITAL_BAD;
-    return !model->is_glance && now - member->probes.ended_at >= (is_bad ? PERIOD_WHILE_BAD : PERIOD);
+int64_t probes_pause_end(const struct probes *probes)
+{
+    bool is_retry = probes_have_ended(probes) && probes->last_outcome != PROBE_ANSWERED;
+    return probes->last_ended_at + (is_retry ? RETRY_PAUSE : ENTRY_PAUSE);
 }
 
 /* The connection for the metrics shows the certificate, unless they are served elsewhere or not at all. */
@@ -93,8 +116,7 @@ static enum probe_outcome outcome_of_entry(const struct model_member *member, co
         return is_denied ? PROBE_DENIED : PROBE_FAILED;
     }
 
-    return probes_is_applied_by((const void *)answer->message, member->id) ? PROBE_ANSWERED
-                                                                           : PROBE_MISDIRECTED;
+    return is_applied_by((const void *)answer->message, member->id) ? PROBE_ANSWERED : PROBE_MISDIRECTED;
 }
 
 static void insert_time(struct probes *probes, double took)
@@ -104,6 +126,16 @@ static void insert_time(struct probes *probes, double took)
     probes->took[at] = took;
 }
 
+static void add_to_write_probe(struct probes *probes, const struct answer *answer)
+{
+    if (probes_have_ended(probes)) probes->entries = probes->answered = probes->failed = 0;
+    probes->entries++;
+    probes->ended_at = answer->now;
+    probes->outcome = probes->last_outcome;
+    if (probes->outcome == PROBE_ANSWERED) insert_time(probes, (double)answer->round_trip / 1e9);
+    probes->failed += probes->outcome == PROBE_FAILED;
+}
+
 void probes_apply_entry(struct model *model, const struct answer *answer)
 {
     struct model_member *member = model_member_by_serial(model, answer->serial);
@@ -111,13 +143,14 @@ void probes_apply_entry(struct model *model, const struct answer *answer)
     if (member == NULL) return;
 
     struct probes *probes = &member->probes;
-    if (probes_have_ended(probes)) probes->entries = probes->answered = probes->failed = 0;
-    probes->entries++;
-    probes->ended_at = answer->now;
-    probes->outcome = outcome_of_entry(member, answer);
-    if (probes->outcome == PROBE_ANSWERED) insert_time(probes, (double)answer->round_trip / 1e9);
-    probes->failed += probes->outcome == PROBE_FAILED;
     member->own.refusals += answer->failure.why != NULL;
+    probes->last_outcome = outcome_of_entry(member, answer);
+    probes->last_ended_at = answer->now;
+    if (probes->last_outcome == PROBE_ANSWERED) storing_note_applied(&member->storing, answer->now);
+    if (probes->last_outcome == PROBE_FAILED) storing_note_failure(&member->storing);
+
+    bool is_extra = probes_have_ended(probes) && !is_next_probe_due(model, member, answer->now);
+    if (!is_extra) add_to_write_probe(probes, answer);
 }
 
 void probes_apply_certificate(struct model *model, const struct answer *answer)

@@ -2,7 +2,8 @@
  *
  * A write probe is a few test entries, sent through the member one after another. They are requests to list the
  * alarms, which every etcd since 3.4 puts into its log, and which change neither data nor revision. Each one times a
- * write, and makes every member's disk sync. A certificate probe is a TLS handshake. */
+ * write, and makes every member's disk sync. Between two write probes, extra entries are sent while a disk is in doubt
+ * (vitals.h) or being tested (storing.h). A certificate probe is a TLS handshake. */
 #ifndef TOOLS_TRIAGE_COLLECT_PROBES_H
 #define TOOLS_TRIAGE_COLLECT_PROBES_H
 
@@ -40,6 +41,10 @@ struct probes {
     double took[PROBE_ENTRIES]; /* seconds of those that were answered, in ascending order */
     size_t answered, failed;
 
+    /* The last test entry, which may be an extra one. */
+    enum probe_outcome last_outcome;
+    int64_t last_ended_at;
+
     struct probe_certificate {
         enum probe_outcome outcome;
         int64_t ended_at;
@@ -49,17 +54,19 @@ struct probes {
     /* The last sync time that was known. It stands in while an idle member syncs nothing. */
     struct vital sync;
     int64_t synced_at;
+    int64_t doubted_since; /* since when it is in doubt */
+    bool is_in_doubt;      /* most of its last syncs were slow, but that may be chance */
 };
 
 /* The request that makes a test entry. */
 extern const Etcdserverpb__AlarmRequest probes_entry;
-/* Whether this member has applied the entry itself, rather than one to which a load balancer has sent it. */
-bool probes_is_applied_by(const Etcdserverpb__AlarmResponse *response, uint64_t member_id);
 
 /* Whether the member's next test entry, or a handshake with its port, should be sent at the monotonic time `now`. */
 bool probes_want_entry(const struct model *model, const struct model_member *member, int64_t now);
 bool probes_want_handshake(const struct model *model, const struct model_member *member, enum probe_port port,
                            int64_t now);
+/* The monotonic time before which the member gets no further test entry. */
+int64_t probes_pause_end(const struct probes *probes);
 
 /* Record an ANSWER_ENTRY, and an ANSWER_CLIENT_CERTIFICATE or ANSWER_PEER_CERTIFICATE. */
 void probes_apply_entry(struct model *model, const struct answer *answer);

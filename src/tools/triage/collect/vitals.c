@@ -1,5 +1,6 @@
 #include "tools/triage/collect/vitals.h"
 
+#include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
 #include "tools/triage/collect/host_report.h"
@@ -12,7 +13,7 @@
 #define MEASUREMENT_LIFETIME (2 * PROBE_PERIOD_SECONDS * SECOND)
 /* How long after a write probe its syncs may take to show in the metrics or in a relayed report. */
 #define SYNCS_SHOW_WITHIN (2 * SECOND)
-/* Seconds from which a few syncs prove a slow disk: the first bound of etcd's histogram above MODEL_FSYNC_SLOW. */
+/* Seconds from which a few syncs count as slow: the first bound of etcd's histogram above MODEL_FSYNC_SLOW. */
 #define SYNC_SURELY_SLOW 0.016
 /* Seconds of a round trip from which the way to a member stands out from the noise of a busy host. */
 #define PATH_LONG 0.020
@@ -27,6 +28,14 @@ enum {
     LAG_HIGH = 1000, /* entries, beyond those that the cluster commits in LAG_SECONDS */
     LAG_SECONDS = 2,
 };
+
+/* When a majority of slow syncs proves a slow disk: after so long a doubt, chance must be at most this likely to explain
+ * it. The first stage is strict, because the syncs of one moment are not independent: another program's burst of writes
+ * slows them all. In the last one, the median decides. */
+static const struct stage {
+    int64_t after;
+    double chance;
+} stages[] = {{0, 1e-4}, {3 * SECOND, 0.05}, {6 * SECOND, 1}};
 
 static struct vital unknown(enum vital_gap gap)
 {
@@ -117,9 +126,34 @@ static enum vital_gap gap_without_entries(const struct model *model, enum vital_
     return has_ended ? otherwise : is_denied ? VITAL_GAP_LOGIN : VITAL_GAP_NO_PROBE;
 }
 
+/* An upper bound on the chance that so many of the syncs are slow although the disk's median is not. This is the sign
+ * test, with Hoeffding's inequality. */
+static double chance_of(double slow, double count)
+{
+    double excess = fmax(0, slow - count / 2);
+    return exp(-2 * excess * excess / count);
+}
+
+/* Decides on a sample whose median is slow. A healthy disk that is busy for a moment gives such samples, too. So a
+ * small one only raises a doubt, and the collector sends more entries until it passes one of the stages or is slow
+ * no more. */
+static struct vital confirm_slow(const struct model *model, struct probes *probes, struct vital sync,
+                                 double slow, double count)
+{
+    if (probes->doubted_since == 0) probes->doubted_since = model->now;
+    bool was_slow = probes->sync.state == VITAL_BAD && model->now - probes->synced_at <= MEASUREMENT_LIFETIME;
+    if (was_slow || model->is_playback) return sync;
+    EACH_OF (stage, stages, ARRAY_COUNT(stages))
+        if (model->now - probes->doubted_since >= stage->after && chance_of(slow, count) <= stage->chance)
+            return sync;
+
+    probes->is_in_doubt = true;
+    return unknown(VITAL_GAP_PENDING);
+}
+
 /* Rates the syncs of the last scrapes. Earlier ones do not count, since the disk may have changed. They only settle
  * the doubt when a few syncs fall into the bucket that holds the limit. */
-static struct vital sync_from_metrics(const struct model *model, const struct model_member *member)
+static struct vital sync_from_metrics(const struct model *model, struct model_member *member)
 {
     if (!member->has_metrics) return unknown(VITAL_GAP_METRICS);
     const struct histogram *now = &model_scrape(member, 0)->fsync,
@@ -137,7 +171,10 @@ static struct vital sync_from_metrics(const struct model *model, const struct mo
 
     bool is_early = !model->is_glance && member->scrape_count < SCRAPES_FOR_SLOW_DISK;
     if (is_slow && is_early) return unknown(VITAL_GAP_PENDING);
-    return between(!is_slow, VITAL_FROM_METRICS, median.low, median.high);
+
+    const struct vital sync = between(!is_slow, VITAL_FROM_METRICS, median.low, median.high);
+    if (median.low <= MODEL_FSYNC_SLOW) return sync;
+    return confirm_slow(model, &member->probes, sync, histogram_above(first, now, MODEL_FSYNC_SLOW), count);
 }
 
 static int compare_doubles(const void *a, const void *b)
@@ -145,7 +182,7 @@ static int compare_doubles(const void *a, const void *b)
     return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
 }
 
-static struct vital sync_from_report(const struct model_member *member)
+static struct vital sync_from_report(const struct model *model, struct model_member *member)
 {
     double took[REPORTED_SYNCS_MAX];
     size_t count = 0;
@@ -155,9 +192,13 @@ static struct vital sync_from_report(const struct model_member *member)
     if (count < SYNCS_MIN) return unknown(VITAL_GAP_CLIENT_PORT);
 
     qsort(took, count, sizeof(took[0]), compare_doubles);
-    double median = took[(count - 1) / 2];
-    return measured(median <= (count >= SYNCS_MANY ? MODEL_FSYNC_SLOW : SYNC_SURELY_SLOW), VITAL_FROM_REPORT,
-                    median);
+    double median = took[(count - 1) / 2], limit = count >= SYNCS_MANY ? MODEL_FSYNC_SLOW : SYNC_SURELY_SLOW;
+    const struct vital sync = measured(median <= limit, VITAL_FROM_REPORT, median);
+    if (sync.state == VITAL_GOOD) return sync;
+
+    double slow = 0;
+    EACH_OF (one, took, count) slow += *one > limit;
+    return confirm_slow(model, &member->probes, sync, slow, (double)count);
 }
 
 /* A write through a member waits for that member's sync, and a read travels the same way without one. So their
@@ -191,8 +232,8 @@ static struct vital sync_of(const struct model *model, struct model_member *memb
     if (syncs_nothing(member)) return not_applicable();
 
     struct vital sync = sync_from_metrics(model, member);
+    if (!member->has_metrics) sync = sync_from_report(model, member);
     if (sync.gap == VITAL_GAP_PENDING) return sync;
-    if (sync.state == VITAL_UNKNOWN && !member->has_metrics) sync = sync_from_report(member);
     if (sync.state == VITAL_UNKNOWN && !member->has_metrics && probes_have_ended(probes) && member->is_up) {
         sync = sync_from_probe(model, member);
         /* Slow writes withdraw what an earlier probe has shown. */
@@ -390,6 +431,19 @@ static bool is_plain(const char *url)
     return string_starts_with(url, "http://") || string_starts_with(url, "unix:");
 }
 
+/* A member that has never started has published no client URL. Its port is then taken to be like the others'. */
+static bool serves_without_tls(const struct model *model, const struct model_member *member)
+{
+    if (member->client_url[0] != 0) return is_plain(member->client_url);
+
+    size_t published = 0, plain = 0;
+    EACH_ROW (other, model) {
+        published += other->client_url[0] != 0;
+        plain += is_plain(other->client_url);
+    }
+    return published > 0 ? plain == published : is_plain(member->endpoint);
+}
+
 static struct vital client_certificate_of(const struct model *model, const struct model_member *member)
 {
     const struct probe_certificate *probe = &member->probes.certificates[PROBE_CLIENT_PORT];
@@ -401,7 +455,7 @@ static struct vital client_certificate_of(const struct model *model, const struc
         return certificate(model, VITAL_FROM_HANDSHAKE, scrape->certificate_begins, scrape->certificate_ends);
     if (reported != NULL) return reported_certificate(model, reported->client_certificate);
     if (probe->outcome == PROBE_ANSWERED) return shown_certificate(model, probe->validity);
-    if (is_plain(member->client_url) || (has_page_of_port && member->client_url[0] == 0))
+    if (serves_without_tls(model, member) || (has_page_of_port && member->client_url[0] == 0))
         return not_applicable();
 
     if (member->status.sign == SIGN_SERVER_EXPIRED) return measured(false, VITAL_FROM_HANDSHAKE, NAN);
@@ -411,11 +465,50 @@ static struct vital client_certificate_of(const struct model *model, const struc
                             unknown(is_pending ? VITAL_GAP_PENDING : VITAL_GAP_CLIENT_PORT));
 }
 
+/* Whether a failure to connect to a peer shows that its certificate is not accepted. Its dates are rated apart. */
+static bool is_refusal_of_certificate(const char *error)
+{
+    enum sign sign = sign_of(AT_PEER, error);
+    return sign == SIGN_PEER_UNTRUSTED || sign == SIGN_PEER_REVOKED || sign == SIGN_PEER_NAME_MISSING ||
+           sign == SIGN_PEER_USAGE;
+}
+
+/* It takes most of the others, since a member that trusts the wrong CA refuses good certificates, too. */
+static bool is_refused_by_peers(const struct model *model, const struct model_member *member)
+{
+    size_t reporting = 0, refusing = 0;
+    EACH_ROW (other, model) {
+        if (other == member || other->report == NULL) continue;
+        reporting++;
+        refusing += is_refusal_of_certificate(link_of(model, other, member).error);
+    }
+    return 2 * refusing > reporting;
+}
+
+static bool has_unfit_peer_file(const struct model *model, const struct model_member *member)
+{
+    if (model->host == NULL) return false;
+    EACH_OF (file, model->host->certificates, model->host->certificate_count) {
+        bool is_unfit = file->state >= CERTIFICATE_WRONG_ISSUER && file->state <= CERTIFICATE_WRONG_NAME;
+        if (file->member == member->serial && file->role == CERTIFICATE_OF_PEER && is_unfit) return true;
+    }
+    return false;
+}
+
+static struct vital refused(enum vital_source source)
+{
+    struct vital vital = measured(false, source, NAN);
+    vital.is_refused = true;
+    return vital;
+}
+
 static struct vital peer_certificate_of(const struct model *model, const struct model_member *member)
 {
     const struct probe_certificate *probe = &member->probes.certificates[PROBE_PEER_PORT];
     const Cetcdpb__Vitals *reported = reported_vitals(member);
     if (is_plain(member->peer_url)) return not_applicable();
+    if (is_refused_by_peers(model, member)) return refused(VITAL_FROM_REPORT);
+    if (model->voters > 1 && has_unfit_peer_file(model, member)) return refused(VITAL_FROM_HOST);
     if (reported != NULL) return reported_certificate(model, reported->peer_certificate);
     if (probe->outcome == PROBE_ANSWERED) return shown_certificate(model, probe->validity);
 
@@ -439,7 +532,9 @@ void vitals_derive(struct model *model)
         struct vital *vitals = member->vitals;
         vitals[VITAL_ANSWER] = answer_of(model, member);
         vitals[VITAL_LAG] = lag_of(model, member);
+        member->probes.is_in_doubt = false;
         vitals[VITAL_SYNC] = sync_of(model, member);
+        if (!member->probes.is_in_doubt) member->probes.doubted_since = 0;
         vitals[VITAL_WRITE] = write_of(model, member);
         vitals[VITAL_LINKS] = links_of(model, member);
         vitals[VITAL_SPACE] = space_of(model, member);
@@ -453,5 +548,12 @@ bool vitals_are_pending(const struct model *model)
     EACH_ROW (member, model)
         EACH_OF (vital, member->vitals, VITAL_KINDS)
             if (vital->gap == VITAL_GAP_PENDING && model_member_is_voter(model, member)) return true;
+    return false;
+}
+
+bool vitals_doubt_a_disk(const struct model *model)
+{
+    EACH_ROW (member, model)
+        if (member->probes.is_in_doubt && !member->is_foreign) return true;
     return false;
 }

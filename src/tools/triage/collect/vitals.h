@@ -62,12 +62,15 @@ struct vital {
     /* The value lies between these. They are equal unless only bounds are known, as from a histogram. They are
      * NAN if there is no value, which a good or bad sign may lack, too. */
     double low, high;
-    bool is_urgent; /* of a bad certificate: it has expired, or is about to */
+    bool is_urgent;  /* of a bad certificate: it has expired, or is about to */
+    bool is_refused; /* of a bad certificate: the peers do not accept it, whatever its dates */
 };
 
 /* Sets `vitals` of each row of the model. model_derive calls it last. Only the signs of voters bear on the verdict. */
 void vitals_derive(struct model *model);
 /* Whether a sign of some voter is still being measured. */
 bool vitals_are_pending(const struct model *model);
+/* Whether some disk looks slow, but has synced too few times to tell. This is settled within a few seconds. */
+bool vitals_doubt_a_disk(const struct model *model);
 
 #endif

@@ -46,6 +46,8 @@ static void gather_single_signs(const struct gathering *on)
     /* Over a slow way, the look may end before there are enough test entries for the sign. */
     bool has_written = on->member->is_up && on->member->probes.outcome == PROBE_ANSWERED;
     if (has_written || write->state == VITAL_GOOD || !isnan(write->low)) ADD_FACT(on, WRITE_TIMED);
+    if (on->member->storing.state == STORING_SEEN) ADD_FACT(on, STORES);
+    if (on->member->storing.state == STORING_AWAITED) ADD_FACT(on, STORE_AWAITED);
     if (on->member->vitals[VITAL_SYNC].state == VITAL_UNKNOWN) ADD_FACT(on, SYNC_UNREAD);
     if (on->member->vitals[VITAL_PEER_CERTIFICATE].state == VITAL_UNKNOWN) ADD_FACT(on, PEER_CERT_UNREAD);
 }

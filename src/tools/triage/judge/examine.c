@@ -135,7 +135,7 @@ static bool can_finish(const struct examination *examination, unsigned informed,
     if (is_late) return !collector_awaits(examination->collector, first, true);
     if (!has_heard_of_all(model) || informed < model->patience) return false;
     if (model->members_up == 0 && !collector_is_busy(examination->collector)) return true;
-    if (vitals_are_pending(model) && !model->is_decided) return false;
+    if (vitals_doubt_a_disk(model) || (vitals_are_pending(model) && !model->is_decided)) return false;
     return informed > 0 && !collector_awaits(examination->collector, first, model->is_decided);
 }
 
@@ -188,6 +188,13 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
         if (informed > 0 || (model->members_up > 0 ? model->member_list.asked : has_heard_of_all(model)))
             informed++;
     }
+}
+
+void examine_round(struct examination *examination)
+{
+    if (examination->model->generation > 0)
+        pause_until(examination, clock_monotonic() + examination->interval / 2);
+    run_round(examination, &(struct examine_hooks){0});
 }
 
 /* ---- Fetching an HTTP page from every member ---- */

@@ -24,6 +24,8 @@ struct examine_hooks {
 };
 
 void examine_look(struct examination *examination, const struct examine_hooks *hooks);
+/* Polls once more, after a short pause. It is for callers that wait for a certain fact, not for a diagnosis. */
+void examine_round(struct examination *examination);
 /* The examination's model, client and loop. They are valid until examine_close. */
 struct model *examine_model(const struct examination *examination) __attribute__((returns_nonnull));
 struct client *examine_client(const struct examination *examination) __attribute__((returns_nonnull));

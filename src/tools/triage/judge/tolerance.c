@@ -118,6 +118,23 @@ static void add_unchecked(const struct facts *facts, struct tolerance_answer *an
     words_add(&answer->unchecked, arena, bytes_from_string(arena_strdup(arena, text)));
 }
 
+/* Narrows the remaining voters to those that have just been seen to store a log entry. */
+static void check_disks(const struct facts *facts, struct tolerance_answer *answer, struct arena *arena)
+{
+    EACH_BIT (member, answer->remaining & ~HAVING(STORES)) {
+        bool is_awaited = facts_own(facts, member, F_STORE_AWAITED) != NULL;
+        answer->awaits_disks |= is_awaited;
+        add_sentence(facts, &answer->reasons, member,
+                     is_awaited ? "the disk of {who} is being tested"
+                                : "{who} was not seen to store a new entry in its log; its disk may hang",
+                     NULL, arena);
+    }
+
+    answer->remaining &= HAVING(STORES);
+    if (answer->may_stop == MODEL_YES && mask_count(answer->remaining) < answer->quorum)
+        answer->may_stop = MODEL_NOT_KNOWN;
+}
+
 struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict,
                                            uint64_t stopped, double watched, struct arena *arena)
 {
@@ -148,20 +165,10 @@ struct tolerance_answer tolerance_may_stop(const struct facts *facts, const stru
         answer.may_stop = MODEL_NO;
     }
 
+    check_disks(facts, &answer, arena);
     add_unchecked(facts, &answer, (leaving | answer.remaining) & HAVING(PEER_CERT_UNREAD),
                   "the peer certificate of {others}, which cannot be read from here", arena);
     add_unchecked(facts, &answer, answer.remaining & HAVING(SYNC_UNREAD),
                   "the disk sync time of {others}, which cannot be read from here", arena);
     return answer;
-}
-
-void tolerance_confirm(const struct facts *facts, uint64_t storing, struct tolerance_answer *answer,
-                       struct arena *arena)
-{
-    EACH_BIT (member, answer->remaining & ~storing)
-        add_sentence(facts, &answer->reasons, member,
-                     "{who} was not seen to store a test entry in its log; its disk may hang", NULL, arena);
-    answer->remaining &= storing;
-    if (answer->may_stop == MODEL_YES && mask_count(answer->remaining) < answer->quorum)
-        answer->may_stop = MODEL_NOT_KNOWN;
 }

@@ -16,6 +16,7 @@ struct tolerance_answer {
     int quorum;             /* the number of voters needed; 0: unknown */
     uint64_t remaining;     /* the voters that can certainly be counted on after the stop */
     bool awaits_links;      /* the state of some link may soon be known, so ask again */
+    bool awaits_disks;      /* so may the test of some disk */
     struct words reasons;   /* sentences that explain the answer */
     struct words unchecked; /* sentences on what cannot be known; they do not change the answer */
 };
@@ -23,13 +24,8 @@ struct tolerance_answer {
 /* Decides whether the members in `stopped` may be stopped together: the rest keep a quorum, and those that take part
  * now could come back. Tests of links that are older than `watched` seconds prove nothing.
  *
- * The facts do not show a disk that hangs while nothing is written. So a yes is good enough to display, but whoever
- * acts on it must first test the remaining voters, and call tolerance_confirm. */
+ * Only voters that are seen to store new entries remain, so set model.tests_disks (collect/storing.h). */
 struct tolerance_answer tolerance_may_stop(const struct facts *facts, const struct model_verdict *verdict,
                                            uint64_t stopped, double watched, struct arena *arena);
-/* Narrows answer->remaining to the voters in `storing`, which have just been seen to store a new log entry.
- * If these are fewer than a quorum, a yes becomes unknown. */
-void tolerance_confirm(const struct facts *facts, uint64_t storing, struct tolerance_answer *answer,
-                       struct arena *arena);
 
 #endif

@@ -26,7 +26,7 @@ static const struct {
     [VITAL_LAG] = {"lag", "lag_entries", "stuck"},
     [VITAL_LINKS] = {"links", "link_seconds", "fail"},
     [VITAL_SPACE] = {"space", "space_used", "full"},
-    [VITAL_CLIENT_CERTIFICATE] = {"client certificate", "client_certificate_seconds", "overdue"},
+    [VITAL_CLIENT_CERTIFICATE] = {"server certificate", "client_certificate_seconds", "expired"},
     [VITAL_PEER_CERTIFICATE] = {"peer certificate", "peer_certificate_seconds", "overdue"},
 };
 
@@ -72,6 +72,7 @@ static const char *value_text(const struct model_member *member, enum vital_kind
 {
     const struct vital *vital = &member->vitals[kind];
     if (vital->state == VITAL_UNKNOWN) return "?";
+    if (vital->is_refused) return "refused";
     if (isnan(vital->low) && vital->state == VITAL_BAD) return kinds[kind].failure;
     if (isnan(vital->low)) return vital->source == VITAL_NO_SOURCE ? "-" : "ok";
 
@@ -108,6 +109,7 @@ static bool is_worse(const struct vital *a, const struct vital *b)
 {
     static const int ranks[] = {[VITAL_GOOD] = 0, [VITAL_UNKNOWN] = 1, [VITAL_BAD] = 2};
     if (a->state != b->state) return ranks[a->state] > ranks[b->state];
+    if (a->is_refused) return true;
     return isnan(b->low) || a->low < b->low;
 }
 
@@ -120,8 +122,8 @@ static struct vitals_cell certificates_cell(const struct model_member *member, s
     const char *text =
         value_text(member, shows_peer ? VITAL_PEER_CERTIFICATE : VITAL_CLIENT_CERTIFICATE, arena);
 
-    if (client->state != peer->state)
-        text = arena_printf(arena, "%s %s", shows_peer ? "peer" : "client", text);
+    if (client->state != peer->state || peer->is_refused)
+        text = arena_printf(arena, "%s %s", shows_peer ? "peer" : "server", text);
     return (struct vitals_cell){.text = text, .state = shows_peer ? peer->state : client->state};
 }
 
