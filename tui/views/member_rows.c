@@ -16,8 +16,7 @@ struct place member_rows_place(const struct view_type *list, const struct model_
 
 struct completeness member_rows_fill(struct list *list, const struct model *model)
 {
-    for (size_t i = 0; i < model->member_count; i++) {
-        const struct model_member *member = model->members[i];
+    EACH_ROW (member, model) {
         const char *name =
             member->has_id ? arena_printf(list->arena, "%" PRIx64, member->id) : member->endpoint;
         const char *more = arena_printf(list->arena, "%s\n%s", name, member->endpoint);

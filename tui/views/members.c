@@ -29,16 +29,16 @@ static const struct column columns[] = {
 static struct completeness fill(struct list *list, const struct model *model)
 {
     size_t learners = 0;
-    for (size_t i = 0; i < model->member_count; i++) learners += model->members[i]->is_learner;
+    EACH_ROW (member, model) learners += member->is_learner;
     if (model->member_list.answered != 0)
         list_remark(list, "voters %zu, answering %zu; learners %zu; quorum %zu", model->voters,
                     model->voters_up, learners, model->voters / 2 + 1);
 
-    for (size_t i = 0; i < model->member_count && member_may_change(list->view.app); i++)
-        if (member_seems_lost(model->members[i]))
+    EACH_ROW (member, model)
+        if (member_may_change(list->view.app) && member_seems_lost(member))
             list_note(list, STYLE_WARNING,
                       "%s does not answer. If it is lost, select it and press %% to replace it.",
-                      model->members[i]->name);
+                      member->name);
     return member_rows_fill(list, model);
 }
 

@@ -166,8 +166,8 @@ void host_set_metrics_endpoints(const char *root, struct model *model)
     for (size_t i = 0; i < host.count; i++)
         is_needed |= !host.members[i].is_untrusted && host.members[i].settings[HOST_HTTP_URLS][0] != 0;
 
-    for (size_t i = 0; is_needed && i < model->member_count; i++) {
-        struct model_member *row = model->members[i];
+    EACH_ROW (row, model) {
+        if (!is_needed) break;
         const struct host_member *member = host_member_at(&host, row->endpoint, "", "");
         if (member == NULL || member->is_untrusted || member->settings[HOST_HTTP_URLS][0] == 0) continue;
         if (find_url(&host, member, arena, HOST_HTTP_URLS, true, &url) ||

@@ -586,9 +586,9 @@ struct postmortem_subject postmortem_subject_of(const struct model *model, const
 
     memcpy(subject.endpoint, member->endpoint, sizeof(subject.endpoint));
     memcpy(subject.peer_url, member->peer_url, sizeof(subject.peer_url));
-    for (size_t i = 0; i < model->member_count; i++)
-        if (model->members[i] != member && member->endpoint[0] != 0 &&
-            model_same_endpoint(model->members[i]->client_url, member->endpoint))
+    EACH_ROW (other, model)
+        if (other != member && member->endpoint[0] != 0 &&
+            model_same_endpoint(other->client_url, member->endpoint))
             memcpy(subject.name, member->name, sizeof(member->name));
     return subject;
 }
@@ -600,13 +600,13 @@ static void update_survey(struct postmortem *postmortem, struct model *model)
     uint64_t fingerprint = survey_fingerprint(model);
     if (fingerprint == 0 || fingerprint == postmortem->fingerprint) return;
 
-    for (size_t i = 0; i < model->member_count; i++)
-        subjects[i] = postmortem_subject_of(model, model->members[i]);
+    size_t count = 0;
+    EACH_ROW (member, model) subjects[count++] = postmortem_subject_of(model, member);
 
     struct survey_options options = survey_options_of(model);
     if (postmortem->log_budget > 0) options.log_budget = postmortem->log_budget - postmortem->log_spent;
     int64_t granted = options.log_budget;
-    survey_write(&postmortem->host, subjects, model->member_count, &options, &report);
+    survey_write(&postmortem->host, subjects, count, &options, &report);
     postmortem->log_spent += granted - options.log_budget;
 
     model_apply_local(model, 0, buf_string(&report));
@@ -623,9 +623,9 @@ int64_t postmortem_explain(void *context, struct model *model)
     int64_t begun = clock_monotonic();
     update_survey(postmortem, model);
 
-    for (size_t i = 0; i < model->member_count; i++) {
-        struct postmortem_subject subject = postmortem_subject_of(model, model->members[i]);
-        if (model->members[i]->local[0] != 0) continue;
+    EACH_ROW (member, model) {
+        struct postmortem_subject subject = postmortem_subject_of(model, member);
+        if (member->local[0] != 0) continue;
         struct buf report = {0};
         postmortem_write(&postmortem->host, &subject, postmortem->obstacle, &report);
         if (report.size > 0) model_apply_local(model, subject.serial, buf_string(&report));

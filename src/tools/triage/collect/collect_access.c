@@ -118,10 +118,10 @@ void collector_note_reply(struct collector *collector, enum client_rpc rpc, cons
     if (own != NULL) own->range_bytes += protobuf_c_message_get_packed_size(&range->base);
     if (reply->error == NULL || reply->error->local || reply->endpoint == NULL) return;
 
-    for (size_t i = 0; rpc == CLIENT_RANGE && i < model->member_count; i++) {
-        if (strcmp(model->members[i]->endpoint, reply->endpoint) != 0) continue;
-        model->members[i]->own.ranges++;
-        model->members[i]->own.refusals++;
+    EACH_ROW (member, model) {
+        if (rpc != CLIENT_RANGE || strcmp(member->endpoint, reply->endpoint) != 0) continue;
+        member->own.ranges++;
+        member->own.refusals++;
     }
     collector_note_refusal(collector, reply, rpc == CLIENT_RANGE);
     if (collector->learning.is_wanted) collector_learn_access(collector);

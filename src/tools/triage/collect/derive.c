@@ -333,8 +333,8 @@ static void find_leader(const struct model *model, uint64_t *term, uint64_t *lea
 static bool is_leader_hidden(const struct model *model)
 {
     size_t voters = 0, may_run = 0, leaderless = 0;
-    for (size_t i = 0; i < model->member_count && model->leader == 0; i++) {
-        const struct model_member *member = model->members[i];
+    if (model->leader != 0) return false;
+    EACH_ROW (member, model) {
         if (!model_member_is_voter(model, member)) continue;
         bool tells = member->is_up || (member->has_metrics && model_scrape(member, 0)->has_leader == 0);
         voters++;
@@ -349,9 +349,8 @@ static void derive_leader(struct model *model)
     uint64_t term, leader, before = model->last_leader;
     find_leader(model, &term, &leader);
     if (leader != 0) model->term = term;
-    for (size_t i = 0; i < model->member_count && leader == 0; i++)
-        if (model->members[i]->is_up && model->members[i]->term > model->term)
-            model->term = model->members[i]->term;
+    EACH_ROW (member, model)
+        if (leader == 0 && member->is_up && member->term > model->term) model->term = member->term;
     model->leader = leader;
 
     if (is_leader_hidden(model)) {
@@ -525,8 +524,10 @@ static bool is_connected(const struct model *model, const struct model_member *m
                          const struct model_member *leader)
 {
     enum link_state state = link_of(model, leader, member).state;
-    for (size_t i = 0; i < model->member_count && state == LINK_UNKNOWN && !leader->is_up; i++)
-        if (model->members[i]->leader == leader->id) state = link_of(model, model->members[i], member).state;
+    EACH_ROW (follower, model) {
+        if (state != LINK_UNKNOWN || leader->is_up) break;
+        if (follower->leader == leader->id) state = link_of(model, follower, member).state;
+    }
     return member == leader || link_carries(state);
 }
 

@@ -690,8 +690,9 @@ static void resolve_socket_path(const struct model *model, const Etcdserverpb__M
 {
     char own[MODEL_TEXT], given[MODEL_TEXT], advertised[MODEL_TEXT];
     socket_path(url, own);
-    for (size_t i = 0; i < model->member_count && own[0] != 0 && own[0] != '/'; i++) {
-        socket_path(model->members[i]->from_user ? model->members[i]->endpoint : "", given);
+    if (own[0] == 0 || own[0] == '/') return;
+    EACH_ROW (member, model) {
+        socket_path(member->from_user ? member->endpoint : "", given);
         EACH_LISTED (listed, list, members) {
             socket_path(listed->n_clienturls > 0 ? listed->clienturls[0] : "", advertised);
             int folder = (int)strlen(given) - (int)strlen(advertised), scheme = (int)strcspn(url, ":");

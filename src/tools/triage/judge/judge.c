@@ -218,9 +218,9 @@ static void adjust_severity(const struct judge_state *state, struct match *match
     bool may_block = verdict->writes != MODEL_YES && !is_only_alarmed(state);
     match->hurts |=
         verdict->health == MODEL_UNKNOWN && match->severity == MODEL_ALERT && match->row->brief != NULL;
-    match->hurts |= verdict->writes == MODEL_NO && (match->row->explains & LAYER(FAILS)) != 0 &&
-                    (match->severity == MODEL_ALERT ||
-                     (may_block && (fact_type(match->lead->kind)->traits & UNSOUND) != 0));
+    bool explains_outage = verdict->writes == MODEL_NO && (match->row->explains & LAYER(FAILS)) != 0;
+    bool costs_a_voter = may_block && (fact_type(match->lead->kind)->traits & UNSOUND) != 0;
+    match->hurts |= explains_outage && (match->severity == MODEL_ALERT || costs_a_voter);
     if (!match->hurts) return;
     bool leaves_no_spare = verdict->spare == 0 && is_absent(state->facts, match->subject);
     match->severity =
@@ -284,9 +284,9 @@ static int compare_ranks(const void *first, const void *second)
 
 static bool are_alike(const struct match *a, const struct match *b)
 {
-    return a->row == b->row && !a->row->per_member && a->key->sign == b->key->sign &&
-           a->subject != FACTS_CLUSTER && b->subject != FACTS_CLUSTER &&
-           strcmp(a->lead->client.id, b->lead->client.id) == 0;
+    bool are_of_members = a->subject != FACTS_CLUSTER && b->subject != FACTS_CLUSTER;
+    if (a->row != b->row || a->row->per_member || !are_of_members) return false;
+    return a->key->sign == b->key->sign && strcmp(a->lead->client.id, b->lead->client.id) == 0;
 }
 
 void judge_say_end(struct model_finding *finding, double lasts)
@@ -349,8 +349,9 @@ static void conclude(const struct judge_state *state, struct judgement *judgemen
     if (verdict->health == MODEL_UNKNOWN)
         verdict->why = first == NULL ? "asking" : first->brief != NULL ? first->brief : "nothing answers";
 
-    judgement->is_decided = first != NULL && first->hurts && !first->is_guess && HAVING(AWAIT_ANSWER) == 0 &&
-                            !HOLDS(AWAIT_ANSWER);
+    bool has_sure_cause = first != NULL && first->hurts && !first->is_guess;
+    bool awaits_answer = HAVING(AWAIT_ANSWER) != 0 || HOLDS(AWAIT_ANSWER);
+    judgement->is_decided = has_sure_cause && !awaits_answer;
     for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
         for (size_t subject = 0; fact_type(kind)->layer == LAYER_DOUBT && subject < FACTS_SUBJECTS;
              subject++) {

@@ -1,6 +1,7 @@
 #include "tools/triage/judge/phrase.h"
 
 #include "base/array.h"
+#include "tools/triage/each.h"
 #include "tools/triage/units.h"
 
 #include <assert.h>
@@ -35,10 +36,8 @@ bool phrase_is_word(const char *text)
 static void append_names(struct buf *out, const struct facts *facts, uint64_t members)
 {
     const char *separator = "";
-    for (size_t i = 0; i < facts_member_count(facts); i++) {
-        const struct fact *name = facts_own(facts, i, F_NAME);
-        if ((members & facts_bit(i)) == 0 || name == NULL) continue;
-        buf_printf(out, "%s%s", separator, name->text);
+    EACH_BIT (member, members & facts_having(facts, F_NAME)) {
+        buf_printf(out, "%s%s", separator, facts_own(facts, member, F_NAME)->text);
         separator = ", ";
     }
 }

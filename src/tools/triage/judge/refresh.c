@@ -66,10 +66,11 @@ static enum layer layer_of(const struct model_finding *finding)
  * note, or a guess about a symptom that `cause` explains. */
 static bool goes_before(const struct model_finding *cause, const struct model_finding *finding)
 {
-    return finding->severity == MODEL_NOTE ||
-           (finding->severity == MODEL_WARNING && finding->is_guess && !cause->is_guess &&
-            layer_of(finding) >= LAYER_BUSY &&
-            catalogue_explains(catalogue_find(cause->code), layer_of(finding)));
+    if (finding->severity == MODEL_NOTE) return true;
+    bool is_guess_at_symptom =
+        finding->severity == MODEL_WARNING && finding->is_guess && layer_of(finding) >= LAYER_BUSY;
+    return is_guess_at_symptom && !cause->is_guess &&
+           catalogue_explains(catalogue_find(cause->code), layer_of(finding));
 }
 
 /* Returns the model's finding for an episode, and inserts it if the fault is absent at the moment. Returns

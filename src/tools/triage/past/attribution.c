@@ -313,9 +313,9 @@ static enum likeness likeness_of(const struct writer *writer, const struct write
     bool overlap = are_simultaneous(writer, known);
     bool have_ids = writer->id != 0 && known->id != 0;
     if (have_ids && writer->id == known->id) return SAME_ID;
+    bool ran_side_by_side = have_ids && !is_same_file && overlap;
     if (writer->name[0] != 0 && known->name[0] != 0)
-        return strcmp(writer->name, known->name) == 0 && (!have_ids || is_same_file || !overlap) ? SAME_NAME
-                                                                                                 : UNRELATED;
+        return strcmp(writer->name, known->name) == 0 && !ran_side_by_side ? SAME_NAME : UNRELATED;
     if (have_ids) return UNRELATED;
     if (writer->origin[0] != 0 &&
         (strcmp(writer->origin, known->origin) == 0 || has_word(writer->origin, known->name)))

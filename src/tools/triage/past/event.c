@@ -316,6 +316,95 @@ static bool is_own_handshake(const struct log_line *line)
            strstr(line->message, HANDSHAKE_SERVER_NAME) != NULL;
 }
 
+static void read_rejection(struct classifier *classifier, const struct log_line *line, const char *error,
+                           struct event *event)
+{
+    /* Ignore a caller that just hangs up, since it was not refused. A caller without a certificate is
+     * only a mild event, since it may be a health check or a scanner. */
+    event->sign = matches_any(error, "does not match any") ? SIGN_PEER_NAME_MISSING
+                                                           : find_sign(classifier, AT_PEER, error);
+    event->is_mild = event->sign == SIGN_PEER_SCHEME || matches_any(error, "didn't provide");
+    if (sign_entry(event->sign)->resource != CETCDPB__RESOURCE__CERTIFICATES || matches_any(error, "EOF"))
+        event->kind = EVENT_NONE;
+    if (is_own_handshake(line)) event->kind = EVENT_NONE;
+}
+
+static void read_clock_drift(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    event->value = longest_duration(FIELD(line->message, "clock-drift"));
+    event->peer_id = peer_of(classifier, line);
+    /* Ignore a drift that the round trip explains: a delayed probe looks like a clock offset. */
+    if (event->value < 2 * longest_duration(FIELD("", "rtt"))) event->kind = EVENT_NONE;
+}
+
+static void read_foreign_peer(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    event->sign = SIGN_PEER_FOREIGN;
+    if (!matches_any(line->message, "got ")) /* a message with "got" has cluster IDs, not a peer's */
+        event->peer_id = peer_of(classifier, line);
+}
+
+/* Raft's list of learners is no event, but tells about the members that are added next. */
+static void remember_learners(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    buf_clear(&classifier->learners);
+    if (matches_any(line->message, "learners="))
+        buf_append_string(&classifier->learners, strstr(line->message, "learners="));
+    event->kind = EVENT_NONE;
+}
+
+static void read_name(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    const char *name = FIELD("", "name");
+    event->name = crc32c(0, name, strlen(name));
+}
+
+static void read_error(struct classifier *classifier, const struct log_line *line, struct event *event)
+{
+    if (event->sign != SIGN_NONE) return;
+    event->sign = find_sign(classifier, AT_SYSTEM | AT_END | AT_MESSAGE | AT_PAST, line->message);
+    if (event->sign == SIGN_NONE) event->kind = EVENT_NONE;
+}
+
+/* Reads the details of events about other members, and about connections. */
+static void read_peer_details(struct classifier *classifier, const struct log_line *line, const char *error,
+                              struct event *event)
+{
+    switch (event->kind) {
+    case EVENT_DIAL_FAILS:
+    case EVENT_PEER_CLOSES:
+        read_peer_failure(classifier, error, event);
+        if (event->kind != EVENT_ERROR) event->peer_id = peer_of(classifier, line);
+        break;
+    case EVENT_PEER_REFUSES:
+        read_foreign_peer(classifier, line, event);
+        break;
+    case EVENT_REJECTS:
+    case EVENT_REJECTS_PEER:
+    case EVENT_REJECTS_CLIENT:
+        read_rejection(classifier, line, error, event);
+        break;
+    case EVENT_CLOCK_DRIFT:
+        read_clock_drift(classifier, line, event);
+        break;
+    case EVENT_LEARNERS:
+        remember_learners(classifier, line, event);
+        break;
+    case EVENT_MEMBER_ADDED:
+        event->value = is_learner(classifier, line, event->peer_id);
+        break;
+    case EVENT_PROMOTED:
+    case EVENT_PEER_UP:
+    case EVENT_MEMBER_REMOVED:
+    case EVENT_DROPS:
+    case EVENT_SNAPSHOT_FAILS:
+        event->peer_id = peer_of(classifier, line);
+        break;
+    default:
+        break;
+    }
+}
+
 static void read_details(struct classifier *classifier, const struct log_line *line, const char *error,
                          struct event *event)
 {
@@ -352,64 +441,17 @@ static void read_details(struct classifier *classifier, const struct log_line *l
         read_leader(line, event);
         if (event->kind == EVENT_NO_LEADER) event->peer_id = 0;
         break;
-    case EVENT_DIAL_FAILS:
-    case EVENT_PEER_CLOSES:
-        read_peer_failure(classifier, error, event);
-        if (event->kind != EVENT_ERROR) event->peer_id = peer_of(classifier, line);
-        break;
-    case EVENT_PEER_REFUSES:
-        event->sign = SIGN_PEER_FOREIGN;
-        if (!matches_any(line->message, "got ")) /* a message with "got" has cluster IDs, not a peer's */
-            event->peer_id = peer_of(classifier, line);
-        break;
-    case EVENT_REJECTS:
-    case EVENT_REJECTS_PEER:
-    case EVENT_REJECTS_CLIENT:
-        /* Ignore a caller that just hangs up, since it was not refused. A caller without a certificate is
-         * only a mild event, since it may be a health check or a scanner. */
-        event->sign = matches_any(error, "does not match any") ? SIGN_PEER_NAME_MISSING
-                                                               : find_sign(classifier, AT_PEER, error);
-        event->is_mild = event->sign == SIGN_PEER_SCHEME || matches_any(error, "didn't provide");
-        if (sign_entry(event->sign)->resource != CETCDPB__RESOURCE__CERTIFICATES || matches_any(error, "EOF"))
-            event->kind = EVENT_NONE;
-        if (is_own_handshake(line)) event->kind = EVENT_NONE;
-        break;
-    case EVENT_CLOCK_DRIFT:
-        event->value = longest_duration(FIELD(line->message, "clock-drift"));
-        event->peer_id = peer_of(classifier, line);
-        /* Ignore a drift that the round trip explains: a delayed probe looks like a clock offset. */
-        if (event->value < 2 * longest_duration(FIELD("", "rtt"))) event->kind = EVENT_NONE;
-        break;
     case EVENT_RULE_CHANGES:
     case EVENT_RULE_DELAYS:
     case EVENT_RULE_REFUSES:
-    case EVENT_OVERRIDE: {
-        const char *name = FIELD("", "name");
-        event->name = crc32c(0, name, strlen(name));
-        break;
-    }
-    case EVENT_LEARNERS:
-        buf_clear(&classifier->learners);
-        if (matches_any(line->message, "learners="))
-            buf_append_string(&classifier->learners, strstr(line->message, "learners="));
-        event->kind = EVENT_NONE;
-        break;
-    case EVENT_MEMBER_ADDED:
-        event->value = is_learner(classifier, line, event->peer_id);
-        break;
-    case EVENT_PROMOTED:
-    case EVENT_PEER_UP:
-    case EVENT_MEMBER_REMOVED:
-    case EVENT_DROPS:
-    case EVENT_SNAPSHOT_FAILS:
-        event->peer_id = peer_of(classifier, line);
+    case EVENT_OVERRIDE:
+        read_name(classifier, line, event);
         break;
     case EVENT_ERROR:
-        if (event->sign != SIGN_NONE) break;
-        event->sign = find_sign(classifier, AT_SYSTEM | AT_END | AT_MESSAGE | AT_PAST, line->message);
-        if (event->sign == SIGN_NONE) event->kind = EVENT_NONE;
+        read_error(classifier, line, event);
         break;
     default:
+        read_peer_details(classifier, line, error, event);
         break;
     }
 }

@@ -103,10 +103,12 @@ void history_add_end(struct history *history, int64_t time)
 
 static bool are_alike(const struct event *a, const struct event *b)
 {
-    return a->sign == b->sign && a->peer_id == b->peer_id && a->is_mild == b->is_mild &&
-           a->is_state == b->is_state && a->is_loose == b->is_loose && a->name == b->name &&
-           (a->kind != EVENT_NEW_ERROR || a->topic == b->topic) &&
-           (a->kind != EVENT_LEADER || a->value == b->value);
+    bool has_same_subject = a->sign == b->sign && a->peer_id == b->peer_id && a->name == b->name;
+    bool has_same_traits =
+        a->is_mild == b->is_mild && a->is_state == b->is_state && a->is_loose == b->is_loose;
+    bool is_other_error = a->kind == EVENT_NEW_ERROR && a->topic != b->topic;
+    bool is_other_term = a->kind == EVENT_LEADER && a->value != b->value;
+    return has_same_subject && has_same_traits && !is_other_error && !is_other_term;
 }
 
 /* Whether `event` repeats `earlier` soon enough to be merged into it. `is_thinned` means that a flight recorder has
@@ -267,10 +269,10 @@ static void compare_zones(struct history *history, const struct event *events, s
         struct writer *writer = &writers[event->writer];
         int64_t apart = reference->begin + writers[reference->writer].shift - event->begin;
         int64_t zones = llround((double)apart / (double)ZONE_STEP) * ZONE_STEP;
-        if (!writer->lacks_zone || is_placed[event->writer] || event->writer == reference->writer ||
-            event->peer_id != reference->peer_id || llabs(zones) > ZONE_DIFFERENCE_MAX ||
-            llabs(apart - zones) > 3 * SECOND)
-            continue;
+        bool needs_zone = writer->lacks_zone && !is_placed[event->writer];
+        bool is_other_witness = event->writer != reference->writer && event->peer_id == reference->peer_id;
+        bool differs_by_zones = llabs(zones) <= ZONE_DIFFERENCE_MAX && llabs(apart - zones) <= 3 * SECOND;
+        if (!needs_zone || !is_other_witness || !differs_by_zones) continue;
         is_placed[event->writer] = true;
         writer->shift = zones;
         writer->first += zones;

@@ -109,10 +109,12 @@ static void add_campaign(const struct history *history, const struct event *even
         history_has(history, EVENT_NO_LEADER, event->member, event->end + 1, event->end + STALE_ERROR_TIME) &&
         was_steady_leader(history, leader, event->begin) &&
         leaders_at(history, event->end + STALE_ERROR_TIME) == leader;
-    if ((span_length(span_of(event)) < LASTING_MIN && !recurs) || leader == event->member ||
-        !coverage_includes(history, leader, late) || downtime_within(history, leader, late, 0) >= 0 ||
-        downtime_within(history, event->member, late, 0) > 0 ||
-        history_has(history, EVENT_NO_LEADER, leader, late.begin, late.end - SECOND))
+    bool is_brief = span_length(span_of(event)) < LASTING_MIN && !recurs;
+    if (is_brief || leader == event->member || !coverage_includes(history, leader, late)) return;
+
+    bool was_either_down = downtime_within(history, leader, late, 0) >= 0 ||
+                           downtime_within(history, event->member, late, 0) > 0;
+    if (was_either_down || history_has(history, EVENT_NO_LEADER, leader, late.begin, late.end - SECOND))
         return;
 
     const struct complaint complaint = {span_of(event), F_LINK_FAILED, event->member, leader, event};

@@ -143,9 +143,10 @@ static bool explains(const struct builder *builder, const struct node *cause, co
     uint64_t leaders = facts_bit(leaders_at(builder->history, began)) |
                        facts_bit(leaders_at(builder->history, began - DETECTION_DELAY));
     uint64_t down = downtime_voters(builder->history, began) & ~facts_bit(fact_of(cause)->subject);
-    bool any_fault_spreads = down != 0 || began < cause->timed->span.begin + ONSET ||
-                             (layer_of(effect) == LAYER_LAG && !is_mild(effect)) ||
-                             (layer_of(cause) < LAYER_PEERS && layer_of(cause) > LAYER_RUNS);
+    bool began_together = began < cause->timed->span.begin + ONSET;
+    bool is_serious_lag = layer_of(effect) == LAYER_LAG && !is_mild(effect);
+    bool is_inside_member = layer_of(cause) > LAYER_RUNS && layer_of(cause) < LAYER_PEERS;
+    bool any_fault_spreads = down != 0 || began_together || is_serious_lag || is_inside_member;
     const struct judge_roles roles = {.leaders = leaders, .any_fault_spreads = any_fault_spreads};
     return judge_explains(&roles, cause->row, fact_of(cause), fact_of(effect));
 }
@@ -361,8 +362,9 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     episode->failed_for = history_unite(&failures, 0);
     bool is_planned =
         first->row->severity == MODEL_NOTE && (episode->absent != 0 || fact_of(first)->kind == F_MEMBER_WENT);
-    bool is_routine = (is_planned || may_be_routine) && !has_crash && repeats < 3 &&
-                      episode->failed_for < (is_planned ? DETECTION_DELAY : ELECTION_DURATION);
+    bool was_brief = episode->failed_for < (is_planned ? DETECTION_DELAY : ELECTION_DURATION);
+    bool looks_harmless = !has_crash && repeats < 3 && was_brief;
+    bool is_routine = (is_planned || may_be_routine) && looks_harmless;
     bool are_all_down = builder->history->writers.member_count == 1 && episode->absent != 0;
     episode->severity = is_routine                              ? MODEL_NOTE
                         : episode->has_failures || are_all_down ? MODEL_ALERT
@@ -373,9 +375,10 @@ static struct draft draft_of(struct builder *builder, const struct node *first)
     episode->others = is_of_link(draft.lead) ? fact_of(draft.lead)->others : 0;
     episode->code = draft.lead->row->code;
     episode->resource = resource_of(draft.lead);
-    episode->is_guess = is_guess(draft.lead) || fact_of(draft.lead)->sign == SIGN_FAILED ||
-                        fact_of(draft.lead)->sign == SIGN_EXIT_FAILURE ||
-                        (draft.lead->timed->event != NULL && draft.lead->timed->event->is_loose);
+    bool lacks_reason =
+        fact_of(draft.lead)->sign == SIGN_FAILED || fact_of(draft.lead)->sign == SIGN_EXIT_FAILURE;
+    bool is_loose = draft.lead->timed->event != NULL && draft.lead->timed->event->is_loose;
+    episode->is_guess = is_guess(draft.lead) || lacks_reason || is_loose;
     episode->is_symptom = is_guess(draft.lead) && layer_of(draft.lead) >= LAYER_BUSY;
     bool is_logged_delay = draft.lead->timed->event != NULL && fact_of(draft.lead)->kind != F_LOGGED_OTHER;
     bool has_only_delays = is_logged_delay && !episode->has_failures && !episode->has_election;

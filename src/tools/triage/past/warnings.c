@@ -148,9 +148,10 @@ static void conclude_plain(struct history *history, const struct event *event, e
     struct timed_fact *timed = history_conclude(history, kind, event, span);
     timed->has_ended = event->name != 0 && has_rule_changed(history, event);
     if (kind == F_DEFRAGMENTED) timed->fact.value = (double)span_length(span) / 1e9;
-    if ((kind == F_REFUSED_CALLS && event->count < REFUSALS_MIN && was_temporary(history, event)) ||
-        (kind == F_DEFRAGMENTED && span_length(span) < SECOND / 2))
-        timed->fact.degree = -1;
+    bool are_few_refusals =
+        kind == F_REFUSED_CALLS && event->count < REFUSALS_MIN && was_temporary(history, event);
+    bool is_brief_defragmentation = kind == F_DEFRAGMENTED && span_length(span) < SECOND / 2;
+    if (are_few_refusals || is_brief_defragmentation) timed->fact.degree = -1;
     if (is_about_peer && event->peer != FACTS_CLUSTER) {
         timed->fact.subject = event->peer;
         timed->fact.others = facts_bit(event->member);

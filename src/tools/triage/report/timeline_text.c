@@ -202,9 +202,9 @@ static void write_episode(struct page *page, const struct episode *episode)
         timeline_write_step(step,
                             begin_part(page, step->span.begin > 0 ? units_clock(step->span.begin).text : ""));
         end_line(page);
-        if (step->quote[0] == 0 || strcmp(step->quote, episode->cause) == 0 ||
-            !(page->is_verbose || (step->is_cause && !has_quoted)))
-            continue;
+        bool adds_words = step->quote[0] != 0 && strcmp(step->quote, episode->cause) != 0;
+        bool is_wanted = page->is_verbose || (step->is_cause && !has_quoted);
+        if (!adds_words || !is_wanted) continue;
         lines_add(page->out, LINES_LABEL "> %s", "", step->quote);
         has_quoted = true;
     }
