@@ -231,13 +231,13 @@ static void old_slow_syncs_condemn_no_fast_disk(void **state)
     model_free(model);
 }
 
-static void history_decides_on_a_few_syncs_near_the_limit(void **state)
+static void the_bucket_that_holds_the_limit_proves_nothing(void **state)
 {
     (void)state;
     for (int was_slow = 0; was_slow < 2; was_slow++) {
         struct model *model = idle_cluster(was_slow ? 0.03 : 0.001);
         probe(model, 15 * MILLISECOND, 0.012);
-        assert_int_equal(vital(model, 0, VITAL_SYNC)->state, was_slow ? VITAL_BAD : VITAL_GOOD);
+        assert_int_equal(vital(model, 0, VITAL_SYNC)->state, VITAL_GOOD);
         model_free(model);
     }
 }
@@ -388,7 +388,7 @@ int main(void)
         cmocka_unit_test(a_peer_certificate_that_the_others_refuse_is_bad),
         cmocka_unit_test(an_unstarted_member_of_a_plain_cluster_lacks_no_certificate),
         cmocka_unit_test(old_slow_syncs_condemn_no_fast_disk),
-        cmocka_unit_test(history_decides_on_a_few_syncs_near_the_limit),
+        cmocka_unit_test(the_bucket_that_holds_the_limit_proves_nothing),
         cmocka_unit_test(distance_is_no_slow_disk),
         cmocka_unit_test(a_write_nearby_is_shown_as_measured),
         cmocka_unit_test(without_metrics_a_slow_write_leaves_the_disk_unknown),

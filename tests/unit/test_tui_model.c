@@ -320,7 +320,7 @@ static void rates_and_percentiles_come_from_two_scrapes(void **state)
     refresh(model);
     assert_true(model->members[0]->has_metrics);
     assert_true(isnan(model->members[0]->put_rate)); /* a rate needs two pages */
-    scrape_member(model, 0, 150, 1000, 10);
+    scrape_member(model, 0, 150, 1000, 30);
     answer_all(model);
     assert_true(model->members[0]->put_rate == 50);
     assert_true(model->members[0]->fsync > 0.03);

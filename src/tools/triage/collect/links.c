@@ -181,13 +181,24 @@ bool links_need_watching(const struct model *model, const struct model_member *m
     return model_member_is_original(member) && model->voters > 2 && !has_all_keepalives(model, member);
 }
 
-int64_t links_best_look(const struct model *model)
+/* One period after the scrape that is `position` places from the oldest, for all members that need watching; or 0. */
+static int64_t period_after(const struct model *model, size_t position)
 {
     int64_t latest = 0;
-    EACH_ROW (member, model)
-        if (member->has_metrics && links_need_watching(model, member))
-            latest = MAX(latest, model_scrape(member, member->scrape_count - 1)->at);
+    EACH_ROW (member, model) {
+        bool has_scrape = member->has_metrics && position < member->scrape_count;
+        if (has_scrape && links_need_watching(model, member))
+            latest = MAX(latest, model_scrape(member, member->scrape_count - 1 - position)->at);
+    }
     return latest == 0 ? 0 : latest + KEEPALIVE_PERIOD;
+}
+
+/* The first scrapes may be too far apart to serve for all members, since most members are only found meanwhile. The
+ * second ones were made together. */
+int64_t links_best_look(const struct model *model)
+{
+    int64_t first = period_after(model, 0);
+    return first > model->now ? first : period_after(model, 1);
 }
 
 /* Whether the member receives fewer keepalives than another member. This is the only sign of a cut between

@@ -13,14 +13,14 @@
 #define MEASUREMENT_LIFETIME (2 * PROBE_PERIOD_SECONDS * SECOND)
 /* How long after a write probe its syncs may take to show in the metrics or in a relayed report. */
 #define SYNCS_SHOW_WITHIN (2 * SECOND)
-/* Seconds from which a few syncs count as slow: the first bound of etcd's histogram above MODEL_FSYNC_SLOW. */
+/* Seconds from which a sync counts as slow. This is the first bound of etcd's histogram above MODEL_FSYNC_SLOW: the
+ * bucket below holds both good and slow syncs, so it proves nothing. */
 #define SYNC_SURELY_SLOW 0.016
 /* Seconds of a round trip from which the way to a member stands out from the noise of a busy host. */
 #define PATH_LONG 0.020
 
 enum {
-    SYNCS_MIN = 3,   /* fewer say nothing about a disk */
-    SYNCS_MANY = 30, /* this many place the median within its bucket */
+    SYNCS_MIN = 3, /* fewer say nothing about a disk */
     /* A dashboard waits for so many scrapes before it calls a disk slow, so that one bad second does not count. */
     SCRAPES_FOR_SLOW_DISK = 4,
     REPORTED_SYNCS_MAX = 32,
@@ -151,8 +151,7 @@ static struct vital confirm_slow(const struct model *model, struct probes *probe
     return unknown(VITAL_GAP_PENDING);
 }
 
-/* Rates the syncs of the last scrapes. Earlier ones do not count, since the disk may have changed. They only settle
- * the doubt when a few syncs fall into the bucket that holds the limit. */
+/* Rates the syncs of the last scrapes. Earlier ones do not count, since the disk may have changed. */
 static struct vital sync_from_metrics(const struct model *model, struct model_member *member)
 {
     if (!member->has_metrics) return unknown(VITAL_GAP_METRICS);
@@ -162,19 +161,13 @@ static struct vital sync_from_metrics(const struct model *model, struct model_me
     if (count < SYNCS_MIN) return unknown(VITAL_GAP_METRICS);
 
     const struct histogram_bucket median = histogram_median_bucket(first, now);
-    bool is_slow = median.low > MODEL_FSYNC_SLOW;
-    if (!is_slow && median.high > MODEL_FSYNC_SLOW) {
-        const struct histogram *since = count >= SYNCS_MANY ? first : NULL;
-        is_slow = histogram_observed(since, now) >= SYNCS_MANY &&
-                  histogram_quantile(since, now, 0.5) > MODEL_FSYNC_SLOW;
-    }
-
+    bool is_slow = median.low >= SYNC_SURELY_SLOW;
     bool is_early = !model->is_glance && member->scrape_count < SCRAPES_FOR_SLOW_DISK;
     if (is_slow && is_early) return unknown(VITAL_GAP_PENDING);
 
     const struct vital sync = between(!is_slow, VITAL_FROM_METRICS, median.low, median.high);
-    if (median.low <= MODEL_FSYNC_SLOW) return sync;
-    return confirm_slow(model, &member->probes, sync, histogram_above(first, now, MODEL_FSYNC_SLOW), count);
+    if (!is_slow) return sync;
+    return confirm_slow(model, &member->probes, sync, histogram_above(first, now, SYNC_SURELY_SLOW), count);
 }
 
 static int compare_doubles(const void *a, const void *b)
@@ -192,12 +185,12 @@ static struct vital sync_from_report(const struct model *model, struct model_mem
     if (count < SYNCS_MIN) return unknown(VITAL_GAP_CLIENT_PORT);
 
     qsort(took, count, sizeof(took[0]), compare_doubles);
-    double median = took[(count - 1) / 2], limit = count >= SYNCS_MANY ? MODEL_FSYNC_SLOW : SYNC_SURELY_SLOW;
-    const struct vital sync = measured(median <= limit, VITAL_FROM_REPORT, median);
+    double median = took[(count - 1) / 2];
+    const struct vital sync = measured(median <= SYNC_SURELY_SLOW, VITAL_FROM_REPORT, median);
     if (sync.state == VITAL_GOOD) return sync;
 
     double slow = 0;
-    EACH_OF (one, took, count) slow += *one > limit;
+    EACH_OF (one, took, count) slow += *one > SYNC_SURELY_SLOW;
     return confirm_slow(model, &member->probes, sync, slow, (double)count);
 }
 

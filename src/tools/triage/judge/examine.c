@@ -154,7 +154,7 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
 {
     const struct model *model = examination->model;
     int64_t begun = clock_monotonic(), first = 0;
-    bool has_told = false;
+    bool has_told = false, has_had_extra = false;
     for (unsigned informed = 0;;) {
         int64_t next = clock_monotonic() + examination->interval;
         run_round(examination, hooks);
@@ -171,10 +171,12 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
         bool is_late = next - begun > time_limit(examination, informed, lost);
         if (!awaits_return && !awaits_repeat && can_finish(examination, informed, first, is_late)) return;
 
-        /* A round that comes early is an extra one, since patience counts whole intervals. */
+        /* The first round that comes early is an extra one, since patience counts whole intervals. */
         int64_t best = links_best_look(model);
-        bool is_extra = informed > 0 && best > clock_monotonic() && best < next;
-        if (is_extra) next = best;
+        bool comes_early = informed > 0 && best > clock_monotonic() && best < next;
+        bool is_extra = comes_early && !has_had_extra;
+        if (comes_early) next = best;
+        has_had_extra |= is_extra;
 
         bool takes_long = !is_extra && next - begun > PROGRESS_NOTICE_DELAY - ROUND_TIME_MAX;
         if (takes_long && !has_told && hooks->tell != NULL) {
