@@ -160,8 +160,12 @@ static int examine(struct shell *shell, const struct invocation *line, struct ou
     struct tolerance_answer *answer = &outcome->answer;
     uint64_t stopped;
     outcome->is_reserved = false;
+    *answer = (struct tolerance_answer){0};
     do {
-        inspection_observe(&inspection);
+        if (answer->awaits_disks)
+            examine_round(inspection.examination);
+        else
+            inspection_observe(&inspection);
         status = choose_members_to_stop(&inspection, &line->words, &stopped);
         *answer = inspection_may_stop(&inspection, stopped);
     } while (status == SHELL_OK && (answer->awaits_links || answer->awaits_disks) &&
