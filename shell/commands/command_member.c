@@ -216,7 +216,10 @@ static int describe_removal(struct shell *shell, const struct invocation *line,
     struct buf text = {0};
     int sound = mask_count(answer.remaining);
     if (is_leader) buf_append_string(&text, "It is the leader, so writes will wait for an election. ");
-    buf_append_string(&text, describe_tolerance(shell->arena, sound, voters));
+    if (answer.quorum == 0)
+        buf_append_string(&text, "It is NOT KNOWN whether a quorum is left: see `etcdctl diagnose`.");
+    else
+        buf_append_string(&text, describe_tolerance(shell->arena, sound, voters));
     for (size_t i = 0; sound < voters && i < answer.reasons.count; i++)
         buf_printf(&text, " %s.", arena_escape_line(shell->arena, word_string(&answer.reasons, i)));
     *effect = arena_take_text(shell->arena, &text);

@@ -194,8 +194,11 @@ void examine_look(struct examination *examination, const struct examine_hooks *h
 
 void examine_round(struct examination *examination)
 {
-    if (examination->model->generation > 0)
-        pause_until(examination, clock_monotonic() + examination->interval / 2);
+    /* A shorter pause would leave the window of scrapes too short to judge the links of an original etcd. */
+    int64_t now = clock_monotonic(), next = now + examination->interval * 2 / 3;
+    int64_t best = links_best_look(examination->model);
+    if (best > now + examination->interval / 4) next = MIN(next, best);
+    if (examination->model->generation > 0) pause_until(examination, next);
     run_round(examination, &(struct examine_hooks){0});
 }
 
