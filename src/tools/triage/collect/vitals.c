@@ -29,9 +29,9 @@ enum {
     LAG_SECONDS = 2,
 };
 
-/* When a majority of slow syncs proves a slow disk: after so long a doubt, chance must be at most this likely to explain
- * it. The first stage is strict, because the syncs of one moment are not independent: another program's burst of writes
- * slows them all. In the last one, the median decides. */
+/* A majority of slow syncs proves a slow disk if, `after` so long a doubt, it is no likelier than `chance`. The first
+ * stage is strict, because the syncs of one moment are not independent: another program's burst of writes slows them
+ * all. In the last one, the median decides. */
 static const struct stage {
     int64_t after;
     double chance;
