@@ -350,11 +350,10 @@ static uint64_t sum_counter(struct metrics_sources *sources, size_t method, size
     return total;
 }
 
-static void method_labels(char labels[LABELS_MAX], const char *code, const struct grpc_method *method)
+static void method_labels(char labels[LABELS_MAX], const struct grpc_method *method)
 {
-    snprintf(labels, LABELS_MAX, "%s%s%sgrpc_method=\"%s\",grpc_service=\"%s\",grpc_type=\"%s\"",
-             code == NULL ? "" : "grpc_code=\"", code == NULL ? "" : code, code == NULL ? "" : "\",",
-             method->name, method->service, kind_name(method->kind));
+    snprintf(labels, LABELS_MAX, "grpc_method=\"%s\",grpc_service=\"%s\",grpc_type=\"%s\"", method->name,
+             method->service, kind_name(method->kind));
 }
 
 /* Like etcd, shows all methods from the start, except those of Lock and Election, which appear after their
@@ -373,23 +372,32 @@ static void write_method_counters(struct metrics_writer *writer, struct metrics_
     metrics_begin(writer, name, "counter", help);
     for (size_t m = 0; m < sources->method_count; m++) {
         if (!is_shown(sources, m)) continue;
-        method_labels(labels, NULL, sources->methods[m]);
+        method_labels(labels, sources->methods[m]);
         metrics_sample(writer, labels, (double)sum_counter(sources, m, offset));
     }
 }
 
 static void write_handled(struct metrics_writer *writer, struct metrics_sources *sources)
 {
-    char labels[LABELS_MAX];
+    char of_method[LABELS_MAX];
+    struct buf labels = {0};
     metrics_begin(writer, "grpc_server_handled_total", "counter",
                   "Completed calls, by method and status code.");
-    for (size_t m = 0; m < sources->method_count; m++)
-        for (int code = 0; is_shown(sources, m) && code < GRPC_CODES; code++) {
+    for (size_t m = 0; m < sources->method_count; m++) {
+        if (!is_shown(sources, m)) continue;
+        method_labels(of_method, sources->methods[m]);
+        for (int code = 0; code < GRPC_CODES; code++) {
             size_t offset =
                 offsetof(struct grpc_method_metrics, handled) + (size_t)code * sizeof(metric_counter);
-            method_labels(labels, grpc_code_name((enum grpc_code)code), sources->methods[m]);
-            metrics_sample(writer, labels, (double)sum_counter(sources, m, offset));
+            buf_clear(&labels);
+            buf_append_string(&labels, "grpc_code=\"");
+            buf_append_string(&labels, grpc_code_name((enum grpc_code)code));
+            buf_append_string(&labels, "\",");
+            buf_append_string(&labels, of_method);
+            metrics_sample(writer, buf_string(&labels), (double)sum_counter(sources, m, offset));
         }
+    }
+    buf_deinit(&labels);
 }
 
 static void write_grpc(struct metrics_writer *writer, struct metrics_sources *sources)

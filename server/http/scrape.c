@@ -86,8 +86,7 @@ void scrape_serve(struct http_exchange *exchange, struct metrics_sources *source
     bool protobuf = wants_protobuf(exchange);
     metrics_write(&body, sources, protobuf);
     if (accepts_gzip(exchange)) {
-        struct grpc_part part = grpc_part_of_bytes(buf_bytes(&body));
-        grpc_gzip_compress(&part, 1, &packed);
+        grpc_gzip_compress_fast(buf_bytes(&body), &packed);
         http_add_header(exchange, "Content-Encoding", "gzip");
     }
     http_respond(exchange, 200,

@@ -9,10 +9,42 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Appends `digits`, with a point before the last `places` of them. A scrape has thousands of numbers, for which printf
+ * is too slow. */
+static void append_decimal(struct buf *out, uint64_t digits, int places)
+{
+    char text[40];
+    size_t at = sizeof(text);
+    for (int written = 0; digits > 0 || written <= places; written++, digits /= 10) {
+        if (places > 0 && written == places) text[--at] = '.';
+        text[--at] = (char)('0' + digits % 10);
+    }
+    buf_append(out, text + at, sizeof(text) - at);
+}
+
+/* Appends a number that needs no sign, no exponent and at most 15 digits, or returns false. Both sides of the division
+ * are exact, so it rounds as a parser of that text does. */
+static bool append_if_short(struct buf *out, double value)
+{
+    bool is_plain = value == 0 || (value >= 1e-4 && value < 1e6);
+    double scale = 1;
+    for (int places = 0; is_plain && value * scale < 1e15; places++) {
+        uint64_t digits =
+            (uint64_t)(value * scale + 0.5); /* NOLINT(bugprone-incorrect-roundings): checked below */
+        if ((double)digits / scale == value) {
+            append_decimal(out, digits, places);
+            return true;
+        }
+        scale *= 10;
+    }
+    return false;
+}
+
 void metrics_number(struct buf *out, double value)
 {
     char text[40];
     int digits = 0;
+    if (append_if_short(out, value)) return;
     if (isinf(value) || isnan(value)) {
         buf_append_string(out, isnan(value) ? "NaN" : value > 0 ? "+Inf" : "-Inf");
         return;
@@ -23,9 +55,7 @@ void metrics_number(struct buf *out, double value)
         if (strtod(text, NULL) == value) break;
     }
     int exponent = atoi(strchr(text, 'e') + 1);
-    if (value == 0)
-        buf_append_byte(out, '0');
-    else if (exponent < -4 || exponent >= 6)
+    if (exponent < -4 || exponent >= 6)
         buf_append_string(out, text);
     else
         buf_printf(out, "%.*f", digits > exponent ? digits - exponent : 0, value);
@@ -89,14 +119,16 @@ static void put_created(struct metrics_writer *writer, uint32_t field)
 /* Writes a label's value, without its escapes, and returns the text after the closing quote. */
 static const char *put_label_value(struct buf *out, const char *at)
 {
-    struct buf value = {0};
-    for (; *at != '"'; at++) {
-        bool is_escaped = *at == '\\';
-        at += is_escaped;
-        buf_append_byte(&value, (uint8_t)(is_escaped && *at == 'n' ? '\n' : *at));
+    size_t mark = wire_message_begin(out, 2);
+    for (;;) {
+        size_t plain = strcspn(at, "\"\\");
+        buf_append(out, at, plain);
+        at += plain;
+        if (*at != '\\') break;
+        buf_append_byte(out, (uint8_t)(at[1] == 'n' ? '\n' : at[1]));
+        at += 2;
     }
-    wire_bytes_field(out, 2, buf_bytes(&value));
-    buf_deinit(&value);
+    wire_message_end(out, mark);
     return at + 1;
 }
 
@@ -184,12 +216,36 @@ static const char *current_family_name(const struct metrics_writer *writer)
     return writer->families[writer->count - 1].name;
 }
 
+/* Appends a line up to its value. `bound` is that of a histogram's bucket, or NULL. */
+static void begin_line(struct metrics_writer *writer, const char *suffix, const char *labels,
+                       const double *bound)
+{
+    struct buf *out = &writer->text;
+    bool has_braces = labels != NULL || bound != NULL;
+    buf_append_string(out, current_family_name(writer));
+    buf_append_string(out, suffix);
+    if (has_braces) buf_append_byte(out, '{');
+    if (labels != NULL) buf_append_string(out, labels);
+    if (bound != NULL) {
+        buf_append_string(out, labels != NULL ? ",le=\"" : "le=\"");
+        metrics_number(out, *bound);
+        buf_append_byte(out, '"');
+    }
+    buf_append_string(out, has_braces ? "} " : " ");
+}
+
 static void append_sample(struct metrics_writer *writer, const char *suffix, const char *labels, double value)
 {
-    buf_printf(&writer->text, "%s%s", current_family_name(writer), suffix);
-    if (labels != NULL) buf_printf(&writer->text, "{%s}", labels);
-    buf_append_byte(&writer->text, ' ');
+    begin_line(writer, suffix, labels, NULL);
     metrics_number(&writer->text, value);
+    buf_append_byte(&writer->text, '\n');
+}
+
+static void append_count(struct metrics_writer *writer, const char *suffix, const char *labels,
+                         const double *bound, uint64_t count)
+{
+    begin_line(writer, suffix, labels, bound);
+    append_decimal(&writer->text, count, 0);
     buf_append_byte(&writer->text, '\n');
 }
 
@@ -231,15 +287,11 @@ void metrics_buckets(struct metrics_writer *writer, const char *labels, const do
     }
     for (size_t i = 0; i <= bound_count; i++) {
         total += counts[i];
-        buf_printf(&writer->text, "%s_bucket{%s%sle=\"", current_family_name(writer),
-                   labels == NULL ? "" : labels, labels == NULL ? "" : ",");
-        metrics_number(&writer->text, i == bound_count ? (double)INFINITY : bounds[i]);
-        buf_printf(&writer->text, "\"} %llu\n", (unsigned long long)total);
+        double bound = i == bound_count ? (double)INFINITY : bounds[i];
+        append_count(writer, "_bucket", labels, &bound, total);
     }
     append_sample(writer, "_sum", labels, sum);
-    buf_printf(&writer->text, "%s_count", current_family_name(writer));
-    if (labels != NULL) buf_printf(&writer->text, "{%s}", labels);
-    buf_printf(&writer->text, " %llu\n", (unsigned long long)total);
+    append_count(writer, "_count", labels, NULL, total);
 }
 
 void metrics_summary(struct metrics_writer *writer, uint64_t count, double sum)

@@ -102,10 +102,10 @@ enum grpc_gzip_result grpc_gzip_decompress(struct bytes input, size_t limit, str
     return status == Z_STREAM_END ? GRPC_GZIP_OK : GRPC_GZIP_MALFORMED;
 }
 
-void grpc_gzip_compress(const struct grpc_part *parts, size_t count, struct buf *out)
+static void compress_at_level(const struct grpc_part *parts, size_t count, int level, struct buf *out)
 {
     z_stream stream = {0};
-    int status = deflateInit2(&stream, Z_DEFAULT_COMPRESSION, Z_DEFLATED, GZIP_WINDOW, 8, Z_DEFAULT_STRATEGY);
+    int status = deflateInit2(&stream, level, Z_DEFLATED, GZIP_WINDOW, 8, Z_DEFAULT_STRATEGY);
     assert(status == Z_OK);
     for (size_t i = 0; i <= count; i++) {
         stream.next_in = i < count ? (Bytef *)(uintptr_t)parts[i].bytes.data : NULL;
@@ -119,4 +119,15 @@ void grpc_gzip_compress(const struct grpc_part *parts, size_t count, struct buf 
         } while (stream.avail_out == 0);
     }
     deflateEnd(&stream);
+}
+
+void grpc_gzip_compress(const struct grpc_part *parts, size_t count, struct buf *out)
+{
+    compress_at_level(parts, count, Z_DEFAULT_COMPRESSION, out);
+}
+
+void grpc_gzip_compress_fast(struct bytes input, struct buf *out)
+{
+    const struct grpc_part part = grpc_part_of_bytes(input);
+    compress_at_level(&part, 1, Z_BEST_SPEED, out);
 }

@@ -50,5 +50,7 @@ enum grpc_gzip_result { GRPC_GZIP_OK, GRPC_GZIP_TOO_LARGE, GRPC_GZIP_MALFORMED }
 /* Appends the decompressed content, at most `limit` bytes. */
 enum grpc_gzip_result grpc_gzip_decompress(struct bytes input, size_t limit, struct buf *out);
 void grpc_gzip_compress(const struct grpc_part *parts, size_t count, struct buf *out);
+/* The same in about a third of the time, with a larger result. */
+void grpc_gzip_compress_fast(struct bytes input, struct buf *out);
 
 #endif

@@ -1,6 +1,7 @@
 /* Prometheus' text format, the text form of requests, and the schedule of automatic compaction. */
 #include "base/duration.h"
 #include "base/metrics_writer.h"
+#include "base/rng.h"
 
 #include "api/describe.h"
 #include "server/compactor.h"
@@ -40,6 +41,28 @@ static void numbers_are_written_as_go_does(void **state)
     number_is((double)INFINITY, "+Inf");
     number_is(100000, "100000");
     number_is(0.0512, "0.0512");
+}
+
+static void every_number_is_the_shortest_that_reads_back(void **state)
+{
+    (void)state;
+    struct rng rng;
+    struct buf text = {0};
+    rng_init(&rng, 1);
+    for (int i = 0; i < 20000; i++) {
+        /* Up to 15 digits always survive in a double, so no other text is as short as this one. */
+        buf_clear(&text);
+        buf_printf(&text, "%d.", (int)(rng_below(&rng, 1000000) >> rng_below(&rng, 24)));
+        for (uint64_t places = rng_below(&rng, 9); places > 0; places--)
+            buf_printf(&text, "%d", (int)rng_below(&rng, 10));
+        buf_printf(&text, "%d", 1 + (int)rng_below(&rng, 9));
+        double value = strtod(buf_string(&text), NULL);
+        if (value >= 1e-4) number_is(value, buf_string(&text));
+    }
+    buf_deinit(&text);
+    number_is(0.30000000000000004, "0.30000000000000004");
+    number_is(999999.9999999999, "999999.9999999999");
+    number_is((double)NAN, "NaN");
 }
 
 static void families_come_out_sorted_and_empty_ones_not(void **state)
@@ -220,6 +243,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(numbers_are_written_as_go_does),
+        cmocka_unit_test(every_number_is_the_shortest_that_reads_back),
         cmocka_unit_test(families_come_out_sorted_and_empty_ones_not),
         cmocka_unit_test(histograms_are_cumulative),
         cmocka_unit_test(values_are_logged_only_by_size),
