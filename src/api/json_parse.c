@@ -175,6 +175,14 @@ static bool half_pair(struct parse *parse, const struct token *token, const uint
     return fail_with(parse, &text);
 }
 
+/* The number of bytes at the start that are ASCII and no escape. */
+static size_t plain_size(struct bytes text)
+{
+    size_t size = 0;
+    while (size < text.size && text.data[size] < 0x80 && text.data[size] != '\\') size++;
+    return size;
+}
+
 /* Decodes the characters between the quotes. */
 static bool decode_string(struct parse *parse, const struct token *token, struct buf *out)
 {
@@ -183,7 +191,8 @@ static bool decode_string(struct parse *parse, const struct token *token, struct
         uint32_t c;
         size_t size;
         if (in.data[0] != '\\') {
-            size = text_utf8_decode(in, &c);
+            size = plain_size(in);
+            if (size == 0) size = text_utf8_decode(in, &c);
             if (size == 0) return syntax_error(parse, token, "invalid UTF-8 in string", BYTES_EMPTY);
             buf_append(out, in.data, size);
         } else {

@@ -242,6 +242,13 @@ static enum json_scan in_number(struct json_scanner *scanner, uint8_t byte, bool
     return value_over(scanner);
 }
 
+/* Returns the position of the first byte from `at` on that is more than just a character of a string. */
+static size_t skip_characters(struct bytes text, size_t at)
+{
+    while (at < text.size && text.data[at] >= ' ' && text.data[at] != '"' && text.data[at] != '\\') at++;
+    return at;
+}
+
 enum json_scan json_scan(struct json_scanner *scanner, struct bytes text, size_t *used)
 {
     enum json_scan result = JSON_SCAN_MORE;
@@ -257,6 +264,7 @@ enum json_scan json_scan(struct json_scanner *scanner, struct bytes text, size_t
         else
             result = in_number(scanner, text.data[at], &taken);
         if (taken) at++;
+        if (result == JSON_SCAN_MORE && scanner->state == IN_STRING) at = skip_characters(text, at);
     }
     *used = at;
     return result;

@@ -544,16 +544,19 @@ bool text_parse_hex(struct bytes text, uint64_t *value)
     return true;
 }
 
-/* The value of a digit in either alphabet; 255 if it is none. */
-static uint8_t base64_value(uint8_t byte)
-{
-    if (byte >= 'A' && byte <= 'Z') return (uint8_t)(byte - 'A');
-    if (byte >= 'a' && byte <= 'z') return (uint8_t)(byte - 'a' + 26);
-    if (byte >= '0' && byte <= '9') return (uint8_t)(byte - '0' + 52);
-    if (byte == '+' || byte == '-') return 62;
-    if (byte == '/' || byte == '_') return 63;
-    return 255;
-}
+/* For each digit of either alphabet, its value plus one; 0 for other bytes. Comparisons would be mispredicted all the
+ * time. */
+static const uint8_t base64_ranks[256] = {
+    ['A'] = 1,  ['B'] = 2,  ['C'] = 3,  ['D'] = 4,  ['E'] = 5,  ['F'] = 6,  ['G'] = 7,  ['H'] = 8,
+    ['I'] = 9,  ['J'] = 10, ['K'] = 11, ['L'] = 12, ['M'] = 13, ['N'] = 14, ['O'] = 15, ['P'] = 16,
+    ['Q'] = 17, ['R'] = 18, ['S'] = 19, ['T'] = 20, ['U'] = 21, ['V'] = 22, ['W'] = 23, ['X'] = 24,
+    ['Y'] = 25, ['Z'] = 26, ['a'] = 27, ['b'] = 28, ['c'] = 29, ['d'] = 30, ['e'] = 31, ['f'] = 32,
+    ['g'] = 33, ['h'] = 34, ['i'] = 35, ['j'] = 36, ['k'] = 37, ['l'] = 38, ['m'] = 39, ['n'] = 40,
+    ['o'] = 41, ['p'] = 42, ['q'] = 43, ['r'] = 44, ['s'] = 45, ['t'] = 46, ['u'] = 47, ['v'] = 48,
+    ['w'] = 49, ['x'] = 50, ['y'] = 51, ['z'] = 52, ['0'] = 53, ['1'] = 54, ['2'] = 55, ['3'] = 56,
+    ['4'] = 57, ['5'] = 58, ['6'] = 59, ['7'] = 60, ['8'] = 61, ['9'] = 62, ['+'] = 63, ['/'] = 64,
+    ['-'] = 63, ['_'] = 64,
+};
 
 bool text_parse_base64(struct bytes text, struct buf *out)
 {
@@ -562,21 +565,20 @@ bool text_parse_base64(struct bytes text, struct buf *out)
     size_t padding = text.size - digits;
     if (digits % 4 == 1 || (padding > 0 && padding != (4 - digits % 4) % 4)) return false;
 
-    size_t before = out->size;
+    uint8_t *decoded = buf_reserve(out, digits / 4 * 3 + 2);
+    size_t size = 0;
     uint32_t pending = 0; /* its lowest `bits` bits are not written yet */
     unsigned bits = 0;
     for (size_t i = 0; i < digits; i++) {
-        uint8_t value = base64_value(text.data[i]);
-        if (value > 63) {
-            out->size = before;
-            return false;
-        }
-        pending = pending << 6 | value;
+        uint32_t rank = base64_ranks[text.data[i]];
+        if (rank == 0) return false;
+        pending = pending << 6 | (rank - 1);
         bits += 6;
         if (bits < 8) continue;
         bits -= 8;
-        buf_append_byte(out, (uint8_t)(pending >> bits));
+        decoded[size++] = (uint8_t)(pending >> bits);
     }
+    out->size += size;
     return true;
 }
 
