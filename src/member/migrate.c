@@ -141,10 +141,10 @@ static void log_version_is(const struct logger *logger, enum log_level level, co
     buf_deinit(&text);
 }
 
-static struct error *change_version(struct backend *backend, struct version target, struct version logged,
-                                    bool force, const struct logger *logger)
+static struct error *change_version(struct backend *backend, const struct datadir *directory, struct fs *fs,
+                                    struct version target, bool force, const struct logger *logger)
 {
-    struct version current;
+    struct version current, logged;
     struct error *error = storage_version_of(backend, &current);
     if (error != NULL) {
         log_error(logger,
@@ -156,6 +156,7 @@ static struct error *change_version(struct backend *backend, struct version targ
         log_version_is(logger, LOG_INFO, "storage version up-to-date", "storage-version", current, false);
         return NULL;
     }
+    TRY(log_version(directory, fs, logger, &logged));
     error = check_plan(current, target, logged);
     if (error == NULL) {
         TRY(store(backend, target));
@@ -177,7 +178,6 @@ struct error *member_migrate(struct fs *fs, const char *data_directory, struct v
                              const struct logger *logger)
 {
     struct datadir directory;
-    struct version logged;
     struct backend *backend;
     const struct backend_options options = {.logger = logger};
     bool exists = false;
@@ -185,10 +185,9 @@ struct error *member_migrate(struct fs *fs, const char *data_directory, struct v
     struct error *error = fs_exists(fs, directory.database, &exists);
     if (error == NULL && !exists)
         error = error_new(ERROR_NOT_FOUND, "stat %s: no such file or directory", directory.database);
-    if (error == NULL) error = log_version(&directory, fs, logger, &logged);
     if (error == NULL) error = backend_open(fs, directory.database, &options, &backend);
     if (error == NULL) {
-        error = change_version(backend, target, logged, force, logger);
+        error = change_version(backend, &directory, fs, target, force, logger);
         error = error_first(error, backend_close(backend));
     }
     datadir_deinit(&directory);
