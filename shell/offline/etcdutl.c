@@ -129,6 +129,7 @@ int main(int argument_count, char **arguments)
     if (!standard_streams_ensure()) return EXIT_FAILURE;
     optional_call_prepare_threads();
     backend_limit_resident();
+    fs_output_enlarge_portions();
     utf8_locale_start();
     struct shell shell;
     shell_init(&shell, shell_standard_streams(), NULL);

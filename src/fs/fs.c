@@ -218,11 +218,23 @@ bool fs_file_avoid_copy_on_write(struct fs_file *file)
     return file->vtable->avoid_copy_on_write(file);
 }
 
+static size_t portion = FS_PORTION;
+
+size_t fs_output_portion(void)
+{
+    return portion;
+}
+
+void fs_output_enlarge_portions(void)
+{
+    portion = (size_t)8 * FS_PORTION;
+}
+
 struct error *fs_output_write(struct fs_output *output, const void *data, size_t size)
 {
     const uint8_t *at = data;
     while (size > 0) {
-        uint64_t room = output->synced + FS_PORTION - output->offset;
+        uint64_t room = output->synced + portion - output->offset;
         size_t part = size < room ? size : (size_t)room;
         TRY(fs_file_pwrite(output->file, at, part, output->offset));
         output->offset += part;
@@ -230,7 +242,7 @@ struct error *fs_output_write(struct fs_output *output, const void *data, size_t
         size -= part;
         if (part < room) continue;
         TRY(fs_file_sync_data(output->file));
-        if (output->is_uncached) fs_file_advise(output->file, output->synced, FS_PORTION, FS_DONT_NEED);
+        if (output->is_uncached) fs_file_advise(output->file, output->synced, portion, FS_DONT_NEED);
         output->synced = output->offset;
     }
     return NULL;

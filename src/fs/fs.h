@@ -224,6 +224,11 @@ struct fs_output {
 };
 struct error *fs_output_write(struct fs_output *output, const void *data, size_t size)
     __attribute__((warn_unused_result));
+/* The bytes between two syncs: FS_PORTION, unless they were enlarged. */
+size_t fs_output_portion(void);
+/* Makes the portions of this process eight times as large, which saves most of the syncs. That suits tools which work
+ * on the files of a stopped member. Call it before there are threads. */
+void fs_output_enlarge_portions(void);
 
 /* The folder part of a path; "." if there is no slash. New string. */
 char *fs_parent(const char *path) __attribute__((returns_nonnull, warn_unused_result));

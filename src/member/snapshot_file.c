@@ -8,6 +8,7 @@
 #include "base/error_combine.h"
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/parallel.h"
 #include "bolt/bolt.h"
 #include "fs/space.h"
 #include "mvcc/revision.h"
@@ -16,11 +17,13 @@
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     SECTOR = 512,
     COPY_CHUNK = 1 << 20,
     VIOLATIONS_SHOWN = 10,
+    FIRST_SLOTS = 1024,
 };
 
 /* ---- checking ---- */
@@ -73,16 +76,64 @@ static struct error *close_image(struct bolt *bolt, struct bolt_tx *tx, struct e
 
 /* ---- status ---- */
 
-/* A key that is alive after the rows read so far. It is a copy, because its page may leave the cache. */
-struct live_key {
-    struct bytes key;
-    UT_hash_handle hh;
+/* A key of the rows read so far. It is a copy, because its page may leave the cache. */
+struct seen_key {
+    const uint8_t *data; /* NULL: the slot is free */
+    uint32_t hash;
+    uint32_t size : 31;
+    uint32_t is_live : 1;
 };
+
+/* A hash table with linear probing. A new key costs one cache miss here, and several in uthash's chains. */
+struct seen_keys {
+    struct seen_key *slots;
+    size_t capacity; /* a power of two */
+    size_t count;
+};
+
+/* The slot that has the key, or else the free one where it belongs. */
+static struct seen_key *slot_of(const struct seen_keys *keys, struct bytes key, uint32_t hash)
+{
+    for (size_t at = hash;; at++) {
+        struct seen_key *slot = &keys->slots[at & (keys->capacity - 1)];
+        if (slot->data == NULL) return slot;
+        if (slot->hash == hash && bytes_equal(bytes_of(slot->data, slot->size), key)) return slot;
+    }
+}
+
+static void make_room_for_key(struct seen_keys *keys)
+{
+    if (keys->count < keys->capacity / 4 * 3) return;
+    struct seen_keys larger = {.capacity = MAX(2 * keys->capacity, FIRST_SLOTS), .count = keys->count};
+    larger.slots = mem_zalloc(larger.capacity, sizeof(*larger.slots));
+    for (size_t i = 0; i < keys->capacity; i++) {
+        const struct seen_key *old = &keys->slots[i];
+        if (old->data != NULL) *slot_of(&larger, bytes_of(old->data, old->size), old->hash) = *old;
+    }
+    free(keys->slots);
+    *keys = larger;
+}
+
+/* Finds the key, or adds it as not live. */
+static struct seen_key *see_key(struct seen_keys *keys, struct bytes key, struct arena *arena)
+{
+    unsigned hash;
+    HASH_VALUE(key.data, key.size, hash);
+    make_room_for_key(keys);
+    struct seen_key *slot = slot_of(keys, key, hash);
+    if (slot->data != NULL) return slot;
+
+    *slot = (struct seen_key){.data = (const uint8_t *)arena_string(arena, key),
+                              .hash = hash,
+                              .size = (uint32_t)key.size & INT32_MAX};
+    keys->count++;
+    return slot;
+}
 
 struct survey {
     struct snapshot_status *status;
     struct arena *arena;
-    struct live_key *live;
+    struct seen_keys keys;
     struct complaints complaints;
     bool is_in_key, is_in_meta; /* the bucket whose rows come next */
     struct error *error;
@@ -96,13 +147,11 @@ static struct error *survey_row(struct survey *survey, struct bytes row, struct 
     if (!mvcc_row_key_parse(row, &revision, &deleted) || !mvcc_key_value_parse(value, &key_value))
         return error_new(ERROR_CORRUPT, "invalid database: a row of bucket key is not a revision of a key");
     survey->status->revision = revision.main;
-    struct live_key *found;
-    HASH_FIND(hh, survey->live, key_value.key.data, key_value.key.size, found);
-    if (deleted && found != NULL) HASH_DEL(survey->live, found);
-    if (deleted || found != NULL) return NULL;
-    found = arena_zalloc(survey->arena, sizeof(*found));
-    found->key = arena_copy(survey->arena, key_value.key);
-    HASH_ADD_KEYPTR(hh, survey->live, found->key.data, found->key.size, found);
+
+    struct seen_key *seen = see_key(&survey->keys, key_value.key, survey->arena);
+    if (seen->is_live && deleted) survey->status->keys--;
+    if (!seen->is_live && !deleted) survey->status->keys++;
+    seen->is_live = !deleted;
     return NULL;
 }
 
@@ -129,7 +178,6 @@ static struct error *survey_all(struct survey *survey, const struct bolt_tx *tx)
 {
     struct error *error = check(tx, visit_for_survey, &survey->complaints);
     survey->status->size = bolt_size(tx);
-    survey->status->keys = HASH_COUNT(survey->live);
     return error_first(error, survey->error);
 }
 
@@ -141,7 +189,7 @@ struct error *snapshot_file_status(struct fs *fs, const char *path, struct snaps
     TRY(open_image(fs, path, false, &bolt, &tx));
     struct survey survey = {.status = status, .arena = arena_new()};
     struct error *error = survey_all(&survey, tx);
-    HASH_CLEAR(hh, survey.live);
+    free(survey.keys.slots);
     arena_free(survey.arena);
     return close_image(bolt, tx, error);
 }
@@ -151,25 +199,52 @@ struct error *snapshot_file_status(struct fs *fs, const char *path, struct snaps
 struct copy {
     struct fs_file *from;
     struct fs_output to; /* its file is NULL if `from` is only read */
-    EVP_MD_CTX *digest;
-    uint64_t size; /* of the pages, without the digest */
+    EVP_MD_CTX *digest;  /* NULL: it is not compared */
+    uint64_t size;       /* of the pages, without the digest */
     bool has_digest;
     bool is_passing; /* `from` is to leave the page cache */
 };
 
+/* One of the two things that are done with a chunk. */
+struct chunk_task {
+    struct copy *copy;
+    struct bytes chunk;
+    enum { WRITES, HASHES } kind;
+    struct error *error;
+};
+
+static void *run_chunk_task(void *argument)
+{
+    struct chunk_task *task = argument;
+    if (task->kind == WRITES)
+        task->error = fs_output_write(&task->copy->to, task->chunk.data, task->chunk.size);
+    else
+        EVP_DigestUpdate(task->copy->digest, task->chunk.data, task->chunk.size);
+    return NULL;
+}
+
+/* Hashing takes about as long as writing, so another thread does it meanwhile. The files stay with this thread. */
+static struct error *pass_chunk_on(struct copy *copy, struct bytes chunk)
+{
+    struct chunk_task tasks[2];
+    size_t count = 0;
+    if (copy->to.file != NULL) tasks[count++] = (struct chunk_task){copy, chunk, WRITES, NULL};
+    if (copy->digest != NULL) tasks[count++] = (struct chunk_task){copy, chunk, HASHES, NULL};
+    parallel_run(run_chunk_task, tasks, sizeof(tasks[0]), count);
+    return count > 0 ? tasks[0].error : NULL;
+}
+
 static struct error *copy_pages(struct copy *copy)
 {
-    uint8_t *chunk = mem_alloc(COPY_CHUNK);
+    size_t most = copy->to.file != NULL ? fs_output_portion() : COPY_CHUNK;
+    uint8_t *chunk = mem_alloc(most);
     struct error *error = NULL;
     for (uint64_t offset = 0; error == NULL && offset < copy->size;) {
-        uint64_t left = copy->size - offset;
         size_t read = 0;
-        error =
-            fs_file_pread(copy->from, chunk, left < COPY_CHUNK ? (size_t)left : COPY_CHUNK, offset, &read);
+        error = fs_file_pread(copy->from, chunk, (size_t)MIN(copy->size - offset, most), offset, &read);
         if (error == NULL && read == 0)
             error = error_new(ERROR_IO, "the file was truncated while being read");
-        if (error == NULL && copy->to.file != NULL) error = fs_output_write(&copy->to, chunk, read);
-        EVP_DigestUpdate(copy->digest, chunk, read);
+        if (error == NULL) error = pass_chunk_on(copy, bytes_of(chunk, read));
         offset += read;
         if (copy->is_passing) fs_file_advise(copy->from, 0, offset, FS_DONT_NEED);
     }
@@ -218,8 +293,10 @@ static struct error *copy_opened(struct copy *copy, struct fs *fs, const char *t
     if (!copy->has_digest && !skip_digest)
         return error_new(ERROR_CORRUPT, "snapshot missing hash but --skip-hash-check=false");
     if (to != NULL) TRY(create_copy(copy, fs, to));
-    copy->digest = EVP_MD_CTX_new();
-    EVP_DigestInit_ex(copy->digest, EVP_sha256(), NULL);
+    if (!skip_digest) {
+        copy->digest = EVP_MD_CTX_new();
+        EVP_DigestInit_ex(copy->digest, EVP_sha256(), NULL);
+    }
     struct error *error = copy_pages(copy);
     if (error == NULL && !skip_digest) error = compare_digest(copy);
     EVP_MD_CTX_free(copy->digest);

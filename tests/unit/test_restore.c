@@ -1,6 +1,7 @@
 /* Restoring a data directory from a snapshot file, on a simulated disk. */
 #include "base/buf.h"
 #include "base/memory.h"
+#include "base/rng.h"
 #include "bolt/bolt.h"
 #include "fs/fs_sim.h"
 #include "member/member.h"
@@ -157,6 +158,39 @@ static void the_status_counts_live_keys_and_names_the_version(void **state)
     assert_string_equal(status.version, "3.6.0");
     must(snapshot_file_status(fs_sim_fs(disk), "/db", &again));
     assert_int_equal(status.hash, again.hash);
+    fs_sim_free(disk);
+}
+
+static void the_status_counts_keys_that_come_and_go(void **state)
+{
+    (void)state;
+    enum { KEYS = 5000, CHANGES = 4 * KEYS };
+    struct fs_sim *disk = fs_sim_new(&(struct fs_sim_options){.seed = 1, .file_size = MAP_SIZE});
+    struct backend *backend;
+    struct buf value = {0};
+    struct rng rng;
+    bool is_live[KEYS] = {false};
+    rng_init(&rng, 1);
+    must(backend_open(fs_sim_fs(disk), "/db", &(const struct backend_options){.initial_map_size = MAP_SIZE},
+                      &backend));
+    for (uint64_t main = 2; main < CHANGES; main++) {
+        uint8_t row[18] = {[8] = '_', [17] = 't'};
+        unsigned key = (unsigned)rng_below(&rng, KEYS);
+        is_live[key] = rng_chance(&rng, 2, 3);
+        be64_put(row, main);
+        buf_clear(&value);
+        buf_printf(&value, "\n\x05k%04u", key);
+        backend_put(backend, BUCKET_KEY, bytes_of(row, is_live[key] ? 17 : 18), buf_bytes(&value));
+    }
+    commit(backend);
+    must(backend_close(backend));
+
+    struct snapshot_status status;
+    uint64_t live = 0;
+    for (size_t key = 0; key < KEYS; key++) live += is_live[key];
+    must(snapshot_file_status(fs_sim_fs(disk), "/db", &status));
+    assert_int_equal(status.keys, live);
+    buf_deinit(&value);
     fs_sim_free(disk);
 }
 
@@ -400,6 +434,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_status_counts_live_keys_and_names_the_version),
+        cmocka_unit_test(the_status_counts_keys_that_come_and_go),
         cmocka_unit_test(a_restored_directory_is_that_of_a_new_cluster_with_the_old_keys),
         cmocka_unit_test(all_members_restored_from_one_file_are_of_one_cluster),
         cmocka_unit_test(a_raised_revision_is_the_newest_and_compacted),
