@@ -1,5 +1,6 @@
 #include "base/crc32c.h"
 
+#include <stdbool.h>
 #include <string.h>
 
 #define CASTAGNOLI_REFLECTED 0x82F63B78u
@@ -60,7 +61,13 @@ static uint32_t update_portable(uint32_t crc, const uint8_t *at, size_t size)
 #endif
 
 #ifdef CRC_TARGET
-enum { LANE = 256, THREE_LANES = 3 * LANE };
+enum {
+    LANE = 256,
+    THREE_LANES = 3 * LANE,
+    CACHE_LINE = 64,
+    LONG_SIZE = 4096,        /* data of this size tends to come from memory, and to be followed by more */
+    AHEAD = 2 * THREE_LANES, /* bytes between those being summed and those being prefetched */
+};
 
 /* after_lane[k][b]: what a checksum with b as its byte k becomes after LANE zero bytes. */
 static uint32_t after_lane[4][256];
@@ -96,10 +103,22 @@ __attribute__((target(CRC_TARGET))) static uint32_t update_lanes(uint32_t crc, c
     return skip_lane(skip_lane((uint32_t)lanes[0]) ^ (uint32_t)lanes[1]) ^ (uint32_t)lanes[2];
 }
 
+/* The processor does not foresee the lanes' order of reading. A prefetch never faults, so it may pass the data's end. */
+static inline __attribute__((always_inline)) void prefetch_lanes(uintptr_t at)
+{
+#pragma GCC unroll 12
+    for (size_t offset = 0; offset < THREE_LANES; offset += CACHE_LINE)
+        __builtin_prefetch((void *)(at + offset));
+}
+
 __attribute__((target(CRC_TARGET))) static uint32_t update_native(uint32_t crc, const uint8_t *at,
                                                                   size_t size)
 {
-    for (; size >= THREE_LANES; at += THREE_LANES, size -= THREE_LANES) crc = update_lanes(crc, at);
+    const bool is_long = size >= LONG_SIZE;
+    for (; size >= THREE_LANES; at += THREE_LANES, size -= THREE_LANES) {
+        if (is_long) prefetch_lanes((uintptr_t)at + AHEAD);
+        crc = update_lanes(crc, at);
+    }
     __typeof__(CRC_WORD(0, 0)) wide = crc;
 #pragma GCC unroll 8
     for (size_t words = size / 8; words > 0; words--, at += 8) {
