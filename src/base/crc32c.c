@@ -103,7 +103,7 @@ __attribute__((target(CRC_TARGET))) static uint32_t update_lanes(uint32_t crc, c
     return skip_lane(skip_lane((uint32_t)lanes[0]) ^ (uint32_t)lanes[1]) ^ (uint32_t)lanes[2];
 }
 
-/* The processor does not foresee the lanes' order of reading. A prefetch never faults, so it may pass the data's end. */
+/* The processor does not foresee the lanes' order of reading. A prefetch never faults, so it may pass the end. */
 static inline __attribute__((always_inline)) void prefetch_lanes(uintptr_t at)
 {
 #pragma GCC unroll 12
