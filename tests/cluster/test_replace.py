@@ -20,7 +20,8 @@ def test_nothing_is_removed_without_need_or_without_a_quorum(sandbox, cluster):
     assert "are m" in first.ctl("member", "replace", "nobody", status=128).stderr
     third.kill()
     cluster.leader()
-    assert f"bring back {third.name}" in first.ctl("member", "replace", second.name, "--force", status=1).stderr
+    refusal = first.ctl("member", "replace", second.name, "--force", status=1).stderr
+    assert f"bring back {third.name}" in refusal and '"level"' not in refusal
     assert names(first) == ["m1", "m2", "m3"]
     alone = sandbox.member().start()
     assert "only voting member" in alone.ctl("member", "replace", alone.name, status=1).stderr
