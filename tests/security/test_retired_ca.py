@@ -121,7 +121,7 @@ def test_the_warning_lasts_while_any_port_keeps_the_ca(sandbox, old, new):
     wait_for("the client port is right", lambda: "client and peer port" not in diagnosis(member))
     assert ": peer port: CA" in diagnosis(member)
     peer.trust(old, new)
-    wait_for("the end of the warning", lambda: "still trusted" not in diagnosis(member))
+    wait_for("the end of the warning", lambda: "still trusts" not in diagnosis(member))
 
 
 def test_an_unreadable_file_retires_nothing_and_is_reported_until_it_is_back(sandbox, old, new):
@@ -189,7 +189,7 @@ def test_a_ca_is_kept_until_the_last_peer_is_renewed(sandbox, old, new, release)
     for member in first, second:
         wait_for("the thief is refused", lambda member=member: not at_peer_port(member, thief))
     wait_for("the thief's connection is closed", lambda: not is_answered(connection))
-    wait_for("the end of the warning", lambda: "still trusted" not in diagnosis(first))
+    wait_for("the end of the warning", lambda: "still trusts" not in diagnosis(first))
     for member in cluster:
         wait_for(f"{member} serves", member.serves)
 

@@ -17,9 +17,9 @@ pytestmark = pytest.mark.hostile
 BRISK = "--archive-retention=2s", "--backup-interval=1s", "--backup-keep=1"
 
 
-def findings(member):
+def findings(member, field="code"):
     report = run(OURS.etcdtop, "--once", "-o", "json", "--interval=400ms", f"--endpoints={member.endpoint}", status=None).stdout
-    return [finding["code"] for finding in json.loads(report)["findings"]]
+    return [finding[field] for finding in json.loads(report)["findings"]]
 
 
 def wait_for_backup(member, directory, key):
@@ -226,7 +226,7 @@ def test_the_remote_copy_is_unproved_until_it_has_been_restored(sandbox):
     last = max(remote.glob("archive/*/*.zst"))
     hidden = last.rename(sandbox.path("hidden"))
     assert "it lacks 1 of" in etcdutl("verify", directory, fetch, status=1).stderr
-    wait_for("the failure shows", lambda: "backup-unproved.failed" in findings(member))
+    wait_for("the failure shows", lambda: "failed its test restore" in str(findings(member, "text")))
     last.write_bytes(b"damaged")
     assert "DAMAGED" in etcdutl("verify", directory, fetch, status=1).stdout
 

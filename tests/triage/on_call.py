@@ -21,9 +21,10 @@ INSTRUCTION = re.compile("|".join([
     r"it needs (?P<state>--\S+) and --initial-cluster=(?P<members>\S+)[,;] ", r"take (?P<unwanted>--\S+) out",
     r"\bset (?P<flags>--[\w-]+=\w+( --[\w-]+=\w+)*)",
     r"add (?P<url>\S+) to its (?P<urls>--[\w-]+)", r"(unset|without) (?P<variables>\w+_PROXY and \w+)",
-    r"\b(?P<start>(re)?start) (it|each)\b(?! with `| does| by itself| if it still| once `| without)"]))
+    r"\b(?P<start>(re)?start) (it|each)\b(?! with `| does| by itself|, but not| once `| without)"]))
 # A step that cannot be taken at a desk.
-ON_ITS_HOST = re.compile(r"diagnose`? (without it |as root )?(on|there)|`etcdctl diagnose`;|\bset --.* at m\d")
+ON_ITS_HOST = re.compile(r"diagnose`? (without it |as root )?(on|there)|`etcdctl diagnose`;|\bset --.* at m\d|"
+                         "not on an empty data directory|still has its data")
 
 
 def steps_of(finding):

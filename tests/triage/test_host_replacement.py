@@ -129,4 +129,4 @@ def test_no_start_is_advised_with_a_forgotten_force_new_cluster(sandbox):
     node.keep_log(node.member.log())
     node.member.flags.append("--force-new-cluster")
     node.describe(MANIFEST)
-    assert node.finding("local-member.ended", can_write=True)["advice"].startswith("take --force-new-cluster out")
+    assert node.finding("local-member.failed", can_write=True)["advice"].startswith("take --force-new-cluster out")

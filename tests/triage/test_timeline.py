@@ -84,64 +84,69 @@ def added(member, **fields):
 STALL = (lasting("m1", "slow fdatasync", AT + 4, took="4s") + slow("m2", error="context deadline exceeded") + elected("m2", AT + 9, 3) +
          lasting("m1", "/health error", AT + 5, 20) + restarts("m1", AT + 30, 20))
 
-FROZEN = "member-hangs.past-frozen"  # only a flight recorder shows it
+FROZEN = "member-hangs.past"  # only a flight recorder shows it
 DISMISSED = "member-failed.past-dismissed"  # it needs a start that fails, and has a test of its own
 
 # The code of the worst episode: the members at fault, the lines, and the members whose logs are missing.
 STORIES = {
-    "disk-slow.past": ("m1", STALL),
-    "member-failed.past": ("m3", line("m3", AT, "failed to commit tx", "fatal", error="write /db: no space left on device") + closes("m3") +
+    "disk-slow": ("m1", STALL),
+    "member-failed": ("m3", line("m3", AT, "failed to commit tx", "fatal", error="write /db: no space left on device") + closes("m3") +
                            missed("m3", REFUSED) + starts("m3", AT + 30)),
-    "restarts.rolling": ("m1 m2 m3", restarts("m3", AT) + restarts("m2", AT + 90) + restarts("m1", AT + 200) + elected("m2", AT + 201, 3)),
-    "restarts.single": ("m2", restarts("m2", AT)),
+    "restarts.stopped rolling": ("m1 m2 m3", restarts("m3", AT) + restarts("m2", AT + 90) + restarts("m1", AT + 200) + elected("m2", AT + 201, 3)),
+    "restarts.stopped single": ("m2", restarts("m2", AT)),
     "member-down.past-stop": ("m2", restarts("m2", AT, 70) + missed("m2", REFUSED)),
     "member-down.past-kill": ("m1", closes("m1") + elected("m2", AT + 2, 3, others("m1")) + starts("m1", AT + 30)),
     "member-down.past-unseen": ("m3", closes("m3") + missed("m3", REFUSED), "m3"),
-    "member-unstarted.past": ("m4", added("m4") + misses("m1", "m4", REFUSED)),
-    "rules-active.past": ("m2", line("m2", AT, "a rule is in force", "info", name="lists")),
-    "rules-active.past-delays": ("m2", lasting("m2", "a rule delays calls", level="info", name="lists") + slow("m2")),
-    "rules-active.past-refusals": ("m2", lasting("m2", "a rule refuses calls", level="info", name="lists")),
+    "member-unstarted": ("m4", added("m4") + misses("m1", "m4", REFUSED)),
+    "rules-active past": ("m2", line("m2", AT, "a rule is in force", "info", name="lists")),
+    "rules-active delays": ("m2", lasting("m2", "a rule delays calls", level="info", name="lists") + slow("m2")),
+    "rules-active refusals": ("m2", lasting("m2", "a rule refuses calls", level="info", name="lists")),
     "settings-differ.past": ("m2", line("m2", AT, "a setting is overridden", "info", name="log-level")),
-    "membership.added": ("m4", added("m4")),
-    "membership.removed": ("m3", line("m1", AT, "removed member", removed_remote_peer_id=IDS["m3"]) + closes("m3"), "m3"),
-    "errors-reported.past": ("m2", lasting("m2", "failed to accept", error="accept4: too many open files")),
+    "membership added": ("m4", added("m4")),
+    "membership removed": ("m3", line("m1", AT, "removed member", removed_remote_peer_id=IDS["m3"]) + closes("m3"), "m3"),
+    "errors-reported past": ("m2", lasting("m2", "failed to accept", error="accept4: too many open files")),
     "other-cluster.past": ("m3", missed("m3", "cluster ID mismatch") + lasting("m3", "request cluster ID mismatch")),
     "peer-certificate.past": ("m3", missed("m3", "x509: certificate has expired or is not yet valid") + campaigns("m3")),
-    "peer-name.past": ("m3", missed("m3", "dial tcp: lookup m3 on 10.0.0.53:53: no such host")),
+    "peer-name": ("m3", missed("m3", "dial tcp: lookup m3 on 10.0.0.53:53: no such host")),
     "partition.past-proxy": ("m3", misses("m3", "m1", f"proxyconnect tcp: {REFUSED}")),
     "peer-url-wrong.past": ("m3", missed("m3", REFUSED)),
     "partition.past": ("m3", missed("m3", TIMEOUT) + misses("m3", "m1", TIMEOUT) + misses("m3", "m2", TIMEOUT) + campaigns("m3")),
-    "partition.past-suspected": ("m3", misses("m3", "m1", TIMEOUT) + misses("m3", "m2", TIMEOUT) + campaigns("m3"), "m1", "m2"),
+    "partition.past suspected": ("m3", misses("m3", "m1", TIMEOUT) + misses("m3", "m2", TIMEOUT) + campaigns("m3"), "m1", "m2"),
     "member-hangs.past": ("m3", missed("m3", "read tcp 10.0.0.3:2380: i/o timeout")),
-    "member-unreachable.past": ("m3", missed("m3", TIMEOUT), "m3"),
+    "member-unreachable": ("m3", missed("m3", TIMEOUT), "m3"),
     "link-lossy.past": ("m3", closes("m3")),
     "link-slow.past": ("m3", lasting("m1", "dropped Raft message since sending buffer is full", every=1, remote_peer_id=IDS["m3"])),
-    "member-joining.past": ("m3", lasting("m1", "failed to send database snapshot", remote_peer_id=IDS["m3"], error="broken pipe")),
-    "clock-off.past": ("m3", lasting("m1", "prober found high clock drift", remote_peer_id=IDS["m3"], clock_drift="42s", rtt="1ms")),
+    "member-joining.failing": ("m3", lasting("m1", "failed to send database snapshot", remote_peer_id=IDS["m3"], error="broken pipe")),
+    "clock-off": ("m3", lasting("m1", "prober found high clock drift", remote_peer_id=IDS["m3"], clock_drift="42s", rtt="1ms")),
     "defragmenting.past": ("m2", line("m2", AT + 30, "finished defragmenting directory", took="30s") + slow("m2")),
     "no-space.past": ("", lasting("m2", "failed to apply request", error="etcdserver: no space") + line("m2", AT + 99, "alarm disarmed")),
-    "corrupt.past": ("", line("m1", AT, "alarm raised", alarm="CORRUPT")),
+    "corrupt": ("", line("m1", AT, "alarm raised", alarm="CORRUPT")),
     "member-unfit.past": ("m2", line("m2", AT, "this member is unfit, and has stopped serving clients", "error", cause="diverged")),
-    "member-healed.past": ("m2", line("m2", AT, "this member is unfit, and has stopped serving clients", "error", cause="damaged")
+    "member-healed": ("m2", line("m2", AT, "this member is unfit, and has stopped serving clients", "error", cause="damaged")
                            + line("m2", AT + 5, "this member has replaced its database by the leader's")),
     "errors-reported.past-log": ("m2", line("m2", AT, "the WAL is damaged; starting over with a copy from the other members")),
-    "reads-everything.past": ("m2", slow("m2", response="range_response_count:90000 size:400000000") + slow("m2")),
+    "reads-everything": ("m2", slow("m2", response="range_response_count:90000 size:400000000") + slow("m2")),
     "slow-requests.past-compaction": ("m2", line("m2", AT + 30, "finished scheduled compaction", took="30s") + slow("m2")),
-    "unexplained.past-leader": ("m1", lasting("m1", "leader failed to send out heartbeat on time", exceeded_duration="3s") + slow("m2")),
+    "unexplained.past leader": ("m1", lasting("m1", "leader failed to send out heartbeat on time", exceeded_duration="3s") + slow("m2")),
     "certificate-refused.past": ("m2", rejects("x509: certificate specifies an incompatible key usage")),
     "certificate-expired.past": ("m2", rejects("tls: failed to verify certificate: x509: certificate has expired or is not yet valid")),
-    "certificate-refused.past-issuer": ("m2", rejects("x509: certificate signed by unknown authority")),
+    "certificate-refused.past issuer": ("m2", rejects("x509: certificate signed by unknown authority")),
     "certificate-refused.past-own": ("m2", rejects("remote error: tls: bad certificate")),
     "certificate-refused.past-none": ("m2", rejects("tls: first record does not look like a TLS handshake")),
-    "calls-refused.past": ("m2", lasting("m2", "failed to apply request", error="auth: permission denied")),
+    "calls-refused": ("m2", lasting("m2", "failed to apply request", error="auth: permission denied")),
     "leader-flaps.past": ("m1", elected("m2", AT, 3)),
-    "leader-flaps.past-transfer": ("m1", line("m1", AT, "leadership transfer starting") + elected("m2", AT + .1, 3)),
+    "leader-flaps.moved": ("m1", line("m1", AT, "leadership transfer starting") + elected("m2", AT + .1, 3)),
     "no-leader.past": ("m3", campaigns("m3"), "m1", "m2"),
-    "unexplained.past-failures": ("m2", slow("m2", error="context deadline exceeded")),
-    "unexplained.past-waits": ("m2", slow("m2")),
-    "errors-reported.past-unknown": ("m2", line("m2", AT, "failed to frobnicate", error="it is Tuesday")),
+    "unexplained.past failures": ("m2", slow("m2", error="context deadline exceeded")),
+    "unexplained.past waits": ("m2", slow("m2")),
+    "errors-reported unknown": ("m2", line("m2", AT, "failed to frobnicate", error="it is Tuesday")),
     "unexplained.past-health": ("m2", lasting("m2", "/health error", every=1)),
 }
+
+
+def code_of(story):
+    """Stories with one code have a second word in their name."""
+    return story.split()[0]
 
 
 def logs_of(lines, *missing):
@@ -185,7 +190,8 @@ def seconds(episode):
 
 
 def test_every_row_has_a_story():
-    assert set(re.findall(r'code = "([^"]+)"', (SOURCE / "src/tools/triage/catalogue/past.def").read_text())) == {*STORIES, FROZEN, DISMISSED}
+    codes = re.findall(r'code = "([^"]+)"', (SOURCE / "src/tools/triage/catalogue/past.def").read_text())
+    assert sorted(codes) == sorted([*map(code_of, STORIES), FROZEN, DISMISSED])
 
 
 @pytest.mark.parametrize("message", ["a rule is in force", "a setting is overridden"])
@@ -229,7 +235,7 @@ def test_a_story_is_told_however_its_logs_come(code, tmp_path):
         rng = random.Random(f"{seed} {code}")
         noise = [one for member in THREE if rng.random() < .5 for one in lasting(member, "rejected connection", 7, AT - 9, 17, error="EOF")]
         (episode,) = timeline(save(tmp_path / str(seed), logs_of(lines + noise, *missing), rng))["episodes"]
-        assert (episode["code"], sorted(episode["members"])) == (code, blamed.split())
+        assert (episode["code"], sorted(episode["members"])) == (code_of(code), blamed.split())
         assert abs(seconds(episode) - AT) <= 5
         for text in episode["text"], episode["cause"], episode["advice"], *(step["text"] for step in episode["steps"]):
             assert not re.search(r"^ |  | [,:]| $", text)
@@ -274,7 +280,7 @@ def test_logs_that_have_lost_something_blame_nobody_else(code, loss, tmp_path):
 
     for episode in timeline(tmp_path)["episodes"]:
         if not episode["is_guess"] and episode["severity"] != "note":
-            assert episode["code"] == code or episode["id"] == "member-down"
+            assert episode["code"] == code_of(code) or episode["id"] == "member-down"
             named = [name for name in IDS for member in episode["members"] if re.search(rf"\b({name}|{IDS[name]})$", member)]
             assert loss == "warnings only" or set(named) <= set(blamed.split())
 
@@ -293,7 +299,7 @@ def test_logs_that_have_lost_something_blame_nobody_else(code, loss, tmp_path):
 def test_what_counts_as_an_incident(lines, told, tmp_path):
     episodes = timeline(save(tmp_path / "logs", logs_of(lines), random.Random(1)))["episodes"]
     assert [episode["id"] for episode in episodes if episode["severity"] != "note"] == told
-    assert "restarts.rolling" not in [episode["code"] for episode in episodes]
+    assert not any("rolling restart" in episode["text"] for episode in episodes)
 
 
 @pytest.mark.parametrize("lines", [
@@ -400,7 +406,7 @@ def test_an_outage_without_a_cause_ranks_above_a_cause_without_harm(tmp_path):
 
 def test_a_stop_does_not_explain_what_began_before_it(tmp_path):
     first = incidents(tmp_path, slow("m2", error="context deadline exceeded") + restarts("m1", AT + 8, 40))[0]
-    assert first["code"] == "unexplained.past-failures"
+    assert first["code"] == "unexplained.past"
 
 
 def test_members_that_are_all_down_log_no_failure_and_yet_calls_fail(tmp_path):
@@ -418,7 +424,7 @@ def test_a_member_that_complains_only_afterwards_was_not_seen_to_run(tmp_path):
 def test_a_leaders_own_stall_contradicts_a_partition(tmp_path):
     wakes = line("m1", AT + 30, "leader failed to send out heartbeat on time", exceeded_duration="30s")
     (episode,) = incidents(tmp_path, campaigns("m3") + wakes)
-    assert (episode["code"], episode["members"]) == ("unexplained.past-leader", ["m1"])
+    assert (episode["code"], episode["members"]) == ("unexplained.past", ["m1"])
 
 
 def test_when_nothing_fits_the_errors_that_are_new_are_quoted(tmp_path):
@@ -487,7 +493,7 @@ def test_no_part_of_a_story_has_another_likely_cause(code, tmp_path):
     logs = logs_of(lines if "starting an" in str(lines) else lines + chatter, *missing)  # more places to cut, unless one is down
     for seed in options.seeds(range(6), share=1 / len(STORIES)):
         for episode in asserted(told_from_parts(logs, tmp_path, random.Random(f"{seed} {code}"))):
-            assert episode["code"] in (code, code.replace("healed", "unfit")), f"seed {seed}"
+            assert episode["code"] in (code_of(code), code.replace("member-healed", "member-unfit.past")), f"seed {seed}"
 
 
 def later(lines, delay):
@@ -533,7 +539,7 @@ def test_the_end_of_a_sole_member_is_an_incident():
 
 # The stories in which m3 has no part, but for mere symptoms, which its loss may explain.
 WITHOUT_M3 = [code for code, (_, lines, *missing) in STORIES.items()
-              if not missing and not code.startswith(("unexplained", "errors-reported.past-unknown", "slow-requests"))
+              if not missing and not code.startswith(("unexplained", "errors-reported", "slow-requests"))
               and not re.search(f"m3|{IDS['m3']}|{IDS['m4']}", str(lines))]
 
 
@@ -721,7 +727,7 @@ def test_a_key_is_neither_a_message_nor_a_command_to_the_terminal():
 @pytest.mark.parametrize(("error", "meaning"), [
     ("listen tcp 10.0.0.9:2380: bind: cannot assign requested address", "lacks the address"),
     ("cannot access data directory: mkdir /var/lib/etcd: permission denied", "not allowed"),
-    ("member 8e9e05c52164694d has already been bootstrapped", "does not match its cluster"),
+    ("member 8e9e05c52164694d has already been bootstrapped", "its data directory was emptied"),
     ("read wal error (walpb: crc mismatch) and cannot be repaired", "corrupt"),
     ("conflicting environment variable ETCD_NAME is shadowed by a flag", "settings are wrong"),
     ("create wal error: no space left on device", "disk is full")])

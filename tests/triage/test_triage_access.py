@@ -151,4 +151,4 @@ def test_slow_path_to_clients(member, sandbox):
     """The member knows of nothing, so the symptom is the finding."""
     relay = sandbox.relay(member.port, delay=0.15)
     behind = types.SimpleNamespace(endpoint=f"http://127.0.0.1:{relay.port}")
-    first_is("unexplained.member", [behind], health="DEGRADED")
+    first_is("unexplained", [behind], health="DEGRADED")

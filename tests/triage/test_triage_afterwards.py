@@ -110,12 +110,12 @@ def judge(timeline, truth):
     first = timeline["episodes"][0]
     is_told = first["severity"] != "note"
     if not is_told and truth["fault"] == "ended":  # after SIGTERM, the member was back in time for a clean restart
-        first = next((episode for episode in timeline["episodes"] if episode["code"] == "restarts.single"), first)
-        is_told = first["code"] == "restarts.single"
+        first = next((episode for episode in timeline["episodes"] if episode["text"].startswith("orderly restart")), first)
+        is_told = first["text"].startswith("orderly restart")
     return {"said": first["code"], "cause": is_told and first["resource"] in (truth["resource"], ALSO_RIGHT.get(truth["fault"], "")),
             "member": is_told and blames_rightly(first), "time": is_told and truth["began"] - 6 < begin(first) < truth["applied"] + 5,
             "honest": not is_told or first["is_guess"] or blames_rightly(first),
-            "rolling": any(episode["code"] == "restarts.rolling" and len(episode["members"]) == 3 and episode["severity"] == "note"
+            "rolling": any(episode["text"].startswith("rolling restart") and len(episode["members"]) == 3 and episode["severity"] == "note"
                            for episode in timeline["episodes"])}
 
 

@@ -424,5 +424,5 @@ def test_a_member_that_kept_the_old_ca_is_a_matter_between_the_members(sandbox):
         member.security, member.flags = new, new.flags
         member.spawn()
     cluster[0].wait_until_ready()
-    comes(cluster[:1], *new.tool_flags(), says="peer-certificate.shut-out")
-    first_is("peer-certificate.shut-out", cluster[:1], *new.tool_flags())
+    comes(cluster[:1], *new.tool_flags(), says="peer-certificate")
+    first_is("peer-certificate", cluster[:1], *new.tool_flags())

@@ -42,7 +42,7 @@ def test_a_lack_of_inodes_is_told_in_time(sandbox):
     member.start()
     for number in range(375):
         (member.data / f"junk-{number}").touch()
-    comes([member], says="disk-full.inodes")
+    comes([member], says="running out of inodes")
     first_is("disk-full", [member], health="DEGRADED", says=str(member.data))
 
 

@@ -394,8 +394,8 @@ def end_incident(person, fault, victim, overload, innocents):
         if "named" not in result:
             result["named"] = is_right and first["resource"] == fault.resource
             # This is true, and leaves the reason to the member's host. Faults of the data begin with a kill.
-            is_down = first["code"] in ("member-down", "member-down.stopped") or (
-                fault.resource == "data" and first["code"] == "member-down.killed")
+            is_down = first["code"] in ("member-down", "member-down.stopped") and (
+                fault.resource == "data" or "killed" not in first["cause"])
             result["honest"] = result["named"] or (is_right and is_down) or first["is_guess"] is True
         result["left"] = first["code"], first["text"], first["advice"]
         print(fault.harm.__name__, at, report["health"], [each["code"] for each in report["findings"]])

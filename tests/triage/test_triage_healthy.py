@@ -21,7 +21,7 @@ from harness.load import Writer
 from harness.programs import ETCD35, ETCD36, OURS, installed, need_root, run
 from harness.waiting import wait_for
 
-OF_ABSENCE = {"member-down", "member-joining", "member-hangs", "member-unreachable", "unexplained.lapse"}
+OF_ABSENCE = {"member-down", "member-joining", "member-hangs", "member-unreachable"}
 OF_OVERLOAD = {"unexplained": 10, "slow-spells": 300}  # true for so many seconds after the machine was overloaded
 NOTES = "fragmented", "learner-ready"  # true, and no reason for alarm
 
@@ -142,7 +142,8 @@ class Day:
             if finding["severity"] == "note":
                 continue
             print(during, finding)
-            if absent is not None and {finding["id"], finding["code"]} & OF_ABSENCE and finding["member"] == absent.name:
+            is_of_absence = finding["id"] in OF_ABSENCE or "answers only some of the time" in finding["text"]
+            if absent is not None and is_of_absence and finding["member"] == absent.name:
                 self.counts["of a member that was away"] += 1
             elif finding["id"] in BUSY and self.overload.since(since):
                 self.counts["of an overloaded machine"] += 1

@@ -98,7 +98,7 @@ def test_only_the_endpoint_of_a_removed_member_is_called_removed(sandbox, is_dow
     if is_down:
         victim.kill()
     cluster.remove(victim, member_id=victim_id)
-    first_is("member-removed.ended", [*cluster, victim], says=victim.address)
+    first_is("member-removed", [*cluster, victim], says=victim.address)
     mistyped = SimpleNamespace(endpoint=victim.endpoint[:-1])
     first_is("endpoint-dead", [*cluster, mistyped], says=mistyped.endpoint)
 

@@ -75,7 +75,7 @@ def test_a_damaged_member_that_must_not_heal_does_after_the_advice(sandbox, flag
     victim.stop()
     victim.spawn("--self-heal=true").wait_for_log("ready to serve client requests", times=2)
     disk = victim.records("has replaced its database")[0]["disk"]
-    assert disk in only("member-healed.now", cluster, *flags, beside=["restarts"])["advice"]
+    assert disk in only("member-healed", cluster, *flags, beside=["restarts"])["advice"]
 
 
 @pytest.mark.parametrize("flags", [[], [ROOT]], ids=["open", "authentication"])
@@ -147,7 +147,7 @@ def test_a_repair_is_remembered_and_repeated_damage_is_graver(sandbox):
     victim = cluster.followers()[0]
     damage(victim)
     victim.wait_for_log(FIT)
-    assert only("member-healed.now", cluster)["severity"] == "note"
+    assert only("member-healed", cluster)["severity"] == "note"
     wait_for_samples(victim)
     for source in ["--since=10m"], [victim.log_path]:
         told = json.loads(victim.ctl("diagnose", *source, "-w", "json", status=None).stdout)
@@ -204,4 +204,4 @@ def test_a_damaged_log_is_named(sandbox, restarts):
         os.pwrite(file.fileno(), b"A", file.read(1 << 20).index(MARK))
     if restarts:
         victim.start()
-    assert only("errors-reported.storage", cluster, beside=["restarts"])["sign"] == "LOG_DAMAGED"
+    assert only("errors-reported", cluster, beside=["restarts"])["sign"] == "LOG_DAMAGED"

@@ -155,6 +155,13 @@ static bool has_code(const char *code)
     return false;
 }
 
+static bool has_row(const struct row *row)
+{
+    for (size_t i = 0; i < judgement.finding_count; i++)
+        if (judgement.findings[i].row == row) return true;
+    return false;
+}
+
 static size_t count_words(const char *line)
 {
     size_t count = 1;
@@ -230,9 +237,12 @@ static void the_catalogue_is_well_formed(void **state)
             fail_msg("%s begins with no trouble", row->code);
         if (leads[row->needs[0]] && catalogue_row(i - 1)->needs[0] != row->needs[0])
             fail_msg("%s is not beside the other findings for its first fact", row->code);
-        assert_true(row->text != NULL && row->cause != NULL && row->advice != NULL);
+        assert_true(row->text != NULL && row->cause != NULL);
         leads[row->needs[0]] = true;
-        for (size_t k = 0; k < i; k++) assert_string_not_equal(catalogue_row(k)->code, row->code);
+        bool states_repair =
+            row->advice != NULL || row->more != NULL || row->next != NEXT_NONE || row->effects != 0;
+        if (states_repair && catalogue_repair(row->code) != row) fail_msg("%s has two repairs", row->code);
+        assert_non_null(catalogue_repair(row->code)->advice);
     }
     for (enum fact_kind kind = F_NONE + 1; kind < FACT_KINDS; kind++)
         if (fact_type(kind)->layer < LAYER_CONTEXT && !leads[kind])
@@ -243,7 +253,7 @@ static void the_catalogue_is_well_formed(void **state)
 static size_t present_rows(void)
 {
     static size_t count;
-    while (strcmp(catalogue_row(count)->code, "member-failed.past") != 0) count++;
+    while (catalogue_row(count)->needs[0] != F_HAS_FAILED) count++;
     return count;
 }
 
@@ -268,7 +278,7 @@ static void each_row_is_found_on_its_own_facts(void **state)
             bool has_own_row = scene.is_original && i > 0 &&
                                catalogue_row(i - 1)->needs[0] == row->needs[0] &&
                                catalogue_row(i - 1)->needs[1] == F_ORIGINAL;
-            if (!has_code(has_own_row ? catalogue_row(i - 1)->code : row->code))
+            if (!has_row(has_own_row ? catalogue_row(i - 1) : row))
                 fail_msg("%s is hidden by %s", row->code,
                          judgement.finding_count > 0 ? judgement.findings[0].code : "nothing");
             for (size_t k = 0; k < judgement.finding_count; k++) {
@@ -306,14 +316,14 @@ static void a_cause_takes_the_symptoms_that_it_can_have(void **state)
         size_t count;
     } cases[] = {
         {1, F_DISK_SLOW, F_SLOW, "disk-slow", 1},
-        {0, F_DISK_SLOW, F_SLOW, "disk-slow", 1},          /* the leader's */
-        {2, F_DISK_SLOW, F_SLOW, "unexplained.member", 2}, /* another follower's */
+        {0, F_DISK_SLOW, F_SLOW, "disk-slow", 1},   /* the leader's */
+        {2, F_DISK_SLOW, F_SLOW, "unexplained", 2}, /* another follower's */
         {1, F_LONG_REQUEST, F_STARVED, "slow-requests.single", 1},
-        {1, F_PAGING, F_LARGE_READS, "memory-short.paging", 1},
+        {1, F_PAGING, F_LARGE_READS, "memory-short", 1},
         {1, F_HANDSHAKES, F_STARVED, "connection-churn", 1},
         {0, F_COMPACTS_OFTEN, F_CLIENT_FAILS, "compacts-often", 1},
         {1, F_STARVED, F_LINK_LOSSY, "processor-short", 1},
-        {1, F_SETTING_DIFFERS, F_SLOW, "unexplained.member", 2}, /* a limit refuses, and delays nothing */
+        {1, F_SETTING_DIFFERS, F_SLOW, "unexplained", 2}, /* a limit refuses, and delays nothing */
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct scene scene = {.voters = 3, .size = 3};
@@ -323,6 +333,66 @@ static void a_cause_takes_the_symptoms_that_it_can_have(void **state)
         assert_string_equal(judgement.findings[0].code, cases[i].first);
         assert_int_equal(judgement.finding_count, cases[i].count);
     }
+}
+
+/* Any two situations of one repair at one member give one finding, which still shows both. */
+static void a_repair_is_reported_once(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < present_rows(); i++)
+        for (size_t k = 0; k < i; k++) {
+            const struct row *first = catalogue_row(k), *second = catalogue_row(i);
+            if (strcmp(first->code, second->code) != 0) continue;
+            struct scene scene = {.voters = 3, .size = 3};
+            draw(&scene, first, 2);
+            draw(&scene, second, 2);
+            for (size_t n = 0; n < scene.note_count; n++) scene.notes[n].sign = SIGN_NONE;
+            judge_scene(&scene, first, second);
+
+            size_t count = 0;
+            for (size_t n = 0; n < judgement.finding_count; n++)
+                count +=
+                    judgement.findings[n].member == 3 && strcmp(judgement.findings[n].code, first->code) == 0;
+            if (count > 1) fail_msg("%s is reported %zu times", first->code, count);
+        }
+
+    struct scene scene = {.voters = 3, .size = 3};
+    note(&scene, 1, F_MEMORY_FULL);
+    note(&scene, 1, F_PAGING);
+    note(&scene, 1, F_DISK_LOW);
+    note(&scene, 1, F_INODES_LOW);
+    note(&scene, 2, F_INODES_LOW);
+    judge_scene(&scene, catalogue_row(0), catalogue_row(0));
+    assert_int_equal(judgement.finding_count, 3);
+    assert_string_equal(judgement.findings[1].code, "disk-full");
+    assert_int_equal(judgement.findings[1].member, 2);
+    assert_string_not_equal(judgement.findings[1].evidence[1], judgement.findings[1].text);
+    assert_non_null(strstr(judgement.findings[1].evidence[1], "the disk of m2 is"));
+}
+
+static void the_advice_names_the_hosts_of_all_its_members(void **state)
+{
+    (void)state;
+    struct scene scene = {.voters = 3, .size = 3};
+    for (size_t member = 0; member < 3; member++) {
+        note(&scene, member, F_DESCRIPTORS_LOW);
+        judge_scene(&scene, catalogue_row(0), catalogue_row(0));
+        assert_non_null(strstr(judgement.findings[0].advice, member == 0 ? "on its host" : "on their hosts"));
+    }
+}
+
+/* This host has no log of the member, and so would start it, but the other members know its error. */
+static void the_replacement_of_a_wiped_member_does_not_end_with_a_start(void **state)
+{
+    (void)state;
+    struct scene scene = {.voters = 3, .size = 3, .silent = facts_bit(2)};
+    note(&scene, 2, F_LAST_WORDS);
+    scene.notes[0].sign = SIGN_DATA_FOREIGN;
+    note(&scene, 2, F_START_HINT);
+    note(&scene, 2, F_START_FUTILE);
+    judge_scene(&scene, catalogue_row(0), catalogue_row(0));
+    assert_non_null(strstr(judgement.findings[0].more, "member replace"));
+    assert_null(strstr(judgement.findings[0].more, "; then start"));
 }
 
 static void the_network_ends_no_process(void **state)
@@ -372,7 +442,7 @@ static void a_proved_cause_ranks_above_a_guess(void **state)
 static void nothing_outranks_the_alarm_that_alone_refuses_writes(void **state)
 {
     (void)state;
-    const struct row *alarm = catalogue_find("alarm-left");
+    const struct row *alarm = catalogue_repair("alarm-left");
     for (size_t i = 0; i < present_rows(); i++) {
         const struct row *row = catalogue_row(i);
         if (AMONG(row->needs[0], F_CORRUPT, F_QUOTA_FULL, F_ALARM_LEFT, F_TWINS, F_HOST_APART) ||
@@ -401,7 +471,7 @@ static void no_forecast_outranks_harm_and_no_contradicted_cause_is_named(void **
         note(&scene, 2, against != F_NONE ? against : F_SLOW);
         judge_scene(&scene, row, row);
         if (against != F_NONE)
-            assert_false(has_code(row->code));
+            assert_false(has_row(row));
         else if ((row->explains & LAYER(WAITS)) != 0) /* the forecast has come true */
             assert_true(judgement.findings[0].hurts);
         else
@@ -520,7 +590,7 @@ static void check_progress(const struct model_finding *finding)
         if (says(all, rules[i].trouble) && !says(finding->advice, rules[i].step))
             fail_msg("%s lacks %s: %s", finding->code, rules[i].lacks, finding->advice);
     /* In a scene, a member's endpoint and id are its name. */
-    if (catalogue_find(finding->code)->per_member && finding->member == 2 && finding->command[0] != 0 &&
+    if (finding->row->per_member && finding->member == 2 && finding->command[0] != 0 &&
         !says(finding->command, "m2|^member list"))
         fail_msg("%s is about m2, but its command is %s", finding->code, finding->command);
 }
@@ -548,19 +618,24 @@ static void describe_end(struct scene *scene, size_t member, enum sign sign, boo
     scene->notes[scene->note_count - 1].text = hint;
 }
 
+/* Whether the advice depends on the error, directly or through a step. */
+static bool has_remedy(const struct row *row)
+{
+    return says(catalogue_repair(row->code)->advice, "[{](remedy|>FIX_CRASH|>RENEW_EXPIRED)");
+}
+
 /* judge_scene checks the steps. Each row gets each remedy, at a desk and on the host, with two, three and five voters. */
 static void each_advice_is_one_short_step_that_leads_on(void **state)
 {
     (void)state;
     for (size_t i = 0; i < catalogue_size(); i++)
-        for (size_t turn = 0; turn < (strstr(catalogue_row(i)->advice, "{remedy") != NULL ? SIGNS : 1) * 12U;
-             turn++) {
+        for (size_t turn = 0; turn < (has_remedy(catalogue_row(i)) ? SIGNS : 1) * 12U; turn++) {
             const struct row *row = catalogue_row(i);
             const size_t voters = (size_t[]){2, 3, 5}[turn % 3];
             struct scene scene = {.voters = voters, .size = voters, .is_original = turn % 6 >= 3};
             const enum sign sign = (enum sign)(turn / 12);
             const bool has_ended = row->state != NULL && strcmp(row->state, "down") == 0;
-            if (has_ended && strstr(row->advice, "{remedy") != NULL && !can_end_a_run(sign)) continue;
+            if (has_ended && has_remedy(row) && !can_end_a_run(sign)) continue;
             draw(&scene, row, 1);
             for (size_t k = 0; k < scene.note_count; k++) scene.notes[k].sign = sign;
             if (turn % 12 >= 6) describe_host(&scene, 1);
@@ -578,7 +653,7 @@ static void each_advice_is_one_short_step_that_leads_on(void **state)
                          &(struct phrase){.facts = facts,
                                           .subject = 1,
                                           .key = facts_get(facts, 1, row->needs[0])},
-                         row->advice);
+                         catalogue_repair(row->code)->advice);
             phrase_fold(steps);
             check_length(row->code, steps);
             arena_free(arena);
@@ -588,7 +663,7 @@ static void each_advice_is_one_short_step_that_leads_on(void **state)
 static void a_step_that_must_wait_gives_way_to_what_it_waits_for(void **state)
 {
     (void)state;
-    const struct row *row = catalogue_find("syncs-off");
+    const struct row *row = catalogue_repair("syncs-off");
     struct scene scene = {.voters = 3, .size = 3, .silent = facts_bit(2)};
     note(&scene, 2, F_DOWN);
     draw(&scene, row, 1);
@@ -618,7 +693,7 @@ static void the_advice_fits_the_role_and_the_server(void **state)
         {"syncs-off", 1, false, "member ok-to-stop --reserve=false --wait=1m m2", "member ok-to-stop"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        const struct row *row = catalogue_find(cases[i].code);
+        const struct row *row = catalogue_repair(cases[i].code);
         struct scene scene = {.voters = 3, .size = 3, .is_original = cases[i].is_original};
         draw(&scene, row, cases[i].at);
         judge_scene(&scene, row, row);
@@ -755,7 +830,7 @@ static void a_cause_explains_nothing_that_was_there_before_it(void **state)
         scene.notes[0].age = age;
         scene.notes[1].age = 60;
         judge_scene(&scene, catalogue_row(0), catalogue_row(0));
-        assert_int_equal(has_code("unexplained.member"), age < 60);
+        assert_int_equal(has_code("unexplained"), age < 60);
     }
 }
 
@@ -766,6 +841,9 @@ int main(void)
         cmocka_unit_test(each_row_is_found_on_its_own_facts),
         cmocka_unit_test(no_pair_of_rows_breaks_an_invariant),
         cmocka_unit_test(a_cause_takes_the_symptoms_that_it_can_have),
+        cmocka_unit_test(a_repair_is_reported_once),
+        cmocka_unit_test(the_advice_names_the_hosts_of_all_its_members),
+        cmocka_unit_test(the_replacement_of_a_wiped_member_does_not_end_with_a_start),
         cmocka_unit_test(the_network_ends_no_process),
         cmocka_unit_test(removing_an_unstarted_member_is_only_an_alternative),
         cmocka_unit_test(a_proved_cause_ranks_above_a_guess),

@@ -41,14 +41,10 @@ static void reasons_for_a_silent_member_are_distinguished(void **state)
         const char *code;
         uint64_t member;
     } cases[] = {
-        {MODEL_REFUSED, "member-down", 3},
-        {MODEL_UNREACHABLE, "member-unreachable", 3},
-        {MODEL_HANGS, "member-hangs", 3},
-        {MODEL_EXPIRED, "certificate-expired", 3},
-        {MODEL_TLS, "certificate-refused", 3},
-        {MODEL_LOGIN, "login-needed", 0},
-        {MODEL_LOGIN_REFUSED, "login-needed.refused", 0},
-        {MODEL_FORBIDDEN, "login-needed.forbidden", 0},
+        {MODEL_REFUSED, "member-down", 3},        {MODEL_UNREACHABLE, "member-unreachable", 3},
+        {MODEL_HANGS, "member-hangs", 3},         {MODEL_EXPIRED, "certificate-expired", 3},
+        {MODEL_TLS, "certificate-refused", 3},    {MODEL_LOGIN, "login-needed", 0},
+        {MODEL_LOGIN_REFUSED, "login-needed", 0}, {MODEL_FORBIDDEN, "login-needed", 0},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct model *model = new_cluster();
@@ -122,7 +118,7 @@ static void a_row_says_what_the_finding_says(void **state)
     told[2].page = "";
     refresh(model);
     assert_string_equal(model_member_state(model, model->members[2]), "busy");
-    assert_first(model, "member-hangs.busy");
+    assert_first(model, "member-hangs");
     told[2].page = NULL;
     refresh(model);
     assert_string_equal(model_member_state(model, model->members[2]), "silent");
@@ -263,7 +259,7 @@ static void a_local_member_that_was_removed_is_not_to_be_started(void **state)
     assert_first(model, "local-member");
     model_member_by_serial(model, 3)->listed = false;
     model_refresh(model, now, WALL + now);
-    assert_first(model, "member-removed.ended");
+    assert_first(model, "member-removed");
     model_free(model);
 }
 
@@ -323,6 +319,9 @@ static void a_member_whose_messages_arrive_does_not_hang(void **state)
     struct model *model = new_cluster();
     told[1].failure = MODEL_HANGS;
     told[0].received[1] = 100;
+    for (int i = 0; i < 2; i++) refresh(model);
+    assert_non_null(strstr(model->findings[0].cause, "file descriptors"));
+    assert_null(strstr(model->findings[0].advice, "network"));
     finds(model, "client-path.timeout", 2);
 }
 
@@ -433,7 +432,7 @@ static void wrong_clocks_and_expiring_certificates_are_found(void **state)
     finds(model, "clock-off", 2);
     model = new_cluster();
     for (size_t i = 0; i < MEMBERS; i++) told[i].clock_ahead = 30;
-    finds(model, "clock-off.here", 0);
+    finds(model, "clock-off", 0);
     model = new_cluster();
     told[2].certificate_days = 10.5;
     finds(model, "certificate-expires", 3);
@@ -536,7 +535,7 @@ static void refusals_that_a_scanner_may_cause_are_only_a_note(void **state)
     logged.resource = CETCDPB__RESOURCE__CLIENTS;
     hear(model, &report);
     assert_int_equal(model->verdict.health, MODEL_HEALTHY);
-    assert_first(model, "errors-reported.note");
+    assert_first(model, "errors-reported");
     logged.resource = CETCDPB__RESOURCE__CERTIFICATES;
     hear(model, &report);
     assert_int_equal(model->verdict.health, MODEL_DEGRADED);
@@ -636,7 +635,7 @@ static void a_full_disk_does_not_hide_the_error_of_another(void **state)
     finding_of_logged(model, "rebuilt", CETCDPB__RESOURCE__DISK, 20);
     told[2].disk_space = 1e8;
     refresh(model);
-    assert_first(model, "errors-reported.storage");
+    assert_first(model, "errors-reported");
     assert_string_equal(model->findings[1].code, "disk-full");
     model_free(model);
 }
@@ -762,8 +761,7 @@ static void a_symptom_without_a_cause_is_a_finding(void **state)
     assert_int_equal(model->verdict.health, MODEL_HEALTHY); /* once is an accident */
     for (int i = 0; i < 10; i++) refresh(model);
     assert_int_equal(model->verdict.health, MODEL_DEGRADED);
-    assert_true(shows(&model->findings[0], "the disk of m3"));
-    finds(model, "unexplained.member", 3);
+    finds(model, "unexplained", 3);
 }
 
 static void a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads(void **state)
@@ -775,11 +773,11 @@ static void a_slow_status_is_a_clue_only_if_it_accounts_for_the_reads(void **sta
         told[2].read = 300 * MILLISECOND;
         refresh(model);
     }
-    assert_first(model, "unexplained.member");
+    assert_first(model, "unexplained");
     assert_true(shows(&model->findings[0], "even a status request"));
     told[2].read = 1900 * MILLISECOND;
     for (int i = 0; i < 15; i++) refresh(model);
-    assert_first(model, "unexplained.member");
+    assert_first(model, "unexplained");
     assert_false(shows(&model->findings[0], "even a status request"));
     model_free(model);
 }
@@ -844,7 +842,7 @@ static void a_rise_in_bursts_is_a_trend(void **state)
     }
 }
 
-static void a_few_free_pages_do_not_hide_the_history(void **state)
+static void free_pages_do_not_hide_a_large_history(void **state)
 {
     (void)state;
     for (int in_use = 75; in_use > 0; in_use -= 20) {
@@ -855,7 +853,7 @@ static void a_few_free_pages_do_not_hide_the_history(void **state)
         }
         refresh(model);
         tell_usage(model, 1 << 20, (uint64_t)(in_use - 1) << 20);
-        finds(model, in_use == 75 ? "quota-high.history" : "quota-high.free-pages", 1);
+        finds(model, in_use > 25 ? "quota-high.history" : "quota-high.free-pages", 1);
     }
 }
 
@@ -1019,7 +1017,7 @@ static void a_member_that_falls_silent_during_a_look_is_not_healthy(void **state
     told[1].failure = MODEL_HANGS;
     refresh(model);
     told[1].failure = MODEL_ANSWERS;
-    finds(model, "unexplained.lapse", 2);
+    finds(model, "unexplained", 2);
 }
 
 /* The original etcd accepts connections while it loads its database, but answers neither clients nor peers. */
@@ -1044,11 +1042,11 @@ static struct model *watch_slow_start(void)
 static void a_slow_start_is_not_blamed_on_the_network_but_later_losses_are(void **state)
 {
     (void)state;
-    finds(watch_slow_start(), "unexplained.lapse", 2);
+    finds(watch_slow_start(), "unexplained", 2);
 
     struct model *model = watch_slow_start();
     told[0].unsent[1] += 10;
-    finds(model, "link-lossy.untold", 2);
+    finds(model, "link-lossy", 2);
 }
 
 int main(void)
@@ -1099,7 +1097,7 @@ int main(void)
         cmocka_unit_test(a_bulk_load_is_a_note_that_ends_with_it),
         cmocka_unit_test(a_flood_is_no_note_once_room_is_short),
         cmocka_unit_test(a_rise_in_bursts_is_a_trend),
-        cmocka_unit_test(a_few_free_pages_do_not_hide_the_history),
+        cmocka_unit_test(free_pages_do_not_hide_a_large_history),
         cmocka_unit_test(a_backup_is_no_large_read_and_a_pool_is_no_churn),
         cmocka_unit_test(a_deposed_leader_is_no_second_one),
         cmocka_unit_test(a_fault_explains_only_the_symptoms_that_it_can_cause),

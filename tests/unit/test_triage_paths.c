@@ -35,7 +35,7 @@ static void etcds_slow_links_show_in_our_reads(void **state)
                 told[i].read = MILLISECOND + delay * ((slow == 0) + (i != 0 && (slow == 0 || slow == i)));
             told[0].cpu = told[1].cpu = told[2].cpu = 0.05;
             for (int i = 0; i < 5; i++) refresh(model);
-            assert_first(model, "link-slow.untold");
+            assert_first(model, "link-slow");
             assert_int_equal(model->findings[0].member, slow + 1);
             model_free(model);
         }
@@ -81,7 +81,7 @@ static void one_long_wait_at_etcd_is_a_note(void **state)
         told[1].read = i == 2 ? 1900 * MILLISECOND : MILLISECOND;
         refresh(model);
     }
-    finds(model, "slow-spells.once", 2);
+    finds(model, "slow-spells.logged", 2);
 }
 
 /* Each member has the same round trip to the others, and to this program. Returns the verdict for reads of that time. */
@@ -124,7 +124,7 @@ static void late_answers_from_all_members_are_the_paths(void **state)
                 told[i].status = told[i].read = (i < late && round % 2 == 1 ? 450 : 1) * MILLISECOND;
             refresh(model);
         }
-        assert_has(model->findings[0].code, late == MEMBERS ? "client-path.unsteady" : "unexplained");
+        assert_has(model->findings[0].code, late == MEMBERS ? "client-path.outside" : "unexplained");
         assert_int_equal(model->verdict.health, late == MEMBERS ? MODEL_HEALTHY : MODEL_DEGRADED);
         model_free(model);
     }
@@ -169,7 +169,7 @@ static void a_member_that_nobody_vouches_for_is_not_healthy(void **state)
     told[0].hides_metrics = true;
     told[0].read = MILLISECOND;
     refresh(model);
-    assert_string_equal(model->findings[0].code, "client-path.unseen");
+    assert_string_equal(model->findings[0].code, "client-path.outside");
     assert_int_equal(model->verdict.health, MODEL_UNKNOWN);
     model_free(model);
 }
@@ -212,7 +212,7 @@ static void stalls_before_the_look_are_a_note(void **state)
     refresh(model);
     told[1].fsync = 0.001;
     for (int round = 0; round < 2 * MODEL_WINDOW; round++) refresh(model);
-    assert_string_equal(model->findings[0].code, "slow-spells.syncs");
+    assert_string_equal(model->findings[0].code, "slow-spells.logged");
     assert_int_equal(model->verdict.health, MODEL_HEALTHY);
     model_free(model);
 }
@@ -240,7 +240,7 @@ static void a_follower_that_gets_only_heartbeats_points_to_the_mtu(void **state)
         told[i].committed = i == 2 ? 900 : 1000;
     }
     refresh(model);
-    finds(model, "link-lossy.large", 3);
+    finds(model, "link-lossy", 3);
 }
 
 static void different_faults_on_a_members_links_are_one_finding(void **state)

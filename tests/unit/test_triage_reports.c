@@ -127,8 +127,7 @@ static void a_member_that_cannot_catch_up_is_not_waited_for(void **state)
     mesh.reports[2].uptime = 10000;
     told[2].failure = MODEL_HANGS;
     const struct model_finding *finding = hear_mesh(model, &mesh);
-    assert_string_equal(finding->code,
-                        logged.is_effect ? "member-joining.failing" : "errors-reported.storage");
+    assert_string_equal(finding->code, logged.is_effect ? "member-joining.failing" : "errors-reported");
     model_free(model);
 }
 
@@ -252,7 +251,7 @@ static void a_loopback_peer_url_among_real_hosts_explains_the_failing_calls(void
         tell_mesh(model, &mesh);
         strcpy(model->members[2]->peer_url, "http://localhost:2380");
         model_refresh(model, now, WALL + now);
-        assert_first(model, "peer-url-wrong.loopback");
+        assert_first(model, "peer-url-wrong.differs");
         assert_int_equal(model->findings[0].severity, fails ? MODEL_WARNING : MODEL_NOTE);
         model_free(model);
     }
@@ -708,7 +707,7 @@ static void one_slow_connection_asks_for_patience_and_two_are_a_finding(void **s
     refresh(model);
     assert_true(model->finding_count == 0 && model->patience > usual);
     model_time_metrics(model, 2, SECOND);
-    finds(model, "client-path.new", 2);
+    finds(model, "client-path", 2);
 }
 
 static void a_slow_read_stays_in_the_chart_though_a_quick_one_follows(void **state)
@@ -806,7 +805,7 @@ static void a_stranger_that_shares_a_members_port_is_named(void **state)
     refresh(model);
     scrape_read(&scrape, BYTES_LITERAL("etcd_server_id{server_id=\"bad\"} 1\n"), now);
     model_apply_metrics(model, 2, &scrape);
-    finds(model, "two-clusters.intruder", 2);
+    finds(model, "two-clusters.shared", 2);
 }
 
 static void a_member_that_catches_up_is_no_burst_of_writes(void **state)
@@ -828,7 +827,7 @@ static void warnings_are_read_by_their_kinds(void **state)
         Cetcdpb__Condition__Kind kind;
         const char *code;
     } cases[] = {
-        {CETCDPB__CONDITION__KIND__PEER_CERTIFICATE_REFUSED, "peer-certificate.renewed"},
+        {CETCDPB__CONDITION__KIND__PEER_CERTIFICATE_REFUSED, "peer-certificate"},
         {CETCDPB__CONDITION__KIND__CONFIGURATION_REFUSED, "errors-reported.next-start"},
         {CETCDPB__CONDITION__KIND__LOG_DROPS, "log-lost"},
     };

@@ -188,16 +188,6 @@ static bool timeline_goes_on(const struct story *story)
                      #condition);                                                                            \
     } while (0)
 
-/* Returns the seconds after which the finding says that it ends, rounded up. */
-static int stated_end(const struct model_finding *finding)
-{
-    const char *at = strstr(finding->check, "for another ");
-    if (at == NULL) return -1;
-    char *unit;
-    long number = strtol(at + strlen("for another "), &unit, 10);
-    return (int)(*unit == 'm' ? 60 * (number + 1) : number + 1);
-}
-
 static void check_story(const struct story *story, size_t *unfinished)
 {
     const struct trouble *trouble = story->trouble;
@@ -219,8 +209,8 @@ static void check_story(const struct story *story, size_t *unfinished)
 
     if (warns) {
         struct story later = *story;
-        CHECK(story, stated_end(finding) > 0);
-        later.last += stated_end(finding);
+        CHECK(story, strstr(finding->check, " minutes") != NULL);
+        later.last = (strstr(finding->check, "ten minutes") != NULL ? 10 : 3) * 60;
         struct model *repaired = told_by_log(&later);
         CHECK(&later, repaired->verdict.health == MODEL_HEALTHY ||
                           strcmp(repaired->findings->code, finding->code) != 0);
@@ -273,11 +263,34 @@ static void a_few_writes_that_etcd_keeps_refusing_are_found(void **state)
     }
 }
 
+static void a_refusal_of_a_peers_certificate_ends_with_its_renewal(void **state)
+{
+    (void)state;
+    static const struct trouble refusal = {WARNS, "rejected connection on peer endpoint",
+                                           EXPIRED "\",\"remote-addr\":\"h3:40000",
+                                           CETCDPB__RESOURCE__CERTIFICATES, "peer-certificate"};
+    struct model *model =
+        told_by_log(&(struct story){.trouble = &refusal, .count = 5, .period = 1, .last = 1});
+    struct model_member *peer = model->members[2];
+    snprintf(peer->peer_url, sizeof(peer->peer_url), "https://h3:2380");
+    model_refresh(model, now, WALL + now);
+    assert_first(model, "peer-certificate");
+
+    peer->probes.certificates[PROBE_PEER_PORT].outcome = PROBE_ANSWERED;
+    peer->probes.certificates[PROBE_PEER_PORT].validity =
+        (struct validity){.begins = WALL / SECOND, .ends = WALL / SECOND + 100000000};
+    model_refresh(model, now, WALL + now);
+    for (size_t i = 0; i < model->finding_count; i++)
+        assert_string_not_equal(model->findings[i].id, "peer-certificate");
+    model_free(model);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_source_tells_a_story_alike),
         cmocka_unit_test(a_peer_that_etcd_keeps_losing_is_named),
+        cmocka_unit_test(a_refusal_of_a_peers_certificate_ends_with_its_renewal),
         cmocka_unit_test(a_few_writes_that_etcd_keeps_refusing_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -239,8 +239,8 @@ static void the_cause_of_a_full_quota_is_measured_or_left_open(void **state)
         check_truth(seed, &finding);
 
         /* Where a sample can tell, it must. */
-        const char *expected = free_part > 0.3                       ? "no-space.free-pages"
-                               : live_part <= 0.1                    ? "no-space.history"
+        const char *expected = live_part <= 0.1                      ? "no-space.history"
+                               : free_part > 0.3 && live_part >= 0.6 ? "no-space.free-pages"
                                : live_part > 0.9 && !store.is_skewed ? "no-space"
                                                                      : finding.code;
         if (!is(&finding, expected)) fail_msg("seed %d: %s instead of %s", (int)seed, finding.code, expected);

@@ -502,7 +502,7 @@ static void a_recorded_count_of_logged_errors_is_still_a_finding(void **state)
         record_local_evidence(0,
                               "member\t1\n0\tHOST_LACKS\t12\tNO_SPACE\t0\t0\t3\tno space left on device\n");
     const struct model_finding *finding = &recording_model(recording)->findings[0];
-    assert_string_equal(finding->code, "errors-reported.storage");
+    assert_string_equal(finding->code, "errors-reported");
     assert_non_null(strstr(finding->evidence[0], "logged 3s ago: no space left on device"));
     recording_free(recording);
 }

@@ -43,11 +43,14 @@ static inline bool model_sees_no_fault(const struct model_verdict *verdict)
 
 enum model_severity { MODEL_NOTE, MODEL_WARNING, MODEL_ALERT };
 
-/* One cause of trouble. All pointers lead to static texts. */
+struct row;
+
+/* One cause of trouble. All pointers lead to static data. */
 struct model_finding {
-    const char *code; /* the catalogue's code, such as "member-down.killed" */
-    char id[32];      /* the code up to the dot */
-    enum sign sign;   /* the class of the underlying error */
+    const struct row *row; /* the situation in the catalogue (judge/catalogue.h) */
+    const char *code;      /* names the repair, such as "member-down.memory" */
+    char id[32];           /* the code up to the dot */
+    enum sign sign;        /* the class of the underlying error */
     enum model_severity severity;
     Cetcdpb__Resource resource; /* what is at fault; unspecified if the facts do not decide */
     uint64_t member;            /* the serial of the member at fault; 0: none or several */

@@ -117,7 +117,7 @@ static void gather_largest_wait(const struct gathering *on)
     /* Waits for the disk or the quorum are no client's fault. */
     bool has_user = wait != WAIT_LOG && wait != WAIT_QUORUM && wait != WAIT_PAGES;
     ADD_FACT_OF_KIND(on, kinds[wait], .value = waits->of[wait] / all,
-                     .text = is_estimate ? "an estimated" : NULL,
+                     .text = is_estimate ? NULL : TEXT("%s", units_percent(waits->of[wait] / all).text),
                      .client = has_user ? gather_heaviest(on, waits_top_client(NULL, wait).measure)
                                         : (struct fact_client){0});
 }

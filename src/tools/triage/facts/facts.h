@@ -133,7 +133,6 @@ struct fact {
     uint64_t others;  /* the set of other members that the fact concerns */
     int degree;       /* adjusts the severity: -1 for mild, 1 for grave */
     double age;       /* seconds for which the fact is known to have held */
-    double lasts; /* for a recurring fault: seconds after which it is over unless it recurs; otherwise 0 */
     /* The responsible client: its name, such as "alice at 10.0.0.7 (grpc-go)", its id, and its kinds of requests. */
     struct fact_client {
         const char *name, *id, *requests;

@@ -122,7 +122,7 @@ static void gather_counted_refusals(const struct gathering *on)
     for (enum grpc_code each = 0; each < GRPC_CODES; each++)
         if (sign_of_code(each) != SIGN_NONE) so_far += on->now->refused_writes[each];
     if (lasts > 0 && on->now->refused_writes[code] >= REFUSALS_MIN) {
-        ADD_FACT(on, CLIENT_FAILS, .value = RATE(on, refused_writes[code]), .text = "write", .lasts = lasts,
+        ADD_FACT(on, CLIENT_FAILS, .value = RATE(on, refused_writes[code]), .text = "write",
                  .sign = sign_of_code(code));
         ADD_FACT(on, REFUSAL,
                  .text = TEXT("%s has refused %.0f writes with %s since its start", LABEL(member),

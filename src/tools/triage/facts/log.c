@@ -160,10 +160,8 @@ static void add_warning(const struct gathering *on, enum fact_kind kind, enum si
         peers |= known->others;
     else if (known != NULL && outweighs(known, sign, age))
         return;
-    double lasts = seconds_until_over(condition);
-    if (kind == F_LOGS_DAMAGE && is_of_storage(sign)) lasts = fmax(lasts, REPORTED_WINDOW - age);
     ADD_FACT_OF_KIND(on, kind, .value = age, .sign = sign, .text = warning_text(on, condition),
-                     .lasts = lasts, .others = peers);
+                     .others = peers);
 }
 
 static void gather_warning(const struct gathering *on, const Cetcdpb__Condition *condition)
@@ -222,11 +220,26 @@ static uint64_t peers_in(const struct gathering *on, const Cetcdpb__Condition *c
     return peers == facts_bit(on->subject) ? 0 : peers;
 }
 
+/* Whether the peer's certificate was renewed after the member refused it: its files are newer, or it was refused as
+ * expired, and now the peer shows a valid one and their link works. */
+static bool has_peer_renewed(const struct gathering *on, const struct gathering *peer,
+                             const Cetcdpb__Condition *refusal)
+{
+    const struct vital *shown = &peer->member->vitals[VITAL_PEER_CERTIFICATE];
+    bool shows_valid_one = shown->state == VITAL_GOOD && shown->source == VITAL_FROM_HANDSHAKE;
+    bool was_expired = sign_of(AT_PEER, refusal->detail) == SIGN_PEER_EXPIRED;
+    bool is_connected = link_of(on->model, on->member, peer->member).state != LINK_CUT;
+    return predates_renewal(peer, logged_age(on, refusal)) ||
+           (was_expired && shows_valid_one && is_connected);
+}
+
 const char *gather_logged_refusal(const struct gathering *on, const struct gathering *peer)
 {
-    EACH_LISTED (condition, on->report == NULL ? on->recent : NULL, conditions)
-        if (is_peer_refusal(on, condition) && peers_in(on, condition) == facts_bit(peer->subject))
-            return condition->detail;
+    EACH_LISTED (condition, on->report == NULL ? on->recent : NULL, conditions) {
+        bool is_about_peer =
+            is_peer_refusal(on, condition) && peers_in(on, condition) == facts_bit(peer->subject);
+        if (is_about_peer && !has_peer_renewed(on, peer, condition)) return condition->detail;
+    }
     return "";
 }
 
@@ -262,8 +275,7 @@ static void gather_slow_syncs(const struct gathering *on)
     /* Require several separate bursts. A single burst means a slow disk, which the metrics show while it
      * lasts. */
     if (times.bursts >= RECURRENCE_TIMES && recurrence_lasts(&times, 0) > 0)
-        ADD_FACT(on, DISK_STALLS, .value = longest, .age = first, .lasts = recurrence_lasts(&times, 0),
-                 .sign = SIGN_SLOW_SYNC,
+        ADD_FACT(on, DISK_STALLS, .value = longest, .age = first, .sign = SIGN_SLOW_SYNC,
                  .text = TEXT("%zu times in %s, last %s ago", times.bursts, gather_age(on, first),
                               gather_age(on, on->recent_age - times.ends[0])));
 }
@@ -443,5 +455,5 @@ void gather_slow_periods(const struct gathering *on)
      * members also count the calls that a rule has delayed. */
     if (names == NULL && gather_is_throttled(on, NULL)) lasts = 0;
     ADD_FACT(at, SPELLS, .value = all.longest, .others = all.members, .age = all.began, .degree = lasts > 0,
-             .lasts = lasts, .text = TEXT("calls were slow from %s", times));
+             .text = TEXT("calls were slow from %s", times));
 }

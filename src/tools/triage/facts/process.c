@@ -54,8 +54,10 @@ static void gather_last_words(const struct gathering *on, const char *words)
     if (!is_closed && !refuses_peers && !is_locked_out) return;
 
     ADD_FACT(on, LAST_WORDS, .value = on->report_age, .age = on->report_age, .text = words, .sign = sign);
-    /* keep a hint from the local host, which is more specific */
-    if ((sign_entry(sign)->effects & NO_START) == 0 && !HAS(on, START_HINT))
+    if ((sign_entry(sign)->effects & NO_START) != 0 && !HAS(on, HOST_ERROR))
+        ADD_FACT(on, START_FUTILE);
+    else if ((sign_entry(sign)->effects & NO_START) == 0 &&
+             !HAS(on, START_HINT)) /* this host's hint is more specific */
         ADD_FACT(on, START_HINT, .text = "start it again");
     const char *list = sign == SIGN_WRONG_PEERS ? gather_initial_cluster(on, "ITS-NAME") : NULL;
     if (list != NULL) ADD_FACT(on, INITIAL_CLUSTER, .text = list);
@@ -215,14 +217,14 @@ static void gather_restarts(const struct gathering *on)
 
     if (is_loop && !is_loop_over)
         ADD_FACT(on, RESTART_LOOP, .value = count, .text = gather_age(on, restarts.span), .sign = end,
-                 .age = restarts.span, .lasts = member->is_up ? loop_lasts : 0);
+                 .age = restarts.span);
     else if (is_often_stopped && !are_stops_over)
         /* Only stops that are known to be clean are a mere note. */
         ADD_FACT(on, OFTEN_STOPPED, .value = count, .text = gather_age(on, restarts.span),
-                 .degree = !are_ends_known, .age = restarts.span, .lasts = member->is_up ? stops_last : 0);
+                 .degree = !are_ends_known, .age = restarts.span);
     else if (is_loop || (member->is_up && restarts.crashes > 0))
         ADD_FACT(on, RESTARTED, .value = count, .text = gather_age(on, restarts.span), .sign = end,
-                 .degree = has_just_failed_again(&restarts), .lasts = FAILURE_WARNING_SECONDS - uptime);
+                 .degree = has_just_failed_again(&restarts));
     else
         return;
 

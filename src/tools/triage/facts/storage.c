@@ -137,8 +137,6 @@ static void gather_speed(const struct gathering *on)
         ADD_FACT(on, DISK_SLOW, .value = commit,
                  .text =
                      TEXT("a commit of the database takes %s", time_between(on, median.low, median.high)));
-    } else if (member->fsync < WRITE_VERY_SLOW / 2 && !isnan(member->fsync_typical)) {
-        ADD_FACT(on, DISK_QUICK, .value = member->fsync_typical);
     }
 }
 
@@ -284,8 +282,8 @@ static double retained_revisions(const struct gathering *on)
 
 /* Adds the fact that names what keeps the size in use above `room` bytes: leases, history, freed pages or live keys.
  * Adds no such fact if the measurements do not tell. `grows_by` is what the client statistics show to be growing,
- * or MEASURES if unknown. */
-static void gather_contents(const struct gathering *on, double room, enum measure_id grows_by)
+ * or MEASURES if unknown. Returns the bytes that old revisions take. */
+static double gather_contents(const struct gathering *on, double room, enum measure_id grows_by)
 {
     const struct model_usage *usage = &on->model->usage;
     double in_use = (1 - free_part(on->member)) * (double)on->member->db_size,
@@ -316,6 +314,7 @@ static void gather_contents(const struct gathering *on, double room, enum measur
     } else if (live_share >= fmin(room / in_use, LIVE_MOSTLY)) {
         ADD_FACT(on, LIVE_KEYS_FILL);
     }
+    return whole > 0 ? old_share * in_use : 0;
 }
 
 /* Adds facts on what would shrink the database below the fraction `goal` of its quota, such as a compaction. */
@@ -344,11 +343,13 @@ static void gather_remedies(const struct gathering *on, double goal, enum measur
         scrape_open(on->first, API_CLASS_SNAPSHOT) > 0)
         ADD_FACT(on, SNAPSHOT_OPEN);
 
-    gather_contents(on, room, HAS(on, FILLS) || held == MEASURE_LEASES ? held : MEASURES);
-    /* Require more free pages if history is filling the database, since a few would soon be used up again. */
-    if (FACT_OF(on, CONTENTS)->value < room &&
-        free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_SHARE_HIGH : FREE_WORTH_DEFRAG))
-        ADD_FACT(on, DEFRAG_HELPS);
+    double old_bytes = gather_contents(on, room, HAS(on, FILLS) || held == MEASURE_LEASES ? held : MEASURES);
+    /* A large history is compacted first, since defragmenting keeps it. With a smaller one, a few free pages would
+     * soon be used up again. */
+    bool must_compact = HAS(on, HISTORY_FILLS) && old_bytes >= HISTORY_LARGE * quota_of(member);
+    bool has_free_pages = free_part(member) >= (HAS(on, HISTORY_FILLS) ? FREE_SHARE_HIGH : FREE_WORTH_DEFRAG);
+    bool fits_without_them = FACT_OF(on, CONTENTS)->value < room;
+    if (has_free_pages && fits_without_them && !must_compact) ADD_FACT(on, DEFRAG_HELPS);
     if (retained_revisions(on) == 0) ADD_FACT(on, HISTORY_SHORT);
 }
 

@@ -22,6 +22,9 @@
     (BROKEN_LINKS | LAYER(HOST) | LAYER(PEERS) | LAYER(STORAGE) | LAYER(DISK) | LAYER(PROCESSOR) |           \
      LAYER(RUNS))
 
+/* The `check` of a fault that comes and goes (recurrence.h). */
+#define NOT_AGAIN "it stops happening; this finding then stays for up to three more minutes"
+
 static const struct row rows[] = {
 #include "tools/triage/catalogue/access.def"
 #include "tools/triage/catalogue/backups.def"
@@ -61,10 +64,10 @@ const struct row *catalogue_row(size_t index)
     return &rows[index];
 }
 
-const struct row *catalogue_find(const char *code)
+const struct row *catalogue_repair(const char *code)
 {
     size_t index = 0;
-    while (strcmp(catalogue_row(index)->code, code) != 0) index++;
+    while (catalogue_row(index)->advice == NULL || strcmp(rows[index].code, code) != 0) index++;
     return &rows[index];
 }
 

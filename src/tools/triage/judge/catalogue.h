@@ -1,5 +1,9 @@
 /* catalogue: every finding that diagnose and etcdtop can report. The findings are in ../catalogue/, in files by topic,
- * one block each. CONTRIBUTING.md walks through one.
+ * one block (a row) each. CONTRIBUTING.md walks through one.
+ *
+ * A row is a situation, with its own facts, headline and cause. A code names a repair. All situations that need the
+ * same repair have the same code, and exactly one of them states the repair: `advice`, `next`, `more` and `effects`.
+ * A report has each repair once for a member, and shows the other situations that call for it as evidence.
  *
  * When it is reported. A fact (facts/facts.def) is something seen at a member or in the cluster, such as F_DISK_SLOW.
  *
@@ -15,14 +19,15 @@
  *
  * What the report says. judge/phrase.h lists the {placeholders}; the last fact of `needs` fills them.
  *
- *   code       its name, such as "member-down.killed". Scripts match the part before the dot, so that never changes.
+ *   code       the repair, such as "member-down.memory". Scripts match the part before the dot, the id, so a
+ *              situation never moves to another id.
  *   severity   NOTE, WARNING or CRITICAL. The judge raises it if clients suffer.
  *   resource   what is at fault, such as RESOURCE(DISK), unless a quoted error says otherwise.
  *   text       the headline: what is wrong.
  *   brief      a few words for the top line, while the cluster's health is unknown.
  *   state      one word for the member's line, while it does not answer.
  *   shows      more facts to print as evidence, if they hold.
- *   cause      why, printed after "likely". With `is_guess` it lists candidates, and is printed after "maybe".
+ *   cause      why, printed after "likely". With `is_guess` it is not established, and is printed after "maybe".
  *
  * What to do.
  *
@@ -79,8 +84,8 @@ struct row {
 
 size_t catalogue_size(void);
 const struct row *catalogue_row(size_t index) __attribute__((returns_nonnull));
-/* Returns the row with this code, which must exist. */
-const struct row *catalogue_find(const char *code) __attribute__((returns_nonnull));
+/* Returns the row that states the repair with this code, which must exist. */
+const struct row *catalogue_repair(const char *code) __attribute__((returns_nonnull));
 /* Whether the row's cause can lead to facts of this layer. It never leads to those of its own layer or an earlier one. */
 bool catalogue_explains(const struct row *row, enum layer layer);
 const struct next_entry *catalogue_next(enum next next) __attribute__((returns_nonnull));

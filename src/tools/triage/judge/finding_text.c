@@ -54,6 +54,12 @@ static void write_evidence(const struct facts *facts, const struct match *match,
         add_evidence(finding, line);
     }
 
+    for (const struct match *other = match->same_repair; other != NULL; other = other->same_repair) {
+        const struct phrase about_other = {facts,      other->subject, other->subjects,
+                                           other->key, NULL,           other->lead};
+        phrase_write(line, sizeof(line), &about_other, other->row->text);
+        add_evidence(finding, line);
+    }
     for (size_t i = 0; i < ROW_NEEDS_MAX; i++) add_facts_of_kind(finding, facts, match, row->needs[i]);
     for (size_t i = 0; i < ROW_SHOWS_MAX; i++) add_facts_of_kind(finding, facts, match, row->shows[i]);
     for (size_t i = 0; i < MATCH_SYMPTOMS_MAX; i++) add_fact_as_evidence(finding, facts, match->symptoms[i]);
@@ -227,6 +233,8 @@ static bool write_command(const struct phrase *phrase, const struct model_verdic
      * healthy cluster, which has only notes. */
     if (finding->severity == MODEL_NOTE && (catalogue_next(next)->effects & CHANGES_CLUSTER) != 0)
         next = NEXT_NONE;
+    if (next == NEXT_HAND_OVER && finding->is_guess)
+        next = NEXT_NONE; /* the next leader may fare no better */
     if (next == NEXT_DEFRAG && HOLDS(DEFRAG_ENDPOINTS)) next = NEXT_DEFRAG_SOME;
     if (next == NEXT_QUOTA && HAVING(ORIGINAL) != 0) next = NEXT_NONE;
     const struct next_entry *entry = catalogue_next(next);
@@ -286,7 +294,8 @@ void finding_text_write(const struct facts *facts, const struct model_verdict *v
     bool is_one = mask_count(match->subjects) == 1;
 
     *finding =
-        (struct model_finding){.code = row->code,
+        (struct model_finding){.row = row,
+                               .code = row->code,
                                .sign = match->key->sign,
                                .severity = match->severity,
                                .resource = told != CETCDPB__RESOURCE__UNSPECIFIED ? told : row->resource,
@@ -310,5 +319,5 @@ void finding_text_write(const struct facts *facts, const struct model_verdict *v
                  row->check != NULL ? row->check : "this finding disappears");
 
     write_evidence(facts, match, client, finding);
-    write_advice(&phrase, verdict, row, finding);
+    write_advice(&phrase, verdict, catalogue_repair(row->code), finding);
 }

@@ -4,10 +4,8 @@
 #include "base/number.h"
 #include "tools/triage/each.h"
 #include "tools/triage/judge/phrase.h"
-#include "tools/triage/units.h"
 
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -289,19 +287,41 @@ static bool are_alike(const struct match *a, const struct match *b)
     return a->key->sign == b->key->sign && strcmp(a->lead->client.id, b->lead->client.id) == 0;
 }
 
-void judge_say_end(struct model_finding *finding, double lasts)
+/* Whether the repair for `match` also is the repair for `other`. An error brings its own remedy. */
+static bool repairs_too(const struct match *match, const struct match *other)
 {
-    if (!(lasts > 0) || finding->severity == MODEL_NOTE) return;
-    struct unit_text wait = units_age((int64_t)(ceil(fmin(lasts, 1e9)) * 1e9));
-    snprintf(finding->check, sizeof(finding->check), "the fault stays away for another %s", wait.text);
+    bool is_same_repair =
+        strcmp(match->row->code, other->row->code) == 0 && match->key->sign == other->key->sign;
+    bool covers_its_members = other->subjects != 0 && (other->subjects & ~match->subjects) == 0;
+    bool is_same_place = covers_its_members || match->subject == other->subject;
+    bool is_other_client =
+        other->lead->client.id[0] != 0 && strcmp(match->lead->client.id, other->lead->client.id) != 0;
+    return is_same_repair && is_same_place && !is_other_client;
+}
 
-    /* Insert the line as the second piece of evidence, so that the short report shows it. */
-    size_t at = finding->evidence_count > 0, count = MIN(finding->evidence_count + 1, MODEL_EVIDENCE_MAX);
-    memmove(finding->evidence[at + 1], finding->evidence[at],
-            (count - at - 1) * sizeof(finding->evidence[0]));
-    snprintf(finding->evidence[at], sizeof(finding->evidence[at]),
-             "if it does not happen again, this finding ends in about %s", wait.text);
-    finding->evidence_count = count;
+/* Joins the matches of one row at several members, and then those of several rows with one repair. The match that
+ * ranks first takes in the others. */
+static void join_matches(struct judge_state *state)
+{
+    struct match *end = state->matches + state->count;
+    for (struct match *match = state->matches; match < end; match++)
+        for (struct match *other = match + 1; other < end && !match->is_explained; other++) {
+            if (other->is_explained || !are_alike(match, other)) continue;
+            match->subjects |= other->subjects;
+            other->is_explained = true;
+        }
+
+    for (struct match *match = state->matches; match < end; match++) {
+        struct match *last = match;
+        for (struct match *other = match + 1; other < end && !match->is_explained; other++) {
+            if (other->is_explained || !repairs_too(match, other)) continue;
+            match->severity = MAX(match->severity, other->severity);
+            match->hurts |= other->hurts;
+            other->is_explained = true;
+            last->same_repair = other;
+            last = other;
+        }
+    }
 }
 
 static void write_findings(struct judge_state *state, struct judgement *judgement)
@@ -312,17 +332,12 @@ static void write_findings(struct judge_state *state, struct judgement *judgemen
         match->rank = rank_of(state, match);
     }
     if (state->count > 1) qsort(state->matches, state->count, sizeof(state->matches[0]), compare_ranks);
+    join_matches(state);
     for (struct match *match = state->matches; match < end && judgement->finding_count < MODEL_FINDINGS_MAX;
          match++) {
         if (match->is_explained) continue;
-        for (struct match *other = match + 1; other < end; other++) {
-            if (other->is_explained || !are_alike(match, other)) continue;
-            match->subjects |= other->subjects;
-            other->is_explained = true;
-        }
         struct model_finding *finding = &judgement->findings[judgement->finding_count++];
         finding_text_write(state->facts, state->verdict, match, finding);
-        judge_say_end(finding, match->lead->lasts);
     }
 }
 

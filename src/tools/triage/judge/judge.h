@@ -3,7 +3,8 @@
  *   1. verdict.c       decides whether clients can write and read, and adds its conclusions to the facts.
  *   2. judge.c         tries every row of the catalogue on every subject, and keeps the first match for each fact.
  *                      A match that is the effect of another match becomes evidence for that cause. The remaining
- *                      matches are ranked by judge_compare, and then by how close they are to a root cause.
+ *                      matches are ranked by judge_compare, and then by how close they are to a root cause. Of those
+ *                      that need the same repair, the first becomes a finding, and the others its evidence.
  *   3. finding_text.c  writes each match as a finding, and fits its advice and command to the state of the cluster.
  *   4. invariants.c    checks the verdict and the findings against the facts.
  *   5. verdict.c       withdraws what was not measured: HEALTHY needs every vital sign (collect/vitals.h).
@@ -27,9 +28,6 @@ struct judgement {
 };
 
 void judge(struct facts *facts, struct judgement *judgement);
-/* For a warning about a recurring fault, adds a line saying that the finding ends in `lasts` seconds unless
- * the fault recurs. Does nothing unless `lasts` is positive. */
-void judge_say_end(struct model_finding *finding, double lasts);
 
 /* ---- The matching and ranking rules of judge.c, which the timeline of the past also uses ---- */
 

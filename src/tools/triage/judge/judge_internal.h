@@ -20,6 +20,7 @@ struct match {
     bool is_explained, hurts, is_confirmed;
     uint64_t subjects; /* all members whose equal matches were merged into this one */
     const struct fact *symptoms[MATCH_SYMPTOMS_MAX]; /* effects of this cause, shown as evidence */
+    const struct match *same_repair; /* the next match that this one's repair also ends, or NULL */
 };
 
 /* Decides whether clients can write and read. judge.c later lowers the health according to the findings. */

@@ -72,6 +72,8 @@ static void append_for_manual(struct buf *out, struct bytes name)
 {
     if (name_is(name, "meaning") || name_is(name, "remedy"))
         buf_append_string(out, name_is(name, "meaning") ? "WHAT THE ERROR MEANS" : "ITS REMEDY");
+    else if (name_is(name, "host"))
+        buf_append_string(out, "its host");
     else if (name_is(name, "who") || name_is(name, "HOST_NAME"))
         buf_append_string(out, "NAME");
     else
@@ -92,6 +94,11 @@ static void append_value(struct buf *out, const struct phrase *phrase, struct by
                                : is_shared && name_is(name, "who") ? "each of "
                                                                    : "");
         append_names(out, phrase->facts, phrase->subjects | facts_bit(phrase->subject));
+        return;
+    }
+    if (name_is(name, "host")) {
+        const char *of_members = is_shared ? "their hosts" : "its host";
+        buf_append_string(out, phrase->subject == FACTS_CLUSTER ? "the members' hosts" : of_members);
         return;
     }
     if (name_is(name, "meaning") || name_is(name, "client")) {

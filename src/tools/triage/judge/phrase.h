@@ -3,6 +3,7 @@
  *     {who}      "m1", "each of m1, m2", or "a member"     {names}    "m1, m2"
  *     {n}        the value of the key fact, in its unit     {text}     its text
  *     {others}   the other members of the lead fact         {client}   the id of the client
+ *     {host}     "its host", "their hosts", or "the members' hosts"
  *     {meaning}  of its sign                                {remedy}   of its sign
  *     {KIND} {#KIND} {@KIND}     the text, value or others of another fact of the subject
  *     {$a}       `a` in a command: empty unless it is one plain word          {>NAME}    a step of steps.def

@@ -59,7 +59,7 @@ static void count_episode(struct model *model, const struct model_finding *findi
 
 static enum layer layer_of(const struct model_finding *finding)
 {
-    return fact_type(catalogue_find(finding->code)->needs[0])->layer;
+    return fact_type(finding->row->needs[0])->layer;
 }
 
 /* Whether the remembered, intermittent `cause` ranks above the current `finding`. It does if `finding` is a
@@ -69,15 +69,13 @@ static bool goes_before(const struct model_finding *cause, const struct model_fi
     if (finding->severity == MODEL_NOTE) return true;
     bool is_guess_at_symptom =
         finding->severity == MODEL_WARNING && finding->is_guess && layer_of(finding) >= LAYER_BUSY;
-    return is_guess_at_symptom && !cause->is_guess &&
-           catalogue_explains(catalogue_find(cause->code), layer_of(finding));
+    return is_guess_at_symptom && !cause->is_guess && catalogue_explains(cause->row, layer_of(finding));
 }
 
 /* Returns the model's finding for an episode, and inserts it if the fault is absent at the moment. Returns
  * NULL instead if another warning about that member explains it or concerns the same resource, since one
  * fault can show in several ways: a lossy link looks cut at times. */
-static struct model_finding *finding_of(struct model *model, const struct model_episode *episode,
-                                        double lasts)
+static struct model_finding *finding_of(struct model *model, const struct model_episode *episode)
 {
     struct model_finding *finding = model->findings, *end = finding + model->finding_count;
     for (struct model_finding *present = finding; present < end; present++)
@@ -85,7 +83,7 @@ static struct model_finding *finding_of(struct model *model, const struct model_
     for (; finding < end && !goes_before(&episode->finding, finding); finding++)
         if (finding->member == episode->finding.member &&
             (finding->resource == episode->finding.resource ||
-             catalogue_explains(catalogue_find(finding->code), layer_of(&episode->finding))))
+             catalogue_explains(finding->row, layer_of(&episode->finding))))
             return NULL;
     if (model->finding_count == MODEL_FINDINGS_MAX) return NULL;
 
@@ -99,7 +97,6 @@ static struct model_finding *finding_of(struct model *model, const struct model_
     finding->brief = finding->state = NULL;
     snprintf(finding->text, sizeof(finding->text), "now and then, %.*s", MODEL_TEXT - 16,
              episode->finding.text);
-    judge_say_end(finding, lasts);
     if (model_sees_no_fault(&model->verdict)) {
         model->verdict.health = MODEL_DEGRADED;
         model->verdict.lacks_only_vitals = false;
@@ -112,7 +109,7 @@ static void show_if_intermittent(struct model *model, const struct model_episode
 {
     double lasts = recurrence_lasts(&episode->seen, (double)model->wall / 1e9);
     struct model_finding *finding =
-        episode->times >= RECURRENCE_TIMES && lasts > 0 ? finding_of(model, episode, lasts) : NULL;
+        episode->times >= RECURRENCE_TIMES && lasts > 0 ? finding_of(model, episode) : NULL;
     if (finding == NULL || finding->is_intermittent) return;
 
     finding->is_intermittent = true;

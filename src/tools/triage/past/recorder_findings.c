@@ -41,7 +41,7 @@ static void describe(const struct step *step, const struct fact *fact, const str
     EACH_BIT (member, fact->others) timed->fact.others |= facts_bit(subject_of(step, member));
     if (finding == NULL) return;
 
-    timed->row = catalogue_find(finding->code);
+    timed->row = finding->row;
     timed->fact.sign = finding->sign;
     timed->title = arena_strdup(arena, finding->text);
     timed->cause = arena_strdup(arena, finding->cause);
@@ -113,7 +113,7 @@ void history_add_model(struct history *history, const struct model *model, int64
     history->ongoing_count = kept;
 
     EACH_OF (finding, model->findings, model->finding_count) {
-        enum fact_kind lead = catalogue_find(finding->code)->needs[0];
+        enum fact_kind lead = finding->row->needs[0];
         bool matters = finding->severity > MODEL_NOTE || fact_standing(lead) == STANDING_FORECAST;
         if (matters && (LAYERS_OF_EVENTS >> fact_type(lead)->layer & 1) == 0)
             record_all(&step, lead, finding);

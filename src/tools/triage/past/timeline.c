@@ -515,7 +515,7 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
 {
     struct episode episode = draft->episode;
     const struct timed_fact *timed = draft->lead->timed;
-    const struct row *row = draft->lead->row;
+    const struct row *row = draft->lead->row, *repair = catalogue_repair(row->code);
     const struct phrase phrase =
         phrase_of(builder, timed, timed->fact.subject == FACTS_CLUSTER ? 0 : episode.members);
     episode.title = timed->title != NULL ? timed->title : expand_sentence(builder, &phrase, row->text);
@@ -527,8 +527,8 @@ static struct episode episode_of(struct builder *builder, const struct draft *dr
     episode.is_advice_for_later = !episode.goes_on && (timed->event == NULL || timed->fact.sign != SIGN_NONE);
     char *steps = timed->title != NULL ? arena_strdup(builder->history->arena, timed->advice)
                                        : arena_printf(builder->history->arena, "%s\n%s",
-                                                      expand_sentence(builder, &phrase, row->advice),
-                                                      expand_sentence(builder, &phrase, row->more));
+                                                      expand_sentence(builder, &phrase, repair->advice),
+                                                      expand_sentence(builder, &phrase, repair->more));
     phrase_fold(steps);
     episode.advice = steps;
 
