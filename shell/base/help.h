@@ -42,7 +42,7 @@ struct help_manual {
 /* The texts of etcdctl's manual page. */
 extern const struct help_manual command_manual;
 const char *help_man_page(const struct help_manual *manual, struct arena *arena);
-/* Writes a completion script for bash, zsh or fish. Returns false for other shells. */
+/* Writes a completion script for bash, zsh, fish or powershell. Returns false for other shells. */
 bool help_completion_script(struct buf *out, const struct command *root, const char *shell_name,
                             struct arena *arena);
 

@@ -228,13 +228,74 @@ static void fish_script(struct script *script)
     command_visit(script->root, fish_command, script);
 }
 
+/* ---- PowerShell */
+
+/* Adds the words that may follow a command or a group to the script's table. */
+static void powershell_entry(void *context, const struct command_path *path)
+{
+    struct script *script = context;
+    struct flag_set flags;
+    command_flags(path, script->arena, true, &flags);
+    const char *name = command_path_text(path, script->arena);
+    buf_printf(script->out, "    $offers['%s'] = '", name);
+    write_child_names(script->out, command_of(path));
+    write_flag_names(script->out, &flags, true);
+    buf_append_string(script->out, "'\n");
+
+    for (size_t i = 0; i < flags.count; i++) {
+        const struct flag *flag = flags.values[i].flag;
+        if (flag->type == FLAG_BOOL || (flags.values[i].inherited && path->depth > 1)) continue;
+        const char *choices = flag->choices != NULL ? flag->choices : "";
+        buf_printf(script->out, "    $values['%s --%s'] = '%s'\n", name, flag->name, choices);
+        if (flag->shorthand != 0)
+            buf_printf(script->out, "    $values['%s -%c'] = '%s'\n", name, flag->shorthand, choices);
+    }
+}
+
+static void powershell_script(struct script *script)
+{
+    const struct command *root = script->root;
+    buf_printf(script->out,
+               "# PowerShell completion for %s\n"
+               "Register-ArgumentCompleter -Native -CommandName %s -ScriptBlock {\n"
+               "    param($current, $line, $cursor)\n"
+               "    $offers = @{}\n"
+               "    $values = @{}\n",
+               root->name, root->name);
+    powershell_entry(script, &(struct command_path){{root}, 1});
+    for (size_t i = 0; root->children[i] != NULL; i++)
+        if (root->children[i]->children != NULL)
+            powershell_entry(script, &(struct command_path){{root, root->children[i]}, 2});
+    command_visit(root, powershell_entry, script);
+    buf_append_string(
+        script->out,
+        "    $path = ''\n"
+        "    $awaited = $null\n"
+        "    foreach ($element in $line.CommandElements | Select-Object -Skip 1) {\n"
+        "        if ($element.Extent.EndOffset -ge $cursor) { break }\n"
+        "        $word = $element.Extent.Text\n"
+        "        if ($null -ne $awaited) { $awaited = $null; continue }\n"
+        "        $awaited = $values[\"$path $word\"]\n"
+        "        if ($null -eq $awaited) { $awaited = $values[\" $word\"] }\n"
+        "        if ($offers.Contains(\"$path $word\".Trim())) { $path = \"$path $word\".Trim() }\n"
+        "    }\n"
+        "    $words = if ($null -ne $awaited) { $awaited } else { $offers[$path] }\n"
+        "    -split $words | Where-Object {\n"
+        "        $_.StartsWith($current) -and $_.StartsWith('-') -eq $current.StartsWith('-')\n"
+        "    }\n"
+        "}\n");
+}
+
 bool help_completion_script(struct buf *out, const struct command *root, const char *shell_name,
                             struct arena *arena)
 {
     static const struct {
         const char *name;
         void (*write)(struct script *script);
-    } writers[] = {{"bash", bash_script}, {"zsh", zsh_script}, {"fish", fish_script}};
+    } writers[] = {{"bash", bash_script},
+                   {"zsh", zsh_script},
+                   {"fish", fish_script},
+                   {"powershell", powershell_script}};
     for (size_t i = 0; i < sizeof(writers) / sizeof(writers[0]); i++) {
         if (strcmp(writers[i].name, shell_name) != 0) continue;
         writers[i].write(&(struct script){out, root, arena});

@@ -41,11 +41,12 @@ static int run_completion(struct shell *shell, const struct invocation *line)
 const struct command command_completion = {
     .name = "completion",
     .topic = TOPIC_OTHER,
-    .usage = "[bash|zsh|fish]",
+    .usage = "[bash|zsh|fish|powershell]",
     .surplus = SURPLUS_LEFT_TO_RUN,
     .summary = "Prints a shell completion script",
     .examples = "completion bash",
-    .description = "Bash and zsh load it with source <(COMMAND), and fish with COMMAND | source.",
+    .description = "Bash and zsh load it with source <(COMMAND), fish with COMMAND | source, and PowerShell "
+                   "with COMMAND | Out-String | Invoke-Expression.",
     .run = run_completion,
     .properties = COMMAND_ONLY_READS,
 };

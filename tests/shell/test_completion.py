@@ -41,3 +41,12 @@ def test_fish_completes():
     cases = {line: words for line, words in CASES.items() if line not in ("--endpoints lease mem", "get ")}
     assert completions("fish", "--no-config", "etcdctl completion fish | source",
                        lambda line: f'echo (complete -C "etcdctl {line}" | string split -f1 \\t)', cases) == cases
+
+
+@pytest.mark.soak
+def test_powershell_completes():
+    # PowerShell completes file names where a script offers nothing.
+    cases = {line: words for line, words in CASES.items() if line != "get "}
+    assert completions("pwsh", "-NoProfile", "etcdctl completion powershell | Out-String | Invoke-Expression",
+                       lambda line: f"(TabExpansion2 'etcdctl {line}' {len(line) + 8}).CompletionMatches.CompletionText -join ' '",
+                       cases) == cases
