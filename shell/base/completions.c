@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "api/message.h"
+#include "base/array.h"
 
 enum { KEYS_PER_PAGE = 64 };
 
@@ -25,7 +26,43 @@ struct completion_extras *completions_add(struct completions *completions, struc
     return &completions->extras[completions->count - 1];
 }
 
+void completions_add_choices(struct completions *completions, const char *choices)
+{
+    for (struct bytes rest = choices != NULL ? bytes_from_string(choices) : BYTES_EMPTY; rest.size > 0;)
+        completions_add(completions, bytes_split(&rest, ' '));
+}
+
 /* ---- the next word of a command ---- */
+
+size_t completions_value_offset(struct bytes word)
+{
+    const uint8_t *sign = bytes_starts_with(word, BYTES_LITERAL("--")) ? bytes_find_byte(word, '=') : NULL;
+    return sign != NULL ? (size_t)(sign - word.data) + 1 : 0;
+}
+
+/* The flag whose value is being typed in the same word, as in `--flag=va`. */
+static const struct flag *flag_with_value(const struct flag_set *flags, struct bytes typed)
+{
+    if (completions_value_offset(typed) == 0) return NULL;
+    const struct flag_value *value =
+        flag_find(flags, arena_string(flags->arena, bytes_before(bytes_skip(typed, 2), '=')));
+    return value != NULL ? value->flag : NULL;
+}
+
+static enum word_kind kind_of_value(const struct flag *flag)
+{
+    static const struct {
+        const char *name;
+        enum word_kind kind;
+    } kinds[] = {{"lease", WORD_LEASE},
+                 {"user", WORD_USER},
+                 {"cert", WORD_FILE},
+                 {"key", WORD_FILE},
+                 {"cacert", WORD_FILE}};
+    for (size_t i = 0; i < ARRAY_COUNT(kinds); i++)
+        if (strcmp(kinds[i].name, flag->name) == 0) return kinds[i].kind;
+    return WORD_TEXT;
+}
 
 /* The flag whose value is being typed, because the previous word is `--flag` or `-f`. */
 static const struct flag *flag_awaiting_value(const struct flag_set *flags, const struct words *words)
@@ -50,6 +87,12 @@ static enum word_kind kind_of_next_word(const struct command *command, struct fl
                                                                          : WORD_TEXT;
 }
 
+static bool is_set(const struct flag_set *flags, const char *name)
+{
+    const struct flag_value *value = flag_find(flags, name);
+    return value != NULL && value->boolean;
+}
+
 struct next_word completions_next_word(const struct words *before, struct bytes typed, struct arena *arena)
 {
     struct next_word next = {.kind = WORD_TEXT};
@@ -61,14 +104,22 @@ struct next_word completions_next_word(const struct words *before, struct bytes 
     struct flag_set *flags = arena_alloc(arena, sizeof(*flags));
     command_flags(&path, arena, true, flags);
     next.value_of = flag_awaiting_value(flags, before);
-    if (next.value_of != NULL) return next;
+    if (next.value_of == NULL) next.value_of = flag_with_value(flags, typed);
 
-    if (bytes_starts_with(typed, BYTES_LITERAL("-")))
+    if (next.value_of != NULL)
+        next.kind = kind_of_value(next.value_of);
+    else if (bytes_starts_with(typed, BYTES_LITERAL("-")))
         next.flags = flags;
     else if (command_of(&path)->children != NULL)
         next.child_of = command_of(&path);
     else
         next.kind = kind_of_next_word(command_of(&path), flags, &rest, &next.operands);
+
+    size_t index = next.operands.count;
+    next.follows_key =
+        index > 0 && index < COMMAND_WORDS_MAX && command_of(&path)->takes[index - 1] == WORD_KEY;
+    next.ends_range = next.follows_key && index == command_of(&path)->range_end;
+    if (next.ends_range && (is_set(flags, "prefix") || is_set(flags, "from-key"))) next.kind = WORD_TEXT;
     if (next.kind != WORD_TEXT) next.given = flags;
     return next;
 }
@@ -100,6 +151,17 @@ static struct bytes key_after(struct completions *completions, struct bytes segm
         return key_prefix_end(segment, completions->arena);
     /* The next possible key is this one followed by a zero byte. */
     return bytes_of(arena_string(completions->arena, segment), segment.size + 1);
+}
+
+void completions_narrow_keys(struct completions *completions, const struct next_word *next)
+{
+    if (next->kind != WORD_KEY || !next->follows_key) return;
+    struct bytes before = next->operands.items[next->operands.count - 1];
+    bool is_folder = bytes_ends_with(before, BYTES_LITERAL("/"));
+    if (!is_folder) completions->taken = arena_copy(completions->arena, before);
+
+    struct bytes after = bytes_of(arena_string(completions->arena, before), before.size + 1);
+    if (next->ends_range && bytes_compare(completions->from, after) < 0) completions->from = after;
 }
 
 bool completions_want_keys(struct completions *completions, const struct access *access,
@@ -135,7 +197,7 @@ static void add_segments(struct completions *completions, const Etcdserverpb__Ra
         struct bytes segment = segment_of(completions, message_bytes(page->kvs[i]->key));
         if (completions->count > 0 && bytes_equal(segment, completions->words[completions->count - 1]))
             continue;
-        completions_add(completions, segment);
+        if (!bytes_equal(segment, completions->taken)) completions_add(completions, segment);
         completions->from = key_after(completions, segment);
     }
     completions->is_cut = completions->count == COMPLETIONS_MAX;

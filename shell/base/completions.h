@@ -28,6 +28,7 @@ struct completions {
     struct arena *arena;
     struct bytes typed; /* the partial word before the cursor */
     struct bytes from;  /* the key at which the next page starts */
+    struct bytes taken; /* a key that the line already has, and that is not offered again */
     struct bytes words[COMPLETIONS_MAX];
     struct completion_extras extras[COMPLETIONS_MAX];
     size_t count;
@@ -49,22 +50,31 @@ static inline void completions_add_string(struct completions *completions, const
     completions_add(completions, bytes_from_string(word));
 }
 
-/* What may follow on an etcdctl command line. At most one of the first four fields is set. */
+/* What may follow on an etcdctl command line. At most one of the first three fields is set. */
 struct next_word {
-    const struct flag *value_of;    /* the value of this flag */
+    const struct flag *value_of;    /* the value of this flag, after `--flag ` or `--flag=` */
     const struct flag_set *flags;   /* one of these flags */
     const struct command *child_of; /* a subcommand of this group */
-    enum word_kind kind;            /* an argument of this kind; otherwise WORD_TEXT */
+    enum word_kind kind;            /* what that value or the next argument names; otherwise WORD_TEXT */
     struct words operands;          /* with `kind`: the arguments before this one */
     const struct flag_set *given;   /* with `kind`: the flags before it */
+    bool follows_key;               /* the last of `operands` is a key */
+    bool ends_range;                /* the word ends a range that begins at that key */
 };
 
 /* For a kind that selects among members, roles or keys, returns the kind of all of them. */
 enum word_kind completions_wider_kind(enum word_kind kind);
 
+/* Returns the offset of the value in a word of the form --flag=VALUE, and 0 in any other word. */
+size_t completions_value_offset(struct bytes word);
+/* Adds the words of a list that is separated by blanks, such as a flag's choices. The list may be NULL. */
+void completions_add_choices(struct completions *completions, const char *choices);
+
 /* Classifies the partial word `typed`, which follows the words `before`. */
 struct next_word completions_next_word(const struct words *before, struct bytes typed, struct arena *arena);
 
+/* Leaves out the keys that cannot be this word: the key before it, and all smaller keys if it ends a range. */
+void completions_narrow_keys(struct completions *completions, const struct next_word *next);
 /* Fills in the request for the next page of keys, or returns false if no more are needed. The request points
  * into the arena. It covers only keys that `access` allows; NULL allows all. */
 bool completions_want_keys(struct completions *completions, const struct access *access,

@@ -2,6 +2,7 @@
 
 #include "api/keys.h"
 #include "base/text.h"
+#include "shell/base/advice.h"
 #include "shell/base/line.h"
 
 static bool is_everything(struct bytes key, struct bytes end)
@@ -70,6 +71,16 @@ const char *grant_text_granting(const struct grant *grant, struct arena *arena)
 const char *grant_text_revoking(const struct grant *grant, struct arena *arena)
 {
     return permission_command("revoke", grant, NULL, arena);
+}
+
+const char *grant_text_needless_rights(struct bytes word, struct arena *arena)
+{
+    if (!word_is_listed("read write readwrite", word, true)) return NULL;
+    return arena_printf(
+        arena,
+        "leave out \"%s\": revoke-permission takes only the role and the keys, and revokes both "
+        "reading and writing. To keep one of them, use grant-permission, which replaces the permission",
+        arena_string(arena, word));
 }
 
 const char *grant_text_remedy(const char *user, struct grant missing, struct arena *arena)

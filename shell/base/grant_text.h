@@ -18,6 +18,8 @@ struct grant_words grant_text_words(const struct grant *grant);
 const char *grant_text_granting(const struct grant *grant, struct arena *arena);
 /* Returns the `role revoke-permission` command that removes `grant`. */
 const char *grant_text_revoking(const struct grant *grant, struct arena *arena);
+/* If the word is read, write or readwrite, returns why `role revoke-permission` takes no such word; else NULL. */
+const char *grant_text_needless_rights(struct bytes word, struct arena *arena);
 /* Returns the commands that give `user` the permission that grants_check found `missing`. If the user has no
  * role, the commands create one with the user's name. */
 const char *grant_text_remedy(const char *user, struct grant missing, struct arena *arena);

@@ -4,6 +4,7 @@
 #include "base/arena_text.h"
 #include "base/duration.h"
 #include "base/id.h"
+#include "client/endpoint.h"
 #include "shell/base/advice.h"
 
 #include <inttypes.h>
@@ -128,6 +129,65 @@ bool members_use_etcd_errors(const struct shell *shell, const struct invocation 
     return shell->streams.manner == SHELL_ONE_SHOT && !flag_bool(&line->flags, "by-name");
 }
 
+/* A member gets its name when it first starts. */
+static void hint_if_unstarted(struct shell *shell, const Etcdserverpb__Member *member)
+{
+    bool is_read_by_user = shell->streams.manner != SHELL_ONE_SHOT || shell->streams.progress.write != NULL;
+    if (member == NULL || member->name[0] != 0 || !is_read_by_user) return;
+    shell_hint(shell, arena_printf(shell->arena,
+                                   "the %s %" PRIx64 " (%s) has not started, so it has no name or data yet",
+                                   member->islearner ? "learner" : "member", member->id,
+                                   members_peer_urls(shell, member)));
+}
+
+void members_hint_unstarted(struct shell *shell, uint64_t id)
+{
+    hint_if_unstarted(shell, members_with_id(members_try_list(shell, NULL), id));
+}
+
+static bool is_endpoint_of(const Etcdserverpb__Member *member, const char *text)
+{
+    struct endpoint typed, advertised;
+    if (!endpoint_parse(text, &typed)) return false;
+    bool is_same = false;
+    for (size_t i = 0; i < member->n_clienturls && !is_same; i++) {
+        if (!endpoint_parse(member->clienturls[i], &advertised)) continue;
+        is_same = strcasecmp(typed.address, advertised.address) == 0;
+        endpoint_deinit(&advertised);
+    }
+    endpoint_deinit(&typed);
+    return is_same;
+}
+
+void members_note_removed(struct shell *shell, const Etcdserverpb__MemberListResponse *before, uint64_t id)
+{
+    const Etcdserverpb__Member *removed = members_with_id(before, id);
+    bool is_dashboard = shell->streams.ask != NULL; /* it chooses its endpoints itself */
+    if (removed == NULL || shell->session == NULL || is_dashboard) return;
+
+    struct words kept = {0};
+    size_t count = blocking_endpoint_count(shell->session);
+    for (size_t i = 0; i < count; i++) {
+        const char *endpoint = blocking_endpoint(shell->session, i);
+        if (!is_endpoint_of(removed, endpoint)) words_add(&kept, shell->arena, bytes_from_string(endpoint));
+    }
+    if (kept.count == count) return;
+
+    /* If no endpoint is left, suggest those of the other members. */
+    bool needs_others = kept.count == 0;
+    for (size_t i = 0; needs_others && i < before->n_members; i++) {
+        const Etcdserverpb__Member *member = before->members[i];
+        if (member != removed && !member->islearner && member->n_clienturls > 0)
+            words_add(&kept, shell->arena, bytes_from_string(member->clienturls[0]));
+    }
+    struct buf list = {0};
+    for (size_t i = 0; i < kept.count; i++)
+        buf_printf(&list, "%s%s", i > 0 ? "," : "", word_string(&kept, i));
+    shell_note(shell, "this shell still uses the endpoint of %s; to drop it: \\endpoints %s",
+               members_title(shell, removed),
+               arena_shell_word(shell->arena, arena_take_text(shell->arena, &list)));
+}
+
 /* Returns the only member whose name or id the word resembles, or NULL. */
 static const Etcdserverpb__Member *near_member(struct shell *shell,
                                                const Etcdserverpb__MemberListResponse *list, const char *word)
@@ -167,15 +227,19 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
         return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%zu members are named %s: use the id", matches, word);
     bool is_known = matches == 1 || (is_id && members_with_id(members, *id) != NULL);
     const Etcdserverpb__Member *near = !is_known && !follows_etcd ? near_member(shell, members, word) : NULL;
-    if (near != NULL && (!is_id || shell->streams.manner == SHELL_INTERACTIVE))
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; did you mean %s (%" PRIx64 ")?",
-                          word, members_title(shell, near), near->id);
-    if (matches == 1 || is_id) return SHELL_OK;
-    if (!follows_etcd)
-        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s", word,
-                          members_titles(shell, members));
+    bool suggests = near != NULL && (!is_id || shell->streams.manner == SHELL_INTERACTIVE);
+    if (!suggests && (matches == 1 || is_id)) return SHELL_OK;
 
-    shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s%s%s", before, why_no_id, after);
-    shell_hint(shell, "no member has that name either; `etcdctl member list` shows them");
+    if (suggests) {
+        shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; did you mean %s (%" PRIx64 ")?", word,
+                   members_title(shell, near), near->id);
+    } else if (!follows_etcd) {
+        shell_fail(shell, SHELL_BAD_ARGUMENTS, "there is no member %s; the members are %s", word,
+                   members_titles(shell, members));
+    } else {
+        shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s%s%s", before, why_no_id, after);
+        shell_hint(shell, "no member has that name either; `etcdctl member list` shows them");
+    }
+    for (size_t i = 0; i < members->n_members; i++) hint_if_unstarted(shell, members->members[i]);
     return SHELL_BAD_ARGUMENTS;
 }

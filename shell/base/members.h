@@ -55,4 +55,10 @@ bool members_use_etcd_errors(const struct shell *shell, const struct invocation 
 int members_find(struct shell *shell, const struct invocation *line, const char *before, const char *after,
                  uint64_t *id) __attribute__((warn_unused_result));
 
+/* Tells a user that the member has not started, if that is so. */
+void members_hint_unstarted(struct shell *shell, uint64_t id);
+/* Tells a user if the session still has an endpoint of a member that was just removed. `before` is the list from
+ * members_for_names before the removal. */
+void members_note_removed(struct shell *shell, const Etcdserverpb__MemberListResponse *before, uint64_t id);
+
 #endif

@@ -6,6 +6,7 @@
 #include "shell/base/shell.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/roster.h"
 #include "shell/present/present_auth.h"
 
 #include <strings.h>
@@ -14,6 +15,39 @@
 static char *text_of(const struct invocation *line, size_t word)
 {
     return (char *)(uintptr_t)word_string(&line->words, word);
+}
+
+/* Connects and makes a call about users or roles. Returns SHELL_OK, or an exit code after explaining the error. */
+static int call(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
+                const ProtobufCMessage *request, void *response)
+{
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+    struct client_error *error = shell_call(shell, rpc, request, SHELL_PATIENT, NULL, response);
+    return error == NULL ? SHELL_OK : roster_fail(shell, line, error);
+}
+
+static int call_and_show(struct shell *shell, const struct invocation *line, enum client_rpc rpc,
+                         const ProtobufCMessage *request, const struct presentation *presentation,
+                         const struct auth_detail *detail)
+{
+    ProtobufCMessage *response;
+    int status = call(shell, line, rpc, request, &response);
+    return status == SHELL_OK ? shell_show(shell, presentation, response, detail) : status;
+}
+
+/* Whether a person reads the result, who is then told more than the response has. */
+static bool is_read_by_person(const struct shell *shell)
+{
+    return shell->style.on_terminal &&
+           (shell->style.format == OUTPUT_SIMPLE || shell->style.format == OUTPUT_TABLE);
+}
+
+static int show_list(struct shell *shell, const struct presentation *presentation, const void *list)
+{
+    int status = shell_show(shell, presentation, list, NULL);
+    if (status == SHELL_OK && shell->showed_nothing) shell_note(shell, "none");
+    return status;
 }
 
 /* ---- auth ---- */
@@ -240,8 +274,7 @@ static int run_user_add(struct shell *shell, const struct invocation *line)
     }
     if (status != SHELL_OK) return status;
     const struct auth_detail detail = {.user = request.name};
-    return shell_call_and_show(shell, line, CLIENT_USER_ADD, &request.base, SHELL_PATIENT, &present_user_add,
-                               &detail);
+    return call_and_show(shell, line, CLIENT_USER_ADD, &request.base, &present_user_add, &detail);
 }
 
 /* The original etcd has none. */
@@ -255,14 +288,25 @@ static bool has_rules(struct shell *shell)
     return is_answered;
 }
 
+/* Asks, unless there is no such user. Returns SHELL_OK if the user is to be deleted. */
+static int confirm_user_deletion(struct shell *shell, const struct invocation *line)
+{
+    if (shell->streams.confirm == NULL) return SHELL_OK;
+    Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    request.name = text_of(line, 0);
+    int status = call(shell, line, CLIENT_USER_GET, &request.base, NULL);
+    if (status != SHELL_OK) return status;
+    return shell_confirm(shell, "Delete user %s?", request.name) ? SHELL_OK : SHELL_FAILED;
+}
+
 static int run_user_delete(struct shell *shell, const struct invocation *line)
 {
-    if (!shell_confirm(shell, "Delete user %s?", text_of(line, 0))) return SHELL_FAILED;
+    int status = confirm_user_deletion(shell, line);
+    if (status != SHELL_OK) return status;
     Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
     request.name = text_of(line, 0);
     const struct auth_detail detail = {.user = request.name};
-    int status = shell_call_and_show(shell, line, CLIENT_USER_DELETE, &request.base, SHELL_PATIENT,
-                                     &present_user_delete, &detail);
+    status = call_and_show(shell, line, CLIENT_USER_DELETE, &request.base, &present_user_delete, &detail);
     if (status == SHELL_OK && shell->streams.manner == SHELL_INTERACTIVE && !has_rules(shell))
         shell_note(shell, "on the original etcd, its open watches go on");
     return status;
@@ -296,14 +340,11 @@ static int show_roles(struct shell *shell, const Etcdserverpb__AuthUserGetRespon
 
 static int run_user_get(struct shell *shell, const struct invocation *line)
 {
-    int status = shell_open(shell, line);
-    if (status != SHELL_OK) return status;
     Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
     request.name = text_of(line, 0);
     ProtobufCMessage *response;
-    struct client_error *error =
-        shell_call(shell, CLIENT_USER_GET, &request.base, SHELL_PATIENT, NULL, &response);
-    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    int status = call(shell, line, CLIENT_USER_GET, &request.base, &response);
+    if (status != SHELL_OK) return status;
     if (!flag_bool(&line->flags, "detail"))
         return shell_show(shell, &present_user_get, response, &(struct auth_detail){.user = request.name});
     shell_print(shell, "User: %s\n", request.name);
@@ -312,8 +353,12 @@ static int run_user_get(struct shell *shell, const struct invocation *line)
 
 static int run_user_list(struct shell *shell, const struct invocation *line)
 {
-    return shell_call_and_show(shell, line, CLIENT_USER_LIST, EMPTY_REQUEST, SHELL_PATIENT,
-                               &present_user_list, NULL);
+    const Etcdserverpb__AuthUserListResponse *list;
+    int status = call(shell, line, CLIENT_USER_LIST, EMPTY_REQUEST, &list);
+    if (status != SHELL_OK) return status;
+    if (list->n_users == 0 || !is_read_by_person(shell)) return show_list(shell, &present_user_list, list);
+    roster_show_users(shell, list);
+    return SHELL_OK;
 }
 
 static int run_user_passwd(struct shell *shell, const struct invocation *line)
@@ -324,8 +369,8 @@ static int run_user_passwd(struct shell *shell, const struct invocation *line)
     int status = get_password(shell, line, request.name, &request.password);
     if (status != SHELL_OK) return status;
     const struct auth_detail detail = {.user = request.name};
-    return shell_call_and_show(shell, line, CLIENT_USER_CHANGE_PASSWORD, &request.base, SHELL_PATIENT,
-                               &present_user_passwd, &detail);
+    return call_and_show(shell, line, CLIENT_USER_CHANGE_PASSWORD, &request.base, &present_user_passwd,
+                         &detail);
 }
 
 static int run_user_grant_role(struct shell *shell, const struct invocation *line)
@@ -334,8 +379,8 @@ static int run_user_grant_role(struct shell *shell, const struct invocation *lin
     request.user = text_of(line, 0);
     request.role = text_of(line, 1);
     const struct auth_detail detail = {.user = request.user, .role = request.role};
-    return shell_call_and_show(shell, line, CLIENT_USER_GRANT_ROLE, &request.base, SHELL_PATIENT,
-                               &present_user_grant_role, &detail);
+    return call_and_show(shell, line, CLIENT_USER_GRANT_ROLE, &request.base, &present_user_grant_role,
+                         &detail);
 }
 
 static int run_user_revoke_role(struct shell *shell, const struct invocation *line)
@@ -344,8 +389,8 @@ static int run_user_revoke_role(struct shell *shell, const struct invocation *li
     request.name = text_of(line, 0);
     request.role = text_of(line, 1);
     const struct auth_detail detail = {.user = request.name, .role = request.role};
-    return shell_call_and_show(shell, line, CLIENT_USER_REVOKE_ROLE, &request.base, SHELL_PATIENT,
-                               &present_user_revoke_role, &detail);
+    return call_and_show(shell, line, CLIENT_USER_REVOKE_ROLE, &request.base, &present_user_revoke_role,
+                         &detail);
 }
 
 static void refine_new_password(const struct invocation *line, struct command_traits *traits)
@@ -392,7 +437,7 @@ static const struct command user_get = {.name = "get",
 static const struct command user_list = {.name = "list",
                                          .usage = "",
                                          .wrong_count = "user list command requires no arguments",
-                                         .summary = "Lists all users",
+                                         .summary = "Lists all users; in the shell, also their roles",
                                          .examples = "user list",
                                          .run = run_user_list,
                                          .properties = COMMAND_ONLY_READS};
@@ -449,34 +494,53 @@ static int run_role_add(struct shell *shell, const struct invocation *line)
     Etcdserverpb__AuthRoleAddRequest request = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
     request.name = text_of(line, 0);
     const struct auth_detail detail = {.role = request.name};
-    return shell_call_and_show(shell, line, CLIENT_ROLE_ADD, &request.base, SHELL_PATIENT, &present_role_add,
-                               &detail);
+    return call_and_show(shell, line, CLIENT_ROLE_ADD, &request.base, &present_role_add, &detail);
+}
+
+/* Says who holds the role and asks, unless there is no such role. Returns SHELL_OK if it is to be deleted. */
+static int confirm_role_deletion(struct shell *shell, const struct invocation *line)
+{
+    if (shell->streams.confirm == NULL) return SHELL_OK;
+    Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    request.role = text_of(line, 0);
+    int status = call(shell, line, CLIENT_ROLE_GET, &request.base, NULL);
+    if (status != SHELL_OK) return status;
+    const char *holders = roster_holders_text(shell, request.role);
+    bool agrees = holders != NULL ? shell_confirm(shell, "Delete role %s, %s?", request.role, holders)
+                                  : shell_confirm(shell, "Delete role %s?", request.role);
+    return agrees ? SHELL_OK : SHELL_FAILED;
 }
 
 static int run_role_delete(struct shell *shell, const struct invocation *line)
 {
-    if (!shell_confirm(shell, "Delete role %s?", text_of(line, 0))) return SHELL_FAILED;
+    int status = confirm_role_deletion(shell, line);
+    if (status != SHELL_OK) return status;
     Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     request.role = text_of(line, 0);
     const struct auth_detail detail = {.role = request.role};
-    return shell_call_and_show(shell, line, CLIENT_ROLE_DELETE, &request.base, SHELL_PATIENT,
-                               &present_role_delete, &detail);
+    return call_and_show(shell, line, CLIENT_ROLE_DELETE, &request.base, &present_role_delete, &detail);
 }
 
 static int run_role_get(struct shell *shell, const struct invocation *line)
 {
-    int status = shell_open(shell, line);
-    if (status != SHELL_OK) return status;
-    ProtobufCMessage *response;
-    struct client_error *error = get_role(shell, text_of(line, 0), &response);
-    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
-    return shell_show(shell, &present_role_get, response, &(struct auth_detail){.role = text_of(line, 0)});
+    Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    request.role = text_of(line, 0);
+    int status = call_and_show(shell, line, CLIENT_ROLE_GET, &request.base, &present_role_get,
+                               &(struct auth_detail){.role = request.role});
+    if (status != SHELL_OK || !is_read_by_person(shell)) return status;
+    const char *holders = roster_holders_text(shell, request.role);
+    if (holders != NULL) shell_note(shell, "%s", holders);
+    return SHELL_OK;
 }
 
 static int run_role_list(struct shell *shell, const struct invocation *line)
 {
-    return shell_call_and_show(shell, line, CLIENT_ROLE_LIST, EMPTY_REQUEST, SHELL_PATIENT,
-                               &present_role_list, NULL);
+    const Etcdserverpb__AuthRoleListResponse *list;
+    int status = call(shell, line, CLIENT_ROLE_LIST, EMPTY_REQUEST, &list);
+    if (status != SHELL_OK) return status;
+    if (list->n_roles == 0 || !is_read_by_person(shell)) return show_list(shell, &present_role_list, list);
+    roster_show_roles(shell, list);
+    return SHELL_OK;
 }
 
 /* KEY [END] begins at the word `first`. */
@@ -535,46 +599,13 @@ static int run_role_grant(struct shell *shell, const struct invocation *line)
     request.name = text_of(line, 0);
     request.perm = &permission;
     const struct auth_detail detail = {.role = request.name};
-    return shell_call_and_show(shell, line, CLIENT_ROLE_GRANT_PERMISSION, &request.base, SHELL_PATIENT,
-                               &present_role_grant_permission, &detail);
+    return call_and_show(shell, line, CLIENT_ROLE_GRANT_PERMISSION, &request.base,
+                         &present_role_grant_permission, &detail);
 }
 
 static const char *check_role_revoke(const struct invocation *line)
 {
     return check_range(line, 1);
-}
-
-/* Names the role's permission whose key is most like `key`, with the command that revokes it. */
-static void hint_near_permission(struct shell *shell, char *role, struct bytes key)
-{
-    Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
-    const Etcdserverpb__AuthRoleGetResponse *response;
-    struct grants grants = {0};
-    if (strcmp(role, GRANTS_ROOT) == 0) return;
-    request.role = role;
-    struct client_error *error =
-        shell_call(shell, CLIENT_ROLE_GET, &request.base, SHELL_BOUNDED, NULL, &response);
-    if (error != NULL) {
-        client_error_free(error);
-        return;
-    }
-    grants_add_role(&grants, role, response->perm, response->n_perm, shell->arena);
-
-    const struct grant *nearest = NULL;
-    size_t best = 0;
-    for (size_t i = 0; i < grants.count; i++) {
-        const struct grant *grant = &grants.items[i];
-        size_t likeness = bytes_common_prefix(grant->key, key) + bytes_equal(grant->key, key);
-        if (nearest != NULL && likeness <= best) continue;
-        nearest = grant;
-        best = likeness;
-    }
-    shell_hint(shell, nearest == NULL
-                          ? "the role has no permissions"
-                          : arena_printf(shell->arena, "the nearest is %s on %s; to revoke it: %s",
-                                         grant_rights_name(nearest->rights),
-                                         grant_text_keys(nearest->key, nearest->end, shell->arena),
-                                         grant_text_revoking(nearest, shell->arena)));
 }
 
 static int run_role_revoke(struct shell *shell, const struct invocation *line)
@@ -599,9 +630,14 @@ static int run_role_revoke(struct shell *shell, const struct invocation *line)
         shell_call(shell, CLIENT_ROLE_REVOKE_PERMISSION, &request.base, SHELL_PATIENT, NULL, &response);
     if (error == NULL) return shell_show(shell, &present_role_revoke_permission, response, &detail);
     bool is_not_granted = client_error_is(error, API_ERROR_PERMISSION_NOT_GRANTED);
-    status = shell_fail_call(shell, SHELL_FAILED, error);
-    if (is_not_granted && shell->streams.manner != SHELL_ONE_SHOT)
-        hint_near_permission(shell, request.role, detail.key);
+    status = roster_fail(shell, line, error);
+    if (!is_not_granted || shell->streams.manner == SHELL_ONE_SHOT) return status;
+
+    const char *mistake = line->words.count > 2 ? grant_text_needless_rights(detail.key, shell->arena) : NULL;
+    if (mistake != NULL)
+        shell_hint(shell, mistake);
+    else
+        roster_hint_permission(shell, request.role, detail.key);
     return status;
 }
 
@@ -627,13 +663,14 @@ static const struct command role_get = {.name = "get",
                                         .run = run_role_get,
                                         .takes = {WORD_ROLE},
                                         .properties = COMMAND_ONLY_READS};
-static const struct command role_list = {.name = "list",
-                                         .usage = "",
-                                         .wrong_count = "role list command requires no arguments",
-                                         .summary = "Lists all roles",
-                                         .examples = "role list",
-                                         .run = run_role_list,
-                                         .properties = COMMAND_ONLY_READS};
+static const struct command role_list = {
+    .name = "list",
+    .usage = "",
+    .wrong_count = "role list command requires no arguments",
+    .summary = "Lists all roles; in the shell, also their permissions and users",
+    .examples = "role list",
+    .run = run_role_list,
+    .properties = COMMAND_ONLY_READS};
 static const struct command role_grant = {.name = "grant-permission",
                                           .usage =
                                               "[options] <role name> <read|write|readwrite> <key> [endkey]",

@@ -5,6 +5,7 @@
 #include "base/thread.h"
 #include "shell/base/endpoints.h"
 #include "shell/base/long_call.h"
+#include "shell/base/members.h"
 #include "shell/base/time_flag.h"
 #include "shell/commands/commands.h"
 #include "shell/present/present_cluster.h"
@@ -58,7 +59,8 @@ static int run_status(struct shell *shell, const struct invocation *line)
     int status = visit_all(shell, line, CLIENT_STATUS, EMPTY_REQUEST, "status", &visits);
     if (status != SHELL_OK) return status;
     const struct endpoint_answers answers = {visits.answers, visits.count};
-    status = shell_show(shell, &present_endpoint_status, &answers, NULL);
+    status = shell_show(shell, &present_endpoint_status, &answers,
+                        visits.count > 0 ? members_for_names(shell) : NULL);
     return status == SHELL_OK && visits.last_error != NULL ? SHELL_FAILED : status;
 }
 

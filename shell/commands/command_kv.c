@@ -5,6 +5,7 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "shell/base/completions.h"
+#include "shell/base/leases.h"
 #include "shell/base/long_call.h"
 #include "shell/base/progress.h"
 #include "shell/base/shell.h"
@@ -89,6 +90,44 @@ static int put_with_lease(struct shell *shell, const struct invocation *line,
     return shell_fail_call(shell, SHELL_FAILED, error);
 }
 
+/* Tells the user if a put without a lease has taken its key off one, so that the key no longer expires. */
+static void note_dropped_lease(struct shell *shell, const Etcdserverpb__PutRequest *put,
+                               const Etcdserverpb__PutResponse *done)
+{
+    bool is_watched = shell->streams.manner == SHELL_INTERACTIVE && shell->dry_run == NULL;
+    if (!is_watched || put->lease != 0 || put->ignore_lease || done->header == NULL) return;
+
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    ProtobufCMessage *response = NULL;
+    request.key = put->key;
+    request.revision = done->header->revision - 1;
+    client_error_free(shell_send(shell, CLIENT_RANGE, &request.base, SHELL_BOUNDED, NULL, &response));
+    const Etcdserverpb__RangeResponse *before = (const Etcdserverpb__RangeResponse *)response;
+    if (before == NULL || before->n_kvs == 0 || before->kvs[0]->lease == 0) return;
+    shell_note(shell, "the key has lost its lease %s and no longer expires; put --ignore-lease keeps a lease",
+               present_lease_id(before->kvs[0]->lease).text);
+}
+
+static int send_put(struct shell *shell, const struct invocation *line, Etcdserverpb__PutRequest *request)
+{
+    struct bytes lease = bytes_from_string(flag_string(&line->flags, "lease"));
+    int status = leases_find(shell, line, lease, "bad lease ID", &request->lease);
+    if (status != SHELL_OK) return status;
+
+    const Etcdserverpb__PutResponse *response;
+    struct client_error *error =
+        shell_call(shell, CLIENT_PUT, &request->base, SHELL_BOUNDED, NULL, &response);
+    if (error != NULL) {
+        bool is_lease_unknown = client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
+        status = shell_fail_call(shell, SHELL_FAILED, error);
+        if (is_lease_unknown) leases_hint_near(shell, lease);
+        return status;
+    }
+    status = shell_show(shell, &present_put, response, NULL);
+    note_dropped_lease(shell, request, response);
+    return status;
+}
+
 static int run_put(struct shell *shell, const struct invocation *line)
 {
     if (check_words(shell, line) != SHELL_OK) return SHELL_BAD_ARGUMENTS;
@@ -103,13 +142,11 @@ static int run_put(struct shell *shell, const struct invocation *line)
         (shell->streams.in.descriptor > STDIN_FILENO || shell->streams.ask != NULL))
         words_add(&completed.words, shell->arena, BYTES_EMPTY);
     if (status == SHELL_OK &&
-        (status = kv_put_request(&completed, buf_bytes(&input), &request, &reason)) != SHELL_OK)
+        (status = kv_put_request(&completed, buf_bytes(&input), true, &request, &reason)) != SHELL_OK)
         refuse(shell, status, &reason);
     if (status == SHELL_OK)
-        status = flag_changed(&line->flags, "ttl")
-                     ? put_with_lease(shell, line, &request)
-                     : shell_call_and_show(shell, line, CLIENT_PUT, &request.base, SHELL_BOUNDED,
-                                           &present_put, NULL);
+        status = flag_changed(&line->flags, "ttl") ? put_with_lease(shell, line, &request)
+                                                   : send_put(shell, line, &request);
     buf_deinit(&input);
     return status;
 }
@@ -201,7 +238,7 @@ static void note_leases(struct shell *shell, const Etcdserverpb__RangeResponse *
         client_error_free(blocking_call(shell->client, CLIENT_LEASE_TIME_TO_LIVE, &request.base, &options,
                                         shell->arena, &lease));
     shell_note(shell, "lease %016llx%s%s", (unsigned long long)request.id, lease != NULL ? ", " : "",
-               lease != NULL ? present_lease_left(lease, shell->arena) : "");
+               lease != NULL ? present_lease_left(lease->ttl, shell->arena) : "");
 }
 
 /* Prints the count in the simple format. The original etcdctl prints it only with -w fields. */

@@ -1,99 +1,16 @@
 /* lease grant, revoke, timetolive, list and keep-alive. */
-#include "api/message.h"
-#include "base/duration.h"
 #include "base/id.h"
 #include "base/text.h"
-#include "shell/base/advice.h"
+#include "shell/base/leases.h"
 #include "shell/base/shell.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
 #include "shell/present/present_lease.h"
-#include "shell/present/value_text.h"
-#include "shell/transfer/key_reader.h"
-#include "shell/transfer/plan.h"
 
-/* Reads a lease with its keys. Returns NULL after any error. */
-static const Etcdserverpb__LeaseTimeToLiveResponse *try_read_lease(struct shell *shell, int64_t id)
-{
-    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    const Etcdserverpb__LeaseTimeToLiveResponse *lease;
-    request.id = id;
-    request.keys = true;
-    struct client_error *error =
-        shell_call(shell, CLIENT_LEASE_TIME_TO_LIVE, &request.base, SHELL_BOUNDED, NULL, &lease);
-    if (error == NULL) return lease;
-    client_error_free(error);
-    return NULL;
-}
-
-static bool has_near_key(struct shell *shell, const Etcdserverpb__LeaseTimeToLiveResponse *lease,
-                         struct bytes word)
-{
-    for (size_t i = 0; lease != NULL && i < lease->n_keys; i++)
-        if (advice_is_near(arena_string(shell->arena, message_bytes(lease->keys[i])), word)) return true;
-    return false;
-}
-
-/* Tells a user, after `word` has named no lease, which leases have a similar id or key. Each lease's keys
- * cost a call, so the search among them ends after a second. */
-static void hint_near_leases(struct shell *shell, struct bytes word)
-{
-    enum { HINTS_MAX = 3 };
-    const Etcdserverpb__LeaseLeasesResponse *list;
-    if (shell->streams.manner != SHELL_INTERACTIVE) return;
-    struct client_error *error =
-        shell_call(shell, CLIENT_LEASE_LEASES, EMPTY_REQUEST, SHELL_BOUNDED, NULL, &list);
-    if (error != NULL) {
-        client_error_free(error);
-        return;
-    }
-
-    int64_t deadline = client_now() + SECOND;
-    for (size_t i = 0, hints = 0; i < list->n_leases && hints < HINTS_MAX; i++) {
-        const char *id = arena_printf(shell->arena, "%016llx", (unsigned long long)list->leases[i]->id);
-        bool has_near_id = advice_is_near(id, word);
-        if (!has_near_id && client_now() > deadline) continue;
-        const Etcdserverpb__LeaseTimeToLiveResponse *lease = try_read_lease(shell, list->leases[i]->id);
-        if (lease == NULL || !(has_near_id || has_near_key(shell, lease, word))) continue;
-        shell_hint(shell, arena_printf(shell->arena, "a similar lease is %s (%s)", id,
-                                       present_lease_summary(lease, shell->arena)));
-        hints++;
-    }
-}
-
-/* Finds the lease of the key in the first word. Returns SHELL_OK, or an exit code after printing the error. */
-static int read_lease_of_key(struct shell *shell, const struct invocation *line, int64_t *lease)
-{
-    int status = shell_open(shell, line);
-    if (status != SHELL_OK) return status;
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    const Etcdserverpb__RangeResponse *found;
-    struct bytes key = line->words.items[0];
-    request.key = message_binary(key);
-    struct client_error *error = shell_call(shell, CLIENT_RANGE, &request.base, SHELL_BOUNDED, NULL, &found);
-    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
-
-    *lease = found->n_kvs > 0 ? found->kvs[0]->lease : 0;
-    if (*lease != 0) return SHELL_OK;
-    shell_fail(shell, SHELL_FAILED, found->n_kvs > 0 ? "key %s has no lease" : "there is no lease or key %s",
-               value_line_text(key, shell->arena));
-    hint_near_leases(shell, key);
-    return SHELL_FAILED;
-}
-
-/* Reads the id of the lease from the first word. Except in one-shot commands, a word that is no id is a key
- * of the lease. Returns SHELL_OK, or an exit code after printing the error. */
+/* Finds the lease that the first word names, and opens the shell. */
 static int read_id(struct shell *shell, const struct invocation *line, int64_t *lease)
 {
-    struct buf reason = {0};
-    int status = SHELL_OK;
-    if (!id_parse_lease(word_string(&line->words, 0), lease, &reason))
-        status = shell->streams.manner != SHELL_ONE_SHOT
-                     ? read_lease_of_key(shell, line, lease)
-                     : shell_fail(shell, SHELL_BAD_ARGUMENTS, "bad lease ID arg (%s), expecting ID in Hex",
-                                  buf_string(&reason));
-    buf_deinit(&reason);
-    return status;
+    return leases_find(shell, line, line->words.items[0], "bad lease ID arg", lease);
 }
 
 static int fail_to(struct shell *shell, const char *what, struct client_error *error)
@@ -142,16 +59,25 @@ static int run_grant(struct shell *shell, const struct invocation *line)
     return SHELL_OK;
 }
 
-static bool confirm_revoke(struct shell *shell, int64_t lease)
+/* `lease` is NULL if it could not be read. */
+static bool confirm_revoke(struct shell *shell, int64_t id,
+                           const Etcdserverpb__LeaseTimeToLiveResponse *lease)
 {
-    if (shell->streams.confirm == NULL) return true;
-    struct words keys = {0};
-    struct error *error = keys_of_lease(plan_client(shell), lease, shell->arena, &keys, NULL);
-    const char *which = error != NULL     ? "its keys"
-                        : keys.count == 1 ? arena_printf(shell->arena, "its key %s", word_string(&keys, 0))
-                                          : arena_printf(shell->arena, "its %zu keys", keys.count);
-    error_free(error);
-    return shell_confirm(shell, "Revoke lease %016llx and delete %s?", (unsigned long long)lease, which);
+    enum { KEYS_NAMED_MAX = 3 };
+    const struct id_text name = present_lease_id(id);
+    if (lease == NULL) return shell_confirm(shell, "Revoke lease %s and delete its keys?", name.text);
+    if (lease->n_keys == 0) return shell_confirm(shell, "Revoke lease %s, which has no keys?", name.text);
+    return shell_confirm(shell, "Revoke lease %s and delete its key%s %s?", name.text,
+                         lease->n_keys > 1 ? "s" : "",
+                         present_lease_keys(lease, KEYS_NAMED_MAX, shell->arena));
+}
+
+static int fail_to_revoke(struct shell *shell, const struct invocation *line, struct client_error *error)
+{
+    bool is_unknown = client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
+    int status = fail_to(shell, "revoke", error);
+    if (is_unknown) leases_hint_near(shell, line->words.items[0]);
+    return status;
 }
 
 static int run_revoke(struct shell *shell, const struct invocation *line)
@@ -159,19 +85,19 @@ static int run_revoke(struct shell *shell, const struct invocation *line)
     Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     int status = read_id(shell, line, &request.id);
     if (status != SHELL_OK) return status;
-    status = shell_open(shell, line);
-    if (status != SHELL_OK) return status;
-    if (!confirm_revoke(shell, request.id)) return SHELL_FAILED;
+    if (shell->streams.confirm != NULL) {
+        const Etcdserverpb__LeaseTimeToLiveResponse *lease = leases_try_read(shell, request.id);
+        if (leases_is_missing(lease))
+            return fail_to_revoke(shell, line,
+                                  client_error_from_text(api_error_text(API_ERROR_LEASE_NOT_FOUND)));
+        if (!confirm_revoke(shell, request.id, lease)) return SHELL_FAILED;
+    }
+
     ProtobufCMessage *response;
     struct client_error *error =
         shell_call(shell, CLIENT_LEASE_REVOKE, &request.base, SHELL_BOUNDED, NULL, &response);
-    if (error == NULL)
-        return shell_show(shell, &present_lease_revoke, response,
-                          &(struct lease_detail){.lease = request.id});
-    bool is_unknown = client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
-    status = fail_to(shell, "revoke", error);
-    if (is_unknown) hint_near_leases(shell, line->words.items[0]);
-    return status;
+    if (error != NULL) return fail_to_revoke(shell, line, error);
+    return shell_show(shell, &present_lease_revoke, response, &(struct lease_detail){.lease = request.id});
 }
 
 static const struct flag time_to_live_flags[] = {
@@ -183,7 +109,6 @@ static int run_time_to_live(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     int status = read_id(shell, line, &request.id);
-    if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     request.keys = flag_bool(&line->flags, "keys");
     ProtobufCMessage *response;
@@ -193,7 +118,7 @@ static int run_time_to_live(struct shell *shell, const struct invocation *line)
     status = shell_show(shell, &present_lease_time_to_live, response,
                         &(struct lease_detail){.lease = request.id, .keys = request.keys});
     if (((const Etcdserverpb__LeaseTimeToLiveResponse *)response)->grantedttl == 0)
-        hint_near_leases(shell, line->words.items[0]);
+        leases_hint_near(shell, line->words.items[0]);
     return status;
 }
 
@@ -207,7 +132,7 @@ static int show_leases(struct shell *shell, const Etcdserverpb__LeaseLeasesRespo
     int64_t deadline = client_now() + shell->command_timeout;
     size_t known = 0;
     for (size_t i = 0; i < list->n_leases && i < LOOKUPS_MAX && client_now() < deadline; i++) {
-        leases[i] = try_read_lease(shell, list->leases[i]->id);
+        leases[i] = leases_try_read(shell, list->leases[i]->id);
         known += leases[i] != NULL;
     }
     int status = shell_show(shell, &present_lease_table, list, leases);
@@ -248,7 +173,7 @@ static int keep_alive_once(struct shell *shell, int64_t lease, struct bytes type
     if (error == NULL) return shell_show(shell, &present_lease_keep_alive, response, NULL);
     bool is_unknown = client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
     int status = shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
-    if (is_unknown) hint_near_leases(shell, typed);
+    if (is_unknown) leases_hint_near(shell, typed);
     return status;
 }
 
@@ -269,7 +194,6 @@ static int run_keep_alive(struct shell *shell, const struct invocation *line)
 {
     int64_t lease;
     int status = read_id(shell, line, &lease);
-    if (status == SHELL_OK) status = shell_open(shell, line);
     if (status != SHELL_OK) return status;
     if (flag_bool(&line->flags, "once")) return keep_alive_once(shell, lease, line->words.items[0]);
     struct blocking_inbox *inbox = blocking_inbox_new(shell->client);

@@ -254,8 +254,10 @@ static int run_remove(struct shell *shell, const struct invocation *line)
     const struct member_detail detail = {.id = request.id,
                                          .change = "removed from",
                                          .names = members_for_names(shell)};
-    return shell_call_and_show(shell, line, CLIENT_MEMBER_REMOVE, &request.base, SHELL_BOUNDED,
-                               &present_member_change, &detail);
+    status = shell_call_and_show(shell, line, CLIENT_MEMBER_REMOVE, &request.base, SHELL_BOUNDED,
+                                 &present_member_change, &detail);
+    if (status == SHELL_OK) members_note_removed(shell, detail.names, request.id);
+    return status;
 }
 
 static const struct flag update_flags[] = {
@@ -315,8 +317,11 @@ static int run_promote(struct shell *shell, const struct invocation *line)
     ProtobufCMessage *response;
     struct client_error *error =
         shell_call(shell, CLIENT_MEMBER_PROMOTE, &request.base, SHELL_BOUNDED, endpoint, &response);
-    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
-    return shell_show(shell, &present_member_change, response, &detail);
+    if (error == NULL) return shell_show(shell, &present_member_change, response, &detail);
+    bool is_behind = client_error_is(error, API_ERROR_LEARNER_NOT_READY);
+    status = shell_fail_call(shell, SHELL_FAILED, error);
+    if (is_behind) members_hint_unstarted(shell, request.id);
+    return status;
 }
 
 static const struct command member_add = {.name = "add",

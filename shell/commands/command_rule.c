@@ -276,13 +276,8 @@ static int run_list(struct shell *shell, const struct invocation *line)
 
 #define TARGETS "A target is user:NAME, cert:NAME, address:IP[/BITS] or prefix:KEY. All targets must match.\n"
 
-#define SCOPE_FLAGS                                                                                          \
-    {"method",                                                                                               \
-     0,                                                                                                      \
-     FLAG_STRING,                                                                                            \
-     "",                                                                                                     \
-     "only calls of this method; Range includes RangeStream",                                                \
-     "Range Put Txn DeleteRange Watch"},                                                                     \
+#define SCOPE_FLAGS(methods)                                                                                 \
+    {"method", 0, FLAG_STRING, "", "only calls of this method; Range includes RangeStream", (methods)},      \
     {                                                                                                        \
         "larger-than", 0, FLAG_STRING, "0", "exempt calls up to this size; a cap counts only the request",   \
             NULL                                                                                             \
@@ -296,7 +291,7 @@ static const struct flag block_flags[] = {
 static const struct flag throttle_flags[] = {
     {"requests", 0, FLAG_STRING, "", "requests per second", NULL},
     {"bytes", 0, FLAG_STRING, "", "bytes of requests and answers per second, such as 10MB", NULL},
-    SCOPE_FLAGS,
+    SCOPE_FLAGS("Range Put Txn DeleteRange Watch"),
     SET_FLAGS,
     {0},
 };
@@ -305,7 +300,7 @@ static const struct flag cap_flags[] = {
     {"keys", 0, FLAG_STRING, "", "number of live keys", NULL},
     {"leases", 0, FLAG_STRING, "", "number of leases", NULL},
     {"connections", 0, FLAG_STRING, "", "number of connections to each member; the rest are closed", NULL},
-    SCOPE_FLAGS,
+    SCOPE_FLAGS("Put Txn"),
     SET_FLAGS,
     {0},
 };

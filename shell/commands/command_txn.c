@@ -4,8 +4,10 @@
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/escape.h"
+#include "shell/base/leases.h"
 #include "shell/base/whole_file.h"
 #include "shell/commands/commands.h"
+#include "shell/commands/kv_request.h"
 #include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/txn_text.h"
@@ -38,6 +40,7 @@ static void pointers_add(struct pointers *pointers, struct arena *arena, void *i
 struct transaction {
     struct shell *shell;
     struct pointers compares, success, failure;
+    bool takes_lease_keys; /* --lease may name a key of the lease */
 };
 
 static int add_compare(struct transaction *transaction, struct bytes line, struct pointers *block)
@@ -61,9 +64,12 @@ static int add_operation(struct transaction *transaction, struct bytes line, str
     struct txn_operation operation;
     struct buf reason = {0}, usage = {0};
     /* The value of a put must be on its line, because the transaction occupies standard input. */
-    int status = txn_parse_operation(line, shell->arena, request, &operation, &usage, &reason);
+    int status = txn_parse_operation(line, transaction->takes_lease_keys, shell->arena, request, &operation,
+                                     &usage, &reason);
     if (status == SHELL_OK) {
         pointers_add(block, shell->arena, request);
+        struct bytes lease_key = kv_put_lease_key(&operation.line);
+        if (lease_key.size > 0) status = leases_find_by_key(shell, lease_key, &request->request_put->lease);
     } else {
         shell_print_error(shell, "%s", buf_string(&usage));
         shell_fail(shell, status, "%s", buf_string(&reason));
@@ -219,6 +225,34 @@ static void suggest_revert(struct shell *shell, const Etcdserverpb__TxnRequest *
     }
 }
 
+/* Explains the first lease of these operations that does not exist. Returns whether there is one. */
+static bool explain_missing_lease(struct shell *shell, const struct pointers *block)
+{
+    for (size_t i = 0; i < block->count; i++) {
+        const Etcdserverpb__RequestOp *operation = block->items[i];
+        if (operation->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) continue;
+        int64_t lease = operation->request_put->lease;
+        if (lease == 0 || !leases_is_missing(leases_try_read(shell, lease))) continue;
+
+        const char *word = arena_printf(shell->arena, "%llx", (unsigned long long)lease);
+        shell_note(shell, "there is no lease %s", word);
+        leases_hint_near(shell, bytes_from_string(word));
+        return true;
+    }
+    return false;
+}
+
+static int fail_transaction(const struct transaction *transaction, struct client_error *error)
+{
+    struct shell *shell = transaction->shell;
+    bool explains_lease =
+        shell->streams.manner == SHELL_INTERACTIVE && client_error_is(error, API_ERROR_LEASE_NOT_FOUND);
+    int status = shell_fail_call(shell, SHELL_FAILED, error);
+    if (explains_lease && !explain_missing_lease(shell, &transaction->success))
+        explain_missing_lease(shell, &transaction->failure);
+    return status;
+}
+
 static int run_txn(struct shell *shell, const struct invocation *line)
 {
     if (dry_run_is_wanted(shell, line)) return dry_run_command(shell, line);
@@ -230,6 +264,7 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     bool needs_editor = flag_bool(&line->flags, "edit");
     bool edits = shell->streams.edit_transaction != NULL && (prompts || needs_editor || !is_one_shot);
     if (needs_editor && !edits) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "--edit needs a terminal");
+    transaction.takes_lease_keys = edits || !is_one_shot;
     if (edits) status = shell->streams.edit_transaction(shell->streams.context, line, &shell->input);
     if (status == SHELL_OK) status = read_transaction(&transaction, prompts && !edits);
     if (status != SHELL_OK) return status;
@@ -248,7 +283,7 @@ static int run_txn(struct shell *shell, const struct invocation *line)
     ProtobufCMessage *response;
     struct client_error *error = shell_call(shell, CLIENT_TXN, &request.base, SHELL_PATIENT, NULL, &response);
     if (error != NULL) {
-        status = shell_fail_call(shell, SHELL_FAILED, error);
+        status = fail_transaction(&transaction, error);
         if (edits || !is_one_shot) shell_explain_denial(shell);
         return status;
     }

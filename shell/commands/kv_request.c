@@ -6,6 +6,7 @@
 #include "base/id.h"
 #include "base/quantity.h"
 #include "base/text.h"
+#include "shell/base/leases.h"
 #include "shell/base/shell.h"
 #include "shell/base/time_flag.h"
 #include "shell/base/typo.h"
@@ -16,7 +17,8 @@
 #include <strings.h>
 
 const struct flag kv_put_flags[] = {
-    {"lease", 0, FLAG_STRING, "0", "lease (in hexadecimal) that the key is attached to", NULL},
+    {"lease", 0, FLAG_STRING, "0", "lease to attach the key to: its id or, in the shell, one of its keys",
+     NULL},
     {"prev-kv", 0, FLAG_BOOL, "false", "show the key's previous value", NULL},
     {"ignore-value", 0, FLAG_BOOL, "false", "keep the key's current value", NULL},
     {"ignore-lease", 0, FLAG_BOOL, "false", "keep the key's current lease", NULL},
@@ -106,8 +108,15 @@ bool kv_put_wants_input(const struct invocation *line)
     return line->words.count == 1 && !flag_bool(&line->flags, "ignore-value");
 }
 
-int kv_put_request(const struct invocation *line, struct bytes input, Etcdserverpb__PutRequest *request,
-                   struct buf *reason)
+struct bytes kv_put_lease_key(const struct invocation *line)
+{
+    if (line->command != &command_put) return BYTES_EMPTY;
+    struct bytes word = bytes_from_string(flag_string(&line->flags, "lease"));
+    return leases_is_key(word) ? word : BYTES_EMPTY;
+}
+
+int kv_put_request(const struct invocation *line, struct bytes input, bool takes_lease_key,
+                   Etcdserverpb__PutRequest *request, struct buf *reason)
 {
     static const char needs[] = "put command needs 1 argument and input from stdin or 2 arguments";
     const struct words *words = &line->words;
@@ -119,7 +128,8 @@ int kv_put_request(const struct invocation *line, struct bytes input, Etcdserver
     if (kv_put_wants_input(line) && input.size == 0) return refuse(reason, SHELL_BAD_ARGUMENTS, needs);
     int64_t lease = 0;
     struct buf why = {0};
-    bool good = id_parse_lease(flag_string(&line->flags, "lease"), &lease, &why);
+    bool has_lease_key = takes_lease_key && kv_put_lease_key(line).size > 0;
+    bool good = has_lease_key || id_parse_lease(flag_string(&line->flags, "lease"), &lease, &why);
     if (!good) buf_printf(reason, "bad lease ID (%s), expecting ID in Hex", buf_string(&why));
     buf_deinit(&why);
     if (!good) return SHELL_BAD_ARGUMENTS;

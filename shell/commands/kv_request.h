@@ -20,9 +20,12 @@ bool kv_parse_ttl(const char *text, int64_t *seconds);
 #define KV_NO_TTL "%s is not a valid TTL: use seconds, or a duration like 90s, 10m, 1h"
 /* Whether the value of this put is missing on the line and must come from standard input. */
 bool kv_put_wants_input(const struct invocation *line);
-/* `input` is the content of standard input. Empty input counts as no value. */
-int kv_put_request(const struct invocation *line, struct bytes input, Etcdserverpb__PutRequest *request,
-                   struct buf *reason);
+/* Returns the word after --lease if it is a key (leases.h); otherwise, and for other commands than put, nothing. */
+struct bytes kv_put_lease_key(const struct invocation *line);
+/* `input` is the content of standard input. Empty input counts as no value. If `takes_lease_key` and the lease is
+ * named by a key, the request has no lease yet: the caller must find it. */
+int kv_put_request(const struct invocation *line, struct bytes input, bool takes_lease_key,
+                   Etcdserverpb__PutRequest *request, struct buf *reason);
 int kv_get_request(const struct invocation *line, struct arena *arena, Etcdserverpb__RangeRequest *request,
                    struct buf *reason);
 /* Sets *warns if the range was given as two keys without --range, which often means that the user meant to

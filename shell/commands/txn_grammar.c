@@ -372,7 +372,7 @@ bool txn_accepts_option(const char *name)
 }
 
 /* Builds the request for the command. */
-static int build_operation(struct txn_operation *operation, struct arena *arena,
+static int build_operation(struct txn_operation *operation, bool takes_lease_key, struct arena *arena,
                            Etcdserverpb__RequestOp *request, struct buf *reason)
 {
     const struct invocation *line = &operation->line;
@@ -386,7 +386,7 @@ static int build_operation(struct txn_operation *operation, struct arena *arena,
     if (line->command == &command_put) {
         request->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
         request->request_put = arena_alloc(arena, sizeof(*request->request_put));
-        return kv_put_request(line, BYTES_EMPTY, request->request_put, reason);
+        return kv_put_request(line, BYTES_EMPTY, takes_lease_key, request->request_put, reason);
     }
     if (line->command == &command_get) {
         request->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
@@ -426,8 +426,9 @@ static bool read_whole(struct bytes line, struct arena *arena, struct txn_operat
            !has_surplus(&operation->line);
 }
 
-int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__RequestOp *request,
-                        struct txn_operation *operation, struct buf *usage, struct buf *reason)
+int txn_parse_operation(struct bytes line, bool takes_lease_key, struct arena *arena,
+                        Etcdserverpb__RequestOp *request, struct txn_operation *operation, struct buf *usage,
+                        struct buf *reason)
 {
     line = txn_trim(line);
     *operation = (struct txn_operation){.warns = false};
@@ -447,7 +448,7 @@ int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__Re
     const struct command *command = operation->line.command;
     operation->is_as_in_etcd = !has_stray_quote && !has_surplus(&operation->line);
     if (operation->is_as_in_etcd || read_whole(line, arena, operation))
-        return build_operation(operation, arena, request, reason);
+        return build_operation(operation, takes_lease_key, arena, request, reason);
     /* The error does not repeat the line, which may hold a secret value. */
     if (has_stray_quote)
         buf_printf(reason, "invalid txn request: a quote after %s is not closed; write a line break as \\n",

@@ -48,9 +48,10 @@ struct txn_operation {
 };
 
 /* Parses one operation into *request, with memory from the arena. A line of which etcd would ignore a word or a quote
- * is read as by the transaction editor, or refused. Returns 0, or the exit code with the reason. If the flags are invalid, *usage is set to the usage text. */
-int txn_parse_operation(struct bytes line, struct arena *arena, Etcdserverpb__RequestOp *request,
-                        struct txn_operation *operation, struct buf *usage, struct buf *reason);
+ * is read as by the transaction editor, or refused. Returns 0, or the exit code with the reason. If the flags are invalid, *usage is set to the usage text. `takes_lease_key` is as in kv_put_request. */
+int txn_parse_operation(struct bytes line, bool takes_lease_key, struct arena *arena,
+                        Etcdserverpb__RequestOp *request, struct txn_operation *operation, struct buf *usage,
+                        struct buf *reason);
 
 /* Whether an operation may have this option of its command. */
 bool txn_accepts_option(const char *name);

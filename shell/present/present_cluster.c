@@ -268,8 +268,17 @@ enum { STATUS_COLUMNS = sizeof(status_header) / sizeof(status_header[0]) - 1 };
 
 static const Etcdserverpb__DowngradeInfo no_downgrade = ETCDSERVERPB__DOWNGRADE_INFO__INIT;
 
-static void status_row(struct text_table *table, const char *endpoint,
-                       const Etcdserverpb__StatusResponse *status)
+static const char *member_cell(struct text_table *table, const Etcdserverpb__MemberListResponse *names,
+                               uint64_t id)
+{
+    struct buf text = {0};
+    buf_printf(&text, "%llx", (unsigned long long)id);
+    print_member_name(&(struct print_target){.out = &text}, names, id);
+    return arena_take_text(table->arena, &text);
+}
+
+static void status_row(struct text_table *table, const Etcdserverpb__MemberListResponse *names,
+                       const char *endpoint, const Etcdserverpb__StatusResponse *status)
 {
     const Etcdserverpb__ResponseHeader *header = response_header(&status->base);
     const Etcdserverpb__DowngradeInfo *downgrade =
@@ -277,7 +286,7 @@ static void status_row(struct text_table *table, const char *endpoint,
     int64_t used = status->dbsize > 0 ? status->dbsizeinuse * 100 / status->dbsize : 100;
     const char *const cells[STATUS_COLUMNS] = {
         endpoint,
-        arena_printf(table->arena, "%llx", (unsigned long long)header->member_id),
+        member_cell(table, names, header->member_id),
         status->version,
         status->storageversion,
         size_cell(table, status->dbsize),
@@ -301,7 +310,7 @@ static void status_rows(struct print_target *target, const void *message)
     const struct endpoint_answers *answers = message;
     struct text_table table = text_table_of(status_header);
     for (size_t i = 0; i < answers->count; i++)
-        status_row(&table, answers->items[i].endpoint,
+        status_row(&table, target->detail, answers->items[i].endpoint,
                    (const Etcdserverpb__StatusResponse *)answers->items[i].response);
     text_table_print(&table, target, text_table_layout_for(&target->style));
 }
@@ -503,6 +512,12 @@ static void move_leader_simple(struct print_target *target, const void *message)
 {
     (void)message;
     const struct move_leader_detail *move = target->detail;
+    if (move->names != NULL && move->from == move->to) {
+        buf_printf(target->out, "Member %llx", (unsigned long long)move->to);
+        print_member_name(target, move->names, move->to);
+        buf_append_string(target->out, " is already the leader\n");
+        return;
+    }
     buf_printf(target->out, "Leadership transferred from %llx", (unsigned long long)move->from);
     print_member_name(target, move->names, move->from);
     buf_printf(target->out, " to %llx", (unsigned long long)move->to);

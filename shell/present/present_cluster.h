@@ -27,6 +27,7 @@ struct endpoint_answers {
     const struct endpoint_answer *items;
     size_t count;
 };
+/* The detail of the status is a MemberListResponse with the members' names, or NULL. */
 extern const struct presentation present_endpoint_status, present_endpoint_hash_kv;
 
 /* The result of `endpoint hashkv`, for a program that runs the command through the library. */

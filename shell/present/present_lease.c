@@ -8,6 +8,11 @@
 #include "base/text.h"
 #include "shell/present/text_table.h"
 #include "shell/present/value_text.h"
+#include "tools/triage/units.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 /* Go's client wraps these responses in structs that contain the header's members directly. As protobuf they
  * are just the header. */
@@ -151,27 +156,51 @@ static const char *seconds_text(int64_t seconds, struct arena *arena)
     return arena_take_text(arena, &text);
 }
 
-static const char *keys_text(const Etcdserverpb__LeaseTimeToLiveResponse *lease, struct arena *arena)
+struct id_text present_lease_id(int64_t id)
 {
-    if (lease->n_keys == 0) return "";
-    const ProtobufCBinaryData *first = &lease->keys[0];
-    for (size_t i = 1; i < lease->n_keys; i++)
-        if (bytes_compare(message_bytes(lease->keys[i]), message_bytes(*first)) < 0) first = &lease->keys[i];
-    struct buf text = {0};
-    value_format_line(message_bytes(*first), &text);
-    if (lease->n_keys > 1) buf_printf(&text, " and %zu more", lease->n_keys - 1);
-    return arena_take_text(arena, &text);
+    struct id_text result;
+    snprintf(result.text, sizeof(result.text), "%016" PRIx64, (uint64_t)id);
+    return result;
 }
 
-const char *present_lease_left(const Etcdserverpb__LeaseTimeToLiveResponse *lease, struct arena *arena)
+const char *present_lease_left(int64_t seconds, struct arena *arena)
 {
-    return arena_printf(arena, "%s%s", seconds_text(lease->ttl, arena), lease->ttl < 0 ? "" : " left");
+    return seconds < 0 ? "ended" : arena_printf(arena, "%s left", units_age(seconds * SECOND).text);
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
+}
+
+const char *present_lease_keys(const Etcdserverpb__LeaseTimeToLiveResponse *lease, size_t most,
+                               struct arena *arena)
+{
+    if (lease->n_keys == 0) return "no keys";
+    struct words keys = {arena_alloc(arena, lease->n_keys * sizeof(*keys.items)), lease->n_keys};
+    for (size_t i = 0; i < keys.count; i++) keys.items[i] = message_bytes(lease->keys[i]);
+    qsort(keys.items, keys.count, sizeof(*keys.items), compare_keys);
+    return value_list_text(&keys, most, arena);
 }
 
 const char *present_lease_summary(const Etcdserverpb__LeaseTimeToLiveResponse *lease, struct arena *arena)
 {
-    return arena_printf(arena, "%s, %s", lease->n_keys > 0 ? keys_text(lease, arena) : "no keys",
-                        present_lease_left(lease, arena));
+    return arena_printf(arena, "%s, %s", present_lease_keys(lease, 1, arena),
+                        present_lease_left(lease->ttl, arena));
+}
+
+struct lease_row {
+    int64_t id;
+    const Etcdserverpb__LeaseTimeToLiveResponse *lease; /* NULL if it could not be read */
+};
+
+static int compare_time_left(const void *first, const void *second)
+{
+    const struct lease_row *a = first, *b = second;
+    int64_t a_left = a->lease != NULL ? a->lease->ttl : INT64_MAX;
+    int64_t b_left = b->lease != NULL ? b->lease->ttl : INT64_MAX;
+    if (a_left != b_left) return a_left < b_left ? -1 : 1;
+    return (a->id > b->id) - (a->id < b->id);
 }
 
 static void list_table(struct print_target *target, const void *message)
@@ -179,11 +208,17 @@ static void list_table(struct print_target *target, const void *message)
     const Etcdserverpb__LeaseLeasesResponse *response = message;
     const Etcdserverpb__LeaseTimeToLiveResponse *const *leases = target->detail;
     struct text_table table = TEXT_TABLE("ID", "LEFT", "TTL", "KEYS");
+    struct lease_row *rows = arena_alloc(table.arena, (response->n_leases + 1) * sizeof(*rows));
+    for (size_t i = 0; i < response->n_leases; i++)
+        rows[i] = (struct lease_row){response->leases[i]->id, leases[i]};
+    qsort(rows, response->n_leases, sizeof(*rows), compare_time_left);
+
     for (size_t i = 0; i < response->n_leases; i++) {
-        text_table_printf(&table, "%s", id_of_lease(response->leases[i]->id).text);
-        text_table_add(&table, leases[i] != NULL ? seconds_text(leases[i]->ttl, table.arena) : "?");
-        text_table_add(&table, leases[i] != NULL ? seconds_text(leases[i]->grantedttl, table.arena) : "?");
-        text_table_add(&table, leases[i] != NULL ? keys_text(leases[i], table.arena) : "?");
+        const Etcdserverpb__LeaseTimeToLiveResponse *lease = rows[i].lease;
+        text_table_add(&table, id_of_lease(rows[i].id).text);
+        text_table_add(&table, lease != NULL ? seconds_text(lease->ttl, table.arena) : "?");
+        text_table_add(&table, lease != NULL ? seconds_text(lease->grantedttl, table.arena) : "?");
+        text_table_add(&table, lease != NULL ? present_lease_keys(lease, 1, table.arena) : "?");
     }
     text_table_print(&table, target, TEXT_TABLE_BOXED);
 }

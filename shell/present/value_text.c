@@ -20,6 +20,17 @@ const char *value_line_text(struct bytes value, struct arena *arena)
     return arena_take_text(arena, &text);
 }
 
+const char *value_list_text(const struct words *values, size_t most, struct arena *arena)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < values->count && i < most; i++) {
+        if (i > 0) buf_append_string(&text, ", ");
+        value_format_line(values->items[i], &text);
+    }
+    if (values->count > most) buf_printf(&text, " and %zu more", values->count - most);
+    return arena_take_text(arena, &text);
+}
+
 bool value_parse_line(struct bytes line, struct buf *value)
 {
     if (line.size == 0 || line.data[0] != '"') {

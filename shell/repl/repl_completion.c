@@ -14,6 +14,8 @@
 
 #include <readline/readline.h>
 
+#define WORD_BREAKS " \t\n"
+
 static struct repl *completing_repl;
 
 static void offer_children(struct completions *completions, const struct command *command)
@@ -22,52 +24,21 @@ static void offer_children(struct completions *completions, const struct command
         completions_add_string(completions, command->children[i]->name);
 }
 
-static void offer_choices(struct completions *completions, const char *before, const char *choices)
-{
-    for (const char *at = choices; at != NULL && *at != 0;) {
-        size_t size = strcspn(at, " ");
-        completions_add_string(completions,
-                               arena_printf(completions->arena, "%s%.*s", before, (int)size, at));
-        at += size + (at[size] == ' ');
-    }
-}
-
-static enum word_kind kind_of_flag(const struct flag *flag)
-{
-    static const struct {
-        const char *name;
-        enum word_kind kind;
-    } kinds[] = {{"lease", WORD_LEASE},
-                 {"user", WORD_USER},
-                 {"cert", WORD_FILE},
-                 {"key", WORD_FILE},
-                 {"cacert", WORD_FILE}};
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
-        if (strcmp(kinds[i].name, flag->name) == 0) return kinds[i].kind;
-    return WORD_TEXT;
-}
-
-/* Offers `--name`, or `--name=` and its values. */
 static void offer_flags(struct completions *completions, const struct flag_set *flags)
 {
-    for (size_t i = 0; i < flags->count; i++) {
-        const struct flag *flag = flags->values[i].flag;
-        const char *name = arena_printf(completions->arena, "--%s", flag->name);
-        const char *with_value = arena_printf(completions->arena, "%s=", name);
-        if (bytes_starts_with(completions->typed, bytes_from_string(with_value)))
-            offer_choices(completions, with_value, flag->choices);
-        else
-            completions_add_string(completions, name);
-    }
+    for (size_t i = 0; i < flags->count; i++)
+        completions_add_string(completions,
+                               arena_printf(completions->arena, "--%s", flags->values[i].flag->name));
 }
 
-/* Adds the candidates for the next word of a command. Returns WORD_FILE if readline should complete file
- * names. */
-static enum word_kind offer_for_command(struct completions *completions, const struct words *words)
+/* Adds the candidates for the next word of a command, which begins with `typed`. Returns WORD_FILE if readline should
+ * complete file names. */
+static enum word_kind offer_for_command(struct completions *completions, const struct words *words,
+                                        struct bytes typed)
 {
-    struct next_word next = completions_next_word(words, completions->typed, completions->arena);
-    if (next.value_of != NULL) next.kind = kind_of_flag(next.value_of);
-    if (next.value_of != NULL) offer_choices(completions, "", next.value_of->choices);
+    struct next_word next = completions_next_word(words, typed, completions->arena);
+    if (next.value_of == NULL && completions_value_offset(typed) > 0) return WORD_TEXT;
+    if (next.value_of != NULL) completions_add_choices(completions, next.value_of->choices);
     if (next.flags != NULL) offer_flags(completions, next.flags);
     if (next.child_of != NULL) offer_children(completions, next.child_of);
     if (next.kind == WORD_COMMAND) {
@@ -86,16 +57,16 @@ static enum word_kind offer_for_meta(struct completions *completions, const stru
 {
     bool has_operand = words->count > 1 && strcmp(word_string(words, words->count - 1), "-l") != 0;
     enum word_kind kind = !has_operand ? repl_meta_argument_kind(word_string(words, 0)) : WORD_TEXT;
-    if (kind == WORD_TEXT) offer_choices(completions, "", repl_meta_choices(word_string(words, 0)));
+    if (kind == WORD_TEXT) completions_add_choices(completions, repl_meta_choices(word_string(words, 0)));
     repl_add_names(completing_repl, completions, &(struct next_word){.kind = kind});
     return kind;
 }
 
-static enum word_kind offer(struct completions *completions, const struct words *words)
+static enum word_kind offer(struct completions *completions, const struct words *words, struct bytes typed)
 {
     if (words->count > 0 && (word_string(words, 0)[0] == '\\' || strcmp(word_string(words, 0), "ls") == 0))
         return offer_for_meta(completions, words);
-    if (words->count > 0) return offer_for_command(completions, words);
+    if (words->count > 0) return offer_for_command(completions, words, typed);
     if (completions->typed.size > 0 && completions->typed.data[0] == '\\')
         for (size_t i = 0; repl_meta_name(i) != NULL; i++)
             completions_add_string(completions, repl_meta_name(i));
@@ -184,6 +155,21 @@ static char **matches_of(const struct completions *completions, char quote)
     return matches;
 }
 
+/* Returns the word in readline's line that ends at `end`, whatever its quotes. */
+static struct bytes text_before(size_t end)
+{
+    size_t start = end;
+    while (start > 0 && strchr(WORD_BREAKS, rl_line_buffer[start - 1]) == NULL) start--;
+    return bytes_of(rl_line_buffer + start, end - start);
+}
+
+/* Makes readline take the value in --flag=VALUE for a word, so that it is completed as after `--flag `. */
+static char *choose_word_breaks(void)
+{
+    static char with_sign[] = WORD_BREAKS "=";
+    return completions_value_offset(text_before((size_t)rl_point)) > 0 ? with_sign : NULL;
+}
+
 static char **complete(const char *text, int start, int end)
 {
     (void)end;
@@ -194,8 +180,16 @@ static char **complete(const char *text, int start, int end)
     char quote = (char)rl_completion_quote_character;
     size_t before = (size_t)start - (quote != 0 && start > 0 ? 1 : 0);
     completions_init(completions, arena, decode(text, quote, arena));
-    bool completes = line_words_before(bytes_of(rl_line_buffer, before), arena, &words, &in_file);
-    enum word_kind kind = completes && !in_file ? offer(completions, &words) : WORD_FILE;
+    struct bytes option = text_before(before);
+    if (completions_value_offset(option) == 0) option = BYTES_EMPTY;
+    bool completes =
+        line_words_before(bytes_of(rl_line_buffer, before - option.size), arena, &words, &in_file);
+    struct bytes typed = option.size > 0 ? option : completions->typed;
+    /* If the value has a sign of its own, readline has passed only the text after that. */
+    bool is_whole_value = option.size == completions_value_offset(option);
+    enum word_kind kind = !completes || in_file ? WORD_FILE
+                          : is_whole_value      ? offer(completions, &words, typed)
+                                                : WORD_TEXT;
     char **matches = matches_of(completions, quote);
     /* readline lists neither a single candidate, whose note would be lost, nor why there is none. */
     const char *remark = completions->count == 0   ? completions->gap
@@ -221,10 +215,10 @@ static void complete_item(enum line_part_name part, size_t start)
     struct txn_completion *completion =
         txn_completion_new(part, bytes_of(rl_line_buffer + start, (size_t)rl_point - start));
     struct arena *arena = arena_new();
-    for (struct txn_read read; txn_completion_next_read(completion, repl_access(completing_repl), &read);) {
+    int64_t deadline = client_now() + REPL_TAB_TIMEOUT;
+    for (struct shell_read read; txn_completion_next_read(completion, repl_access(completing_repl), &read);) {
         const ProtobufCMessage *response = NULL;
-        client_error_free(repl_call(completing_repl, (enum client_rpc)read.method, &read.message,
-                                    REPL_TAB_TIMEOUT, arena, &response));
+        client_error_free(repl_read_for_tab(completing_repl, &read, deadline, arena, &response));
         txn_completion_handle_response(completion, response);
     }
     struct buf completed = {0}, choices = {0};
@@ -262,7 +256,8 @@ void repl_completion_install(struct repl *repl)
     completing_repl = repl;
     rl_attempted_completion_function = complete;
     rl_bind_key('\t', on_tab);
-    rl_completer_word_break_characters = " \t\n";
+    rl_completer_word_break_characters = WORD_BREAKS;
+    rl_completion_word_break_hook = choose_word_breaks;
     rl_completer_quote_characters = "\"'";
     rl_filename_quote_characters = " \t\n\"'\\|<>;&{[";
     rl_ignore_completion_duplicates = 1;

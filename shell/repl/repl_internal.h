@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "fs/output_file.h"
 #include "shell/base/completions.h"
+#include "shell/base/read.h"
 #include "shell/commands/watch.h"
 #include "shell/present/colour.h"
 #include "shell/repl/repl.h"
@@ -264,6 +265,10 @@ void repl_add_names(struct repl *repl, struct completions *completions, const st
 /* Adds the keys that match the typed text. `patience` limits the time in nanoseconds; with 0, only
  * --command-timeout limits each call. */
 struct client_error *repl_add_keys(struct repl *repl, struct completions *completions, int64_t patience)
+    __attribute__((warn_unused_result));
+/* Sends a read for Tab. After the deadline, leases are no longer looked up one by one: *response stays as it is. */
+struct client_error *repl_read_for_tab(struct repl *repl, const struct shell_read *read, int64_t deadline,
+                                       struct arena *arena, const ProtobufCMessage **response)
     __attribute__((warn_unused_result));
 /* Returns the user's permissions, which may be cached for a few seconds. */
 const struct access *repl_access(struct repl *repl);

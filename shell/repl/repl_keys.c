@@ -34,7 +34,7 @@ static const char *lease_cell(struct repl *repl, int64_t id, struct arena *arena
         client_error_free(
             repl_call(repl, CLIENT_LEASE_TIME_TO_LIVE, &request.base, REPL_TAB_TIMEOUT, arena, &lease));
     return arena_printf(arena, "%016llx %s", (unsigned long long)id,
-                        lease != NULL ? present_lease_left(lease, arena) : "");
+                        lease != NULL ? present_lease_left(lease->ttl, arena) : "");
 }
 
 /* Writes the columns of ls -l before a name. They are empty for a folder that is not a key itself. */

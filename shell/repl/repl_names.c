@@ -5,11 +5,10 @@
 #include "base/arena_text.h"
 #include "base/array.h"
 #include "base/duration.h"
-#include "base/id.h"
 #include "client/access_query.h"
 #include "shell/base/grant_text.h"
+#include "shell/base/lease_offers.h"
 #include "shell/base/members.h"
-#include "shell/present/present_lease.h"
 
 /* How long Tab completion caches the user's permissions. */
 #define ACCESS_AGE_MAX (5 * SECOND)
@@ -86,59 +85,22 @@ static void add_members(struct repl *repl, struct completions *completions, enum
 
 /* ---- leases ---- */
 
-static const Etcdserverpb__LeaseTimeToLiveResponse *read_lease(struct repl *repl,
-                                                               struct completions *completions, int64_t id)
+struct client_error *repl_read_for_tab(struct repl *repl, const struct shell_read *read, int64_t deadline,
+                                       struct arena *arena, const ProtobufCMessage **response)
 {
-    Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
-    request.id = id;
-    request.keys = true;
-    return ask(repl, completions, CLIENT_LEASE_TIME_TO_LIVE, &request.base);
+    if (read->method == API_METHOD_LEASE_TIME_TO_LIVE && client_now() > deadline) return NULL;
+    return repl_call(repl, (enum client_rpc)read->method, &read->message, REPL_TAB_TIMEOUT, arena, response);
 }
 
-/* Offers the leases' ids. Each lease costs a call, so those that come after the deadline have no note. */
-static void add_lease_ids(struct repl *repl, struct completions *completions,
-                          const Etcdserverpb__LeaseLeasesResponse *list, int64_t deadline)
+static void add_leases(struct repl *repl, struct completions *completions)
 {
-    for (size_t i = 0; i < list->n_leases; i++) {
-        const char *id = arena_printf(completions->arena, "%016llx", (unsigned long long)list->leases[i]->id);
-        struct completion_extras *extras = completions_add(completions, bytes_from_string(id));
-        if (extras == NULL || client_now() > deadline) continue;
-        const Etcdserverpb__LeaseTimeToLiveResponse *lease =
-            read_lease(repl, completions, list->leases[i]->id);
-        if (lease != NULL) extras->note = present_lease_summary(lease, completions->arena);
-    }
-}
-
-/* Offers the keys that name a lease. A key that reads as an id does not. */
-static void add_leased_keys(struct repl *repl, struct completions *completions,
-                            const Etcdserverpb__LeaseLeasesResponse *list, int64_t deadline)
-{
-    size_t read = 0;
-    for (; read < list->n_leases && client_now() <= deadline; read++) {
-        const Etcdserverpb__LeaseTimeToLiveResponse *lease =
-            read_lease(repl, completions, list->leases[read]->id);
-        for (size_t i = 0; lease != NULL && i < lease->n_keys; i++) {
-            struct bytes key = message_bytes(lease->keys[i]);
-            if (id_parse_lease(arena_string(completions->arena, key), &(int64_t){0}, NULL)) continue;
-            struct completion_extras *extras = completions_add(completions, key);
-            if (extras != NULL) extras->note = present_lease_left(lease, completions->arena);
-        }
-    }
-    if (read == list->n_leases) return;
-
-    /* Too many leases to read in time. The leased keys are among all keys, which can be searched. */
-    completions_init(completions, completions->arena, completions->typed);
-    add_keys(repl, completions);
-}
-
-static void add_leases(struct repl *repl, struct completions *completions, bool takes_key)
-{
-    const Etcdserverpb__LeaseLeasesResponse *list =
-        ask(repl, completions, CLIENT_LEASE_LEASES, EMPTY_REQUEST);
-    if (list == NULL) return;
+    struct lease_offers offers = {.found = completions, .takes_key = true};
     int64_t deadline = client_now() + REPL_TAB_TIMEOUT;
-    add_lease_ids(repl, completions, list, deadline);
-    if (takes_key && completions->count == 0) add_leased_keys(repl, completions, list, deadline);
+    for (struct shell_read read; lease_offers_next_read(&offers, repl_access(repl), &read);) {
+        const ProtobufCMessage *response = NULL;
+        note_failure(completions, repl_read_for_tab(repl, &read, deadline, completions->arena, &response));
+        lease_offers_add(&offers, response);
+    }
 }
 
 /* ---- users, roles and permissions ---- */
@@ -225,9 +187,10 @@ void repl_add_names(struct repl *repl, struct completions *completions, const st
     if (kind == WORD_LEASE || kind == WORD_USER || wider == WORD_ROLE || kind == WORD_GRANT)
         (void)repl_access(repl);
 
+    completions_narrow_keys(completions, next);
     if (kind == WORD_KEY) add_keys(repl, completions);
     if (wider == WORD_MEMBER) add_members(repl, completions, kind);
-    if (kind == WORD_LEASE) add_leases(repl, completions, next->value_of == NULL);
+    if (kind == WORD_LEASE) add_leases(repl, completions);
     if (kind == WORD_USER) add_users(repl, completions);
     if (kind == WORD_ROLE) add_roles(repl, completions);
     if (kind == WORD_HELD_ROLE) add_held_roles(repl, completions, next->operands.items[0]);

@@ -49,7 +49,7 @@ struct form {
 /* Sends the next read that the editor wants, if any. Returns whether a response is outstanding. */
 static bool send_wanted_read(struct form *form)
 {
-    struct txn_read read;
+    struct shell_read read;
     const struct client_call_options options = {.deadline =
                                                     client_deadline_after(form->repl->shell->command_timeout),
                                                 .is_automatic = true};

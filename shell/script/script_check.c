@@ -1,11 +1,14 @@
 /* Checks a statement against the command table, without running it. */
 #include "shell/script/script_internal.h"
 
+#include "api/keys.h"
 #include "base/array.h"
 #include "base/id.h"
 #include "base/text.h"
 #include "mvcc/kv_check.h"
 #include "shell/base/advice.h"
+#include "shell/base/grant_text.h"
+#include "shell/base/leases.h"
 #include "shell/base/typo.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
@@ -360,32 +363,55 @@ static int build_request(struct check *check, struct buf *reason)
         buf_append_string(reason, "a key cannot be empty");
         return SHELL_FAILED;
     }
-    if (line->command == &command_put) return kv_put_request(line, BYTES_LITERAL("input"), &put, reason);
+    if (line->command == &command_put)
+        return kv_put_request(line, BYTES_LITERAL("input"), true, &put, reason);
     if (line->command == &command_del) return kv_del_request(line, arena, &deletion, &warns, reason);
     return line->command == &command_get && line->words.count > 0
                ? kv_get_request(line, arena, &range, reason)
                : SHELL_OK;
 }
 
-/* Checks a TTL, lease id or revision in the first argument, with a clearer message than etcd's. A key
- * can name a lease, too. But in a script, a word of only letters and digits counts as a mistyped id. */
-static const char *check_number(const struct invocation *line, bool is_alone, struct arena *arena)
+/* Checks a word that names a lease. A key can do so. But in a script, a word of only letters and digits counts as a
+ * mistyped id. */
+static const char *check_lease(const struct check *check, const char *word)
 {
+    const struct script_parser *parser = check->parser;
+    bool is_typed_alone = parser->is_editor || (parser->context->is_typed && parser->script->is_one_line);
+    size_t plain = 0;
+    while (isalnum((unsigned char)word[plain])) plain++;
+    bool is_key = leases_is_key(bytes_from_string(word));
+    if (word[0] != 0 && (!is_key || is_typed_alone || word[plain] != 0)) return NULL;
+    return arena_printf(parser->scratch,
+                        "bad lease ID \"%s\": expected a hexadecimal number, as shown by lease list", word);
+}
+
+/* Checks a TTL, lease or revision, with a clearer message than etcd's. */
+static const char *check_number(const struct check *check)
+{
+    const struct invocation *line = &check->line;
+    struct arena *arena = check->parser->scratch;
+    if (line->command == &command_put) return check_lease(check, flag_string(&line->flags, "lease"));
     if (line->words.count == 0) return NULL;
     const char *word = word_string(&line->words, 0);
     int64_t number = 0;
     if (line->command->takes[0] == WORD_TTL && !kv_parse_ttl(word, &number))
         return arena_printf(arena, KV_NO_TTL, word);
-    size_t plain = 0;
-    while (isalnum((unsigned char)word[plain])) plain++;
-    bool may_be_key = word[0] != 0 && (is_alone || word[plain] != 0);
-    if (line->command->takes[0] == WORD_LEASE && !may_be_key && !id_parse_lease(word, &number, NULL))
-        return arena_printf(arena,
-                            "bad lease ID \"%s\": expected a hexadecimal number, as shown by lease list",
-                            word);
+    if (line->command->takes[0] == WORD_LEASE) return check_lease(check, word);
     if (line->command->takes[0] == WORD_REVISION && !text_parse_int64(word, 10, &number, NULL))
         return arena_printf(arena, "bad revision \"%s\": expected a decimal number", word);
     return NULL;
+}
+
+/* Finds read, write or readwrite before the keys of a permission to revoke, unless the word may begin a range. */
+static const char *check_revoked_rights(const struct check *check)
+{
+    const struct invocation *line = &check->line;
+    if (line->command->takes[1] != WORD_GRANT || line->words.count < 3) return NULL;
+    const struct bytes *words = line->words.items;
+    bool may_be_range =
+        line->words.count == 3 && line->command->check(line) == NULL &&
+        (!is_bare(check, index_of(check, words[1])) || key_in_range(words[1], words[1], words[2]));
+    return may_be_range ? NULL : grant_text_needless_rights(words[1], check->parser->scratch);
 }
 
 /* Runs the command's own check. For a permission it adds the usage, because etcd's message omits the order of the
@@ -416,6 +442,7 @@ static bool check_words(struct check *check, struct buf *reason)
     if (mistake == NULL && line->command == &command_txn && line->words.count > 0)
         mistake =
             "write a transaction as txn if ... then ... else ... end, with no other arguments except options";
+    if (mistake == NULL) mistake = check_revoked_rights(check);
     if (mistake == NULL && line->command->check != NULL && !check->has_unknown_value)
         mistake = check_own_rules(line, parser->scratch);
     if (mistake == NULL && !is_alone && line->words.count < command_words_least(line->command) &&
@@ -425,7 +452,7 @@ static bool check_words(struct check *check, struct buf *reason)
         line->words.count > command_words_most(line->command))
         mistake = arena_printf(parser->scratch, "too many arguments: %s %s", line->path,
                                line->command->usage[0] != 0 ? line->command->usage : "takes only options");
-    if (mistake == NULL && !check->has_unknown_value) mistake = check_number(line, is_alone, parser->scratch);
+    if (mistake == NULL && !check->has_unknown_value) mistake = check_number(check);
     if (mistake == NULL && check->statement->in_background && line->command != &command_watch)
         mistake = "only watch runs in the background; && and ; chain commands";
 
@@ -535,7 +562,7 @@ static bool check_operation(struct check *check, struct bytes text, Etcdserverpb
     Etcdserverpb__RequestOp *operation = arena_alloc(arena, sizeof(*operation));
     struct txn_operation parsed;
     struct buf usage = {0};
-    int status = txn_parse_operation(text, arena, operation, &parsed, &usage, reason);
+    int status = txn_parse_operation(text, true, arena, operation, &parsed, &usage, reason);
     buf_deinit(&usage);
     if (status != SHELL_OK) return refuse(check, status, 0, buf_string(reason));
     request->success[request->n_success++] = operation;

@@ -1,12 +1,10 @@
 #include "shell/txn/completion.h"
 
 #include "api/message.h"
-#include "shell/base/completions.h"
+#include "shell/base/lease_offers.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/transfer/record.h"
-
-#include <inttypes.h>
 
 enum { VALUE_INSERTED_MAX = 4096 };
 
@@ -17,6 +15,7 @@ struct txn_completion {
     size_t start; /* the offset of the word being completed */
     enum { WANTS_NOTHING, WANTS_NAME, WANTS_KEY, WANTS_LEASE, WANTS_VALUE } wants;
     struct completions found;
+    struct lease_offers leases;
     bool is_answered, has_failed;
     /* These are used when a key's current value is inserted: */
     struct bytes key;
@@ -70,8 +69,12 @@ static void want_key(struct txn_completion *completion, size_t start)
 
 static void want_lease(struct txn_completion *completion, size_t start)
 {
-    want_name(completion, start, (const char *const[]){NULL});
+    want_key(completion, start);
+    if (completion->wants != WANTS_KEY) return;
     completion->wants = WANTS_LEASE;
+    /* A comparison takes a lease only as a number. */
+    completion->leases =
+        (struct lease_offers){.found = &completion->found, .takes_key = completion->part != LINE_IF};
 }
 
 /* ---- Finding out what kind of word is at the cursor ---- */
@@ -122,7 +125,7 @@ static void analyze_comparison(struct txn_completion *completion)
     else if (value == text.size || (value + 1 == text.size && is_quote(text, value)))
         want_compared_value(completion, value);
     else if (bytes_starts_with(bytes_trim_start(text, " "), BYTES_LITERAL("lease(")))
-        want_lease(completion, value + is_quote(text, value));
+        want_lease(completion, value);
 }
 
 static void want_option(struct txn_completion *completion, size_t start, const struct command *command)
@@ -141,7 +144,6 @@ static void analyze_operation(struct txn_completion *completion)
     size_t start = skip(text, 0, " ", true);
     for (size_t end = 0; (end = word_end(text, start, " ")) < text.size;) start = skip(text, end, " ", true);
     struct words words;
-    struct invocation line;
     if (!txn_split_words(bytes_of(text.data, start), completion->arena, &words)) return;
     if (words.count == 0) want_name(completion, start, names);
     const struct command *command =
@@ -149,18 +151,22 @@ static void analyze_operation(struct txn_completion *completion)
     if (command == NULL) return;
 
     words.items[0] = bytes_from_string(command->name);
-    if (bytes_starts_with(bytes_skip(text, start), BYTES_LITERAL("--lease="))) {
-        want_lease(completion, start + strlen("--lease="));
-    } else if (bytes_equal(words.items[words.count - 1], BYTES_LITERAL("--lease"))) {
-        want_lease(completion, start);
-    } else if (start < text.size && text.data[start] == '-') {
+    struct next_word next = completions_next_word(&words, bytes_skip(text, start), completion->arena);
+    size_t value = start + completions_value_offset(bytes_skip(text, start));
+    if (next.kind == WORD_LEASE) {
+        want_lease(completion, value);
+    } else if (next.value_of != NULL) {
+        want_name(completion, value, (const char *const[]){NULL});
+        completions_add_choices(&completion->found, next.value_of->choices);
+    } else if (next.flags != NULL) {
         want_option(completion, start, command);
-    } else if (command_parse(&words, completion->arena, &line) && line.words.count < COMMAND_WORDS_MAX) {
-        if (command->takes[line.words.count] == WORD_KEY) want_key(completion, start);
-        if (command->takes[line.words.count] != WORD_VALUE || start < text.size) return;
+    } else if (next.kind == WORD_KEY) {
+        want_key(completion, start);
+        if (completion->wants == WANTS_KEY) completions_narrow_keys(&completion->found, &next);
+    } else if (next.kind == WORD_VALUE && start == text.size) {
         completion->start = start;
         completion->wants = WANTS_VALUE;
-        completion->key = line.words.items[0];
+        completion->key = next.operands.items[0];
         completion->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
     }
 }
@@ -184,25 +190,14 @@ void txn_completion_free(struct txn_completion *completion)
 /* ---- Reading candidates from the cluster ---- */
 
 bool txn_completion_next_read(struct txn_completion *completion, const struct access *access,
-                              struct txn_read *read)
+                              struct shell_read *read)
 {
-    if (completion->wants == WANTS_LEASE) {
-        *read =
-            (struct txn_read){API_METHOD_LEASE_LEASES, .leases = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT};
-        return !completion->is_answered;
-    }
-    *read = (struct txn_read){API_METHOD_RANGE, .range = ETCDSERVERPB__RANGE_REQUEST__INIT};
+    if (completion->wants == WANTS_LEASE) return lease_offers_next_read(&completion->leases, access, read);
+    *read = (struct shell_read){API_METHOD_RANGE, .range = ETCDSERVERPB__RANGE_REQUEST__INIT};
     if (completion->wants == WANTS_KEY)
         return completions_want_keys(&completion->found, access, &read->range);
     read->range.key = message_binary(completion->key);
     return completion->wants == WANTS_VALUE && !completion->is_answered;
-}
-
-static void add_leases(struct txn_completion *completion, const Etcdserverpb__LeaseLeasesResponse *response)
-{
-    for (size_t i = 0; i < response->n_leases; i++)
-        completions_add_string(&completion->found, arena_printf(completion->arena, "%016" PRIx64,
-                                                                (uint64_t)response->leases[i]->id));
 }
 
 static void store_record(struct txn_completion *completion, const Etcdserverpb__RangeResponse *response)
@@ -218,8 +213,8 @@ void txn_completion_handle_response(struct txn_completion *completion, const Pro
     completion->has_failed = response == NULL;
     if (completion->wants == WANTS_KEY)
         completions_add_page(&completion->found, (const void *)response);
-    else if (response != NULL && completion->wants == WANTS_LEASE)
-        add_leases(completion, (const void *)response);
+    else if (completion->wants == WANTS_LEASE)
+        lease_offers_add(&completion->leases, response);
     else if (response != NULL)
         store_record(completion, (const void *)response);
 }
@@ -243,13 +238,13 @@ static const char *write_value(const struct txn_completion *completion, struct b
     return NULL;
 }
 
-/* Writes the key, completed as far as all candidates agree. Returns NULL, or why it cannot. */
+/* Writes the key or lease, completed as far as all candidates agree. Returns NULL, or why it cannot. */
 static const char *write_key(const struct txn_completion *completion, struct buf *out)
 {
     const struct completions *found = &completion->found;
     if (found->count == 0) return "no key starts with this";
     bool is_whole = found->count == 1 && !found->is_cut && found->common.size > 0 &&
-                    found->common.data[found->common.size - 1] != '/';
+                    (found->common.data[found->common.size - 1] != '/' || found->extras[0].note != NULL);
     bool has_grown = found->common.size > found->typed.size;
     size_t start = out->size;
     if (!has_grown && !is_whole) {
@@ -257,9 +252,10 @@ static const char *write_key(const struct txn_completion *completion, struct buf
         return NULL;
     }
     (is_quote(completion->before, completion->start) ? txn_text_quoted : txn_text_word)(out, found->common);
-    /* In a comparison, only a second Tab adds `) = `, since some users type that themselves. */
-    if (is_whole && (completion->part != LINE_IF || !has_grown))
-        buf_append_string(out, completion->part == LINE_IF ? ") = " : " ");
+    if (is_whole)
+        buf_append_string(out, completion->part != LINE_IF      ? " "
+                               : completion->wants == WANTS_KEY ? ") = "
+                                                                : "");
     else if (is_quote(buf_bytes(out), start))
         out->size--;
     return NULL;
@@ -271,21 +267,11 @@ static const char *write_name(const struct txn_completion *completion, struct bu
     return completion->found.count == 0 ? "" : NULL;
 }
 
-/* Writes the lease id, completed as far as all candidates agree. A complete id is followed by its closing
- * quote or, in an operation, by a space. Returns NULL, or why it cannot complete. */
 static const char *write_lease(const struct txn_completion *completion, struct buf *out)
 {
-    if (completion->has_failed) return "the leases could not be read";
-    if (completion->found.count == 0)
-        return completion->found.typed.size > 0 ? "no lease starts with this" : "there are no leases";
-
-    buf_append_bytes(out, completion->found.common);
-    if (completion->found.count > 1) return NULL;
-    if (is_quote(completion->before, completion->start - 1))
-        buf_append_byte(out, completion->before.data[completion->start - 1]);
-    else if (completion->part != LINE_IF)
-        buf_append_byte(out, ' ');
-    return NULL;
+    const struct completions *found = &completion->found;
+    if (found->count == 0) return found->gap != NULL ? found->gap : "no lease starts with this";
+    return write_key(completion, out);
 }
 
 static const char *write_word(const struct txn_completion *completion, struct buf *out)
@@ -305,11 +291,13 @@ void txn_completion_finish(struct txn_completion *completion, struct buf *comple
                failure == NULL ? completion->start : completion->before.size);
     buf_append_bytes(failure == NULL ? completed : choices,
                      failure == NULL ? buf_bytes(&word) : bytes_from_string(failure));
-    for (size_t i = 0; found->count > 1 && i < found->count; i++) {
+    bool is_listed = found->count > 1 || found->extras[0].note != NULL;
+    for (size_t i = 0; is_listed && i < found->count; i++) {
         struct bytes choice = found->words[i];
         if (completion->wants == WANTS_NAME) choice.size = skip(choice, 0, " (", false);
         if (i > 0) buf_append_string(choices, "  ");
         buf_append_bytes(choices, choice);
+        if (found->extras[i].note != NULL) buf_printf(choices, " (%s)", found->extras[i].note);
     }
     if (found->is_cut) buf_append_string(choices, "  and more");
     buf_deinit(&word);

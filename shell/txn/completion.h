@@ -11,8 +11,8 @@
 #ifndef SHELL_TXN_COMPLETION_H
 #define SHELL_TXN_COMPLETION_H
 
+#include "shell/base/read.h"
 #include "shell/commands/txn_text.h"
-#include "shell/txn/read.h"
 
 struct access;
 struct txn_completion;
@@ -27,7 +27,7 @@ void txn_completion_free(struct txn_completion *completion);
 /* Fills in the next read that the completion needs, or returns false if there is none. The request points
  * into the completion. It lists only keys that `access` allows; NULL allows all. */
 bool txn_completion_next_read(struct txn_completion *completion, const struct access *access,
-                              struct txn_read *read);
+                              struct shell_read *read);
 void txn_completion_handle_response(struct txn_completion *completion, const ProtobufCMessage *response);
 /* Writes the new text for the line up to the cursor to `completed`. Writes the candidates, or why there are
  * none, to `choices`. */

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "mvcc/kv_check.h"
 #include "shell/base/advice.h"
+#include "shell/commands/kv_request.h"
 #include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_grammar.h"
 #include "shell/commands/txn_text.h"
@@ -38,11 +39,13 @@ static bool make_operation(struct txn_line *line, struct bytes text, struct buf 
 {
     Etcdserverpb__RequestOp *operation = arena_alloc(line->arena, sizeof(*operation));
     struct txn_operation parsed;
-    if (txn_parse_operation(text, line->arena, operation, &parsed, reason, reason) != SHELL_OK) return false;
+    if (txn_parse_operation(text, true, line->arena, operation, &parsed, reason, reason) != SHELL_OK)
+        return false;
     if (!parsed.is_as_in_etcd) return false;
 
     line->operation = operation;
     line->words = parsed.words;
+    line->lease_key = kv_put_lease_key(&parsed.line);
     return true;
 }
 
@@ -72,7 +75,8 @@ static bool make_request(struct txn_line *line, enum line_part_name part, struct
     line->key = keys.key;
     line->range_end = keys.end;
     line->keys.is_due = true;
-    line->lease = (struct txn_lease){lease_of(line), .is_due = lease_of(line) != 0};
+    line->lease =
+        (struct txn_lease){lease_of(line), .is_due = lease_of(line) != 0 || line->lease_key.size > 0};
     return true;
 }
 
@@ -167,7 +171,9 @@ void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes
         line->keys = old.keys;
         old.keys.arena = NULL;
     }
-    if (line->lease.id == old.lease.id) line->lease = old.lease;
+    bool has_same_lease = bytes_equal(line->lease_key, old.lease_key) &&
+                          (line->lease_key.size > 0 || line->lease.id == old.lease.id);
+    if (has_same_lease) line->lease = old.lease;
     line_deinit(&old);
 }
 

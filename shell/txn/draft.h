@@ -29,7 +29,7 @@ struct txn_keys {
 
 /* The current state of the lease that a line names. */
 struct txn_lease {
-    int64_t id; /* 0 if the line names no lease */
+    int64_t id; /* 0 if the line names no lease, or the lease of its `lease_key` is not known */
     enum { TXN_LEASE_UNKNOWN, TXN_LEASE_ALIVE, TXN_LEASE_MISSING } state;
     bool is_due;
     int64_t left; /* the remaining TTL, in seconds */
@@ -49,6 +49,7 @@ struct txn_line {
     Etcdserverpb__Compare *compare;     /* set for a comparison */
     Etcdserverpb__RequestOp *operation; /* set for an operation */
     struct bytes key, range_end;
+    struct bytes lease_key; /* set if a put names its lease by a key */
     struct txn_keys keys;
     struct txn_lease lease;
 };

@@ -474,7 +474,7 @@ void txn_editor_paste(struct txn_editor *editor, struct bytes text)
 /* Inserts the completion, unless more keys must be read first. */
 static void continue_completion(struct txn_editor *editor)
 {
-    struct txn_read read;
+    struct shell_read read;
     if (txn_completion_next_read(editor->completion, editor->draft.access, &read)) return;
     struct buf line = {0}, choices = {0};
     txn_completion_finish(editor->completion, &line, &choices);
@@ -534,7 +534,15 @@ static void store_lease(struct txn_lease *lease, const Etcdserverpb__LeaseTimeTo
     lease->left = response->ttl;
 }
 
-bool txn_editor_next_read(struct txn_editor *editor, struct txn_read *read)
+/* Takes the lease of the key by which a line names it. The lease itself is read next. */
+static void store_lease_of_key(struct txn_lease *lease, const Etcdserverpb__RangeResponse *response)
+{
+    lease->id = response != NULL && response->n_kvs > 0 ? response->kvs[0]->lease : 0;
+    if (lease->id == 0)
+        *lease = (struct txn_lease){.state = response != NULL ? TXN_LEASE_MISSING : TXN_LEASE_UNKNOWN};
+}
+
+bool txn_editor_next_read(struct txn_editor *editor, struct shell_read *read)
 {
     if (editor->reads != TXN_READS_NOTHING) return false;
     if (editor->completion != NULL &&
@@ -550,15 +558,21 @@ bool txn_editor_next_read(struct txn_editor *editor, struct txn_read *read)
     if (line == NULL) return false;
     editor->read_serial = line->serial;
 
+    if (line->lease.is_due && line->lease.id == 0) {
+        editor->reads = TXN_READS_LEASE_KEY;
+        *read = (struct shell_read){API_METHOD_RANGE, .range = ETCDSERVERPB__RANGE_REQUEST__INIT};
+        read->range.key = message_binary(line->lease_key);
+        return true;
+    }
     if (line->lease.is_due) {
         editor->reads = TXN_READS_LEASE;
-        *read = (struct txn_read){API_METHOD_LEASE_TIME_TO_LIVE,
-                                  .lease = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT};
+        *read = (struct shell_read){API_METHOD_LEASE_TIME_TO_LIVE,
+                                    .lease = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT};
         read->lease.id = line->lease.id;
         return true;
     }
     editor->reads = TXN_READS_LINE;
-    *read = (struct txn_read){API_METHOD_RANGE, .range = ETCDSERVERPB__RANGE_REQUEST__INIT};
+    *read = (struct shell_read){API_METHOD_RANGE, .range = ETCDSERVERPB__RANGE_REQUEST__INIT};
     read->range.key = message_binary(line->key);
     read->range.range_end = message_binary(line->range_end);
     read->range.count_only = line->range_end.size > 0;
@@ -573,6 +587,8 @@ void txn_editor_handle_response(struct txn_editor *editor, const ProtobufCMessag
     if (line != NULL && editor->reads == TXN_READS_LINE)
         store_keys(&line->keys, (const void *)response, failure);
     if (line != NULL && editor->reads == TXN_READS_LEASE) store_lease(&line->lease, (const void *)response);
+    if (line != NULL && editor->reads == TXN_READS_LEASE_KEY)
+        store_lease_of_key(&line->lease, (const void *)response);
     editor->reads = TXN_READS_NOTHING;
     if (!completes) return;
     txn_completion_handle_response(editor->completion, response);
@@ -588,6 +604,7 @@ void txn_editor_refresh(struct txn_editor *editor, bool counts_ranges)
             struct txn_line *line = &editor->draft.lines[part][i];
             if (line->words.count > 0 && (counts_ranges || line->range_end.size == 0))
                 line->keys.is_due = true;
-            line->lease.is_due = line->lease.id != 0;
+            if (line->lease_key.size > 0) line->lease.id = 0; /* the key may have another lease by now */
+            line->lease.is_due = line->lease.id != 0 || line->lease_key.size > 0;
         }
 }

@@ -10,8 +10,8 @@
 #ifndef SHELL_TXN_EDITOR_H
 #define SHELL_TXN_EDITOR_H
 
+#include "shell/base/read.h"
 #include "shell/txn/draft.h"
-#include "shell/txn/read.h"
 #include "tools/value/value.h"
 
 struct txn_completion;
@@ -38,6 +38,7 @@ struct txn_editor {
         TXN_READS_NOTHING,
         TXN_READS_COMPLETION,
         TXN_READS_LINE,
+        TXN_READS_LEASE_KEY,
         TXN_READS_LEASE,
         TXN_READS_CANCELED
     } reads;
@@ -98,7 +99,7 @@ void txn_editor_set_parts(struct txn_editor *editor, const struct line_part *par
 
 /* Fills in the next read that the editor needs, valid until the next call. Returns false if there is none, or one is
  * in flight. */
-bool txn_editor_next_read(struct txn_editor *editor, struct txn_read *read);
+bool txn_editor_next_read(struct txn_editor *editor, struct shell_read *read);
 /* Delivers the response to the read from txn_editor_next_read. If the read failed, pass NULL and the error
  * text. */
 void txn_editor_handle_response(struct txn_editor *editor, const ProtobufCMessage *response,

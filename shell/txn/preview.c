@@ -4,8 +4,8 @@
 #include "api/message.h"
 #include "shell/commands/txn_caution.h"
 #include "shell/commands/txn_text.h"
-
-#include <inttypes.h>
+#include "shell/present/present_lease.h"
+#include "shell/present/value_text.h"
 
 enum { DEFAULT_MAX_TXN_OPS = 128 }; /* the default of --max-txn-ops */
 
@@ -55,8 +55,8 @@ static void note_put(struct coloured *out, const struct txn_line *line, const st
                         needs_key ? "no such key, so this fails" : "new key");
         return;
     }
-    if (record->lease != 0 && put->lease == 0 && !put->ignore_lease)
-        coloured_printf(out, COLOUR_BAD, "loses its lease, ");
+    bool has_lease = put->lease != 0 || line->lease_key.size > 0 || put->ignore_lease;
+    if (record->lease != 0 && !has_lease) coloured_printf(out, COLOUR_BAD, "loses its lease, ");
     note_value(out, put->ignore_value ? "stays" : "was", record, values);
 }
 
@@ -71,6 +71,13 @@ static const char *plural(int64_t count)
     return count == 1 ? "" : "s";
 }
 
+static void note_time_left(struct coloured *out, int64_t seconds)
+{
+    struct arena *arena = arena_new();
+    coloured_printf(out, COLOUR_DIM, "%s, ", present_lease_left(seconds, arena));
+    arena_free(arena);
+}
+
 void txn_preview_line(struct coloured *out, const struct txn_line *line, const struct value_options *values,
                       bool is_ascii)
 {
@@ -79,7 +86,7 @@ void txn_preview_line(struct coloured *out, const struct txn_line *line, const s
     if (line->operation != NULL && line->lease.state == TXN_LEASE_MISSING)
         coloured_printf(out, COLOUR_BAD, "no such lease, ");
     if (line->operation != NULL && line->lease.state == TXN_LEASE_ALIVE)
-        coloured_printf(out, COLOUR_DIM, "ends in %" PRId64 "s, ", line->lease.left);
+        note_time_left(out, line->lease.left);
     if (keys->state == TXN_KEYS_UNREADABLE)
         coloured_printf(out, COLOUR_DIM, "? %s", keys->failure);
     else if (line->compare != NULL)
@@ -141,6 +148,13 @@ static const char *caution_on_operation(const struct txn_draft *draft, struct tx
     return is_missing && is_folder ? "this means one key; --prefix selects all keys with that prefix" : NULL;
 }
 
+static const char *missing_lease_text(const struct txn_line *line, struct arena *arena)
+{
+    if (line->lease_key.size > 0)
+        return arena_printf(arena, "there is no leased key %s", value_line_text(line->lease_key, arena));
+    return arena_printf(arena, "the lease %s does not exist", present_lease_id(line->lease.id).text);
+}
+
 const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place place, struct arena *arena)
 {
     const struct txn_line *line = txn_draft_line(draft, place);
@@ -148,7 +162,7 @@ const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place 
     const char *denial = permission_denial(draft, line, arena);
     if (denial != NULL) return arena_printf(arena, "permission denied: %s", denial);
     if (line->lease.state == TXN_LEASE_MISSING)
-        return arena_printf(arena, "the lease %016" PRIx64 " does not exist, so %s", (uint64_t)line->lease.id,
+        return arena_printf(arena, "%s, so %s", missing_lease_text(line, arena),
                             line->compare != NULL ? "no key has it" : "this fails");
     if (place.line == DEFAULT_MAX_TXN_OPS)
         return arena_printf(arena,
@@ -182,10 +196,14 @@ static void note_denial(struct coloured *out, const struct txn_draft *draft)
 static void note_missing_lease(struct coloured *out, const struct txn_draft *draft, enum line_part_name part)
 {
     for (size_t i = 0; i < draft->counts[part]; i++) {
-        const struct txn_lease *lease = &draft->lines[part][i].lease;
-        if (lease->state != TXN_LEASE_MISSING) continue;
-        coloured_printf(out, COLOUR_BAD, "It will be refused%s: the lease %016" PRIx64 " does not exist. ",
-                        when_part_runs(draft, part), (uint64_t)lease->id);
+        const struct txn_line *line = &draft->lines[part][i];
+        if (line->lease.state != TXN_LEASE_MISSING) continue;
+
+        /* A lease's key is looked up before the transaction is sent, whichever part would run. */
+        const char *when = line->lease_key.size > 0 ? "" : when_part_runs(draft, part);
+        struct arena *arena = arena_new();
+        coloured_printf(out, COLOUR_BAD, "It will be refused%s: %s. ", when, missing_lease_text(line, arena));
+        arena_free(arena);
         return;
     }
 }

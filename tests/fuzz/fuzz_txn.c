@@ -63,7 +63,7 @@ static void try_operation(struct bytes line, struct arena *arena)
     Etcdserverpb__RequestOp request;
     struct txn_operation operation;
     struct buf reason = {0}, usage = {0}, packed = {0};
-    int status = txn_parse_operation(line, arena, &request, &operation, &usage, &reason);
+    int status = txn_parse_operation(line, false, arena, &request, &operation, &usage, &reason);
     FUZZ_CHECK((status == 0) == (reason.size == 0));
     if (status == 0) {
         message_pack(&packed, &request.base);

@@ -30,7 +30,7 @@ bool fuzz_seed(size_t number, struct buf *out)
 /* Each key that is asked for exists, with the whole input as its value. Leases cannot be read. */
 static void answer_reads(struct txn_editor *editor, struct bytes value)
 {
-    for (struct txn_read read; txn_editor_next_read(editor, &read);) {
+    for (struct shell_read read; txn_editor_next_read(editor, &read);) {
         if (read.method != API_METHOD_RANGE) {
             txn_editor_handle_response(editor, NULL, "refused");
             continue;

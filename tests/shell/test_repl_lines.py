@@ -110,7 +110,7 @@ def test_a_mistake_takes_one_line(shell):
         [shown] = shell.run(typed).splitlines()
         assert answer in shown
     assert "granted with TTL(3600s)" in shell.run("lease grant 1h")
-    assert shell.run("put k v --lease=soon") == 'Error: bad lease ID ("soon" is not a valid number), expecting ID in Hex\n'
+    assert shell.run("put k v --lease=soon").startswith("Error: there is no lease or key soon\n")
 
 
 def test_control_c_empties_the_line(shell):

@@ -48,6 +48,17 @@ class TestThreeMembers:
         assert shell.run(f"\\endpoints {three[1].address}").strip() == three[1].address
         assert shell.run("put k v") == "OK\n"
 
+    def test_the_endpoint_of_a_removed_member_can_be_dropped_as_advised(self, start_shell, three):
+        """It comes last, because it leaves two members."""
+        gone = three.followers()[0]
+        shell = start_shell(on=three.endpoints)
+
+        def remove():
+            shell.enter(f"member remove {gone}").expect(r"\[y/N\] ")
+            return re.search(r"to drop it: (.*)\)", shell.run("y"))
+        advice = wait_for("the members have been connected for long enough", remove, pause=0.5)[1]
+        assert re.findall(r"^http.*", shell.run(advice), re.MULTILINE) == [member.endpoint for member in three.others(gone)]
+
 
 @pytest.mark.quick
 def test_a_doubtful_peer_url_is_asked_about_in_the_shell_and_can_be_undone_at_a_terminal(start_shell, member):

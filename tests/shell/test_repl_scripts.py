@@ -255,7 +255,8 @@ def test_lost_output_is_told(server, sandbox, words, status):
 
 
 def test_nothing_follows_what_was_declined_or_interrupted(shell, server):
-    shell.run("put k seen")
+    shell.run("put k seen; user add u --no-password")
+    server.client.grant(600, 1)
     for command in "del --prefix k", "compaction 1", "defrag", "lease revoke 1", "user delete u", "member remove m1":
         shell.enter(f"{command} && put after 1").expect(r"\[y/N\] ")
         assert shell.run("n") == "not done\n"

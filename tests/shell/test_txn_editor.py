@@ -218,7 +218,7 @@ def test_the_shell_has_the_editor_on_a_terminal_that_only_prints(start_shell, se
 
 def test_tab_completes_within_the_form_of_one_line(shell, server):
     server.client.put(b"/app/mode", b"blue")
-    shell.complete("txn if val\t/app/m\t\t\t then del /app/\t", r'value\("/app/mode"\) = "blue" then del /app/mode')
+    shell.complete("txn if val\t/app/m\t\t then del /app/\t", r'value\("/app/mode"\) = "blue" then del /app/mode')
 
 
 def test_an_unfinished_draft_comes_back_in_its_parts(shell, one_shot):
@@ -240,7 +240,9 @@ def test_leases_are_completed_and_a_missing_one_is_named_before_sending(one_shot
     editor.wait("compares:")
     editor.send(f'lease(k) = "{lease:016x}'[:-3], TAB).wait(f'lease(k) = "{lease:016x}"')
     editor.send(CLEAR, ENTER, "put --lease=", TAB).wait(f"put --lease={lease:016x}")
-    editor.send("a 1", ENTER).wait(like(r"ends in \d+s, new key"))
-    editor.send("put --lease=abc b 2", ENTER).wait("the lease 0000000000000abc does not exist, so this fails")
+    editor.send("a 1", ENTER).wait(like(r"\d+m left, new key"))
+    server.client.put(b"/held", lease=lease)
+    editor.send("put c 3 --lease=/h", TAB).wait(like(r"put c 3 --lease=/held +\d+m left, new key"))
+    editor.send(ENTER, "put --lease=abc b 2", ENTER).wait("the lease 0000000000000abc does not exist, so this fails")
     server.client.revoke(lease)
-    editor.wait(f"the lease {lease:016x} does not exist, so this fails", absent="ends in")
+    editor.wait(f"the lease {lease:016x} does not exist, so this fails", "there is no leased key /held", absent="m left")

@@ -21,8 +21,9 @@ def test_a_lease_is_taken_in_each_of_its_spellings(server, lease):
 def test_digits_that_etcd_reads_as_hexadecimal_stay_hexadecimal(server):
     for word in "10", "1000000000000000", "00000000000000010":
         assert json.loads(server.ctl("lease", "timetolive", "-w", "json", word).stdout)["id"] == int(word, 16)
-    for word in "010000000000000000", str(2**63):
-        assert "value out of range" in server.ctl("lease", "revoke", word, status=128).stderr
+    for word in "010000000000000000", str(2**63), "f" * 16:
+        for command in "lease revoke", "lease timetolive", "lease keep-alive", "put k v --lease":
+            assert "value out of range" in server.ctl(*command.split(), word, status=128).stderr
 
 
 def test_a_member_is_taken_by_its_decimal_id(server):

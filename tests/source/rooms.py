@@ -76,7 +76,7 @@ src/tools/triage/report  base triage triage/collect triage/facts triage/judge tr
 src/tools/host           base fs raft wal cluster member logs net tls http client triage triage/collect triage/facts triage/past
 src/tools/playback       base api fs net client logs triage triage/collect triage/facts triage/judge flight
 src/tools/incident       base flight logs host playback triage/judge triage/past
-shell/present            base api value
+shell/present            base api value triage
 shell/base               base api value host fs net client source logs rules archive/format archive/restore shell/present
 shell/transfer           base api value fs mvcc lease member archive/ship archive/retain archive/write net http client shell/present
                          shell/base

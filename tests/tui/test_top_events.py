@@ -257,7 +257,7 @@ def test_T_begins_with_the_selected_event_or_lease(etcdtop, member):
     top.send(ESCAPE, "7", "T").wait('create("/gone") = "0"')  # nothing is selected there, so the draft stays
 
     top.send(ESCAPE, "9").wait(like(f"▸.* {lease:016x}"))
-    top.send("T", "/held up").wait(f"put --lease={lease:016x} /held up", like(r"ends in \d+s"))
+    top.send("T", "/held up").wait(f"put --lease={lease:016x} /held up", like(r"\d+[sm] left"))
     top.send(ENTER, "put --lease=", TAB).wait(like(f"put --lease={lease:016x} +│"))
     top.send(CLEAR, "put --lease=abc /lost v", ENTER).wait("It will be refused: the lease 0000000000000abc does not exist")
     top.send(UP, CLEAR, SEND).wait("the then part ran")

@@ -157,7 +157,7 @@ static int parse_operation(const char *line, struct arena *arena, Etcdserverpb__
                            struct buf *usage, struct buf *reason)
 {
     struct txn_operation operation;
-    return txn_parse_operation(text(line), arena, request, &operation, usage, reason);
+    return txn_parse_operation(text(line), false, arena, request, &operation, usage, reason);
 }
 
 static void operations_take_their_commands_flags(void **state)

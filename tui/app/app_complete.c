@@ -7,7 +7,6 @@
 #include "shell/base/command.h"
 #include "shell/base/completions.h"
 #include "shell/repl/repl_session.h"
-#include "tui/data/fetch_status.h"
 #include "tui/screen/candidates.h"
 
 #include <inttypes.h>
@@ -90,52 +89,46 @@ static void offer_members(struct app *app, struct candidates *candidates, const 
     }
 }
 
-static void offer_kind(struct app *app, struct candidates *candidates, enum word_kind kind)
+/* Prepares the next read of keys or leases. Returns false if none is needed. */
+static bool prepare_read(struct app *app)
+{
+    struct completion *completion = &app->completion;
+    if (completion->kind == KEY_REQUEST_CALL)
+        return lease_offers_next_read(&completion->leases, &app->model->access, &completion->next);
+    return completions_want_keys(completion->keys, &app->model->access, &completion->next.range);
+}
+
+static void offer_kind(struct app *app, struct candidates *candidates, const struct next_word *next)
 {
     const struct model *model = app->model;
+    enum word_kind kind = completions_wider_kind(next->kind);
     if (kind == WORD_MEMBER) offer_members(app, candidates, model);
     if (kind == WORD_PERMISSION) offer_choices(app, candidates, "read write readwrite");
     if (kind == WORD_COMMAND) offer_names(candidates, &command_root);
-    for (size_t i = 0; kind == WORD_LEASE && i < model->lease_id_count; i++)
-        candidates_offer(candidates, app_format(app, "%016" PRIx64, (uint64_t)model->lease_ids[i]));
     if (kind == WORD_MEMBER) app->completion.completeness = view_members_completeness(NULL, model);
-    if (kind == WORD_LEASE) app->completion.completeness = fetch_status_of_leases(model);
-    if (kind != WORD_KEY && kind != WORD_USER && kind != WORD_ROLE) return;
+    if (kind != WORD_KEY && kind != WORD_LEASE && kind != WORD_USER && kind != WORD_ROLE) return;
 
     struct completion *completion = &app->completion;
-    completion->kind = kind == WORD_KEY    ? KEY_REQUEST_LIST
-                       : kind == WORD_USER ? KEY_REQUEST_USERS
-                                           : KEY_REQUEST_ROLES;
+    completion->kind = kind == WORD_KEY     ? KEY_REQUEST_LIST
+                       : kind == WORD_LEASE ? KEY_REQUEST_CALL
+                       : kind == WORD_USER  ? KEY_REQUEST_USERS
+                                            : KEY_REQUEST_ROLES;
     arena_free(completion->arena);
     completion->arena = arena_new();
     completion->keys = arena_alloc(completion->arena, sizeof(*completion->keys));
     completions_init(completion->keys, completion->arena, arena_copy(completion->arena, candidates->partial));
-    completion->is_due =
-        kind != WORD_KEY || completions_want_keys(completion->keys, &model->access, &completion->next_page);
+    completions_narrow_keys(completion->keys, next);
+    completion->leases = (struct lease_offers){.found = completion->keys, .takes_key = true};
+    completion->is_due = (kind != WORD_KEY && kind != WORD_LEASE) || prepare_read(app);
     completion->completeness = completion->is_due
                                    ? completeness_reading(0, "names")
                                    : completeness_of_prefix(&model->access, candidates->partial);
 }
 
-static void offer_value(struct app *app, struct candidates *candidates, const struct flag *flag)
-{
-    offer_choices(app, candidates, flag->choices);
-    if (strcmp(flag->name, "lease") == 0) offer_kind(app, candidates, WORD_LEASE);
-}
-
 static void offer_flags(struct app *app, struct candidates *candidates, const struct flag_set *flags)
 {
-    for (size_t i = 0; i < flags->count; i++) {
-        const struct flag *flag = flags->values[i].flag;
-        struct bytes start = bytes_from_string(app_format(app, "--%s=", flag->name)),
-                     typed = candidates->partial;
-        if (bytes_starts_with(typed, start)) {
-            candidates->partial = bytes_skip(typed, start.size);
-            offer_value(app, candidates, flag);
-            return;
-        }
-        candidates_offer(candidates, app_format(app, "--%s", flag->name));
-    }
+    for (size_t i = 0; i < flags->count; i++)
+        candidates_offer(candidates, app_format(app, "--%s", flags->values[i].flag->name));
 }
 
 static void offer(struct app *app, struct candidates *candidates, const struct words *words)
@@ -145,14 +138,18 @@ static void offer(struct app *app, struct candidates *candidates, const struct w
             candidates_offer(candidates, theme->name);
     if (words->count == 1 && script_is_builtin(words)) {
         offer_choices(app, candidates, repl_meta_choices(word_string(words, 0)));
-        offer_kind(app, candidates, repl_meta_argument_kind(word_string(words, 0)));
+        offer_kind(app, candidates,
+                   &(struct next_word){.kind = repl_meta_argument_kind(word_string(words, 0))});
     }
 
     struct next_word next = completions_next_word(words, candidates->partial, app->scratch);
-    if (next.value_of != NULL) offer_value(app, candidates, next.value_of);
+    if (next.value_of != NULL) {
+        candidates->partial = bytes_skip(candidates->partial, completions_value_offset(candidates->partial));
+        offer_choices(app, candidates, next.value_of->choices);
+    }
     if (next.flags != NULL) offer_flags(app, candidates, next.flags);
     if (next.child_of != NULL) offer_names(candidates, next.child_of);
-    offer_kind(app, candidates, completions_wider_kind(next.kind));
+    offer_kind(app, candidates, &next);
 }
 
 void app_complete(struct app *app)
@@ -168,7 +165,7 @@ void app_complete(struct app *app)
     app->completion.id++; /* drops the answer for an earlier Tab */
     app->prompt.is_suggested = false;
     if (app->prompt_use == USE_FIELD)
-        offer_kind(app, &candidates, app->form.fields[app->form.at].takes);
+        offer_kind(app, &candidates, &(struct next_word){.kind = app->form.fields[app->form.at].takes});
     else if (line_words_before(bytes_of(before.data, before.size - candidates.partial.size), app->scratch,
                                &words, &in_file) &&
              !in_file)
@@ -186,9 +183,12 @@ bool app_complete_request(struct app *app, struct key_request *request)
 
     *request = (struct key_request){.id = ++completion->id, .kind = completion->kind};
     if (completion->kind == KEY_REQUEST_LIST) {
-        request->key = message_bytes(completion->next_page.key);
-        request->range_end = message_bytes(completion->next_page.range_end);
-        request->limit = completion->next_page.limit;
+        request->key = message_bytes(completion->next.range.key);
+        request->range_end = message_bytes(completion->next.range.range_end);
+        request->limit = completion->next.range.limit;
+    } else if (completion->kind == KEY_REQUEST_CALL) {
+        request->method = completion->next.method;
+        request->message = &completion->next.message;
     }
     return true;
 }
@@ -208,14 +208,27 @@ static bool needs_next_page(struct app *app, const struct key_answer *answer)
     page.n_kvs = answer->kv_count;
     page.more = answer->more;
     completions_add_page(completion->keys, &page);
-    completion->is_due = completions_want_keys(completion->keys, &app->model->access, &completion->next_page);
+    completion->is_due = prepare_read(app);
     return completion->is_due;
 }
 
-/* Offers the fetched keys. Returns whether the last one ends in a slash, so that no blank may follow it. */
+static bool needs_next_lease(struct app *app, const struct key_answer *answer)
+{
+    struct completion *completion = &app->completion;
+    lease_offers_add(&completion->leases, answer->message);
+    completion->is_due = prepare_read(app);
+    return completion->is_due;
+}
+
+/* Offers the fetched keys or leases. Returns whether the last one ends in a slash, so that no blank may follow it. */
 static bool offer_keys(struct app *app, struct candidates *candidates, const struct completions *keys)
 {
-    for (size_t i = 0; i < keys->count; i++) offer_plain(app, candidates, keys->words[i]);
+    for (size_t i = 0; i < keys->count; i++) {
+        size_t before = candidates->count;
+        offer_plain(app, candidates, keys->words[i]);
+        if (candidates->count > before && keys->extras[i].note != NULL)
+            buf_printf(candidates->choices, " (%s)", keys->extras[i].note);
+    }
     if (keys->is_cut || candidates->count < keys->count) {
         if (candidates->count == 0) buf_append_bytes(&candidates->common, candidates->partial);
         if (candidates->common.size > keys->common.size) candidates->common.size = keys->common.size;
@@ -237,11 +250,16 @@ void app_complete_answer(struct app *app, const struct key_answer *answer)
                      bytes_equal(before_cursor(app, &candidates.partial), buf_bytes(&app->completion.before));
     bool is_of_keys = answer->kind == KEY_REQUEST_LIST;
     if (!is_wanted || (is_of_keys && answer->error == NULL && needs_next_page(app, answer))) return;
+    bool is_of_leases = answer->kind == KEY_REQUEST_CALL;
+    if (is_of_leases && needs_next_lease(app, answer)) return;
+    candidates.partial = app->completion.keys->typed;
 
     /* The menu will ask about the selected row, which other answers may have freed since the last frame. */
     if (app->width > 0) app_layout(app);
     buf_clear(candidates.choices);
-    if (answer->error != NULL) {
+    bool has_leases =
+        is_of_leases && app->completion.keys->count > 0; /* even if one could not be described */
+    if (answer->error != NULL && !has_leases) {
         app->completion.completeness = answer->is_refused
                                            ? completeness_refused("%s", answer->error)
                                            : completeness_stopped("Tab tries again", "%s", answer->error);
@@ -257,5 +275,6 @@ void app_complete_answer(struct app *app, const struct key_answer *answer)
     app->completion.completeness = is_of_keys
                                        ? completeness_of_prefix(&app->model->access, candidates.partial)
                                        : completeness_complete();
-    apply_candidates(app, &candidates, is_of_keys && offer_keys(app, &candidates, app->completion.keys));
+    apply_candidates(app, &candidates,
+                     (is_of_keys || is_of_leases) && offer_keys(app, &candidates, app->completion.keys));
 }

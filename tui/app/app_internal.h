@@ -2,6 +2,7 @@
 #ifndef TUI_APP_APP_INTERNAL_H
 #define TUI_APP_APP_INTERNAL_H
 
+#include "shell/base/lease_offers.h"
 #include "tui/app/app.h"
 #include "tui/app/pane.h"
 #include "tui/app/run_panel.h"
@@ -60,8 +61,9 @@ struct completion {
     uint64_t id;
     struct buf before; /* the line up to the cursor; the answer is dropped if that has changed */
     struct arena *arena;
-    struct completions *keys; /* the keys found so far, in `arena` */
-    Etcdserverpb__RangeRequest next_page;
+    struct completions *keys;   /* the keys found so far, in `arena` */
+    struct lease_offers leases; /* adds to `keys` if `kind` is KEY_REQUEST_CALL */
+    struct shell_read next;
     struct completeness completeness; /* whether the list of choices is complete */
 };
 

@@ -1,6 +1,7 @@
 /* The details pane of the keys view. It describes the selected key or directory, and shows a key's value or
  * history below that. The value can take the focus, and the view's key bindings keep working there. */
 #include "base/duration.h"
+#include "shell/present/present_lease.h"
 #include "tui/views/keys_internal.h"
 #include "tui/views/panels.h"
 #include "tui/views/sizes.h"
@@ -39,7 +40,7 @@ static void describe_lease(struct keys_view *keys, int64_t lease)
     struct lease_time time = keys_lease_time(keys, lease);
     const char *left = time.state == LEASE_TIME_ENDED ? ", which has ended" : "";
     if (time.state == LEASE_TIME_RUNS)
-        left = arena_printf(pane->arena, ", %s left of %s", units_age(time.left * SECOND).text,
+        left = arena_printf(pane->arena, ", %s of %s", present_lease_left(time.left, pane->arena),
                             units_age(time.granted * SECOND).text);
     pane_link(pane, "lease", place_of_lease(lease, pane->arena), "%016" PRIx64 "%s; l opens it",
               (uint64_t)lease, left);

@@ -36,7 +36,7 @@ struct transaction {
     /* Counts calls of `layout` since the last Enter, to tell whether the user has seen the form. Handling a
      * key makes one call, so a higher count means that a frame was drawn in between. */
     size_t layouts_since_enter;
-    struct txn_read read;
+    struct shell_read read;
     /* The user's write permissions. For a user who may read all keys, the model does not know which keys are
      * writable, so the form fetches that when it opens, and after each command. */
     struct access access;
