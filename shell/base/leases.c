@@ -50,7 +50,7 @@ static bool has_near_key(struct shell *shell, const Etcdserverpb__LeaseTimeToLiv
 
 void leases_hint_near(struct shell *shell, struct bytes word)
 {
-    enum { HINTS_MAX = 3 };
+    enum { HINTS_MAX = 3, LEASES_SEARCHED_MIN = 4 };
     const Etcdserverpb__LeaseLeasesResponse *list;
     if (shell->streams.manner != SHELL_INTERACTIVE) return;
     struct client_error *error =
@@ -60,13 +60,14 @@ void leases_hint_near(struct shell *shell, struct bytes word)
         return;
     }
 
-    /* Each lease's keys cost a call, so the search among them ends after a second. */
+    /* Each lease's keys cost a call, so beyond the first few leases, the search ends after a second. */
     int64_t deadline = client_now() + SECOND;
     size_t hints = 0;
     for (size_t i = 0; i < list->n_leases && hints < HINTS_MAX; i++) {
         int64_t id = list->leases[i]->id;
         bool is_near = has_near_id(id, word);
-        if (!is_near && client_now() > deadline) continue;
+        bool is_late = i >= LEASES_SEARCHED_MIN && client_now() > deadline;
+        if (!is_near && is_late) continue;
         const Etcdserverpb__LeaseTimeToLiveResponse *lease = leases_try_read(shell, id);
         if (lease == NULL || !(is_near || has_near_key(shell, lease, word))) continue;
         shell_hint(shell, arena_printf(shell->arena, "a similar lease is %s (%s)", present_lease_id(id).text,

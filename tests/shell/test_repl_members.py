@@ -57,6 +57,7 @@ class TestThreeMembers:
             shell.enter(f"member remove {gone}").expect(r"\[y/N\] ")
             return re.search(r"to drop it: (.*)\)", shell.run("y"))
         advice = wait_for("the members have been connected for long enough", remove, pause=0.5)[1]
+        gone.ended()
         assert re.findall(r"^http.*", shell.run(advice), re.MULTILINE) == [member.endpoint for member in three.others(gone)]
 
 
