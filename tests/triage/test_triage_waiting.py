@@ -41,7 +41,7 @@ def test_it_names_the_members_that_are_down_and_holds_its_clients(sandbox, certi
     cluster = sandbox.cluster(3, security=security).start()
     waiting = alone_after_power_cut(cluster)
     report, finding = first_finding([waiting], *(security.tool_flags() if secure else ()), says="1 of 3 voters run")
-    assert (report["health"], finding["advice"].startswith("start etcd on m2, m3, once")) == ("CRITICAL", True)
+    assert (report["health"], finding["advice"].startswith("start etcd on m2, m3, but not on an empty")) == ("CRITICAL", True)
 
     with pytest.raises(grpc.FutureTimeoutError):
         grpc.channel_ready_future(waiting.connect().channel).result(timeout=0.3)
