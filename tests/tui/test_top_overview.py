@@ -247,7 +247,7 @@ def test_a_member_that_is_back_and_waits_for_a_quorum_is_not_called_down(etcdtop
     top.wait(like(row + "down"))
     cluster[1].spawn()
     top.wait(like(row + "(silent|waits)"))
-    top.send("2").wait(f"start etcd on {cluster[0].name}, {cluster[2].name}, once")
+    top.send("2").wait(f"start etcd on {cluster[0].name}, {cluster[2].name}, but not")
 
 
 def test_only_living_members_of_the_cluster_are_used(sandbox, terminal, server):
