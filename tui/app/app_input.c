@@ -383,6 +383,12 @@ void app_drop_held_input(struct app *app)
     explicit_bzero(&app->held, sizeof(app->held));
 }
 
+/* Such a key does not depend on the rows. A filter that is typed ahead is thus applied once, not for each letter. */
+static bool is_letter_of_filter(const struct app *app, uint32_t key)
+{
+    return app->mode == MODE_PROMPT && app->prompt_use == USE_FILTER && key >= ' ' && key < INPUT_UP;
+}
+
 void app_handle(struct app *app, const struct input *input)
 {
     struct view *view = app_current(app);
@@ -390,7 +396,7 @@ void app_handle(struct app *app, const struct input *input)
     arena_reset(app->scratch);
     app->message[0] = 0;
     /* Redo the layout, because the previous key may have changed the rows since the last frame. */
-    if (app->width > 0) app_layout(app);
+    if (app->width > 0 && !is_letter_of_filter(app, key)) app_layout(app);
     if (app->mode == MODE_VIEW && key != INPUT_CONTROL('C') && app_awaits_secret(app))
         hold(app, input);
     else if (key == INPUT_PASTE)
