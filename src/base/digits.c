@@ -1,5 +1,7 @@
 #include "base/digits.h"
 
+#include <assert.h>
+
 void digits_int(struct buf *out, int64_t value)
 {
     if (value < 0) buf_append_byte(out, '-');
@@ -8,14 +10,20 @@ void digits_int(struct buf *out, int64_t value)
 
 void digits_uint(struct buf *out, uint64_t value)
 {
+    digits_fixed(out, value, 0);
+}
+
+void digits_fixed(struct buf *out, uint64_t value, unsigned places)
+{
     enum { DIGITS_MAX = 20, DECIMAL = 10 };
-    uint8_t digits[DIGITS_MAX];
-    size_t first = DIGITS_MAX;
-    do {
-        digits[--first] = (uint8_t)('0' + value % DECIMAL);
-        value /= DECIMAL;
-    } while (value != 0);
-    buf_append(out, digits + first, DIGITS_MAX - first);
+    assert(places <= DIGITS_MAX);
+    uint8_t text[sizeof("0.") + DIGITS_MAX];
+    size_t first = sizeof(text);
+    for (unsigned written = 0; value > 0 || written <= places; written++, value /= DECIMAL) {
+        if (places > 0 && written == places) text[--first] = '.';
+        text[--first] = (uint8_t)('0' + value % DECIMAL);
+    }
+    buf_append(out, text + first, sizeof(text) - first);
 }
 
 void digits_hex_escapes(struct buf *out, struct bytes bytes)

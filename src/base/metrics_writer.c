@@ -1,5 +1,6 @@
 #include "base/metrics_writer.h"
 
+#include "base/digits.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "base/wire.h"
@@ -9,30 +10,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Appends `digits`, with a point before the last `places` of them. A scrape has thousands of numbers, for which printf
- * is too slow. */
-static void append_decimal(struct buf *out, uint64_t digits, int places)
-{
-    char text[40];
-    size_t at = sizeof(text);
-    for (int written = 0; digits > 0 || written <= places; written++, digits /= 10) {
-        if (places > 0 && written == places) text[--at] = '.';
-        text[--at] = (char)('0' + digits % 10);
-    }
-    buf_append(out, text + at, sizeof(text) - at);
-}
-
 /* Appends a number that needs no sign, no exponent and at most 15 digits, or returns false. Both sides of the division
  * are exact, so it rounds as a parser of that text does. */
 static bool append_if_short(struct buf *out, double value)
 {
     bool is_plain = value == 0 || (value >= 1e-4 && value < 1e6);
     double scale = 1;
-    for (int places = 0; is_plain && value * scale < 1e15; places++) {
+    for (unsigned places = 0; is_plain && value * scale < 1e15; places++) {
         uint64_t digits =
             (uint64_t)(value * scale + 0.5); /* NOLINT(bugprone-incorrect-roundings): checked below */
         if ((double)digits / scale == value) {
-            append_decimal(out, digits, places);
+            digits_fixed(out, digits, places);
             return true;
         }
         scale *= 10;
@@ -245,7 +233,7 @@ static void append_count(struct metrics_writer *writer, const char *suffix, cons
                          const double *bound, uint64_t count)
 {
     begin_line(writer, suffix, labels, bound);
-    append_decimal(&writer->text, count, 0);
+    digits_uint(&writer->text, count);
     buf_append_byte(&writer->text, '\n');
 }
 

@@ -372,6 +372,10 @@ static void digits_cover_the_extremes(void **state)
     expect_text(&out, "0-10-9223372036854775808");
     digits_uint(&out, UINT64_MAX);
     expect_text(&out, "18446744073709551615");
+    digits_fixed(&out, 1205, 2);
+    expect_text(&out, "12.05");
+    digits_fixed(&out, 5, 20);
+    expect_text(&out, "0.00000000000000000005");
     digits_hex_escapes(&out, BYTES_EMPTY);
     digits_hex_escapes(&out, BYTES_LITERAL("\0a\xff"));
     expect_text(&out, "\\x00\\x61\\xff");
