@@ -19,9 +19,10 @@ enum {
 };
 
 static const struct schema_message messages[] = {
-#define F(number, name, type, flags) {name, number, SCHEMA_##type, flags},
+/* With the explicit zero, the compiler warns of a name that leaves no room for its end. */
+#define F(number, name, type, flags) {name "\0", number, SCHEMA_##type, flags},
 #define MESSAGE(name, form, fields)                                                                          \
-    [SCHEMA_##name] = {SCHEMA_##form, (const struct schema_field[]){fields{0}}},
+    [SCHEMA_##name] = {SCHEMA_##form, (const struct schema_field[]){fields{.number = 0}}},
 #include "tools/value/kubernetes.def"
 #undef MESSAGE
 #undef API_VERSION
@@ -49,7 +50,7 @@ const struct schema_message *schema_of_field(const struct schema_field *field)
 
 const struct schema_message *schema_of_kind(struct bytes api_version, struct bytes kind)
 {
-    static const struct schema_field metadata[] = {F(1, "metadata", ObjectMeta, 0){0}};
+    static const struct schema_field metadata[] = {F(1, "metadata", ObjectMeta, 0){.number = 0}};
     static const struct schema_message unknown = {SCHEMA_OBJECT, metadata};
     for (size_t i = 0; i < ARRAY_COUNT(versions); i++) {
         if (!bytes_equal(api_version, bytes_from_string(versions[i].name))) continue;

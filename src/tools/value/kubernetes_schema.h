@@ -33,7 +33,8 @@ enum schema_flag {
 };
 
 struct schema_field {
-    const char *name;
+    /* Not a pointer, because the loader would have to relocate thousands of them at each start of a tool. */
+    char name[58];
     uint16_t number; /* 0 ends the fields of a message */
     uint16_t type;
     uint8_t flags;
