@@ -10,9 +10,11 @@ struct script {
 
 static void write_flag_names(struct buf *out, const struct flag_set *flags, bool inherited_too)
 {
-    for (size_t i = 0; i < flags->count; i++)
-        if (inherited_too || !flags->values[i].inherited)
-            buf_printf(out, " --%s", flags->values[i].flag->name);
+    for (size_t i = 0; i < flags->count; i++) {
+        if (flags->values[i].inherited && !inherited_too) continue;
+        buf_append_string(out, " --");
+        buf_append_string(out, flags->values[i].flag->name);
+    }
 }
 
 static void write_child_names(struct buf *out, const struct command *command)
@@ -80,8 +82,9 @@ static void choices_case(void *context, const struct command_path *path)
     command_flags(path, script->arena, true, &flags);
     for (size_t i = 0; i < flags.count; i++) {
         const struct flag *flag = flags.values[i].flag;
+        if (flag->choices == NULL) continue;
         const char *name = arena_printf(script->arena, " --%s ", flag->name);
-        if (flag->choices == NULL || bytes_find(choices->seen, bytes_from_string(name)) != NULL) continue;
+        if (bytes_find(choices->seen, bytes_from_string(name)) != NULL) continue;
         const char *seen = arena_printf(script->arena, "%.*s%s", (int)choices->seen.size,
                                         choices->seen.size > 0 ? (const char *)choices->seen.data : "", name);
         choices->seen = bytes_from_string(seen);

@@ -28,8 +28,11 @@ static size_t table_size(const struct flag *table)
 
 static void add_table(struct flag_set *set, const struct flag *table, bool inherited)
 {
-    for (size_t i = 0; i < table_size(table); i++) {
-        if (inherited && flag_find(set, table[i].name) != NULL) continue; /* the command's own hides it */
+    const struct flag_set earlier = *set;
+    const size_t size = table_size(table);
+    for (size_t i = 0; i < size; i++) {
+        if (inherited && flag_find(&earlier, table[i].name) != NULL)
+            continue; /* the command's own hides it */
         struct flag_value *value = &set->values[set->count++];
         *value = (struct flag_value){.flag = &table[i], .inherited = inherited, .string = ""};
         bool valid = flag_set_assign(set, value, table[i].initial, NULL);
