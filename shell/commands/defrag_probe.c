@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/thread.h"
+#include "client/endpoint.h"
 #include "shell/commands/load.h"
 
 #include <stdlib.h>
@@ -242,12 +243,38 @@ static void probe_from(struct defrag_probe *defrag_probe, size_t first)
         defrag_probe->round_trip = max_int64(defrag_probe->round_trip, defrag_probe->all[i]->round_trip);
 }
 
+/* Whether two spellings, such as host:2379 and http://host:2379, lead to the same port in the same way. */
+static bool is_same_endpoint(const struct client_options *options, const char *first, const char *second)
+{
+    struct endpoint a = {0}, b = {0};
+    bool is_same = endpoint_parse(first, &a) && endpoint_parse(second, &b) &&
+                   strcmp(a.address, b.address) == 0 &&
+                   client_wants_tls(options, &a) == client_wants_tls(options, &b);
+    endpoint_deinit(&a);
+    endpoint_deinit(&b);
+    return is_same;
+}
+
+static bool is_given(const struct defrag_probe *defrag_probe, const char *url)
+{
+    for (size_t i = 0; i < defrag_probe->count; i++) {
+        const struct watched *watched = defrag_probe->all[i];
+        if (watched->listed_in == NULL &&
+            is_same_endpoint(&defrag_probe->shell->options, watched->member.endpoint, url))
+            return true;
+    }
+    return false;
+}
+
+/* Leaves out what was given in another spelling, because each probe reads the member's whole page of metrics. */
 static void add_listed_endpoints(struct defrag_probe *defrag_probe,
                                  const Etcdserverpb__MemberListResponse *list)
 {
     for (size_t i = 0; list != NULL && list->header != NULL && i < list->n_members; i++)
-        for (size_t j = 0; j < list->members[i]->n_clienturls; j++)
-            find_or_add_endpoint(defrag_probe, list->members[i]->clienturls[j], list->header);
+        for (size_t j = 0; j < list->members[i]->n_clienturls; j++) {
+            const char *url = list->members[i]->clienturls[j];
+            if (!is_given(defrag_probe, url)) find_or_add_endpoint(defrag_probe, url, list->header);
+        }
 }
 
 const struct defrag_probe_member *defrag_probe_find_blocked(struct defrag_probe *defrag_probe)

@@ -105,6 +105,15 @@ def test_one_endpoint_needs_neither_the_other_members_nor_a_quorum(etcd, fault):
         member.thaw()
 
 
+def test_a_member_is_probed_once_although_it_advertises_another_spelling(member):
+    def probes():
+        return member.metric("grpc_server_started_total", grpc_method="Status")
+
+    before = probes()
+    assert finished(defrag([member.address])) == [member.address]
+    assert probes() == before + 1
+
+
 def test_one_of_ours_is_waited_for_although_it_serves_meanwhile(cluster):
     slow, other = cluster.followers()
     tracer = slow_down(slow, 4)
