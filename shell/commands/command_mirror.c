@@ -13,7 +13,9 @@
 
 enum {
     PAGE_SIZE = 1000,
-    TTL_MIN = 60, /* seconds for which keys with a lease outlast an interruption of the mirror */
+    BATCH_PUTS = 16,
+    BATCH_BYTES = 256 * 1024, /* a batch ends with the put that reaches this */
+    TTL_MIN = 60,             /* seconds for which keys with a lease outlast an interruption of the mirror */
 };
 #define REPORT_INTERVAL (30 * SECOND)
 
@@ -82,11 +84,6 @@ static void report(struct mirror *mirror)
     mirror->next_report = client_now() + REPORT_INTERVAL;
 }
 
-static struct client_error *send(struct mirror *mirror, enum client_rpc rpc, const ProtobufCMessage *request)
-{
-    return blocking_call(mirror->destination, rpc, request, NULL, mirror->arena, NULL);
-}
-
 /* ---- Leases ----
  *
  * When a lease ends at the source, the mirror copies the deletion of its keys. The leases at the destination are for
@@ -149,22 +146,62 @@ static struct client_error *check_renewals(struct mirror *mirror)
 
 /* ---- The copy ---- */
 
-static struct client_error *copy_page(struct mirror *mirror, const Etcdserverpb__RangeResponse *page,
-                                      bool only_leased)
+/* Puts that are in flight together, so that the destination syncs its log once for many of them. */
+struct batch {
+    struct blocking_inbox *replies;
+    size_t puts, bytes;
+};
+
+static struct client_error *post_put(struct mirror *mirror, struct batch *batch, const Mvccpb__KeyValue *kv)
 {
-    for (size_t i = 0; i < page->n_kvs; i++) {
-        if (only_leased && page->kvs[i]->lease == 0) continue;
-        Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-        put.key = mapped_key(mirror, page->kvs[i]->key);
-        put.value = page->kvs[i]->value;
-        struct client_error *error = map_lease(mirror, page->kvs[i], &put.lease);
-        if (error == NULL) error = send(mirror, CLIENT_PUT, &put.base);
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = mapped_key(mirror, kv->key);
+    put.value = kv->value;
+    struct client_error *error = map_lease(mirror, kv, &put.lease);
+    if (error != NULL) return error;
+
+    blocking_post(batch->replies, CLIENT_PUT, &put.base, NULL, NULL);
+    batch->puts++;
+    batch->bytes += put.key.len + put.value.len;
+    return NULL;
+}
+
+/* Waits until all puts of the batch have succeeded, or one has failed. */
+static struct client_error *finish_batch(struct mirror *mirror, struct batch *batch)
+{
+    while (batch->puts > 0) {
+        struct blocking_event event;
+        if (blocking_next(batch->replies, 0, &event) != BLOCKING_EVENT) return client_error_canceled();
+        bool has_ended = event.kind == CLIENT_EVENT_END;
+        struct client_error *error = event.error;
+        event.error = NULL;
+        blocking_event_deinit(&event);
         if (error != NULL) return error;
+        if (!has_ended) continue;
+
+        batch->puts--;
         mirror->total++;
         progress_set(&mirror->progress, mirror->total, mirror->expected);
         report(mirror);
     }
-    return check_renewals(mirror);
+    batch->bytes = 0;
+    return NULL;
+}
+
+static struct client_error *copy_page(struct mirror *mirror, const Etcdserverpb__RangeResponse *page,
+                                      bool only_leased)
+{
+    struct batch batch = {.replies = blocking_inbox_new(mirror->destination)};
+    struct client_error *error = NULL;
+    for (size_t i = 0; i < page->n_kvs && error == NULL; i++) {
+        if (only_leased && page->kvs[i]->lease == 0) continue;
+        error = post_put(mirror, &batch, page->kvs[i]);
+        bool is_full = batch.puts >= BATCH_PUTS || batch.bytes >= BATCH_BYTES;
+        if (error == NULL && is_full) error = finish_batch(mirror, &batch);
+    }
+    if (error == NULL) error = finish_batch(mirror, &batch);
+    blocking_inbox_free(batch.replies);
+    return error != NULL ? error : check_renewals(mirror);
 }
 
 static struct client_error *copy_keys(struct mirror *mirror, int64_t revision, bool only_leased)
@@ -204,7 +241,8 @@ static struct client_error *find_revision(struct mirror *mirror, int64_t *revisi
 static struct client_error *commit(struct mirror *mirror, struct txn_builder *txn)
 {
     if (txn->request.n_success == 0) return NULL;
-    struct client_error *error = send(mirror, CLIENT_TXN, &txn->request.base);
+    struct client_error *error =
+        blocking_call(mirror->destination, CLIENT_TXN, &txn->request.base, NULL, mirror->arena, NULL);
     *txn = txn_builder_in(mirror->arena);
     return error;
 }

@@ -270,6 +270,19 @@ def test_a_mirror_keeps_the_prefix_and_lets_leased_keys_expire(server, member, s
     assert ttls == {"/m/early": 7200, "/m/late": 60} | ({} if resumes else {"/m/plain": None})
 
 
+def test_a_mirror_copies_each_key_in_a_revision_of_its_own_and_stops_at_a_refusal(server, sandbox):
+    copy = sandbox.member("--max-request-bytes=200000").start()
+    values = {f"/m/{number:02}": "v" * (100_000 if number % 9 < 3 else number) for number in range(50)}
+    server.ctl("import", "-", input="".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in values.items()))
+    mirror = sandbox.spawn(*server.ctl_command("make-mirror", "--prefix=/m/", copy.address))
+    wait_for("the copy", lambda: copy.client.get(b"/m/00").header.revision == 1 + len(values))
+    assert {record["key"]: record["value"] for record in map(json.loads, copy.ctl("export").stdout.splitlines())} == values
+    mirror.kill()
+
+    server.client.put(b"/m/25", b"v" * 300_000)
+    assert "request is too large" in server.ctl("make-mirror", "--prefix=/m/", copy.address, status=1).stderr
+
+
 def test_diff_prints_json(server):
     server.client.fill([(b"/a/1", b"x"), (b"/a/2", b"x"), (b"/b/2", b"\xff")])
     assert json.loads(server.ctl("diff", "/a/", "/b/", "-w", "json", status=1).stdout) == {
