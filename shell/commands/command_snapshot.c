@@ -36,6 +36,8 @@ enum {
 
 #define KEPT_SUFFIX ".highest-revision"
 
+enum { WRITE_SIZE = 256 * 1024 };
+
 struct download {
     bool allows_stale;
     int64_t acknowledged; /* the revision that the snapshot must have reached; 0: unknown */
@@ -283,6 +285,9 @@ static int save(struct shell *shell, const char *path, const struct client_call_
     }
     const struct log_field created = LOG_STRING("path", download->file.part);
     if (download->file.part != NULL) shell_log(shell, LOG_INFO, "created temporary db file", &created, 1);
+    /* With its own small buffer, stdio would make two system calls for each message. */
+    if (download->file.part != NULL)
+        (void)setvbuf(download->file.stream, arena_alloc(shell->arena, WRITE_SIZE), _IOFBF, WRITE_SIZE);
     download->is_output = download->file.is_output;
     error = wait_until_current(shell, download, options);
     if (error == NULL) error = receive(shell, download, options);
