@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """Times every command and HTTP route that etcd has too: our tools with our server, and etcd's tools with etcd's, in turns.
 
-    everyday.py --ours ./etcd --peer /usr/bin/etcd [--keys 100,200000] [--only "lock,-w json"]
+    everyday.py --ours ./etcd --peer /usr/bin/etcd [--etcdctl portable/etcdctl] [--keys 100,200000] [--only "lock,-w json"]
 
-The tools are those beside each server. everyday_jobs.py lists the jobs. Times are medians, and a ratio is etcd's time divided by ours.
+By default, the tools are those beside each server. everyday_jobs.py lists the jobs. Times are medians, and a ratio is etcd's time
+divided by ours.
 """
 import argparse
 import base64
@@ -38,8 +39,9 @@ CHUNK = 1 << 20
 class Side:
     """A loaded cluster of one program, and the tools that belong to it."""
 
-    def __init__(self, name: str, program: Path, sandbox: Sandbox, keys: int) -> None:
+    def __init__(self, name: str, program: Path, sandbox: Sandbox, keys: int, etcdctl: Path | None = None) -> None:
         self.name, self.program, self.sandbox, self.keys = name, program, sandbox, keys
+        self.tools = {"etcdctl": etcdctl or program.with_name("etcdctl"), "etcdutl": program.with_name("etcdutl")}
         self.members = [Server(name, program, sandbox)]
         self.scratch: Path = sandbox.path(f"{name}-scratch")
         self.runs = itertools.count()
@@ -70,7 +72,7 @@ class Side:
     def command(self, line: str, server: Server) -> list[str]:
         tool, *words = shlex.split(line)
         options = [f"--endpoints={server.address}", f"--command-timeout={PATIENCE}s"] if tool == "etcdctl" else []
-        return [str(self.program.with_name(tool)), *options, *words]
+        return [str(self.tools[tool].absolute()), *options, *words]
 
 
 class Operands:
@@ -241,7 +243,13 @@ def compare(sides: list[Side], job: Job, seconds: float) -> float:
     return peer / ours
 
 
-def print_floors(folder: Path) -> None:
+def shared_libraries(program: Path) -> list[str]:
+    """The paths of the libraries that the program loads at its start; none for a static program."""
+    listing = subprocess.run(["ldd", program.absolute()], capture_output=True, text=True, check=False)
+    return re.findall(r"=> (/\S+)", listing.stdout)
+
+
+def print_floors(folder: Path, etcdctl: Path) -> None:
     """Prints what no program can avoid: the start of a process, a connection, and the sync of a write."""
     def print_floor(what: str, work: Callable[[], object]) -> None:
         times = []
@@ -258,6 +266,10 @@ def print_floors(folder: Path) -> None:
             client.recv(1)
 
     print_floor("a program that does nothing", lambda: subprocess.run(["/bin/true"], check=True))
+    if libraries := shared_libraries(etcdctl):
+        preloading = {**os.environ, "LD_PRELOAD": ":".join(libraries)}
+        print_floor(f"the same with the {len(libraries)} shared libraries of our etcdctl",
+                    lambda: subprocess.run(["/bin/true"], env=preloading, check=True))
     with socket.create_server(("127.0.0.1", 0)) as listener:
         print_floor("a connection that carries one byte each way", lambda: exchange(listener))
     log = os.open(folder / "floor", os.O_WRONLY | os.O_CREAT | os.O_DSYNC)
@@ -268,11 +280,12 @@ def print_floors(folder: Path) -> None:
 def measure_size(options: argparse.Namespace, keys: int, jobs: list[Job], steps: Steps) -> None:
     print(f"\n{keys:,} keys\n{'ours, ms':>9} {'etcd, ms':>9} {'ratio':>6}", flush=True)
     with Sandbox(on_disk=True) as sandbox, contextlib.ExitStack() as running:
-        sides = [Side("ours", options.ours.absolute(), sandbox, keys), Side("etcd", options.peer.absolute(), sandbox, keys)]
+        sides = [Side("ours", options.ours.absolute(), sandbox, keys, options.etcdctl),
+                 Side("etcd", options.peer.absolute(), sandbox, keys)]
         running.callback(lambda: [member.kill() for side in sides for member in side.members])
         for side in sides:
             side.start(options.loader, options.value_size)
-        print_floors(sandbox.folder)
+        print_floors(sandbox.folder, sides[0].tools["etcdctl"])
         ratios = [ratio for job in jobs if (ratio := steps.attempt(job.line, compare, sides, job, options.seconds))]
     print(f"{sum(ratio >= GOAL for ratio in ratios)} of {len(jobs)} jobs take at most half of etcd's time; < marks the others")
 
@@ -280,6 +293,7 @@ def measure_size(options: argparse.Namespace, keys: int, jobs: list[Job], steps:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--ours", type=Path, default="./etcd")
+    parser.add_argument("--etcdctl", type=Path, help="our etcdctl, if it is not the one beside our server")
     parser.add_argument("--peer", type=Path, required=True)
     parser.add_argument("--loader", default="tests/bench/bench_load")
     parser.add_argument("--keys", default="100,200000", help="the sizes, each at least 100")
