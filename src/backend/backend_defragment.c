@@ -187,7 +187,6 @@ static struct error *copy_rows(struct backend *backend, const char *path, struct
     const struct bolt_options options = {
         .initial_map_size = backend->map_size,
         .no_sync = backend->no_sync,
-        .is_synced = true,
         .lock = true,
     };
     struct backend_reader reader;

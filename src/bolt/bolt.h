@@ -63,7 +63,6 @@ struct bolt_options {
     uint32_t page_size;
     bool read_only; /* never write; the file must exist */
     bool no_sync;   /* do not sync, like etcd's --unsafe-no-fsync */
-    bool is_synced; /* the caller has just written and synced the file, so opening it need not sync */
     /* Open the file even if its rows do not match their checksum, to recover what is left. */
     bool any_rows;
     bool verify_later; /* leave bolt_verify to the caller */

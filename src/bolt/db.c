@@ -201,7 +201,7 @@ static struct error *open_state(struct bolt *db, const struct bolt_options *opti
     if (db->read_only) return NULL;
     /* A killed process may have left its last meta page unsynced. The next commit overwrites pages of the state before
      * it, to which a power cut would then return. */
-    if (!db->no_sync && !options->is_synced) TRY(fs_file_sync_data(db->file));
+    if (!db->no_sync) TRY(fs_file_sync_data(db->file));
     freelist_extend(&db->freelist, db->meta.high_water);
     return options->verify_later ? NULL : bolt_verify(db);
 }
