@@ -168,7 +168,8 @@ bool transport_is_secure(const struct transport *transport);
 /* The common name in the client's verified certificate. NULL if the client presented none, the name is empty,
  * or the transport is not encrypted. Valid as long as the transport. */
 const char *transport_peer_common_name(struct transport *transport);
-/* The dates of the other side's certificate; 0 if it presented none. */
+/* The dates of the other side's certificate together with its intermediate CAs (tls/tls_chain.h); 0 if it presented
+ * none. */
 struct validity transport_peer_certificate_validity(struct transport *transport);
 
 /* These functions are for implementations. transport_init initializes the common part; the others report

@@ -270,6 +270,43 @@ X509 *tls_chain_anchor(const STACK_OF(X509) * shown, const STACK_OF(X509) * trus
     return anchor;
 }
 
+static X509 *intermediate_above(struct search *search)
+{
+    for (int i = 0; i < sk_X509_num(search->shown); i++) {
+        X509 *candidate = sk_X509_value(search->shown, i);
+        if (is_issuer(search, candidate) && !certificate_is_signed_by(candidate, candidate)) return candidate;
+    }
+    return NULL;
+}
+
+struct validity tls_chain_validity(X509 *certificate, const STACK_OF(X509) * others)
+{
+    struct validity validity = certificate_validity(certificate);
+    if (sk_X509_num(others) <= 0) return validity;
+
+    STACK_OF(X509) *sorted = longest_lived_first(others);
+    struct search search = {.shown = sorted, .chain = {certificate}, .length = 1};
+    int64_t latest_start = validity.begins;
+    while (search.length < CHAIN_MAX) {
+        /* A CA that is out of date does no harm while a valid copy is sent, too. */
+        search.ignores_dates = false;
+        X509 *next = intermediate_above(&search);
+        search.ignores_dates = true;
+        if (next == NULL) next = intermediate_above(&search);
+        if (next == NULL) break;
+
+        search.chain[search.length++] = next;
+        const struct validity between = certificate_validity(next);
+        if (between.ends < validity.ends) validity = between;
+        if (between.begins > latest_start) latest_start = between.begins;
+    }
+    free(search.hint);
+    sk_X509_free(sorted);
+
+    if (latest_start > time(NULL)) validity.begins = latest_start;
+    return validity;
+}
+
 static bool allows(struct tls_purpose purpose, X509 *certificate)
 {
     return (!purpose.accepts || may_be_used(XKU_SSL_SERVER, certificate)) &&

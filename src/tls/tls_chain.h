@@ -4,6 +4,8 @@
 #ifndef TLS_TLS_CHAIN_H
 #define TLS_TLS_CHAIN_H
 
+#include "base/validity.h"
+
 #include <openssl/x509.h>
 #include <stdbool.h>
 
@@ -12,6 +14,10 @@
 STACK_OF(X509) * tls_chain_in_use(const STACK_OF(X509) * shown, const STACK_OF(X509) * trusted);
 /* Returns the last certificate of that chain, or NULL. */
 X509 *tls_chain_anchor(const STACK_OF(X509) * shown, const STACK_OF(X509) * trusted);
+/* Returns the dates of `certificate` together with the intermediate CAs among `others` that lead from it. These are the
+ * dates of the one that ends first, but with a later start if one of them is not valid yet. Roots do not count, since
+ * whoever verifies the chain has a copy of its own. */
+struct validity tls_chain_validity(X509 *certificate, const STACK_OF(X509) * others);
 
 /* What the other side of a connection asks of a certificate. */
 struct tls_purpose {

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "net/connection_slots.h"
 #include "tls/certificate.h"
+#include "tls/tls_chain.h"
 #include "tls/tls_names.h"
 #include "tls/trust.h"
 
@@ -707,8 +708,12 @@ static const char *secure_peer_common_name(struct transport *transport)
 static struct validity secure_peer_certificate_validity(struct transport *transport)
 {
     const struct secure *secure = secure_of(transport);
-    const X509 *certificate = secure->ssl == NULL ? NULL : SSL_get0_peer_certificate(secure->ssl);
-    return certificate == NULL ? (struct validity){0} : certificate_validity(certificate);
+    X509 *certificate = secure->ssl == NULL ? NULL : SSL_get0_peer_certificate(secure->ssl);
+    if (certificate == NULL) return (struct validity){0};
+
+    const STACK_OF(X509) *verified = secure->handshake.chain;
+    return tls_chain_validity(certificate,
+                              verified != NULL ? verified : SSL_get_peer_cert_chain(secure->ssl));
 }
 
 static const struct transport_operations operations = {

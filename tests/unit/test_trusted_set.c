@@ -408,9 +408,45 @@ static void a_ca_outside_the_file_admits_only_what_is_known_to_need_it(void **st
     for (uint64_t seed = 0; seed < seeds; seed++) run(seed, false);
 }
 
+/* Returns a copy of the CA's certificate that is valid between these days from now. */
+static X509 *with_dates(enum ca ca, long begins, long ends)
+{
+    X509 *copy = X509_dup(authorities[ca].certificate);
+    X509_time_adj_ex(X509_getm_notBefore(copy), (int)begins, 0, NULL);
+    X509_time_adj_ex(X509_getm_notAfter(copy), (int)ends, 0, NULL);
+    assert_true(X509_sign(copy, authorities[ca == ISSUING ? ROOT : ca].key, EVP_sha256()) > 0);
+    return copy;
+}
+
+static void a_chain_is_valid_only_while_the_intermediates_that_it_needs_are(void **state)
+{
+    (void)state;
+    const struct {
+        X509 *sent[2];
+        bool has_begun, has_ended;
+    } cases[] = {
+        {{with_dates(ISSUING, -9, -1)}, true, true},
+        {{with_dates(ISSUING, 1, 9)}, false, false},
+        {{with_dates(ISSUING, -9, -1), with_dates(ISSUING, -1, 9)}, true, false},
+        {{with_dates(ISSUING, 1, 99), with_dates(ISSUING, -1, 9)}, true, false},
+        {{with_dates(ISSUING, -1, 9), with_dates(ROOT, -9, -1)}, true, false},
+        {{with_dates(OLD, -9, -1)}, true, false},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        STACK_OF(X509) *sent = sk_X509_new_null();
+        for (size_t k = 0; k < 2 && cases[i].sent[k] != NULL; k++) sk_X509_push(sent, cases[i].sent[k]);
+        const struct validity validity = tls_chain_validity(pairs[ISSUING][OWN].certificate, sent);
+        assert_int_equal(validity.begins <= time(NULL), cases[i].has_begun);
+        assert_int_equal(validity.ends < time(NULL), cases[i].has_ended);
+        sk_X509_pop_free(sent, X509_free);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_ca_outside_the_file_admits_only_what_is_known_to_need_it)};
+        cmocka_unit_test(a_ca_outside_the_file_admits_only_what_is_known_to_need_it),
+        cmocka_unit_test(a_chain_is_valid_only_while_the_intermediates_that_it_needs_are),
+    };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
