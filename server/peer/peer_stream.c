@@ -307,10 +307,12 @@ static void note_dial_error(struct peer *peer, const char *why)
     snprintf(link->dial_error, sizeof(link->dial_error), "%s", why);
 }
 
-/* Nothing listens, or a relay has closed the connection for that reason. Silence says nothing about the process. */
+/* Nothing listens, or a relay has closed the connection for that reason. Silence, or a failing proxy, says
+ * nothing about the process. */
 static bool is_rejection(const struct error *error)
 {
-    return error != NULL && error->kind != ERROR_TIMEOUT && error->kind != ERROR_UNREACHABLE;
+    if (error == NULL) return false;
+    return error->kind != ERROR_TIMEOUT && error->kind != ERROR_UNREACHABLE && error->kind != ERROR_PROXY;
 }
 
 static bool is_flapping(const struct peer_reader *reader)

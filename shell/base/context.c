@@ -265,8 +265,9 @@ static struct error *apply_local_member(struct shell *shell, struct flag_set *fl
     bool is_found = host_choose(&host, usual, has_local_flag, shell->arena, &access);
     host_pin_certificates(&access, shell->arena);
     bool is_untrusted = access.member != NULL && access.member->is_untrusted;
-    shell->guess =
-        (struct shell_guess){.stranger = is_untrusted ? access.member->user.id : 0, .is_found = is_found};
+    shell->guess = (struct shell_guess){.stranger = is_untrusted ? access.member->user.id : 0,
+                                        .is_found = is_found,
+                                        .is_of_member = is_found || access.is_at_default};
     snprintf(shell->guess.endpoint, sizeof(shell->guess.endpoint), "%s",
              access.endpoint[0] != 0 ? access.endpoint : usual);
     host_deinit(&host);
@@ -393,7 +394,9 @@ int context_guard(struct shell *shell, const struct invocation *line, struct cli
     bool is_cetcd_extension = !shell->is_of_etcd || shell->streams.manner != SHELL_ONE_SHOT;
     bool is_guarded = update_guessed_endpoint(shell, &line->flags, is_cetcd_extension) || is_cetcd_extension;
     options->is_authority_found = is_guarded && shell->guess.is_found;
-    if (!uses_guessed_endpoint(shell, options)) {
+    if (uses_guessed_endpoint(shell, options)) {
+        options->is_found_here = is_guarded && shell->guess.is_of_member;
+    } else {
         options->named = options->endpoints;
         options->named_count = options->endpoint_count;
     }

@@ -140,6 +140,7 @@ struct shell_guess {
     char endpoint[512]; /* empty if no endpoint has been guessed */
     uid_t stranger;     /* the untrusted user whose process advertised the endpoint; 0 if none */
     bool is_found;      /* the endpoint and its CA were both taken from a local process */
+    bool is_of_member;  /* a member on this host has the endpoint, which may be the default one */
 };
 
 /* The state of a shell, for the functions below and for commands. */

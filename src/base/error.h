@@ -32,6 +32,7 @@ enum error_kind {
     ERROR_EXPIRED,     /* the same, as a certificate is out of date */
     ERROR_WOULD_BLOCK, /* the caller has asked not to wait for a disk, and would have to */
     ERROR_FENCED,      /* the member's data do not fit its cluster, so it must take no part in it */
+    ERROR_PROXY, /* a proxy is down, or gives no connection to the address; what is there is not known */
 };
 
 struct error {

@@ -181,7 +181,7 @@ static void set_options(struct client *client, const struct client_options *opti
     client->user = copy_of(options->user);
     client->password = copy_of(options->password);
     client->server_name = copy_of(options->tls.server_name);
-    client->is_found_here = route_is_found_here(options);
+    client->is_found_here = options->is_found_here;
     client->dial_timeout = or_default(options->dial_timeout, default_dial_timeout);
     client->max_send_bytes = options->max_send_bytes == 0 ? DEFAULT_MAX_SEND_BYTES : options->max_send_bytes;
     client->max_receive_bytes =

@@ -59,6 +59,7 @@ struct client_options {
      * certificate is verified, or it is among both `endpoints` and `named`. Each new connection is checked. */
     struct peer_users recipients;
     bool is_authority_found; /* the user has not chosen it, so a certificate proves nothing */
+    bool is_found_here;      /* the endpoint is not named by the user, and is that of a member on this host */
     const char *const *named;
     size_t named_count;
     /* Connects to the only endpoint if that is a file (tools/source/source.h). Such a client reaches no

@@ -3,11 +3,6 @@
 #include "client/internal.h"
 #include "net/proxy_environment.h"
 
-bool route_is_found_here(const struct client_options *options)
-{
-    return options->is_authority_found && options->named_count == 0;
-}
-
 static struct tunnel_proxy configured_proxy(const struct endpoint *endpoint, bool is_found_here)
 {
     if (is_found_here || endpoint_file(endpoint->text) != NULL) return (struct tunnel_proxy){0};
@@ -25,7 +20,7 @@ struct error *route_check(const struct client_options *options)
     for (size_t i = 0; i < options->endpoint_count && !is_exposed; i++) {
         struct endpoint endpoint;
         if (!endpoint_parse(options->endpoints[i], &endpoint)) continue;
-        struct tunnel_proxy proxy = configured_proxy(&endpoint, route_is_found_here(options));
+        struct tunnel_proxy proxy = configured_proxy(&endpoint, options->is_found_here);
         is_exposed = exposes_login(&proxy);
         tunnel_proxy_deinit(&proxy);
         endpoint_deinit(&endpoint);
@@ -57,5 +52,5 @@ struct tunnel_proxy route_proxy(const struct client *client, const struct endpoi
 struct tunnel_proxy route_proxy_of_options(const struct client_options *options,
                                            const struct endpoint *endpoint)
 {
-    return proxy_to(endpoint, route_is_found_here(options));
+    return proxy_to(endpoint, options->is_found_here);
 }

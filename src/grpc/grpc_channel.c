@@ -109,7 +109,7 @@ static void on_dialed(void *context, struct transport *transport, struct error *
     if (channel->proxy.kind == TUNNEL_NONE)
         on_reached(channel, transport, error);
     else if (error != NULL)
-        on_reached(channel, NULL, error_wrap(error, "the proxy for %s", channel->address));
+        on_reached(channel, NULL, tunnel_blame_proxy(error, channel->address));
     else
         channel->tunnel = tunnel_open(transport, &channel->proxy, channel->address, on_reached, channel);
 }
@@ -171,8 +171,7 @@ static void on_channel_timer(struct loop *loop, struct loop_timer *timer)
         abandon(channel->current, error_new(ERROR_TIMEOUT, "context deadline exceeded"));
     } else if (channel->tunnel != NULL) {
         cancel_tunnel(channel);
-        on_reached(channel, NULL,
-                   error_new(ERROR_TIMEOUT, "the proxy %s does not answer", channel->proxy.address));
+        on_reached(channel, NULL, tunnel_error(&channel->proxy, channel->address, "i/o timeout"));
     } /* else: dialing has the same time limit and reports its own error */
 }
 

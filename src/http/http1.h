@@ -110,8 +110,8 @@ int http1_client_request_status(const struct http1_client_request *request);
 /* The connection on which the response arrives. Call it in on_response or on_done, where it may be
  * closed already, or NULL. */
 struct transport *http1_client_transport(const struct http1_client_request *request);
-/* The dates of the server's certificate; 0 on a plain-text connection. Call it in
- * on_response. */
+/* The dates of the certificates that the server has shown (net/transport.h), even if it has then refused us. Call it
+ * in on_response or on_done. */
 struct validity http1_client_certificate_validity(const struct http1_client_request *request);
 /* The buffered response body; borrowed, available in on_done. */
 struct bytes http1_client_request_body(const struct http1_client_request *request);

@@ -416,6 +416,7 @@ static void on_dialed(void *context, struct transport *transport, struct error *
     struct http1_client *client = context;
     client->dialing = NULL;
     if (error != NULL) {
+        if (client->proxy.kind != TUNNEL_NONE) error = tunnel_blame_proxy(error, client->address);
         connect_failed(client, error);
         error_free(error);
         return;
@@ -544,7 +545,13 @@ static void on_deadline(struct loop *loop, struct loop_timer *timer)
     struct http1_client_request *request = CONTAINER(timer, struct http1_client_request, timer);
     struct http1_client *client = request->client;
     if (request->sent) drop_connection(client);
-    request_failed(request, ERROR_TIMEOUT, "context deadline exceeded");
+
+    bool awaits_proxy =
+        client->tunnel != NULL || (client->dialing != NULL && client->proxy.kind != TUNNEL_NONE);
+    struct error *error = awaits_proxy ? tunnel_error(&client->proxy, client->address, "i/o timeout")
+                                       : error_new(ERROR_TIMEOUT, "context deadline exceeded");
+    request_done(request, error);
+    error_free(error);
     work_later(client);
 }
 
@@ -618,7 +625,7 @@ struct transport *http1_client_transport(const struct http1_client_request *requ
 
 struct validity http1_client_certificate_validity(const struct http1_client_request *request)
 {
-    struct transport *transport = request->client->transport;
+    struct transport *transport = http1_client_transport(request);
     return transport == NULL ? (struct validity){0} : transport_peer_certificate_validity(transport);
 }
 

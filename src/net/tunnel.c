@@ -52,11 +52,20 @@ static void tunnel_free(struct tunnel *tunnel)
     free(tunnel);
 }
 
+struct error *tunnel_error(const struct tunnel_proxy *proxy, const char *target, const char *reason)
+{
+    return error_new(ERROR_PROXY, "the proxy %s failed to connect to %s: %s", proxy->address, target, reason);
+}
+
+struct error *tunnel_blame_proxy(struct error *error, const char *target)
+{
+    error->kind = ERROR_PROXY;
+    return error_wrap(error, "the proxy for %s", target);
+}
+
 static void fail_with_bytes(struct tunnel *tunnel, const char *reason, size_t size)
 {
-    transport_close(tunnel->transport,
-                    error_new(ERROR_UNREACHABLE, "the proxy %s failed to connect to %s: %.*s",
-                              tunnel->proxy.address, tunnel->target, (int)size, reason));
+    transport_close(tunnel->transport, error_new(ERROR_OTHER, "%.*s", (int)size, reason));
 }
 
 static void fail_with_text(struct tunnel *tunnel, const char *reason)
@@ -84,10 +93,7 @@ static void on_close(void *context, const struct error *error)
     struct tunnel *tunnel = context;
     void (*done)(void *context, struct transport *transport, struct error *error) = tunnel->done;
     void *user = tunnel->context;
-    struct error *reason = error != NULL
-                               ? error_new(error->kind, "%s", error->text)
-                               : error_new(ERROR_UNREACHABLE, "the proxy %s failed to connect to %s: EOF",
-                                           tunnel->proxy.address, tunnel->target);
+    struct error *reason = tunnel_error(&tunnel->proxy, tunnel->target, error != NULL ? error->text : "EOF");
     tunnel_free(tunnel);
     if (done == NULL)
         error_free(reason); /* canceled */

@@ -24,9 +24,17 @@ void tunnel_proxy_deinit(struct tunnel_proxy *proxy);
 /* Appends the Proxy-Authorization header for an HTTP proxy, if there is a login. */
 void tunnel_authorize(struct buf *head, const struct tunnel_proxy *proxy);
 
+/* Returns the error, of the kind ERROR_PROXY, for a proxy that has given no connection to `target`. */
+struct error *tunnel_error(const struct tunnel_proxy *proxy, const char *target, const char *reason)
+    __attribute__((returns_nonnull, warn_unused_result));
+
+/* Turns the failure to connect to the proxy itself into an error of that kind, and returns it. */
+struct error *tunnel_blame_proxy(struct error *error, const char *target)
+    __attribute__((returns_nonnull, warn_unused_result));
+
 /*
  * Asks the proxy at the other end of `transport` to connect to `target` ("host:port"). The transport must not be
- * started yet. `proxy` and `target` are copied. `done` is called once, later, with either an error or the open
+ * started yet. `proxy` and `target` are copied. `done` is called once, later, with either a tunnel_error or the open
  * transport, whose next bytes come from the target. `done` owns what it receives, and must set the transport's
  * handler before it returns.
  */

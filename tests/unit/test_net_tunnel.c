@@ -23,6 +23,7 @@ static void on_done(void *context, struct transport *transport, struct error *er
     struct outcome *outcome = context;
     assert_false(outcome->is_over);
     assert_true((transport == NULL) == (error != NULL));
+    assert_true(error == NULL || error->kind == ERROR_PROXY);
     outcome->is_over = true;
     outcome->transport = transport;
     if (error != NULL) snprintf(outcome->error, sizeof(outcome->error), "%s", error->text);

@@ -316,6 +316,7 @@ bool host_choose(const struct host *host, const char *default_endpoint, bool ins
     const struct host_member *member = host->count == 0 ? NULL : pick(host, arena, &default_url);
     bool is_known = member != NULL && member->pid != 0 && member->denied[0] == 0;
     unsigned schemes = is_known ? schemes_at(member, arena, &default_url) : 0;
+    access->is_at_default = schemes != 0;
     const struct host_member *displaced = schemes != 0 ? displaced_pod(host, arena, &default_url) : NULL;
     if (!insists && displaced == NULL &&
         (schemes == 0 ? answers_without_tls(&default_url) : (schemes & PLAIN) != 0))

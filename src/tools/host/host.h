@@ -149,6 +149,7 @@ struct host_access {
     const char *ca, *cert, *key;
     const char *note;                 /* tells the user which settings were chosen, or what is missing */
     bool is_complete;                 /* everything needed to connect was found */
+    bool is_at_default;               /* a running member listens at the default endpoint */
     const struct host_member *member; /* the chosen member, or NULL; valid until the next scan */
 };
 
