@@ -39,6 +39,10 @@ def test_a_peer_port_shows_its_certificate_to_a_stranger(sandbox, release):
         out.write(cluster[0].log())
     assert "etcdctl-diagnose.invalid" not in run(OURS.etcdctl, "diagnose", "-v", log, status=None).stdout
 
+    intermediate = Authority(authority.directory, "intermediate", signer=authority)  # it has 400 days
+    pair.replace(intermediate.issue("lasting", names="IP:127.0.0.1", start="200101000000Z", end="490101000000Z"))
+    assert [sign["high"] // 86400 for sign in signs(look(cluster[:1]), "peer_certificate_seconds")] == [399] * 3
+
     pair.replace(authority.issue("expired", names="IP:127.0.0.1", start="200101000000Z", end="210101000000Z"))
     report = look(cluster[:1])
     assert "peer-certificate.expired" in [finding["code"] for finding in report["findings"]]

@@ -16,7 +16,8 @@ struct position {
     bool hides_client_port[MEMBERS], hides_metrics[MEMBERS], hides_peer_port[MEMBERS];
     enum probe_outcome probe;
     bool is_idle;
-    int days[MEMBERS]; /* until the peer certificate expires */
+    int days[MEMBERS];         /* until the peer certificate expires */
+    int days_to_wait[MEMBERS]; /* until it becomes valid; 0: it has */
 };
 
 static const struct position full_view = {.probe = PROBE_ANSWERED, .days = {211, 211, 211}};
@@ -25,16 +26,19 @@ static void tell_probes(struct model_member *member, const struct position *posi
 {
     struct probes *probes = &member->probes;
     snprintf(member->peer_url, sizeof(member->peer_url), "https://h%zu:2380", i + 1);
+    int begins = position->days_to_wait[i] > 0 ? position->days_to_wait[i] : -100;
     probes->certificates[PROBE_PEER_PORT] =
-        (struct probe_certificate){position->hides_peer_port[i] ? PROBE_FAILED : PROBE_ANSWERED,
-                                   now,
-                                   {WALL / SECOND - 100 * DAY_SECONDS,
-                                    (WALL + now) / SECOND + position->days[i] * DAY_SECONDS + 60}};
+        (struct probe_certificate){.outcome = position->hides_peer_port[i] ? PROBE_FAILED : PROBE_ANSWERED,
+                                   .ended_at = now,
+                                   .validity = {WALL / SECOND + begins * DAY_SECONDS,
+                                                (WALL + now) / SECOND + position->days[i] * DAY_SECONDS +
+                                                    60}};
     member->storing.stored_at =
         position->probe == PROBE_ANSWERED && !position->hides_client_port[i] ? now : 0;
     if (position->hides_client_port[i] || rounds > 1) return;
 
     probes->outcome = position->probe;
+    probes->begun_at = now - 4 * MILLISECOND * PROBE_ENTRIES;
     probes->ended_at = now;
     probes->entries = position->probe == PROBE_ANSWERED ? PROBE_ENTRIES : position->probe == PROBE_DENIED;
     probes->answered = position->probe == PROBE_ANSWERED ? PROBE_ENTRIES : 0;
@@ -79,9 +83,11 @@ static struct position draw_position(struct rng *rng)
     return position;
 }
 
-/* A disk shows in a probe, or else in the metrics of a member that is written to. */
+/* A disk shows in a probe, or else in the metrics of a member that is written to. The link between the
+ * followers shows only in their metrics. */
 static bool withholds_a_sign(const struct position *position)
 {
+    if (position->hides_metrics[1] && position->hides_metrics[2]) return true;
     for (size_t i = 0; i < MEMBERS; i++) {
         bool shows_traffic = !position->is_idle && !position->hides_metrics[i];
         bool shows_disk = position->probe == PROBE_ANSWERED || shows_traffic;
@@ -231,21 +237,25 @@ static void links_that_fail_are_counted(void **state)
     model_free(model);
 }
 
-static void only_a_certificate_known_to_be_expired_forbids_a_stop(void **state)
+static void only_a_certificate_known_to_be_invalid_forbids_a_stop(void **state)
 {
     (void)state;
     struct arena *arena = arena_new();
-    struct position hidden = full_view, expired = full_view, ending = full_view;
+    struct position hidden = full_view, expired = full_view, ending = full_view, early = full_view;
     hidden.hides_peer_port[1] = true;
     expired.days[1] = -1;
     ending.days[1] = 2;
+    early.days_to_wait[1] = 1;
     const struct {
         const struct position *position;
         enum model_answer may_stop;
         const char *sentence;
     } cases[] = {
         {&hidden, MODEL_YES, "the peer certificate of m2, which cannot be read"},
-        {&expired, MODEL_NO, "m2 could not come back: the peer certificate of m2 expired"},
+        {&expired, MODEL_NO,
+         "m2 could not come back: the peer certificate of m2, or an intermediate CA sent with it, expired"},
+        {&early, MODEL_NO,
+         "m2 could not come back: the peer certificate of m2, or an intermediate CA sent with it, becomes"},
         {&ending, MODEL_YES, ""},
     };
 
@@ -255,6 +265,7 @@ static void only_a_certificate_known_to_be_expired_forbids_a_stop(void **state)
             tolerance_may_stop(model->facts, &model->verdict, facts_bit(1), 9, arena);
         const struct words *said = one->may_stop == MODEL_YES ? &answer.unchecked : &answer.reasons;
         assert_int_equal(answer.may_stop, one->may_stop);
+        assert_int_not_equal(model->verdict.health, MODEL_HEALTHY);
         assert_has(word_string(said, said->count - 1), one->sentence);
         model_free(model);
     }
@@ -270,7 +281,7 @@ int main(void)
         cmocka_unit_test(without_any_write_it_is_not_known_whether_writes_work),
         cmocka_unit_test(the_table_fits_80_columns_and_cuts_no_name),
         cmocka_unit_test(links_that_fail_are_counted),
-        cmocka_unit_test(only_a_certificate_known_to_be_expired_forbids_a_stop),
+        cmocka_unit_test(only_a_certificate_known_to_be_invalid_forbids_a_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,15 +27,25 @@ static struct model *idle_cluster(double seconds)
     return model;
 }
 
-static void answer_entries(struct model *model, size_t member, int64_t took)
+/* The entries take `took` nanoseconds each, one right after the other, and the last one ends now. */
+static void answer_timed_entries(struct model *model, size_t member, const int64_t took[PROBE_ENTRIES])
 {
     const Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
-    const struct answer answer = {.kind = ANSWER_ENTRY,
-                                  .serial = member + 1,
-                                  .message = &response.base,
-                                  .round_trip = took,
-                                  .now = now};
-    for (int entry = 0; entry < PROBE_ENTRIES; entry++) answer_apply(&answer, model);
+    struct answer answer = {.kind = ANSWER_ENTRY,
+                            .serial = member + 1,
+                            .message = &response.base,
+                            .now = now};
+    EACH_OF (one, took, PROBE_ENTRIES) answer.now -= *one;
+    EACH_OF (one, took, PROBE_ENTRIES) {
+        answer.round_trip = *one;
+        answer.now += *one;
+        answer_apply(&answer, model);
+    }
+}
+
+static void answer_entries(struct model *model, size_t member, int64_t took)
+{
+    answer_timed_entries(model, member, (int64_t[PROBE_ENTRIES]){took, took, took, took, took});
 }
 
 /* Each write takes `took` nanoseconds, and each sync `sync` seconds. */
@@ -255,7 +265,11 @@ static void distance_is_no_slow_disk(void **state)
         }
         refresh(model);
         probe(model, 303 * MILLISECOND, 0.001);
-        assert_all_good(model);
+        if (hides_metrics)
+            assert_int_equal(vital(model, 0, VITAL_SYNC)->state, VITAL_UNKNOWN);
+        else
+            assert_all_good(model);
+        assert_int_equal(vital(model, 0, VITAL_WRITE)->state, VITAL_GOOD);
         assert_true(vital(model, 0, VITAL_WRITE)->high < 0.05);
         model_free(model);
     }
@@ -283,6 +297,89 @@ static void without_metrics_a_slow_write_leaves_the_disk_unknown(void **state)
     probe(model, 130 * MILLISECOND, 0.12);
     for (int round = 0; round < 2; round++) refresh(model);
     assert_int_equal(vital(model, 0, VITAL_SYNC)->gap, VITAL_GAP_METRICS);
+    model_free(model);
+}
+
+/* A follower with a sync of 60 ms may answer any entry before that sync, but the next entry then waits for it. */
+static void early_answers_hide_no_slow_disk(void **state)
+{
+    (void)state;
+    for (unsigned early = 0; early < 1U << PROBE_ENTRIES; early++) {
+        struct model *model = new_cluster();
+        model->may_probe = true;
+        told[2].hides_metrics = true;
+        told[2].read = 60 * MILLISECOND;
+        refresh(model);
+        const struct model_member *member = model->members[2];
+        assert_int_equal(probes_pause_end(member), member->probes.last_ended_at);
+
+        int64_t took[PROBE_ENTRIES];
+        for (unsigned k = 0; k < PROBE_ENTRIES; k++) {
+            bool is_early = (early >> k & 1) != 0, follows_early = k > 0 && (early >> (k - 1) & 1) != 0;
+            took[k] = (1 + 60 * !is_early + 60 * follows_early) * MILLISECOND;
+        }
+        answer_timed_entries(model, 2, took);
+        refresh(model);
+        assert_int_equal(vital(model, 2, VITAL_SYNC)->state, VITAL_UNKNOWN);
+        model_free(model);
+    }
+}
+
+static void a_link_between_followers_needs_the_metrics_of_one_of_them(void **state)
+{
+    (void)state;
+    for (size_t telling = 0; telling < MEMBERS; telling++)
+        for (int is_cut = 0; is_cut < 2; is_cut++) {
+            struct model *model = new_cluster();
+            model->may_probe = true;
+            for (size_t i = 0; i < MEMBERS; i++) told[i].hides_metrics = i != telling;
+            told[1].active[2] = told[2].active[1] = !is_cut;
+            refresh(model);
+            probe(model, 2 * MILLISECOND, 0.001);
+
+            enum vital_state expected = telling == 0 ? VITAL_UNKNOWN : is_cut ? VITAL_BAD : VITAL_GOOD;
+            assert_int_equal(vital(model, 0, VITAL_LINKS)->state, VITAL_GOOD);
+            assert_int_equal(vital(model, 1, VITAL_LINKS)->state, expected);
+            assert_int_equal(vital(model, 2, VITAL_LINKS)->state, expected);
+            assert_int_equal(model->verdict.health == MODEL_HEALTHY, expected == VITAL_GOOD);
+            model_free(model);
+        }
+}
+
+static void a_member_is_probed_again_once_its_metrics_port_is_found(void **state)
+{
+    (void)state;
+    struct model *model = new_cluster();
+    model->may_probe = true;
+    told[1].hides_metrics = true;
+    model_add_endpoint(model, "http://h2:2381");
+    model_fail_status(model, 4, (struct model_failure){MODEL_OTHER_TROUBLE, "no gRPC"});
+    refresh(model);
+    probe(model, 2 * MILLISECOND, 0.001);
+    const struct model_member *member = model_member_by_id(model, 2);
+    assert_false(probes_want_entry(model, member, now));
+
+    struct scrape scrape;
+    scrape_read(&scrape, BYTES_LITERAL("etcd_server_id{server_id=\"2\"} 1\n"), now);
+    model_apply_metrics(model, 4, &scrape);
+    model_apply_metrics(model, 2, &scrape);
+    assert_true(probes_want_entry(model, member, now));
+    model_free(model);
+}
+
+static void a_probe_that_a_hiccup_has_spoiled_is_repeated_a_few_times(void **state)
+{
+    (void)state;
+    const int64_t took[PROBE_ENTRIES] = {MILLISECOND, 200 * MILLISECOND, MILLISECOND, MILLISECOND,
+                                         MILLISECOND};
+    struct model *model = new_cluster();
+    model->may_probe = true;
+    told[1].hides_metrics = true;
+    refresh(model);
+    int probes = 0;
+    for (; probes < 10 && probes_want_entry(model, model->members[1], now); probes++)
+        answer_timed_entries(model, 1, took);
+    assert_in_range(probes, 2, 5);
     model_free(model);
 }
 
@@ -392,6 +489,10 @@ int main(void)
         cmocka_unit_test(distance_is_no_slow_disk),
         cmocka_unit_test(a_write_nearby_is_shown_as_measured),
         cmocka_unit_test(without_metrics_a_slow_write_leaves_the_disk_unknown),
+        cmocka_unit_test(early_answers_hide_no_slow_disk),
+        cmocka_unit_test(a_link_between_followers_needs_the_metrics_of_one_of_them),
+        cmocka_unit_test(a_member_is_probed_again_once_its_metrics_port_is_found),
+        cmocka_unit_test(a_probe_that_a_hiccup_has_spoiled_is_repeated_a_few_times),
         cmocka_unit_test(our_entries_are_no_load),
         cmocka_unit_test(a_peer_port_is_unknown_until_it_shows_its_certificate),
         cmocka_unit_test(links_with_missing_keepalives_are_not_good),

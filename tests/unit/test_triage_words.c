@@ -39,6 +39,74 @@ static void only_a_member_that_is_down_is_called_so(void **state)
     }
 }
 
+static void a_failing_proxy_is_named_and_no_member_blamed(void **state)
+{
+    (void)state;
+    for (size_t answering = 0; answering < MEMBERS; answering++) {
+        struct model *model = new_cluster();
+        for (size_t i = answering; i < MEMBERS; i++) {
+            told[i].failure = MODEL_PROXY;
+            told[i].why = "the proxy for h:2379: dial tcp: lookup proxy: no such host";
+        }
+        refresh(model);
+        refresh(model);
+        assert_int_equal(model->verdict.health, MODEL_UNKNOWN);
+        assert_true(report_has(model, "NO_PROXY"));
+        assert_first(model, "own-proxy");
+        assert_int_equal(model->finding_count, 1);
+        model_free(model);
+    }
+
+    struct model *model = new_cluster();
+    told[2].failure = MODEL_PROXY;
+    told[0].active[2] = told[1].active[2] = 0;
+    refresh(model);
+    refresh(model);
+    assert_int_equal(model->verdict.health, MODEL_DEGRADED);
+    assert_false(report_has(model, "NO_PROXY"));
+    model_free(model);
+}
+
+/* The etcd at the address of m3 is of another cluster. Ours is at revision 1000. */
+static void only_a_stray_that_is_not_ahead_is_to_be_stopped(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *name; /* NULL: it does not list its members */
+        size_t members;
+        int64_t revision;
+        const char *code;
+    } cases[] = {
+        {"m3", 1, 5, "two-clusters.stray"},          {"m3", 1, 1001, "two-clusters.compare"},
+        {"m3", 2, 5, "two-clusters.compare"},        {NULL, 0, 5, "two-clusters.compare"},
+        {"billing", 2, 5, "two-clusters.unrelated"},
+    };
+    EACH_OF (one, cases, sizeof(cases) / sizeof(cases[0])) {
+        struct model *model = new_cluster();
+        refresh(model);
+        Etcdserverpb__ResponseHeader header = {.cluster_id = 0xc2, .member_id = 3, .revision = one->revision};
+        Etcdserverpb__Member itself = {.id = 3, .name = (char *)(uintptr_t)one->name}, other = {.id = 9};
+        Etcdserverpb__Member *members[] = {&itself, &other};
+        const Etcdserverpb__MemberListResponse list = {.header = &header,
+                                                       .members = members,
+                                                       .n_members = one->members};
+        const Etcdserverpb__StatusResponse status = {.header = &header,
+                                                     .leader = 3,
+                                                     .version = (char[]){"3.6.0"}};
+        told[0].active[2] = told[1].active[2] = 0;
+        now += SECOND;
+        for (size_t i = 0; i < 2; i++) tell_metrics(model, i);
+        model_apply_status(model, 3, &status, MILLISECOND, now);
+        model_apply_foreign_members(model, 3, one->name != NULL ? &list : NULL);
+        model_refresh(model, now, WALL + now);
+
+        assert_int_equal(model->verdict.health, MODEL_CRITICAL);
+        assert_first(model, one->code);
+        assert_true(report_has(model, "the cluster of m1, m2 is at revision 1000"));
+        model_free(model);
+    }
+}
+
 static void an_error_is_an_answer(void **state)
 {
     (void)state;
@@ -292,6 +360,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_member_that_is_down_is_called_so),
+        cmocka_unit_test(a_failing_proxy_is_named_and_no_member_blamed),
+        cmocka_unit_test(only_a_stray_that_is_not_ahead_is_to_be_stopped),
         cmocka_unit_test(an_error_is_an_answer),
         cmocka_unit_test(the_top_line_and_the_cause_fit_a_lone_survivor),
         cmocka_unit_test(each_leader_of_a_split_is_called_one),

@@ -21,6 +21,7 @@ const ProtobufCMessageDescriptor *answer_descriptor(enum answer_kind kind)
         [ANSWER_ENTRY] = &etcdserverpb__alarm_response__descriptor,
         [ANSWER_CLIENT_CERTIFICATE] = &cetcdpb__validity__descriptor,
         [ANSWER_PEER_CERTIFICATE] = &cetcdpb__validity__descriptor,
+        [ANSWER_FOREIGN_MEMBERS] = &etcdserverpb__member_list_response__descriptor,
     };
     assert(kind < ANSWER_KINDS);
     return descriptors[kind];
@@ -49,6 +50,9 @@ static void apply_failure(const struct answer *answer, struct model *model)
         break;
     case ANSWER_ALIAS:
         model_fail_alias(model, answer->serial, answer->failure);
+        break;
+    case ANSWER_FOREIGN_MEMBERS:
+        model_apply_foreign_members(model, answer->serial, NULL);
         break;
     case ANSWER_LOCAL:
         model_apply_local(model, answer->serial, answer->failure.why);
@@ -121,6 +125,9 @@ void answer_apply(const struct answer *answer, struct model *model)
         break;
     case ANSWER_ALIAS:
         model_apply_alias(model, answer->serial, message);
+        break;
+    case ANSWER_FOREIGN_MEMBERS:
+        model_apply_foreign_members(model, answer->serial, message);
         break;
     case ANSWER_WAITING:
         model_apply_waiting(model, answer->serial, message, answer->now, answer->wall);

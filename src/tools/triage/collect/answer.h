@@ -27,6 +27,7 @@ enum answer_kind {
     /* Validity of the certificate that a member's port has shown; empty if the port does not use TLS */
     ANSWER_CLIENT_CERTIFICATE,
     ANSWER_PEER_CERTIFICATE,
+    ANSWER_FOREIGN_MEMBERS, /* MemberListResponse from an etcd of another cluster */
     ANSWER_KINDS
 };
 

@@ -5,7 +5,6 @@
 #include "client/endpoint.h"
 #include "tls/tls.h"
 #include "tools/triage/collect/failure.h"
-#include "tools/triage/collect/handshake.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 
@@ -59,9 +58,7 @@ void collector_close(struct collector *collector)
     for (struct question *question = LIST_FIRST(&collector->questions), *next; question != NULL;
          question = next) {
         next = LIST_NEXT(question, all);
-        if (question->handshake == NULL) continue;
-        handshake_cancel(question->handshake);
-        question_free(question);
+        if (question->http != NULL) question_free(question);
     }
     collector_close_scrapers(collector);
 }

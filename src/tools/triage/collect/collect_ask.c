@@ -60,6 +60,9 @@ void collector_ask_rules(struct collector *collector, const struct model_member 
 void collector_ask_details(struct collector *collector, const struct model_member *member)
 {
     collector_ask_read(collector, member);
+    if (member->status.good && model_member_is_foreign(collector->model, member))
+        question_send(collector, ANSWER_FOREIGN_MEMBERS, member->serial, member->endpoint, CLIENT_MEMBER_LIST,
+                      &list_request.base);
     if (!model_member_is_ours(collector->model, member) || model_member_is_original(member)) return;
 
     ask_conditions(collector, member);

@@ -17,17 +17,19 @@
 #define USAGE_PERIOD         (60 * SECOND)
 #define USAGE_GLANCE_TIMEOUT (10 * SECOND)
 
+struct endpoint;
+
 /* One request in flight. */
 struct question {
     struct collector *collector;
     enum answer_kind kind;
     uint64_t serial; /* serial of the member asked; 0: any member */
     int64_t started;
-    struct delay delay;          /* how long this program itself has stalled since `started` */
-    int64_t revision;            /* ANSWER_HASH: the revision hashed */
-    struct client_call *call;    /* NULL for ANSWER_METRICS */
-    struct handshake *handshake; /* only for the certificates */
-    struct buf cancel_reason;    /* ANSWER_STATUS: why we canceled it; empty: we did not */
+    struct delay delay;        /* how long this program itself has stalled since `started` */
+    int64_t revision;          /* ANSWER_HASH: the revision hashed */
+    struct client_call *call;  /* NULL for ANSWER_METRICS */
+    struct http1_client *http; /* the connection of a certificate probe; owned */
+    struct buf cancel_reason;  /* ANSWER_STATUS: why we canceled it; empty: we did not */
     /* the classification of cancel_reason, or of the error that led to a TLS probe */
     enum model_trouble trouble;
     bool was_plain;  /* ANSWER_METRICS: the request that failed before the TLS probe was sent without TLS */
@@ -123,7 +125,7 @@ void collector_ask_read(struct collector *collector, const struct model_member *
 /* Requests the member's traffic rules, but only if the request for its clients has succeeded. Both need the
  * same role, so this avoids a second refusal. */
 void collector_ask_rules(struct collector *collector, const struct model_member *member);
-/* Sends the test read, and the requests that only cetcd answers. */
+/* Sends the test read, and the requests that only cetcd answers. Asks a foreign etcd for its members. */
 void collector_ask_details(struct collector *collector, const struct model_member *member);
 /* Where the user's endpoint differs from the URL that the member advertises, checks that the advertised URL
  * leads to the same member. Skips Unix sockets, whose paths depend on the working directory and the
@@ -143,6 +145,12 @@ void collector_ask_new_members(struct collector *collector);
 
 /* ---- collect_metrics.c ---- */
 
+/* Returns an HTTP client that takes the same route to the endpoint as gRPC does. `security` is NULL for plain text. */
+struct http1_client *collector_connect(const struct collector *collector, const struct endpoint *endpoint,
+                                       const struct transport_security *security, const char *server_name);
+/* Requests /version, which shows how a port takes a new connection. The question is the request's context. */
+void collector_ask_version(struct question *question, struct http1_client *http,
+                           const struct http1_client_handler *handler);
 /* Requests the member's metrics, unless that request is still open. */
 void collector_ask_metrics(struct collector *collector, const struct model_member *member);
 /* Requests the metrics of those members whose metrics were not requested in this round. */

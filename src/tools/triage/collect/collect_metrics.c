@@ -34,6 +34,32 @@ struct scraper {
     LIST_ENTRY(scraper) all;
 };
 
+struct http1_client *collector_connect(const struct collector *collector, const struct endpoint *endpoint,
+                                       const struct transport_security *security, const char *server_name)
+{
+    struct tunnel_proxy proxy = route_proxy(collector->client, endpoint);
+    const struct http1_client_config config = {.address = endpoint->address,
+                                               .proxy = &proxy,
+                                               .security = security,
+                                               .server_name = server_name,
+                                               .connect_timeout = collector_connect_timeout(collector)};
+    struct http1_client *http = http1_client_new(collector->loop, &config);
+    tunnel_proxy_deinit(&proxy);
+    return http;
+}
+
+void collector_ask_version(struct question *question, struct http1_client *http,
+                           const struct http1_client_handler *handler)
+{
+    const struct http1_client_options options = {.method = "GET",
+                                                 .target = "/version",
+                                                 .deadline = clock_monotonic() +
+                                                             collector_connect_timeout(question->collector),
+                                                 .handler = handler,
+                                                 .context = question};
+    http1_client_request(http, &options);
+}
+
 static void scraper_free(struct scraper *scraper)
 {
     LIST_REMOVE(scraper, all);
@@ -88,8 +114,9 @@ static bool probe_tls(struct collector *collector, struct question *question, co
     struct scraper *scraper = find_scraper(collector, question->serial);
     const struct model_member *member = model_member_by_serial(collector->model, question->serial);
     struct endpoint endpoint;
-    bool has_hung_up = error->kind != ERROR_REFUSED && error->kind != ERROR_TIMEOUT &&
-                       error->kind != ERROR_CANCELED && strstr(error->text, "dial ") == NULL;
+    bool has_hung_up = error->kind != ERROR_REFUSED && error->kind != ERROR_PROXY &&
+                       error->kind != ERROR_TIMEOUT && error->kind != ERROR_CANCELED &&
+                       strstr(error->text, "dial ") == NULL;
     if (!has_hung_up || member == NULL || member->status.good || scraper == NULL) return false;
     if (!scraper->is_plain && failure_is_of_connection(failure_of_kind(error->kind))) return false;
     /* Probe with TLS 1.2. TLS 1.3 rejects a missing certificate only after the handshake, and that alert is
@@ -97,25 +124,15 @@ static bool probe_tls(struct collector *collector, struct question *question, co
     const struct tls_config trusting = {.role = TLS_CLIENT, .skip_verify = true, .maximum = TLS_VERSION_1_2};
     if (collector->probe_tls == NULL) error_free(tls_new(&trusting, &collector->probe_tls));
     if (collector->probe_tls == NULL || !endpoint_parse(scraper->endpoint, &endpoint)) return false;
-    const struct http1_client_config config = {.address = endpoint.address,
-                                               .security = scraper->is_plain
-                                                               ? tls_http1_security(collector->probe_tls)
-                                                               : NULL,
-                                               .connect_timeout = collector_connect_timeout(collector)};
-    if (scraper->probe == NULL) scraper->probe = http1_client_new(collector->loop, &config);
+    const struct transport_security *other =
+        scraper->is_plain ? tls_http1_security(collector->probe_tls) : NULL;
+    if (scraper->probe == NULL) scraper->probe = collector_connect(collector, &endpoint, other, NULL);
     endpoint_deinit(&endpoint);
     question->was_plain = scraper->is_plain;
     question->trouble = failure_of_kind(error->kind);
     buf_clear(&question->connection);
     buf_append_string(&question->connection, error->text);
-    http1_client_request(scraper->probe,
-                         &(struct http1_client_options){.method = "GET",
-                                                        .target = "/version",
-                                                        .deadline = clock_monotonic() +
-                                                                    collector_connect_timeout(collector),
-                                                        .gather_limit = METRICS_PAGE_MAX,
-                                                        .handler = &handler,
-                                                        .context = question});
+    collector_ask_version(question, scraper->probe, &handler);
     return true;
 }
 
@@ -214,20 +231,15 @@ static struct scraper *scraper_of(struct collector *collector, const struct mode
     if (scraper != NULL && strcmp(scraper->endpoint, metrics_endpoint(member)) == 0) return scraper;
     if (scraper != NULL) scraper_free(scraper);
 
-    struct tunnel_proxy proxy = route_proxy(collector->client, endpoint);
-    struct http1_client_config config = {.address = endpoint->address,
-                                         .proxy = &proxy,
-                                         .security = client_http1_security(collector->client, endpoint->tls),
-                                         .server_name = endpoint->server_name,
-                                         .connect_timeout = collector_connect_timeout(collector)};
+    const struct transport_security *security = client_http1_security(collector->client, endpoint->tls);
     scraper = mem_zalloc(1, sizeof(*scraper));
-    *scraper = (struct scraper){.serial = member->serial,
-                                .endpoint = mem_strdup(metrics_endpoint(member)),
-                                .http = http1_client_new(collector->loop, &config),
-                                .is_plain = config.security == NULL,
-                                .connect_timeout = config.connect_timeout,
-                                .begun = clock_monotonic()};
-    tunnel_proxy_deinit(&proxy);
+    *scraper =
+        (struct scraper){.serial = member->serial,
+                         .endpoint = mem_strdup(metrics_endpoint(member)),
+                         .http = collector_connect(collector, endpoint, security, endpoint->server_name),
+                         .is_plain = security == NULL,
+                         .connect_timeout = collector_connect_timeout(collector),
+                         .begun = clock_monotonic()};
     LIST_INSERT_HEAD(&collector->scrapers, scraper, all);
     return scraper;
 }

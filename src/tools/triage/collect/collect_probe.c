@@ -3,22 +3,35 @@
 
 #include "base/container.h"
 #include "client/endpoint.h"
+#include "http/http1.h"
 #include "tls/tls.h"
-#include "tools/triage/collect/handshake.h"
+#include "tools/triage/collect/failure.h"
 
 #include <sys/param.h>
 
-static void on_handshake(void *context, struct validity shown, const char *why)
+static void deliver_certificate(struct question *question, struct validity shown)
 {
-    struct question *question = context;
     Cetcdpb__Validity validity = CETCDPB__VALIDITY__INIT;
     validity.begins = shown.begins;
     validity.ends = shown.ends;
-    if (why == NULL)
-        question_deliver(question->collector, question, (struct answer){.message = &validity.base});
+    question_deliver(question->collector, question, (struct answer){.message = &validity.base});
+}
+
+static void deliver_failure(struct question *question, enum model_trouble trouble, const char *why)
+{
+    question_deliver(question->collector, question, (struct answer){.failure = {trouble, why}});
+}
+
+static void on_handshake(struct http1_client_request *request, const struct error *error)
+{
+    struct question *question = http1_client_request_context(request);
+    if (question->collector->closed) return; /* collector_close is ending the question */
+
+    const struct validity shown = http1_client_certificate_validity(request);
+    if (shown.ends != 0 || error == NULL)
+        deliver_certificate(question, shown);
     else
-        question_deliver(question->collector, question,
-                         (struct answer){.failure = {MODEL_OTHER_TROUBLE, why}});
+        deliver_failure(question, failure_of_kind(error->kind), error->text);
     question_free(question);
 }
 
@@ -34,6 +47,7 @@ static const struct transport_security *trusting_security(struct collector *coll
 static void ask_certificate(struct collector *collector, const struct model_member *member,
                             enum probe_port port)
 {
+    static const struct http1_client_handler handler = {.on_done = on_handshake};
     bool is_peer = port == PROBE_PEER_PORT;
     enum answer_kind kind = is_peer ? ANSWER_PEER_CERTIFICATE : ANSWER_CLIENT_CERTIFICATE;
     struct endpoint endpoint;
@@ -42,19 +56,19 @@ static void ask_certificate(struct collector *collector, const struct model_memb
         return;
 
     struct question *question = question_new(collector, kind, member->serial);
-    const struct handshake_options options = {.address = endpoint.address,
-                                              .security = is_peer ? trusting_security(collector)
-                                                                  : client_http1_security(collector->client,
-                                                                                          endpoint.tls),
-                                              .server_name =
-                                                  is_peer ? HANDSHAKE_SERVER_NAME : endpoint.server_name,
-                                              .timeout = collector_connect_timeout(collector),
-                                              .done = on_handshake,
-                                              .context = question};
-    if (options.security != NULL)
-        question->handshake = handshake_start(collector->loop, &options);
-    else
-        on_handshake(question, (struct validity){0}, is_peer ? "TLS cannot be set up" : NULL);
+    const struct transport_security *security =
+        is_peer ? trusting_security(collector) : client_http1_security(collector->client, endpoint.tls);
+    if (security != NULL) {
+        question->http = collector_connect(collector, &endpoint, security,
+                                           is_peer ? PROBE_SERVER_NAME : endpoint.server_name);
+        collector_ask_version(question, question->http, &handler);
+    } else {
+        if (is_peer)
+            deliver_failure(question, MODEL_OTHER_TROUBLE, "TLS cannot be set up");
+        else
+            deliver_certificate(question, (struct validity){0});
+        question_free(question);
+    }
     endpoint_deinit(&endpoint);
 }
 
@@ -67,7 +81,7 @@ static void send_probes(struct collector *collector)
             if (probes_want_handshake(model, member, port, now)) ask_certificate(collector, member, port);
         if (!probes_want_entry(model, member, now)) continue;
 
-        int64_t due = probes_pause_end(&member->probes);
+        int64_t due = probes_pause_end(member);
         if (due > now)
             next = MIN(next, due);
         else

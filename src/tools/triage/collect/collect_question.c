@@ -1,6 +1,7 @@
 /* Tracks the collector's requests in flight, and turns their replies into answers for the model. */
 #include "tools/triage/collect/collect_internal.h"
 
+#include "http/http1.h"
 #include "tools/triage/collect/failure.h"
 
 #include <stdlib.h>
@@ -31,6 +32,7 @@ void question_free(struct question *question)
     struct collector *collector = question->collector;
     bool was_awaited = is_awaited(question) && collector->handler.on_round != NULL;
     LIST_REMOVE(question, all);
+    http1_client_free(question->http);
     buf_deinit(&question->cancel_reason);
     buf_deinit(&question->connection);
     free(question);

@@ -71,7 +71,7 @@ const char *model_member_state(const struct model *model, const struct model_mem
         [MODEL_ANSWERS] = "asking",      [MODEL_REFUSED] = "down",        [MODEL_UNREACHABLE] = "away",
         [MODEL_HANGS] = "silent",        [MODEL_TLS] = "TLS refused",     [MODEL_LOGIN] = "login",
         [MODEL_OTHER_TROUBLE] = "fails", [MODEL_EXPIRED] = "TLS refused", [MODEL_LOGIN_REFUSED] = "login",
-        [MODEL_FORBIDDEN] = "login",     [MODEL_LOGIN_SLOW] = "login",
+        [MODEL_FORBIDDEN] = "login",     [MODEL_LOGIN_SLOW] = "login",    [MODEL_PROXY] = "away",
     };
 
     if (member->is_foreign) return "foreign";
@@ -97,6 +97,9 @@ static enum model_trouble trouble_of(const struct model_member *member)
 {
     if (member->is_fresh || member->is_foreign || !member->status.asked) return MODEL_ANSWERS;
     if (member->status.good) return MODEL_HANGS; /* it answered once and has been silent since */
+    /* A call that waits for a silent proxy only runs into its deadline, whereas the metrics request names it. */
+    bool has_timed_out = member->status.trouble == MODEL_HANGS || member->status.trouble == MODEL_LOGIN_SLOW;
+    if (has_timed_out && model_proxy_fails(&member->metrics)) return MODEL_PROXY;
     /* The metrics page needs no login. If it fails too, the whole member hangs, not just the login. */
     if (member->status.trouble == MODEL_LOGIN_SLOW && !member->metrics.good) return MODEL_HANGS;
     return member->status.trouble;

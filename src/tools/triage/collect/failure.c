@@ -11,6 +11,8 @@ enum model_trouble failure_of_kind(enum error_kind kind)
         return MODEL_TLS;
     case ERROR_EXPIRED:
         return MODEL_EXPIRED;
+    case ERROR_PROXY:
+        return MODEL_PROXY;
     case ERROR_TIMEOUT:
         return MODEL_HANGS;
     default:
@@ -37,7 +39,7 @@ enum model_trouble failure_of_call(const struct client_error *error)
 bool failure_is_of_connection(enum model_trouble trouble)
 {
     return trouble == MODEL_REFUSED || trouble == MODEL_UNREACHABLE || trouble == MODEL_TLS ||
-           trouble == MODEL_EXPIRED;
+           trouble == MODEL_EXPIRED || trouble == MODEL_PROXY;
 }
 
 bool failure_is_refusal(enum model_trouble trouble)

@@ -195,7 +195,14 @@ void model_fail(struct model_fetch *fetch, struct model_failure failure)
     fetch->sign = sign_of(failure.trouble == MODEL_TLS || failure.trouble == MODEL_EXPIRED ? AT_ENDPOINT_TLS
                                                                                            : AT_ENDPOINT,
                           failure.why);
+    /* The signs' remedies are about the member's address, not about a proxy's. */
+    if (failure.trouble == MODEL_PROXY) fetch->sign = SIGN_NONE;
     set_text(fetch->why, sizeof(fetch->why), failure.why);
+}
+
+bool model_proxy_fails(const struct model_fetch *fetch)
+{
+    return !fetch->good && fetch->trouble == MODEL_PROXY;
 }
 
 /* Counts the rows that belong to this cluster. Rows that no longer answer count only if `with_silent` is
@@ -854,6 +861,21 @@ static bool is_twin_of(const struct model_member *member, const Etcdserverpb__Me
     for (size_t i = 0; i < listed->n_clienturls; i++)
         has_url |= strncmp(listed->clienturls[i], member->client_url, sizeof(member->client_url) - 1) == 0;
     return strcmp(name, member->name) != 0 || !has_url;
+}
+
+void model_apply_foreign_members(struct model *model, uint64_t serial,
+                                 const Etcdserverpb__MemberListResponse *list)
+{
+    struct model_member *member = model_member_by_serial(model, serial);
+    if (member == NULL) return;
+    struct model_foreign *foreign = &member->foreign;
+    *foreign = (struct model_foreign){.cluster_id = member->cluster_id};
+    if (list == NULL || list->header == NULL || list->header->cluster_id != member->cluster_id) return;
+
+    foreign->members = list->n_members;
+    EACH_LISTED (listed, list, members)
+        if (listed->id == member->id) set_text(foreign->name, sizeof(foreign->name), listed->name);
+    replace_control_characters(foreign->name);
 }
 
 static struct model_alias *find_alias(struct model *model, uint64_t serial)

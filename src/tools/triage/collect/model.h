@@ -76,6 +76,7 @@ enum model_trouble {
     MODEL_LOGIN_REFUSED, /* wrong user name, password or token */
     MODEL_FORBIDDEN,     /* the user lacks permission */
     MODEL_LOGIN_SLOW,    /* the login, which precedes the request, has timed out */
+    MODEL_PROXY, /* this program's own proxy gives no connection, which says nothing about the member */
     MODEL_TROUBLES
 };
 
@@ -127,6 +128,12 @@ struct model_member {
      * (tools/playback/playback.h) */
     bool is_unseen;
     uint64_t cluster_id; /* as the member reported it; 0: not yet */
+    /* If that is another cluster: what its own member list says. */
+    struct model_foreign {
+        uint64_t cluster_id; /* of the etcd that was asked; 0: none was */
+        char name[64];       /* its name there; "": not known */
+        size_t members;      /* the size of its cluster; 0: not known */
+    } foreign;
 
     struct model_fetch status;
     char version[24];
@@ -410,6 +417,9 @@ void model_fail_advertised(struct model *model, uint64_t serial, struct model_fa
 /* Applies the member list that an alias has returned. */
 void model_apply_alias(struct model *model, uint64_t serial, const Etcdserverpb__MemberListResponse *list);
 void model_fail_alias(struct model *model, uint64_t serial, struct model_failure failure);
+/* Applies the member list of an etcd of another cluster; NULL if it has not given one. */
+void model_apply_foreign_members(struct model *model, uint64_t serial,
+                                 const Etcdserverpb__MemberListResponse *list);
 void model_apply_usage(struct model *model, uint64_t serial, const Cetcdpb__UsageResponse *response);
 void model_apply_hash(struct model *model, uint64_t serial, const Etcdserverpb__HashKVResponse *hash);
 /* The result of a linearizable read at the member. failure.why is NULL if it succeeded. */
@@ -430,6 +440,8 @@ void model_apply_leases(struct model *model, const Etcdserverpb__LeaseLeasesResp
 /* model_answered and model_fail record the outcome of a request in `fetch`. */
 void model_answered(struct model_fetch *fetch, int64_t now);
 void model_fail(struct model_fetch *fetch, struct model_failure failure);
+/* Whether the last request has failed at this program's own proxy. */
+bool model_proxy_fails(const struct model_fetch *fetch);
 
 /* Computes rates, percentiles and events from the answers. This is the first step of model_refresh. */
 void model_derive(struct model *model, int64_t now, int64_t wall);

@@ -5,6 +5,8 @@
 #include "tools/triage/collect/answer.h"
 #include "tools/triage/collect/listening.h"
 
+#include <math.h>
+
 #define PERIOD (PROBE_PERIOD_SECONDS * SECOND)
 /* A dashboard probes sooner after a bad result, so that it does not go on blaming a disk that has recovered. */
 #define PERIOD_WHILE_BAD (15 * SECOND)
@@ -15,6 +17,8 @@
 #define ENTRY_PAUSE (110 * MILLISECOND)
 /* Before an extra entry, if the member has not applied the last one. */
 #define RETRY_PAUSE SECOND
+
+enum { REPEATS_MAX = 3 };
 
 const Etcdserverpb__AlarmRequest probes_entry = ETCDSERVERPB__ALARM_REQUEST__INIT;
 
@@ -31,12 +35,32 @@ bool probes_have_ended(const struct probes *probes)
     return probes->entries == PROBE_ENTRIES || probes->outcome == PROBE_DENIED;
 }
 
+/* No single write bounds the sync time: an etcd may answer an entry while it is still syncing it. But it handles the
+ * next one only after that sync. So the probe has lasted at least as long as the syncs of all entries but the last. */
+double probes_sync_bound(const struct probes *probes)
+{
+    if (probes->answered < PROBE_ENTRIES - 1) return INFINITY;
+    return (double)(probes->ended_at - probes->begun_at) / 1e9 / (double)(probes->answered - 1);
+}
+
 /* ---- When to probe ---- */
+
+/* Whether the last write probe has not shown the sync time, but another may: the metrics have appeared since, or a
+ * hiccup has spoiled its bound. */
+static bool needs_repeat(const struct model_member *member)
+{
+    const struct probes *probes = &member->probes;
+    if (probes->outcome != PROBE_ANSWERED || probes->repeats == REPEATS_MAX || member->last_report != NULL)
+        return false;
+    if (member->metrics.good) return probes->lacked_metrics;
+    return probes->took[0] <= SYNC_SURELY_SLOW && probes_sync_bound(probes) > SYNC_SURELY_SLOW;
+}
 
 static bool is_next_probe_due(const struct model *model, const struct model_member *member, int64_t now)
 {
     bool is_bad =
         member->vitals[VITAL_WRITE].state == VITAL_BAD || member->vitals[VITAL_SYNC].state == VITAL_BAD;
+    if (needs_repeat(member)) return true;
     return !model->is_glance && now - member->probes.ended_at >= (is_bad ? PERIOD_WHILE_BAD : PERIOD);
 }
 
@@ -56,8 +80,13 @@ bool probes_want_entry(const struct model *model, const struct model_member *mem
            wants_extra_entry(model, member, now);
 }
 
-int64_t probes_pause_end(const struct probes *probes)
+int64_t probes_pause_end(const struct model_member *member)
 {
+    const struct probes *probes = &member->probes;
+    /* Where nothing else shows the syncs, the probe's total time must bound them, so it has no pauses. */
+    bool tells_syncs = member->metrics.good || member->last_report != NULL;
+    if (!tells_syncs && !probes_have_ended(probes)) return probes->last_ended_at;
+
     bool is_retry = probes_have_ended(probes) && probes->last_outcome != PROBE_ANSWERED;
     return probes->last_ended_at + (is_retry ? RETRY_PAUSE : ENTRY_PAUSE);
 }
@@ -126,9 +155,18 @@ static void insert_time(struct probes *probes, double took)
     probes->took[at] = took;
 }
 
-static void add_to_write_probe(struct probes *probes, const struct answer *answer)
+static void add_to_write_probe(struct model_member *member, const struct answer *answer)
 {
-    if (probes_have_ended(probes)) probes->entries = probes->answered = probes->failed = 0;
+    struct probes *probes = &member->probes;
+    if (probes_have_ended(probes)) {
+        probes->repeats = needs_repeat(member) ? probes->repeats + 1 : 0;
+        probes->entries = probes->answered = probes->failed = 0;
+    }
+    if (probes->entries == 0) {
+        probes->begun_at = answer->now - answer->round_trip;
+        probes->lacked_metrics = !member->metrics.good;
+    }
+
     probes->entries++;
     probes->ended_at = answer->now;
     probes->outcome = probes->last_outcome;
@@ -150,7 +188,7 @@ void probes_apply_entry(struct model *model, const struct answer *answer)
     if (probes->last_outcome == PROBE_FAILED) storing_note_failure(&member->storing);
 
     bool is_extra = probes_have_ended(probes) && !is_next_probe_due(model, member, answer->now);
-    if (!is_extra) add_to_write_probe(probes, answer);
+    if (!is_extra) add_to_write_probe(member, answer);
 }
 
 void probes_apply_certificate(struct model *model, const struct answer *answer)
@@ -161,7 +199,9 @@ void probes_apply_certificate(struct model *model, const struct answer *answer)
     const Cetcdpb__Validity *shown = (const void *)answer->message;
     enum probe_port port = answer->kind == ANSWER_PEER_CERTIFICATE ? PROBE_PEER_PORT : PROBE_CLIENT_PORT;
     struct probe_certificate *probe = &member->probes.certificates[port];
-    *probe = (struct probe_certificate){.outcome = PROBE_FAILED, .ended_at = answer->now};
+    *probe = (struct probe_certificate){.outcome = PROBE_FAILED,
+                                        .ended_at = answer->now,
+                                        .has_proxy_failed = answer->failure.trouble == MODEL_PROXY};
     if (answer->failure.why != NULL) return;
     probe->outcome = PROBE_ANSWERED;
     probe->validity = (struct validity){shown->begins, shown->ends};

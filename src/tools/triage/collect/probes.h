@@ -3,7 +3,10 @@
  * A write probe is a few test entries, sent through the member one after another. They are requests to list the
  * alarms, which every etcd since 3.4 puts into its log, and which change neither data nor revision. Each one times a
  * write, and makes every member's disk sync. Between two write probes, extra entries are sent while a disk is in doubt
- * (vitals.h) or being tested (storing.h). A certificate probe is a TLS handshake. */
+ * (vitals.h) or being tested (storing.h).
+ *
+ * A certificate probe asks a port for /version, only to see the TLS handshake. A server shows its certificate before it
+ * judges the client's, so this works where the port then refuses us. */
 #ifndef TOOLS_TRIAGE_COLLECT_PROBES_H
 #define TOOLS_TRIAGE_COLLECT_PROBES_H
 
@@ -16,6 +19,14 @@
 
 struct answer;
 struct model_member;
+
+/* The server name of a handshake that has no client certificate to offer. etcd logs it with the rejected connection,
+ * which tells operators, and our reader of logs, that no client has failed. */
+#define PROBE_SERVER_NAME "etcdctl-diagnose.invalid"
+
+/* Seconds from which a sync counts as slow. This is the first bound of etcd's histogram above MODEL_FSYNC_SLOW: the
+ * bucket below holds both good and slow syncs, so it proves nothing. */
+#define SYNC_SURELY_SLOW 0.016
 
 enum {
     PROBE_ENTRIES = 5,         /* test entries in one write probe */
@@ -37,9 +48,12 @@ struct probes {
     /* The last write probe. */
     enum probe_outcome outcome; /* of its last entry */
     int64_t ended_at;           /* the same */
+    int64_t begun_at;           /* when its first entry was sent */
     size_t entries;             /* how many have ended */
     double took[PROBE_ENTRIES]; /* seconds of those that were answered, in ascending order */
     size_t answered, failed;
+    bool lacked_metrics; /* as it began */
+    unsigned repeats;    /* how often it has been repeated, because it had not shown the sync time */
 
     /* The last test entry, which may be an extra one. */
     enum probe_outcome last_outcome;
@@ -49,6 +63,7 @@ struct probes {
         enum probe_outcome outcome;
         int64_t ended_at;
         struct validity validity; /* zero if the port does not use TLS */
+        bool has_proxy_failed;
     } certificates[PROBE_PORTS];
 
     /* The last sync time that was known. It stands in while an idle member syncs nothing. */
@@ -65,8 +80,10 @@ extern const Etcdserverpb__AlarmRequest probes_entry;
 bool probes_want_entry(const struct model *model, const struct model_member *member, int64_t now);
 bool probes_want_handshake(const struct model *model, const struct model_member *member, enum probe_port port,
                            int64_t now);
+/* An upper bound on the mean seconds of the member's syncs during the last write probe; INFINITY if there is none. */
+double probes_sync_bound(const struct probes *probes);
 /* The monotonic time before which the member gets no further test entry. */
-int64_t probes_pause_end(const struct probes *probes);
+int64_t probes_pause_end(const struct model_member *member);
 
 /* Record an ANSWER_ENTRY, and an ANSWER_CLIENT_CERTIFICATE or ANSWER_PEER_CERTIFICATE. */
 void probes_apply_entry(struct model *model, const struct answer *answer);

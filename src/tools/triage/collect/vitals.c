@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/cstring.h"
 #include "base/duration.h"
+#include "tools/triage/collect/failure.h"
 #include "tools/triage/collect/host_report.h"
 #include "tools/triage/collect/links.h"
 
@@ -13,11 +14,10 @@
 #define MEASUREMENT_LIFETIME (2 * PROBE_PERIOD_SECONDS * SECOND)
 /* How long after a write probe its syncs may take to show in the metrics or in a relayed report. */
 #define SYNCS_SHOW_WITHIN (2 * SECOND)
-/* Seconds from which a sync counts as slow. This is the first bound of etcd's histogram above MODEL_FSYNC_SLOW: the
- * bucket below holds both good and slow syncs, so it proves nothing. */
-#define SYNC_SURELY_SLOW 0.016
 /* Seconds of a round trip from which the way to a member stands out from the noise of a busy host. */
 #define PATH_LONG 0.020
+/* Seconds by which our idea of the members' clocks may be off. They tell their time only in whole seconds. */
+#define CLOCK_UNCERTAINTY 3.0
 
 enum {
     SYNCS_MIN = 3, /* fewer say nothing about a disk */
@@ -63,8 +63,8 @@ static struct vital unreached(const struct model_member *member)
 {
     enum model_trouble trouble = member->trouble;
     if (member->endpoint[0] != 0 && !member->status.asked) return unknown(VITAL_GAP_PENDING);
-    bool is_login = trouble == MODEL_LOGIN || trouble == MODEL_LOGIN_REFUSED || trouble == MODEL_FORBIDDEN;
-    return unknown(is_login ? VITAL_GAP_LOGIN : VITAL_GAP_CLIENT_PORT);
+    if (trouble == MODEL_PROXY) return unknown(VITAL_GAP_PROXY);
+    return unknown(failure_is_refusal(trouble) ? VITAL_GAP_LOGIN : VITAL_GAP_CLIENT_PORT);
 }
 
 /* Returns NULL unless the member has a current report that includes its signs. */
@@ -194,15 +194,11 @@ static struct vital sync_from_report(const struct model *model, struct model_mem
     return confirm_slow(model, &member->probes, sync, slow, (double)count);
 }
 
-/* A write through a member waits for that member's sync, and a read travels the same way without one. So their
- * difference is an upper bound. A large one proves nothing about this member, since a write waits for others, too. */
+/* A large bound proves nothing about this member, since it includes the way from here, and the disks of others. */
 static struct vital sync_from_probe(const struct model *model, const struct model_member *member)
 {
-    const struct probes *probes = &member->probes;
-    if (!is_probe_current(model, probes) || probes->answered < SYNCS_MIN) return unknown(VITAL_GAP_METRICS);
-
-    double travel = fmax(0, experience_quickest(&member->experience));
-    double bound = fmax(probes->took[0] - travel, 0.001);
+    if (!is_probe_current(model, &member->probes)) return unknown(VITAL_GAP_METRICS);
+    double bound = fmax(probes_sync_bound(&member->probes), 0.001);
     return bound <= SYNC_SURELY_SLOW ? between(true, VITAL_FROM_PROBE, 0, bound) : unknown(VITAL_GAP_METRICS);
 }
 
@@ -320,32 +316,65 @@ static bool is_connected_to(const struct model_member *member, const struct mode
     return peer != NULL && peer->active > 0;
 }
 
+static bool tells_links(const struct model_member *member)
+{
+    return member->report != NULL || member->has_metrics;
+}
+
+/* The link as `from` tells it in its report or its metrics. */
+static struct vital told_link(const struct model *model, const struct model_member *from,
+                              const struct model_member *to)
+{
+    const struct link link = link_of(model, from, to);
+    enum vital_source source = from->report != NULL ? VITAL_FROM_REPORT : VITAL_FROM_METRICS;
+    if (link.state != LINK_UNKNOWN) return measured(link.state == LINK_WHOLE, source, link.round_trip);
+
+    bool is_open = is_connected_to(from, to) && !links_lack_keepalives(model, from);
+    return is_open ? measured(true, source, link.round_trip) : unknown(VITAL_GAP_PENDING);
+}
+
+/* A linearizable read or a write through a follower has crossed its link to the leader, and no other for sure. */
+static bool has_reached_leader(const struct model *model, const struct model_member *follower,
+                               const struct model_member *leader)
+{
+    const struct probes *probes = &follower->probes;
+    bool has_written = is_probe_current(model, probes) && probes->outcome == PROBE_ANSWERED;
+    bool follows = follower->is_up && follower->leader == leader->id;
+    return follows && (model_is_fresh(model, &follower->read) || has_written);
+}
+
+/* Either end may tell about a link. */
+static struct vital link_between(const struct model *model, const struct model_member *member,
+                                 const struct model_member *other)
+{
+    if (tells_links(member)) return told_link(model, member, other);
+    if (tells_links(other)) return told_link(model, other, member);
+    if (has_reached_leader(model, member, other) || has_reached_leader(model, other, member))
+        return measured(true, VITAL_FROM_PROBE, NAN);
+
+    bool may_tell_soon = !member->metrics.asked || (other->is_up && !other->metrics.asked);
+    return unknown(may_tell_soon ? VITAL_GAP_PENDING : VITAL_GAP_METRICS);
+}
+
 static struct vital links_of(const struct model *model, const struct model_member *member)
 {
-    double slowest = NAN;
-    bool is_good = true, is_known = true;
     if (model->voters == 1 && model->member_list.answered != 0) return not_applicable();
+    if (!member->is_up && !tells_links(member)) return unreached(member);
 
+    enum vital_source source = member->report != NULL ? VITAL_FROM_REPORT
+                               : member->has_metrics  ? VITAL_FROM_METRICS
+                                                      : VITAL_FROM_PROBE;
+    struct vital worst = measured(true, source, NAN);
+    double slowest = NAN;
     EACH_ROW (other, model) {
         if (other == member || !model_member_is_voter(model, other)) continue;
-        const struct link link = link_of(model, member, other);
-        slowest = fmax(slowest, link.round_trip);
-        if (link.state == LINK_UNKNOWN)
-            is_known &= is_connected_to(member, other) && !links_lack_keepalives(model, member);
-        else
-            is_good &= link.state == LINK_WHOLE;
+        const struct vital link = link_between(model, member, other);
+        slowest = fmax(slowest, link.high);
+        if (link.state != VITAL_GOOD && worst.state != VITAL_BAD) worst = link;
     }
 
-    bool tells = member->report != NULL || member->has_metrics;
-    if (tells && (is_known || !is_good))
-        return measured(is_good, member->report != NULL ? VITAL_FROM_REPORT : VITAL_FROM_METRICS, slowest);
-    if (!member->is_up) return unreached(member);
-    if (tells || !member->metrics.asked) return unknown(VITAL_GAP_PENDING);
-
-    /* A linearizable read has travelled from the member to the leader, and from there to a majority. */
-    bool reaches_majority =
-        model_is_fresh(model, &member->read) || member->vitals[VITAL_WRITE].state == VITAL_GOOD;
-    return reaches_majority ? measured(true, VITAL_FROM_PROBE, NAN) : unknown(VITAL_GAP_METRICS);
+    if (worst.state == VITAL_UNKNOWN) return member->is_up ? worst : unreached(member);
+    return measured(worst.state == VITAL_GOOD, worst.source, slowest);
 }
 
 static bool has_space_alarm(const struct model *model, const struct model_member *member)
@@ -373,6 +402,17 @@ static struct vital space_of(const struct model *model, const struct model_membe
 
 /* ---- Certificates ---- */
 
+/* Seconds until a certificate that `begins` then is valid, or 0. The members' clocks decide, where they are known. */
+static double valid_in(const struct model *model, double begins)
+{
+    double ahead = NAN;
+    EACH_ROW (member, model)
+        if (member->has_metrics) ahead = fmax(ahead, model_scrape(member, 0)->clock_ahead);
+
+    double wait = begins - (double)model->wall / 1e9 - (isnan(ahead) ? 0 : ahead);
+    return wait > CLOCK_UNCERTAINTY ? wait : 0;
+}
+
 static struct vital certificate(const struct model *model, enum vital_source source, double begins,
                                 double ends)
 {
@@ -380,7 +420,9 @@ static struct vital certificate(const struct model *model, enum vital_source sou
     if (ends == 0) return not_applicable();
 
     enum validity_urgency urgency = validity_urgency_of(begins, ends, now);
-    struct vital vital = measured(urgency == VALIDITY_FRESH, source, ends - now);
+    double wait = ends > now ? valid_in(model, begins) : 0;
+    struct vital vital = measured(urgency == VALIDITY_FRESH && wait == 0, source, ends - now);
+    vital.valid_in = wait;
     vital.is_urgent = urgency == VALIDITY_ENDING;
     return vital;
 }
@@ -453,9 +495,10 @@ static struct vital client_certificate_of(const struct model *model, const struc
 
     if (member->status.sign == SIGN_SERVER_EXPIRED) return measured(false, VITAL_FROM_HANDSHAKE, NAN);
 
-    bool is_pending = awaits_handshake(model, member, PROBE_CLIENT_PORT);
-    return certificate_file(model, member, CERTIFICATE_OF_SERVER,
-                            unknown(is_pending ? VITAL_GAP_PENDING : VITAL_GAP_CLIENT_PORT));
+    bool has_proxy_failed = probe->has_proxy_failed || member->trouble == MODEL_PROXY;
+    enum vital_gap gap = has_proxy_failed ? VITAL_GAP_PROXY : VITAL_GAP_CLIENT_PORT;
+    if (awaits_handshake(model, member, PROBE_CLIENT_PORT)) gap = VITAL_GAP_PENDING;
+    return certificate_file(model, member, CERTIFICATE_OF_SERVER, unknown(gap));
 }
 
 /* Whether a failure to connect to a peer shows that its certificate is not accepted. Its dates are rated apart. */
@@ -515,8 +558,9 @@ static struct vital peer_certificate_of(const struct model *model, const struct 
 
     bool has_no_peers = model->member_list.answered != 0 && model->member_count == 1;
     if (awaits_handshake(model, member, PROBE_PEER_PORT)) return unknown(VITAL_GAP_PENDING);
+    enum vital_gap gap = probe->has_proxy_failed ? VITAL_GAP_PROXY : VITAL_GAP_PEER_PORT;
     return certificate_file(model, member, CERTIFICATE_OF_PEER,
-                            has_no_peers ? not_applicable() : unknown(VITAL_GAP_PEER_PORT));
+                            has_no_peers ? not_applicable() : unknown(gap));
 }
 
 void vitals_derive(struct model *model)

@@ -50,6 +50,7 @@ enum vital_gap {
     VITAL_GAP_PENDING,     /* the measurement has not ended yet */
     VITAL_GAP_CLIENT_PORT, /* the member's client port cannot be reached from here */
     VITAL_GAP_PEER_PORT,   /* nor can its peer port */
+    VITAL_GAP_PROXY,       /* this program's proxy gives no connection to one of these ports */
     VITAL_GAP_METRICS,     /* it does not give us its metrics */
     VITAL_GAP_LOGIN,       /* this user may not ask */
     VITAL_GAP_NO_PROBE,    /* nothing was written, and this program may not probe */
@@ -62,6 +63,7 @@ struct vital {
     /* The value lies between these. They are equal unless only bounds are known, as from a histogram. They are
      * NAN if there is no value, which a good or bad sign may lack, too. */
     double low, high;
+    double valid_in; /* of a bad certificate: seconds until it becomes valid; 0 if it has */
     bool is_urgent;  /* of a bad certificate: it has expired, or is about to */
     bool is_refused; /* of a bad certificate: the peers do not accept it, whatever its dates */
 };

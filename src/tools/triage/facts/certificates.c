@@ -8,18 +8,21 @@ static const char *time_left(const struct gathering *on, double left)
     return TEXT("expires in %.0f days", floor(left / DAY_SECONDS));
 }
 
-/* Returns the seconds until the certificate of a bad sign expires; NAN if the sign is not bad or has no value. */
+/* Returns the seconds until the certificate of a bad sign expires; NAN if its end is not what makes it bad. */
 static double left_if_bad(const struct gathering *on, enum vital_kind kind)
 {
     const struct vital *vital = &on->member->vitals[kind];
     /* The survey of this host reports its files with their own findings. */
-    return vital->state == VITAL_BAD && vital->source != VITAL_FROM_HOST ? vital->low : NAN;
+    if (vital->source == VITAL_FROM_HOST) return NAN;
+    return vital->state == VITAL_BAD && vital->valid_in == 0 ? vital->low : NAN;
 }
 
 void gather_certificates(const struct gathering *on)
 {
     double client = left_if_bad(on, VITAL_CLIENT_CERTIFICATE), peer = left_if_bad(on, VITAL_PEER_CERTIFICATE);
     if (peer < 0 && on->model->member_count > 1) ADD_FACT(on, PEER_CERT_EXPIRED, .value = -peer);
+    double wait = on->member->vitals[VITAL_PEER_CERTIFICATE].valid_in;
+    if (wait > 0 && on->model->member_count > 1) ADD_FACT(on, PEER_CERT_EARLY, .value = wait);
 
     /* The metrics of cetcd name the file that ends first, which may also be that of a CA. */
     double days = on->now != NULL && on->member->is_up ? on->now->file_days : NAN;

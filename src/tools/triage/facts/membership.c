@@ -70,12 +70,45 @@ static bool takes_our_writes(const struct model *model, const struct model_membe
     return both_have_leaders && is_used_by_clients;
 }
 
+static const char *names_of(const struct gathering *on, uint64_t members)
+{
+    const char *names = NULL;
+    EACH_BIT (index, members) names = gather_join(on, names, ", ", LABEL(on->all[index].member));
+    return names;
+}
+
+/* Compares the foreign etcd with the member `on`, at whose address it answers. It counts as a stray only if stopping it
+ * harms no other cluster, and does not take away the side that is further on. */
+static void gather_usurper(const struct gathering *on, const struct model_member *usurper)
+{
+    const struct model *model = on->model;
+    bool is_asked = usurper->foreign.cluster_id == usurper->cluster_id;
+    const struct model_foreign foreign = is_asked ? usurper->foreign : (struct model_foreign){0};
+    ADD_FACT(on, USURPED, .text = usurper->endpoint);
+    if (!is_asked && usurper->status.good) ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_SOME);
+
+    uint64_t ours = 0;
+    EACH_MEMBER (each, on)
+        if (each->member->is_up) ours |= facts_bit(each->subject);
+    bool has_name = foreign.name[0] != 0;
+    const char *name = has_name ? TEXT(", named %s in a cluster of %zu,", foreign.name, foreign.members) : "";
+    if (ours != 0)
+        ADD_FACT(on, SIDES,
+                 .text =
+                     TEXT("that etcd%s is at revision %" PRId64 "; the cluster of %s is at revision %" PRId64,
+                          name, usurper->revision, names_of(on, ours), model->revision));
+
+    bool has_same_name = has_name && strcmp(foreign.name, on->member->name) == 0;
+    if (has_name && !has_same_name) ADD_FACT(on, OTHER_NAME, .text = foreign.name);
+    if (has_same_name && foreign.members == 1 && usurper->revision <= model->revision) ADD_FACT(on, STRAYED);
+}
+
 static void gather_foreign_member(const struct gathering *on)
 {
     const struct model_member *member = on->member;
     const struct gathering *displaced = member->listed ? on : displaced_by(on);
     if (displaced != NULL)
-        ADD_FACT(displaced, USURPED, .text = member->endpoint);
+        gather_usurper(displaced, member);
     else
         ADD_FACT(on, FOREIGN,
                  .text = TEXT("%" PRIx64 ", and the others are in %" PRIx64, member->cluster_id,
@@ -136,13 +169,6 @@ static bool has_own_quorum(const struct model *model, const struct model_member 
     bool is_linked = link_carries(link_of(model, member, leader).state) ||
                      link_carries(link_of(model, leader, member).state);
     return !is_linked && experience_has_read_since(&member->experience, leader_known);
-}
-
-static const char *names_of(const struct gathering *on, uint64_t members)
-{
-    const char *names = NULL;
-    EACH_BIT (index, members) names = gather_join(on, names, ", ", LABEL(on->all[index].member));
-    return names;
 }
 
 /* Detects a split brain: two leaders in one cluster, each with a quorum. */

@@ -121,6 +121,13 @@ static void gather_refusal(const struct gathering *on, const char *what, const s
         ADD_FACT(on, PROBE_REFUSED, .text = TEXT("%s: %s", what, fetch->why));
 }
 
+/* Reports a failure of our own proxy. It is only a note if the member is seen to run all the same. */
+static void gather_proxy_failure(const struct gathering *on, const struct model_fetch *fetch)
+{
+    bool is_seen = HAS(on, ANSWERS) || HAS(on, RUNS);
+    ADD_FACT(on, PROXY_FAILS, .text = fetch->why, .degree = is_seen ? -1 : 0);
+}
+
 /* Checks whether new clients can connect, using the metrics connection, which is reopened periodically. */
 static void gather_new_connections(const struct gathering *on)
 {
@@ -139,7 +146,9 @@ static void gather_new_connections(const struct gathering *on)
     bool connects_late = late >= 2 && (page->good || trouble == MODEL_UNREACHABLE);
     if (late == 1) ADD_FACT(on, AWAIT_SAMPLES, .value = PATIENCE_MOST);
 
-    if (is_forwarded && member->good_pages != 0 && member->rejected_pages != 0) {
+    if (trouble == MODEL_PROXY) {
+        gather_proxy_failure(on, page);
+    } else if (is_forwarded && member->good_pages != 0 && member->rejected_pages != 0) {
         ADD_FACT(on, BACKEND_FAILS, .text = member->rejection);
     } else if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
         gather_tls(on, page);
@@ -171,7 +180,9 @@ static void gather_answering(const struct gathering *on)
 
     bool url_leads_to_it = member->advertised.good && member->advertised_id == member->id;
     bool is_url_astray = member->advertised.asked && !url_leads_to_it;
-    if (member->listed && is_url_astray && !is_behind_balancer(on))
+    if (model_proxy_fails(&member->advertised))
+        gather_proxy_failure(on, &member->advertised);
+    else if (member->listed && is_url_astray && !is_behind_balancer(on))
         gather_advertised(on, &member->advertised);
     /* Wait for two scrapes, which rates need. Behind a load balancer, a scrape may reach any member. */
     if (!member->metrics.asked || (member->metrics.good && member->scrape_count < 2))
@@ -191,8 +202,9 @@ static void gather_listed(const struct gathering *on, const struct peer_view *sa
     enum model_trouble trouble = member->trouble;
     bool runs = HAS(on, RUNS), is_hidden = !member->from_user && is_behind_balancer(on);
     bool is_replaced = member->advertised.good && member->advertised_id != member->id;
-    bool is_refused = trouble == MODEL_REFUSED ||
-                      (trouble == MODEL_UNREACHABLE && sign_of(AT_PEER, said->error) == SIGN_PEER_REFUSES);
+    bool has_no_way = trouble == MODEL_UNREACHABLE || trouble == MODEL_PROXY;
+    bool is_refused =
+        trouble == MODEL_REFUSED || (has_no_way && sign_of(AT_PEER, said->error) == SIGN_PEER_REFUSES);
     bool is_url_astray = is_replaced || (!member->from_user && trouble != MODEL_HANGS);
     bool is_port_closed_to_us = trouble != MODEL_OTHER_TROUBLE && !member->metrics.good;
     bool is_down = is_hidden ? on->model->leader != 0 && !member->has_metrics : is_refused || is_replaced;
@@ -253,7 +265,10 @@ static void gather_silence(const struct gathering *on)
     enum model_trouble trouble = member->trouble;
     gather_peer_view(on, &said);
     if (trouble == MODEL_REFUSED) ADD_FACT(on, REFUSES);
-    if (trouble == MODEL_UNREACHABLE || (trouble == MODEL_HANGS && said.host_is_silent == MODEL_YES))
+    /* A working proxy fails at a dead member, too. So if the peers have lost the member, the proxy is not blamed. */
+    bool is_lost_behind_proxy = trouble == MODEL_PROXY && HAS(on, DEAD);
+    bool is_host_silent = trouble == MODEL_HANGS && said.host_is_silent == MODEL_YES;
+    if (trouble == MODEL_UNREACHABLE || is_lost_behind_proxy || is_host_silent)
         ADD_FACT(on, UNREACHABLE);
     else if (trouble == MODEL_HANGS)
         ADD_FACT(on, HANGS);
@@ -269,6 +284,9 @@ static void gather_silence(const struct gathering *on)
         ADD_FACT(on, AWAIT_ANSWER, .value = PATIENCE_MOST);
     } else if (trouble == MODEL_TLS || trouble == MODEL_EXPIRED) {
         gather_tls(on, &member->status);
+    } else if (trouble == MODEL_PROXY && !is_lost_behind_proxy) {
+        gather_proxy_failure(on, model_proxy_fails(&member->status) ? &member->status : &member->metrics);
+        if (member->is_connected) ADD_FACT(on, AWAIT_PEERS, .value = PATIENCE_SOME);
     } else if (trouble == MODEL_LOGIN_SLOW) {
         ADD_FACT(on, LOGIN_SLOW);
     } else if (failure_is_refusal(trouble)) {

@@ -8,8 +8,11 @@ static const struct gap_brief {
     enum vital_gap gap;
     const char *words;
 } gaps[] = {
+    /* The proxy comes first, since it may be what hides a port. */
+    {VITAL_GAP_PROXY, "the proxy fails"},
     {VITAL_GAP_CLIENT_PORT, "port out of reach"},
     {VITAL_GAP_LOGIN, "not allowed to ask"},
+    /* A follower's host gives the metrics and the peer ports alike. */
     {VITAL_GAP_METRICS, "no metrics"},
     {VITAL_GAP_PEER_PORT, "port out of reach"},
     {VITAL_GAP_NO_PROBE, "read-only"},

@@ -343,14 +343,18 @@ static void write_findings(struct judge_state *state, struct judgement *judgemen
 
 /* ---- The final judgement ---- */
 
-/* Whether any warning is the cluster's fault. Warnings that this tool lacks a login, or is outside the
- * members' network, are not. */
+/* Whether the match only says that this tool lacks a login, or a way to the members. */
+static bool is_about_tool(const struct match *match)
+{
+    enum fact_kind lead = match->lead->kind;
+    return lead == F_LOGIN_NEEDED || lead == F_OUT_OF_REACH || lead == F_PROXY_FAILS;
+}
+
+/* Whether any warning is the cluster's fault. */
 static bool blames_cluster(const struct judge_state *state)
 {
     EACH_OF (match, state->matches, state->count)
-        if (!match->is_explained && match->severity > MODEL_NOTE && match->row->needs[0] != F_LOGIN_NEEDED &&
-            match->row->needs[0] != F_OUT_OF_REACH)
-            return true;
+        if (!match->is_explained && match->severity > MODEL_NOTE && !is_about_tool(match)) return true;
     return false;
 }
 

@@ -78,7 +78,7 @@ static void explain(const struct facts *facts, struct words *list, size_t member
 static const struct fact *rejoin_problem(const struct facts *facts, size_t member, uint64_t remaining)
 {
     static const enum fact_kind obstacles[] = {F_START_WILL_FAIL, F_PEERS_WILL_REFUSE, F_CA_DROPPED,
-                                               F_FILES_GONE, F_PEER_CERT_EXPIRED};
+                                               F_FILES_GONE,      F_PEER_CERT_EXPIRED, F_PEER_CERT_EARLY};
     for (size_t i = 0; i < ARRAY_COUNT(obstacles); i++)
         if (facts_own(facts, member, obstacles[i]) != NULL) return facts_own(facts, member, obstacles[i]);
     if (facts_own(facts, member, F_HOST_CERTS_OWN) != NULL)

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/secret.h"
 #include "base/text.h"
-#include "tools/triage/collect/handshake.h"
+#include "tools/triage/collect/probes.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -312,8 +312,8 @@ static bool is_learner(struct classifier *classifier, const struct log_line *lin
 /* Whether a rejected connection was that of a diagnosis, which has only read the port's certificate. */
 static bool is_own_handshake(const struct log_line *line)
 {
-    return bytes_contains(line->fields, HANDSHAKE_SERVER_NAME) ||
-           strstr(line->message, HANDSHAKE_SERVER_NAME) != NULL;
+    return bytes_contains(line->fields, PROBE_SERVER_NAME) ||
+           strstr(line->message, PROBE_SERVER_NAME) != NULL;
 }
 
 static void read_rejection(struct classifier *classifier, const struct log_line *line, const char *error,

@@ -73,6 +73,7 @@ static const char *value_text(const struct model_member *member, enum vital_kind
     const struct vital *vital = &member->vitals[kind];
     if (vital->state == VITAL_UNKNOWN) return "?";
     if (vital->is_refused) return "refused";
+    if (vital->valid_in > 0) return "not yet valid";
     if (isnan(vital->low) && vital->state == VITAL_BAD) return kinds[kind].failure;
     if (isnan(vital->low)) return vital->source == VITAL_NO_SOURCE ? "-" : "ok";
 
@@ -109,7 +110,7 @@ static bool is_worse(const struct vital *a, const struct vital *b)
 {
     static const int ranks[] = {[VITAL_GOOD] = 0, [VITAL_UNKNOWN] = 1, [VITAL_BAD] = 2};
     if (a->state != b->state) return ranks[a->state] > ranks[b->state];
-    if (a->is_refused) return true;
+    if (a->is_refused || a->valid_in > 0) return true;
     return isnan(b->low) || a->low < b->low;
 }
 
@@ -122,7 +123,7 @@ static struct vitals_cell certificates_cell(const struct model_member *member, s
     const char *text =
         value_text(member, shows_peer ? VITAL_PEER_CERTIFICATE : VITAL_CLIENT_CERTIFICATE, arena);
 
-    if (client->state != peer->state || peer->is_refused)
+    if (client->state != peer->state || peer->is_refused || peer->valid_in > 0)
         text = arena_printf(arena, "%s %s", shows_peer ? "peer" : "server", text);
     return (struct vitals_cell){.text = text, .state = shows_peer ? peer->state : client->state};
 }
@@ -250,9 +251,12 @@ static const struct gap_words {
                                "run this where every client port can be reached, as on a member's host"},
     [VITAL_GAP_PEER_PORT] = {"peer_port", "the peer port cannot be reached from here",
                              "run this on a member's host"},
+    [VITAL_GAP_PROXY] = {"proxy", "the proxy in HTTPS_PROXY gives no connection to the port",
+                         "add the members' hosts to NO_PROXY, or open the port in the proxy"},
     [VITAL_GAP_METRICS] =
         {"metrics", "the metrics cannot be read from here",
-         "give the members' own client URLs as --endpoints, or run this on a member's host"},
+         "list the members' own client URLs and any --listen-client-http-urls in --endpoints, "
+         "or run this on a follower's host"},
     [VITAL_GAP_LOGIN] = {"login", "this user may not ask", "run this with --user=root"},
     [VITAL_GAP_NO_PROBE] = {"no_probe", "nothing is being written, and --read-only forbids a test entry",
                             "run `etcdctl diagnose`"},
