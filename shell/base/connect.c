@@ -176,8 +176,8 @@ static int check_tls_files(struct shell *shell, const struct flag_set *flags,
     return status;
 }
 
-/* Returns the password that was entered earlier in this session for the user and context, or NULL. So a
- * password has to be typed only once. */
+/* Returns the password that was entered earlier for the user and context, or NULL. So a script gives each password
+ * only once. */
 static const char *known_password(const struct shell *shell, const struct flag_set *flags, const char *user)
 {
     for (const struct shell_login *login = shell->logins; login != NULL; login = login->next)

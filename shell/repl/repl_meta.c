@@ -96,6 +96,14 @@ static uint64_t ask_cluster_id(struct repl *repl)
     return id;
 }
 
+/* Once another user has taken over, not even `\connect -` in a script may return to the first user unasked. */
+static void forget_first_password(struct repl *repl)
+{
+    const struct flag_set *first = &repl->first.flags;
+    if (strcmp(flag_string(first, "user"), flag_string(&repl->shell->session_flags, "user")) != 0)
+        flag_find(first, "password")->string = "";
+}
+
 /* Reconnects the session, switching to repl->next_context if that is set. A NULL `endpoints` or `user` keeps
  * the current one. */
 static int reconnect(struct repl *repl, const char *endpoints, const char *user)
@@ -114,16 +122,13 @@ static int reconnect(struct repl *repl, const char *endpoints, const char *user)
     bool has_plan = shell->dry_run != NULL && dry_run_has_changes(shell->dry_run);
     uint64_t cluster = has_plan ? ask_cluster_id(repl) : 0;
     const struct repl_connection before = {shell->session_flags, shell->session_options};
-    /* Forget the entered passwords, so that one cluster's password is not sent to another. Keep them inside a
-     * script file, which was checked on the assumption that they are known. */
-    if (repl->depth == 0 && (repl->next_context != NULL || repl->frontend->on_switch != NULL))
-        shell->logins = NULL;
     int status = shell_reconnect(shell, &options);
     repl_prompt_deinit(repl);
     repl->prompt_time = 0;
     if (status != SHELL_OK) return status;
     repl->next_context = NULL;
     if (repl->first.flags.values == NULL) repl->first = before;
+    if (repl->depth == 0 && shell->dry_run == NULL) forget_first_password(repl);
     repl->line.route = repl->line.refusal = NULL;
     buf_clear(&repl->route);
 
@@ -194,7 +199,12 @@ static int return_to_first(struct repl *repl)
 {
     const char *user = repl->depth == 0 ? repl->first.options.user : NULL;
     if (repl->first.flags.values == NULL) return reconnect(repl, NULL, NULL);
-    if (repl->depth == 0) repl->shell->logins = NULL;
+
+    bool lacks_password =
+        repl->first.options.user != NULL && flag_string(&repl->first.flags, "password")[0] == 0;
+    if (repl->depth > 0 && lacks_password)
+        return repl_fail(repl, "this needs the password of %s: type \\connect - at the prompt",
+                         repl->first.options.user);
     return reconnect_from(repl, repl->first, user);
 }
 

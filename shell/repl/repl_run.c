@@ -491,6 +491,9 @@ static int run_on_cluster(struct run *run, struct line_statement *statement, str
         }
     }
     if (session_effect.changes_cluster) repl->has_failed_switch = status != SHELL_OK;
+
+    /* Only a running script or \watch uses a password again. Whoever types next may be somebody else. */
+    if (repl->depth == 0 && !repl->repeats) repl->shell->logins = NULL;
     return status;
 }
 

@@ -110,11 +110,12 @@ static void normalize(struct line_statement *statement, struct arena *arena)
 
 /* ---- Answering password prompts from the lines of a script file ---- */
 
-/* Whether logging in as NAME or NAME:PASSWORD prompts for a password. A session prompts once per user. */
+/* Whether logging in as NAME or NAME:PASSWORD prompts for a password. A script file gives it once per user. */
 static bool asks_to_log_in(struct script_parser *parser, const char *user, bool has_password)
 {
     struct bytes name = bytes_of(user, strcspn(user, ":"));
     bool asks = !has_password && user[name.size] == 0;
+    if (parser->context->is_typed) return asks;
     for (const struct shell_login *login = parser->context->logins; login != NULL; login = login->next)
         asks = asks && !bytes_equal(bytes_from_string(login->user), name);
     for (size_t i = 0; i < parser->users.count; i++)
