@@ -46,7 +46,7 @@ static void add_ids(struct lease_offers *offers, const Etcdserverpb__LeaseLeases
         if (completions_add(found, bytes_from_string(present_lease_id(id).text)) != NULL)
             offers->ids[offers->count++] = id;
     }
-    if (found->count > 0 || !offers->takes_key) return;
+    if (found->count > 0) return;
 
     for (size_t i = 0; i < list->n_leases; i++) offers->ids[offers->count++] = list->leases[i]->id;
     offers->step = list->n_leases > LEASES_SEARCHED_MAX ? OFFERS_SEARCH_KEYS : OFFERS_SEARCH_LEASES;

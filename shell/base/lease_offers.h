@@ -1,7 +1,7 @@
 /* lease_offers: what Tab offers where a lease is wanted: the leases' ids, each with its key and time left. If no id
  * begins with the typed text, it offers the leased keys that do. There is no I/O here:
  *
- *     struct lease_offers offers = {.found = &completions, .takes_key = true};
+ *     struct lease_offers offers = {.found = &completions};
  *     while (lease_offers_next_read(&offers, access, &read))
  *         lease_offers_add(&offers, response or NULL);
  */
@@ -13,7 +13,6 @@
 
 struct lease_offers {
     struct completions *found;
-    bool takes_key; /* a key may stand for its lease */
 
     /* Private. */
     enum { OFFERS_LIST, OFFERS_DESCRIBE_IDS, OFFERS_SEARCH_LEASES, OFFERS_SEARCH_KEYS } step;

@@ -40,7 +40,7 @@ static void pointers_add(struct pointers *pointers, struct arena *arena, void *i
 struct transaction {
     struct shell *shell;
     struct pointers compares, success, failure;
-    bool takes_lease_keys; /* --lease may name a key of the lease */
+    bool takes_lease_keys; /* a lease may be named by one of its keys */
 };
 
 static int add_compare(struct transaction *transaction, struct bytes line, struct pointers *block)
@@ -48,12 +48,16 @@ static int add_compare(struct transaction *transaction, struct bytes line, struc
     struct arena *arena = transaction->shell->arena;
     Etcdserverpb__Compare *compare = arena_alloc(arena, sizeof(*compare));
     struct buf reason = {0};
-    int status = txn_parse_compare(line, arena, compare, &reason);
+    struct bytes lease_key = BYTES_EMPTY;
+    int status =
+        txn_parse_compare(line, arena, compare, transaction->takes_lease_keys ? &lease_key : NULL, &reason);
     if (status == SHELL_OK)
         pointers_add(block, arena, compare);
     else
         shell_fail(transaction->shell, status, "%s", buf_string(&reason));
     buf_deinit(&reason);
+    if (status == SHELL_OK && lease_key.size > 0)
+        status = leases_find_by_key(transaction->shell, lease_key, &compare->lease);
     return status;
 }
 

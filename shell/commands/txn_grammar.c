@@ -5,6 +5,7 @@
 #include "base/id.h"
 #include "base/text.h"
 #include "shell/base/help.h"
+#include "shell/base/leases.h"
 #include "shell/commands/commands.h"
 #include "shell/commands/kv_request.h"
 
@@ -188,8 +189,14 @@ static bool read_value(const struct target *target, struct bytes value, struct a
     return true;
 }
 
+/* Whether the value names a lease by one of its keys. It must be followed by a zero byte. */
+static bool is_lease_key(const struct target *target, struct bytes value)
+{
+    return target->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE && leases_is_key(value);
+}
+
 static int build_compare(struct bytes line, struct compare_parts *parts, struct arena *arena,
-                         Etcdserverpb__Compare *compare, struct buf *reason)
+                         Etcdserverpb__Compare *compare, struct bytes *lease_key, struct buf *reason)
 {
     if (!parts->complete) return malformed(reason, line, parts);
     const struct target *target = find_target(parts->target);
@@ -203,7 +210,12 @@ static int build_compare(struct bytes line, struct compare_parts *parts, struct 
     *compare = (Etcdserverpb__Compare)ETCDSERVERPB__COMPARE__INIT;
     compare->key = message_binary(arena_copy(arena, buf_bytes(&parts->key)));
     compare->range_end = message_binary(arena_copy(arena, buf_bytes(&parts->range_end)));
-    if (!read_value(target, buf_bytes(&parts->value), arena, compare)) {
+    struct bytes value = bytes_of(buf_string(&parts->value), parts->value.size);
+    if (lease_key != NULL && is_lease_key(target, value)) {
+        *lease_key = bytes_of(arena_string(arena, value), value.size);
+        value = BYTES_LITERAL("0");
+    }
+    if (!read_value(target, value, arena, compare)) {
         buf_append_string(reason, "invalid txn compare request: ");
         buf_append_bytes(reason, line);
         return SHELL_BAD_INPUT;
@@ -229,7 +241,7 @@ static bool may_follow_value(struct bytes rest)
 }
 
 int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare,
-                      struct buf *reason)
+                      struct bytes *lease_key, struct buf *reason)
 {
     line = txn_trim(line);
     const uint8_t *parenthesis = bytes_find_byte(line, '(');
@@ -237,7 +249,7 @@ int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Comp
     size_t target_size = (size_t)(parenthesis - line.data);
     struct compare_parts parts = {.target = bytes_of(line.data, target_size)};
     struct bytes rest = read_parts(bytes_skip(line, target_size + 1), &parts);
-    int status = build_compare(line, &parts, arena, compare, reason);
+    int status = build_compare(line, &parts, arena, compare, lease_key, reason);
     if (status == SHELL_OK && !may_follow_value(rest)) {
         status = malformed(reason, line, NULL);
         buf_append_string(reason, " (text after the value: put each comparison on its own line, and write "
@@ -263,9 +275,10 @@ const char *txn_check_comparison(const struct words *words, struct arena *arena,
         return arena_printf(arena, "unknown operator %s; use one of = != < >",
                             word_string(words, LINE_OPERATOR));
     *wrong = LINE_VALUE;
-    if (read_value(target, words->items[LINE_VALUE], arena, &compare)) return NULL;
-    return arena_printf(arena, "%s() must be compared with a %snumber", target->name,
-                        target->base == 16 ? "hexadecimal " : "");
+    struct bytes value = words->items[LINE_VALUE];
+    if (is_lease_key(target, value) || read_value(target, value, arena, &compare)) return NULL;
+    return arena_printf(arena, "%s() must be compared with %s", target->name,
+                        target->base == 16 ? "a lease's id or one of its keys" : "a number");
 }
 
 Etcdserverpb__Compare__CompareTarget txn_target_named(struct bytes name)
@@ -358,7 +371,9 @@ static const struct {
     int status;
 } foreign_options[] = {
     {"dry-run", "--dry-run belongs to txn, not to one of its operations", SHELL_BAD_INPUT},
-    {"ttl", "a transaction cannot grant a lease: use --lease in place of --ttl", SHELL_BAD_INPUT},
+    {"ttl",
+     "a transaction cannot grant a lease: run `lease grant TTL` first, then use --lease ID in place of --ttl",
+     SHELL_BAD_INPUT},
     {"at", "within a transaction, get takes --rev but not --at", SHELL_BAD_ARGUMENTS},
 };
 

@@ -20,9 +20,10 @@ enum { TXN_LINE_MAX = 16 * 1024 * 1024 };
 struct bytes txn_trim(struct bytes line);
 
 /* Parses one comparison into *compare, with memory from the arena. Only a comment may follow the value. Returns 0, or
- * the exit code with the reason. */
+ * the exit code with the reason. Unless `lease_key` is NULL, lease() may be compared with a key (leases.h). If it is,
+ * *lease_key is set, and the caller must find the comparison's lease. */
 int txn_parse_compare(struct bytes line, struct arena *arena, Etcdserverpb__Compare *compare,
-                      struct buf *reason);
+                      struct bytes *lease_key, struct buf *reason);
 
 /* Checks the four words of a comparison (base/line.h). Returns NULL, or an error message, with the index of
  * the faulty word in *wrong. */

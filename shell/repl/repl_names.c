@@ -94,7 +94,7 @@ struct client_error *repl_read_for_tab(struct repl *repl, const struct shell_rea
 
 static void add_leases(struct repl *repl, struct completions *completions)
 {
-    struct lease_offers offers = {.found = completions, .takes_key = true};
+    struct lease_offers offers = {.found = completions};
     int64_t deadline = client_now() + REPL_TAB_TIMEOUT;
     for (struct shell_read read; lease_offers_next_read(&offers, repl_access(repl), &read);) {
         const ProtobufCMessage *response = NULL;

@@ -545,9 +545,13 @@ static bool check_comparison(struct check *check)
     }
     if (check->words.items[LINE_KEY].size == 0)
         return refuse(check, SHELL_BAD_INPUT, LINE_KEY, "the key is empty");
+    if (check->has_unknown_value) return true;
+
     size_t wrong = 0;
-    const char *mistake =
-        check->has_unknown_value ? NULL : txn_check_comparison(&check->words, arena, &wrong);
+    const char *mistake = txn_check_comparison(&check->words, arena, &wrong);
+    if (mistake == NULL &&
+        txn_target_named(check->words.items[LINE_TARGET]) == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE)
+        mistake = check_lease(check, word_string(&check->words, LINE_VALUE));
     return mistake == NULL || refuse(check, SHELL_BAD_INPUT, wrong, mistake);
 }
 

@@ -72,9 +72,7 @@ static void want_lease(struct txn_completion *completion, size_t start)
     want_key(completion, start);
     if (completion->wants != WANTS_KEY) return;
     completion->wants = WANTS_LEASE;
-    /* A comparison takes a lease only as a number. */
-    completion->leases =
-        (struct lease_offers){.found = &completion->found, .takes_key = completion->part != LINE_IF};
+    completion->leases = (struct lease_offers){.found = &completion->found};
 }
 
 /* ---- Finding out what kind of word is at the cursor ---- */

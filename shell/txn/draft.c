@@ -26,12 +26,15 @@ static void line_deinit(struct txn_line *line)
 static bool make_comparison(struct txn_line *line, struct bytes text, struct buf *reason)
 {
     Etcdserverpb__Compare *compare = arena_alloc(line->arena, sizeof(*compare));
-    if (txn_parse_compare(text, line->arena, compare, reason) != SHELL_OK) return false;
+    struct bytes lease_key = BYTES_EMPTY;
+    if (txn_parse_compare(text, line->arena, compare, &lease_key, reason) != SHELL_OK) return false;
     /* The editor's syntax cannot express the comparison of a range, which only etcdtop makes. */
     if (compare->range_end.len > 0) return false;
 
     line->compare = compare;
     line->words = txn_comparison_words(compare, line->arena);
+    line->lease_key = lease_key;
+    if (lease_key.size > 0) line->words.items[LINE_VALUE] = lease_key;
     return true;
 }
 
@@ -78,6 +81,11 @@ static bool make_request(struct txn_line *line, enum line_part_name part, struct
     line->lease =
         (struct txn_lease){lease_of(line), .is_due = lease_of(line) != 0 || line->lease_key.size > 0};
     return true;
+}
+
+bool txn_line_lacks_compared_lease(const struct txn_line *line)
+{
+    return line->compare != NULL && line->lease_key.size > 0 && line->compare->lease == 0;
 }
 
 static bool begins_with_keyword(struct bytes text)
@@ -173,7 +181,7 @@ void txn_draft_set(struct txn_draft *draft, struct txn_place place, struct bytes
     }
     bool has_same_lease = bytes_equal(line->lease_key, old.lease_key) &&
                           (line->lease_key.size > 0 || line->lease.id == old.lease.id);
-    if (has_same_lease) line->lease = old.lease;
+    if (has_same_lease && !txn_line_lacks_compared_lease(line)) line->lease = old.lease;
     line_deinit(&old);
 }
 

@@ -49,10 +49,13 @@ struct txn_line {
     Etcdserverpb__Compare *compare;     /* set for a comparison */
     Etcdserverpb__RequestOp *operation; /* set for an operation */
     struct bytes key, range_end;
-    struct bytes lease_key; /* set if a put names its lease by a key */
+    struct bytes lease_key; /* set if the line names a lease by a key */
     struct txn_keys keys;
     struct txn_lease lease;
 };
+
+/* Whether the line compares with the lease of a key, and that lease has not been found. Its result is then unknown. */
+bool txn_line_lacks_compared_lease(const struct txn_line *line);
 
 struct txn_place {
     enum line_part_name part;

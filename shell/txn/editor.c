@@ -535,9 +535,11 @@ static void store_lease(struct txn_lease *lease, const Etcdserverpb__LeaseTimeTo
 }
 
 /* Takes the lease of the key by which a line names it. The lease itself is read next. */
-static void store_lease_of_key(struct txn_lease *lease, const Etcdserverpb__RangeResponse *response)
+static void store_lease_of_key(struct txn_line *line, const Etcdserverpb__RangeResponse *response)
 {
+    struct txn_lease *lease = &line->lease;
     lease->id = response != NULL && response->n_kvs > 0 ? response->kvs[0]->lease : 0;
+    if (line->compare != NULL) line->compare->lease = lease->id;
     if (lease->id == 0)
         *lease = (struct txn_lease){.state = response != NULL ? TXN_LEASE_MISSING : TXN_LEASE_UNKNOWN};
 }
@@ -588,7 +590,7 @@ void txn_editor_handle_response(struct txn_editor *editor, const ProtobufCMessag
         store_keys(&line->keys, (const void *)response, failure);
     if (line != NULL && editor->reads == TXN_READS_LEASE) store_lease(&line->lease, (const void *)response);
     if (line != NULL && editor->reads == TXN_READS_LEASE_KEY)
-        store_lease_of_key(&line->lease, (const void *)response);
+        store_lease_of_key(line, (const void *)response);
     editor->reads = TXN_READS_NOTHING;
     if (!completes) return;
     txn_completion_handle_response(editor->completion, response);

@@ -82,7 +82,7 @@ void txn_preview_line(struct coloured *out, const struct txn_line *line, const s
                       bool is_ascii)
 {
     const struct txn_keys *keys = &line->keys;
-    if (keys->state == TXN_KEYS_UNREAD) return;
+    if (keys->state == TXN_KEYS_UNREAD || txn_line_lacks_compared_lease(line)) return;
     if (line->operation != NULL && line->lease.state == TXN_LEASE_MISSING)
         coloured_printf(out, COLOUR_BAD, "no such lease, ");
     if (line->operation != NULL && line->lease.state == TXN_LEASE_ALIVE)
@@ -163,7 +163,8 @@ const char *txn_preview_caution(const struct txn_draft *draft, struct txn_place 
     if (denial != NULL) return arena_printf(arena, "permission denied: %s", denial);
     if (line->lease.state == TXN_LEASE_MISSING)
         return arena_printf(arena, "%s, so %s", missing_lease_text(line, arena),
-                            line->compare != NULL ? "no key has it" : "this fails");
+                            line->compare != NULL && line->lease_key.size == 0 ? "no key has it"
+                                                                               : "this fails");
     if (place.line == DEFAULT_MAX_TXN_OPS)
         return arena_printf(arena,
                             "a part with more than %d lines is refused, unless --max-txn-ops is raised",
@@ -197,7 +198,8 @@ static void note_missing_lease(struct coloured *out, const struct txn_draft *dra
 {
     for (size_t i = 0; i < draft->counts[part]; i++) {
         const struct txn_line *line = &draft->lines[part][i];
-        if (line->lease.state != TXN_LEASE_MISSING) continue;
+        bool needs_lease = line->operation != NULL || line->lease_key.size > 0;
+        if (!needs_lease || line->lease.state != TXN_LEASE_MISSING) continue;
 
         /* A lease's key is looked up before the transaction is sent, whichever part would run. */
         const char *when = line->lease_key.size > 0 ? "" : when_part_runs(draft, part);
@@ -213,6 +215,7 @@ static void note_comparisons(struct coloured *out, const struct txn_draft *draft
     size_t known = 0, failing = 0;
     for (size_t i = 0; i < draft->counts[LINE_IF]; i++) {
         const struct txn_line *line = &draft->lines[LINE_IF][i];
+        if (txn_line_lacks_compared_lease(line)) continue;
         known += line->keys.state == TXN_KEYS_KNOWN;
         failing += line->keys.state == TXN_KEYS_KNOWN && !record_satisfies(line->keys.record, line->compare);
     }
@@ -248,8 +251,7 @@ static void note_deletions(struct coloured *out, const struct txn_draft *draft, 
 void txn_preview_draft(struct coloured *out, const struct txn_draft *draft)
 {
     note_denial(out, draft);
-    note_missing_lease(out, draft, LINE_THEN);
-    note_missing_lease(out, draft, LINE_ELSE);
+    for (enum line_part_name part = LINE_IF; part < LINE_PARTS; part++) note_missing_lease(out, draft, part);
     note_comparisons(out, draft);
     note_deletions(out, draft, LINE_THEN);
     note_deletions(out, draft, LINE_ELSE);

@@ -43,11 +43,11 @@ static void try_compare(struct bytes line, struct arena *arena)
 {
     Etcdserverpb__Compare compare, again;
     struct buf reason = {0}, text = {0}, first = {0}, second = {0};
-    int status = txn_parse_compare(line, arena, &compare, &reason);
+    int status = txn_parse_compare(line, arena, &compare, NULL, &reason);
     FUZZ_CHECK((status == 0) == (reason.size == 0));
     if (status == 0) {
         write_compare(&text, &compare);
-        FUZZ_CHECK(txn_parse_compare(buf_bytes(&text), arena, &again, &reason) == 0);
+        FUZZ_CHECK(txn_parse_compare(buf_bytes(&text), arena, &again, NULL, &reason) == 0);
         message_pack(&first, &compare.base);
         message_pack(&second, &again.base);
         FUZZ_CHECK(bytes_equal(buf_bytes(&first), buf_bytes(&second)));

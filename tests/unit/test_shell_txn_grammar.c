@@ -37,7 +37,7 @@ static void compares_become_requests(void **state)
         struct arena *arena = arena_new();
         struct buf reason = {0};
         Etcdserverpb__Compare compare;
-        assert_int_equal(txn_parse_compare(text(compares[i].line), arena, &compare, &reason), 0);
+        assert_int_equal(txn_parse_compare(text(compares[i].line), arena, &compare, NULL, &reason), 0);
         assert_int_equal(compare.target, compares[i].target);
         assert_int_equal(compare.result, compares[i].result);
         assert_int_equal(compare.version, compares[i].number);
@@ -53,7 +53,7 @@ static void literals_use_gos_escapes(void **state)
     struct arena *arena = arena_new();
     struct buf reason = {0};
     Etcdserverpb__Compare compare;
-    assert_int_equal(txn_parse_compare(text("val(\"\\x61\\n\") = \"\\u00e9\\x00\""), arena, &compare,
+    assert_int_equal(txn_parse_compare(text("val(\"\\x61\\n\") = \"\\u00e9\\x00\""), arena, &compare, NULL,
                                        &reason),
                      0);
     assert_true(bytes_equal(message_bytes(compare.key), text("a\n")));
@@ -86,7 +86,7 @@ static void malformed_compares_are_refused_with_etcdctls_texts(void **state)
         struct arena *arena = arena_new();
         struct buf reason = {0};
         Etcdserverpb__Compare compare;
-        int status = txn_parse_compare(text(mistakes[i].line), arena, &compare, &reason);
+        int status = txn_parse_compare(text(mistakes[i].line), arena, &compare, NULL, &reason);
         assert_string_equal(buf_string(&reason), mistakes[i].reason);
         assert_int_equal(status, mistakes[i].status);
         buf_deinit(&reason);
@@ -112,7 +112,8 @@ static void only_a_comment_may_follow_the_value(void **state)
     struct buf reason = {0};
     Etcdserverpb__Compare compare;
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
-        assert_int_equal(txn_parse_compare(text(lines[i].line), arena, &compare, &reason), lines[i].status);
+        assert_int_equal(txn_parse_compare(text(lines[i].line), arena, &compare, NULL, &reason),
+                         lines[i].status);
     buf_deinit(&reason);
     arena_free(arena);
 }

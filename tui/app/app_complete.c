@@ -118,7 +118,7 @@ static void offer_kind(struct app *app, struct candidates *candidates, const str
     completion->keys = arena_alloc(completion->arena, sizeof(*completion->keys));
     completions_init(completion->keys, completion->arena, arena_copy(completion->arena, candidates->partial));
     completions_narrow_keys(completion->keys, next);
-    completion->leases = (struct lease_offers){.found = completion->keys, .takes_key = true};
+    completion->leases = (struct lease_offers){.found = completion->keys};
     completion->is_due = (kind != WORD_KEY && kind != WORD_LEASE) || prepare_read(app);
     completion->completeness = completion->is_due
                                    ? completeness_reading(0, "names")
