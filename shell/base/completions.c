@@ -93,6 +93,19 @@ static bool is_set(const struct flag_set *flags, const char *name)
     return value != NULL && value->boolean;
 }
 
+/* Returns the command's own flags if one of them fits, so that the many global ones do not hide it; else `all`. */
+static const struct flag_set *flags_to_offer(const struct command_path *path, const struct flag_set *all,
+                                             struct bytes typed)
+{
+    struct flag_set *own = arena_alloc(all->arena, sizeof(*own));
+    command_flags(path, all->arena, false, own);
+    for (size_t i = 0; path->depth > 1 && i < own->count; i++) {
+        const char *option = arena_printf(all->arena, "--%s", own->values[i].flag->name);
+        if (strcmp(option, "--help") != 0 && bytes_starts_with(bytes_from_string(option), typed)) return own;
+    }
+    return all;
+}
+
 struct next_word completions_next_word(const struct words *before, struct bytes typed, struct arena *arena)
 {
     struct next_word next = {.kind = WORD_TEXT};
@@ -109,7 +122,7 @@ struct next_word completions_next_word(const struct words *before, struct bytes 
     if (next.value_of != NULL)
         next.kind = kind_of_value(next.value_of);
     else if (bytes_starts_with(typed, BYTES_LITERAL("-")))
-        next.flags = flags;
+        next.flags = flags_to_offer(&path, flags, typed);
     else if (command_of(&path)->children != NULL)
         next.child_of = command_of(&path);
     else

@@ -1,6 +1,8 @@
 #include "shell/base/denial.h"
 
+#include "api/keys.h"
 #include "api/message.h"
+#include "base/arena_text.h"
 #include "base/escape.h"
 #include "shell/base/grant_text.h"
 
@@ -11,6 +13,42 @@ struct search {
     struct arena *arena;
     struct denial found;
 };
+
+/* Finds a grant for a single key such as "/app/" that would allow the access if it had been given with --prefix. Of
+ * several, returns the narrowest. */
+static const struct grant *grant_lacking_prefix(const struct grants *grants, enum grant_rights right,
+                                                struct bytes key, struct bytes end)
+{
+    const struct grant *found = NULL;
+    if (end.size > 0 && !key_is_prefix_range(key, end)) return NULL;
+    for (size_t i = 0; i < grants->count; i++) {
+        const struct grant *grant = &grants->items[i];
+        bool is_folder = grant->end.size == 0 && bytes_ends_with(grant->key, BYTES_LITERAL("/"));
+        if (!is_folder || (grant->rights & right) == 0 || !bytes_starts_with(key, grant->key)) continue;
+        if (found == NULL || grant->key.size > found->key.size) found = grant;
+    }
+    return found;
+}
+
+/* Adds the remedy to a denial, and the cause if that is a forgotten --prefix. */
+static void find_remedy(struct search *search, enum grant_rights right, struct bytes key, struct bytes end)
+{
+    struct arena *arena = search->arena;
+    struct grants grants = search->access->grants;
+    const struct grant *folder = grant_lacking_prefix(&grants, right, key, end);
+    if (folder != NULL) {
+        search->found.reason = arena_printf(arena, "%s: the role %s has the single key %s, without --prefix",
+                                            search->found.reason, arena_escape_line(arena, folder->role),
+                                            grant_text_keys(folder->key, folder->end, arena));
+        grants.first_role = folder->role; /* which makes it the role of the missing grant */
+        key = folder->key;
+        end = key_prefix_end(key, arena);
+    }
+
+    struct grant missing = grants_check(&grants, right, key, end, arena).missing;
+    if (folder != NULL) missing.rights |= folder->rights;
+    search->found.remedy = grant_text_remedy(search->access->user, missing, arena);
+}
 
 /* Records a denial if the user lacks `right` on the range, unless one is already recorded. `note` is appended
  * to the denial's reason. */
@@ -29,10 +67,7 @@ static void require_right(struct search *search, enum grant_rights right, Protob
     escape_line(&text, key);
     buf_append_string(&text, note);
     search->found.reason = arena_take_text(search->arena, &text);
-    if (access->user == NULL) return;
-
-    struct grant_answer answer = grants_check(&access->grants, right, key, end, search->arena);
-    search->found.remedy = grant_text_remedy(access->user, answer.missing, search->arena);
+    if (access->user != NULL) find_remedy(search, right, key, end);
 }
 
 static void require_write(struct search *search, ProtobufCBinaryData key, ProtobufCBinaryData end,

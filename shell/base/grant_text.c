@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "shell/base/advice.h"
 #include "shell/base/line.h"
+#include "shell/present/value_text.h"
 
 static bool is_everything(struct bytes key, struct bytes end)
 {
@@ -23,6 +24,19 @@ const char *grant_text_keys(struct bytes key, struct bytes end, struct arena *ar
         text_go_quote(&text, end);
     }
     return arena_take_text(arena, &text);
+}
+
+void grant_text_read_keys(const char *text, struct bytes *key, struct bytes *end, struct arena *arena)
+{
+    struct bytes typed = bytes_from_string(text);
+    bool has_star = bytes_ends_with(typed, BYTES_LITERAL("*"));
+    bool is_prefix = has_star || bytes_ends_with(typed, BYTES_LITERAL("/"));
+    struct buf parsed = {0};
+    value_parse_line(bytes_of(text, typed.size - has_star), &parsed);
+
+    *key = arena_take_bytes(arena, &parsed);
+    *end = is_prefix ? key_prefix_end(*key, arena) : BYTES_EMPTY;
+    if (key->size == 0) *key = KEY_OPEN_END;
 }
 
 /* Appends a command with these arguments. */
@@ -81,6 +95,13 @@ const char *grant_text_needless_rights(struct bytes word, struct arena *arena)
         "leave out \"%s\": revoke-permission takes only the role and the keys, and revokes both "
         "reading and writing. To keep one of them, use grant-permission, which replaces the permission",
         arena_string(arena, word));
+}
+
+const char *grant_text_adding_role(struct bytes role, struct arena *arena)
+{
+    struct buf line = {0};
+    write_command(&line, "role add", &role, 1);
+    return arena_take_text(arena, &line);
 }
 
 const char *grant_text_remedy(const char *user, struct grant missing, struct arena *arena)

@@ -114,12 +114,18 @@ const Etcdserverpb__MemberListResponse *members_for_names(struct shell *shell)
     return is_read_by_user ? members_try_list(shell, NULL) : NULL;
 }
 
-const char *members_leader_endpoint(struct shell *shell, const char *endpoint)
+uint64_t members_leader_id(struct shell *shell, const char *endpoint)
 {
     const Etcdserverpb__StatusResponse *status =
         blocking_status(shell->client, endpoint, PROBE_TIMEOUT, shell->arena);
+    return status != NULL ? status->leader : 0;
+}
+
+const char *members_leader_endpoint(struct shell *shell, const char *endpoint)
+{
+    uint64_t id = members_leader_id(shell, endpoint);
     const Etcdserverpb__Member *leader =
-        status == NULL ? NULL : members_with_id(members_try_list(shell, endpoint), status->leader);
+        id == 0 ? NULL : members_with_id(members_try_list(shell, endpoint), id);
     const char *found = leader == NULL ? NULL : members_endpoint(shell, leader);
     return found != NULL ? found : endpoint;
 }
@@ -159,30 +165,36 @@ static bool is_endpoint_of(const Etcdserverpb__Member *member, const char *text)
     return is_same;
 }
 
+const Etcdserverpb__Member *members_at(const Etcdserverpb__MemberListResponse *list, const char *endpoint)
+{
+    for (size_t i = 0; list != NULL && i < list->n_members; i++)
+        if (is_endpoint_of(list->members[i], endpoint)) return list->members[i];
+    return NULL;
+}
+
+/* Returns the endpoint by which the session knows the member, or NULL. */
+static const char *session_endpoint_of(struct shell *shell, const Etcdserverpb__Member *member)
+{
+    for (size_t i = 0; i < blocking_endpoint_count(shell->session); i++)
+        if (is_endpoint_of(member, blocking_endpoint(shell->session, i)))
+            return blocking_endpoint(shell->session, i);
+    return NULL;
+}
+
 void members_note_removed(struct shell *shell, const Etcdserverpb__MemberListResponse *before, uint64_t id)
 {
     const Etcdserverpb__Member *removed = members_with_id(before, id);
     bool is_dashboard = shell->streams.ask != NULL; /* it chooses its endpoints itself */
     if (removed == NULL || shell->session == NULL || is_dashboard) return;
+    if (session_endpoint_of(shell, removed) == NULL) return;
 
-    struct words kept = {0};
-    size_t count = blocking_endpoint_count(shell->session);
-    for (size_t i = 0; i < count; i++) {
-        const char *endpoint = blocking_endpoint(shell->session, i);
-        if (!is_endpoint_of(removed, endpoint)) words_add(&kept, shell->arena, bytes_from_string(endpoint));
-    }
-    if (kept.count == count) return;
-
-    /* If no endpoint is left, suggest those of the other members. */
-    bool needs_others = kept.count == 0;
-    for (size_t i = 0; needs_others && i < before->n_members; i++) {
-        const Etcdserverpb__Member *member = before->members[i];
-        if (member != removed && !member->islearner && member->n_clienturls > 0)
-            words_add(&kept, shell->arena, bytes_from_string(member->clienturls[0]));
-    }
     struct buf list = {0};
-    for (size_t i = 0; i < kept.count; i++)
-        buf_printf(&list, "%s%s", i > 0 ? "," : "", word_string(&kept, i));
+    for (size_t i = 0; i < before->n_members; i++) {
+        const Etcdserverpb__Member *member = before->members[i];
+        if (member == removed || member->islearner || member->n_clienturls == 0) continue;
+        const char *known = session_endpoint_of(shell, member);
+        buf_printf(&list, "%s%s", list.size > 0 ? "," : "", known != NULL ? known : member->clienturls[0]);
+    }
     shell_note(shell, "this shell still uses the endpoint of %s; to drop it: \\endpoints %s",
                members_title(shell, removed),
                arena_shell_word(shell->arena, arena_take_text(shell->arena, &list)));

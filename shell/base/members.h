@@ -27,6 +27,8 @@ const Etcdserverpb__MemberListResponse *members_for_names(struct shell *shell);
 
 /* Returns the member with this id, or NULL. `list` may be NULL. */
 const Etcdserverpb__Member *members_with_id(const Etcdserverpb__MemberListResponse *list, uint64_t id);
+/* Returns the member that advertises this endpoint, or NULL. `list` may be NULL. */
+const Etcdserverpb__Member *members_at(const Etcdserverpb__MemberListResponse *list, const char *endpoint);
 /* Returns how many members the word names: by id if `may_be_id`, or else by name or peer URL. Sets *found to the last
  * of them, or to NULL. */
 size_t members_match(const Etcdserverpb__MemberListResponse *list, const char *word, bool may_be_id,
@@ -43,6 +45,8 @@ bool members_has_url(const Etcdserverpb__Member *member, const char *peer_url);
 /* Returns an endpoint at which the member answers and knows a leader, or NULL. It also tries --endpoints, since
  * advertised URLs may be unreachable from here. */
 const char *members_endpoint(struct shell *shell, const Etcdserverpb__Member *member);
+/* Asks `endpoint` (NULL: any) who leads. Returns 0 if it does not answer or know. */
+uint64_t members_leader_id(struct shell *shell, const char *endpoint);
 /* Asks `endpoint` (NULL: any) who leads. Returns the leader's endpoint, or `endpoint` if it cannot be reached. */
 const char *members_leader_endpoint(struct shell *shell, const char *endpoint);
 
@@ -57,8 +61,8 @@ int members_find(struct shell *shell, const struct invocation *line, const char 
 
 /* Tells a user that the member has not started, if that is so. */
 void members_hint_unstarted(struct shell *shell, uint64_t id);
-/* Tells a user if the session still has an endpoint of a member that was just removed. `before` is the list from
- * members_for_names before the removal. */
+/* Tells a user if the session still has an endpoint of a member that was just removed, and proposes those of the
+ * remaining voters. `before` is the list from members_for_names before the removal. */
 void members_note_removed(struct shell *shell, const Etcdserverpb__MemberListResponse *before, uint64_t id);
 
 #endif

@@ -417,6 +417,12 @@ void shell_note(struct shell *shell, const char *format, ...)
     buf_deinit(&text);
 }
 
+bool shell_is_read_by_person(const struct shell *shell)
+{
+    return shell->style.on_terminal &&
+           (shell->style.format == OUTPUT_SIMPLE || shell->style.format == OUTPUT_TABLE);
+}
+
 void shell_show_steps(struct shell *shell, const struct shell_steps *steps)
 {
     assert(steps->current < steps->count);

@@ -109,7 +109,7 @@ struct shell_streams {
     struct output_style style; /* the initial style of each command; its options select the format */
 };
 
-/* A password that was entered in this session. */
+/* A password that was entered for the running statement, which may be a whole script or a \watch. */
 struct shell_login {
     const char *context, *user, *password; /* the password is sent only to the cluster of this context */
     struct shell_login *next;
@@ -299,6 +299,8 @@ int shell_set_format(struct shell *shell, const struct flag_set *flags);
  * error and returns SHELL_BAD_FEATURE. */
 int shell_show(struct shell *shell, const struct presentation *presentation, const void *response,
                const void *detail);
+/* Whether a person reads the result in the shell or etcdtop, and is then told more than the response has. */
+bool shell_is_read_by_person(const struct shell *shell);
 /* Prints the help page of a command. */
 int shell_show_help(struct shell *shell, const struct command_path *path);
 void shell_print(struct shell *shell, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -36,13 +36,6 @@ static int call_and_show(struct shell *shell, const struct invocation *line, enu
     return status == SHELL_OK ? shell_show(shell, presentation, response, detail) : status;
 }
 
-/* Whether a person reads the result, who is then told more than the response has. */
-static bool is_read_by_person(const struct shell *shell)
-{
-    return shell->style.on_terminal &&
-           (shell->style.format == OUTPUT_SIMPLE || shell->style.format == OUTPUT_TABLE);
-}
-
 static int show_list(struct shell *shell, const struct presentation *presentation, const void *list)
 {
     int status = shell_show(shell, presentation, list, NULL);
@@ -342,13 +335,14 @@ static int run_user_get(struct shell *shell, const struct invocation *line)
 {
     Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
     request.name = text_of(line, 0);
-    ProtobufCMessage *response;
-    int status = call(shell, line, CLIENT_USER_GET, &request.base, &response);
+    const Etcdserverpb__AuthUserGetResponse *user;
+    int status = call(shell, line, CLIENT_USER_GET, &request.base, &user);
     if (status != SHELL_OK) return status;
-    if (!flag_bool(&line->flags, "detail"))
-        return shell_show(shell, &present_user_get, response, &(struct auth_detail){.user = request.name});
+    bool shows_table = shell_is_read_by_person(shell) && user->n_roles > 0;
+    if (!shows_table && !flag_bool(&line->flags, "detail"))
+        return shell_show(shell, &present_user_get, user, &(struct auth_detail){.user = request.name});
     shell_print(shell, "User: %s\n", request.name);
-    return show_roles(shell, (const Etcdserverpb__AuthUserGetResponse *)response);
+    return shows_table ? roster_show_held_roles(shell, user) : show_roles(shell, user);
 }
 
 static int run_user_list(struct shell *shell, const struct invocation *line)
@@ -356,7 +350,8 @@ static int run_user_list(struct shell *shell, const struct invocation *line)
     const Etcdserverpb__AuthUserListResponse *list;
     int status = call(shell, line, CLIENT_USER_LIST, EMPTY_REQUEST, &list);
     if (status != SHELL_OK) return status;
-    if (list->n_users == 0 || !is_read_by_person(shell)) return show_list(shell, &present_user_list, list);
+    if (list->n_users == 0 || !shell_is_read_by_person(shell))
+        return show_list(shell, &present_user_list, list);
     roster_show_users(shell, list);
     return SHELL_OK;
 }
@@ -428,7 +423,8 @@ static const struct command user_delete = {.name = "delete",
 static const struct command user_get = {.name = "get",
                                         .usage = "<user name> [options]",
                                         .wrong_count = "user get command requires user name as its argument",
-                                        .summary = "Shows the roles of a user",
+                                        .summary =
+                                            "Shows the roles of a user; in the shell, also their permissions",
                                         .examples = "user get alice --detail",
                                         .flags = user_get_flags,
                                         .run = run_user_get,
@@ -527,7 +523,7 @@ static int run_role_get(struct shell *shell, const struct invocation *line)
     request.role = text_of(line, 0);
     int status = call_and_show(shell, line, CLIENT_ROLE_GET, &request.base, &present_role_get,
                                &(struct auth_detail){.role = request.role});
-    if (status != SHELL_OK || !is_read_by_person(shell)) return status;
+    if (status != SHELL_OK || !shell_is_read_by_person(shell)) return status;
     const char *holders = roster_holders_text(shell, request.role);
     if (holders != NULL) shell_note(shell, "%s", holders);
     return SHELL_OK;
@@ -535,12 +531,17 @@ static int run_role_get(struct shell *shell, const struct invocation *line)
 
 static int run_role_list(struct shell *shell, const struct invocation *line)
 {
+    bool has_key = line->words.count > 0;
+    if (has_key && shell->streams.manner == SHELL_ONE_SHOT)
+        return shell_fail(shell, SHELL_BAD_ARGUMENTS, "%s", line->command->wrong_count);
+
     const Etcdserverpb__AuthRoleListResponse *list;
     int status = call(shell, line, CLIENT_ROLE_LIST, EMPTY_REQUEST, &list);
     if (status != SHELL_OK) return status;
-    if (list->n_roles == 0 || !is_read_by_person(shell)) return show_list(shell, &present_role_list, list);
-    roster_show_roles(shell, list);
-    return SHELL_OK;
+    if (has_key) return roster_show_roles_for_key(shell, list, line->words.items[0]);
+    if (list->n_roles == 0 || !shell_is_read_by_person(shell))
+        return show_list(shell, &present_role_list, list);
+    return roster_show_roles(shell, list);
 }
 
 /* KEY [END] begins at the word `first`. */
@@ -665,11 +666,15 @@ static const struct command role_get = {.name = "get",
                                         .properties = COMMAND_ONLY_READS};
 static const struct command role_list = {
     .name = "list",
-    .usage = "",
+    .usage = "[key]",
     .wrong_count = "role list command requires no arguments",
     .summary = "Lists all roles; in the shell, also their permissions and users",
+    .description = "Only the shell and its scripts take a key, and then show who may read or write it. A key "
+                   "that ends in / "
+                   "or * stands for all keys with that prefix.",
     .examples = "role list",
     .run = run_role_list,
+    .takes = {WORD_KEY},
     .properties = COMMAND_ONLY_READS};
 static const struct command role_grant = {.name = "grant-permission",
                                           .usage =

@@ -1,4 +1,6 @@
 /* endpoint health, status and hashkv. */
+#include "api/response.h"
+#include "base/arena_text.h"
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -107,6 +109,7 @@ struct check_up {
     int64_t timeout;
     struct ward *ward;
     bool healthy;
+    uint64_t member_id; /* 0 if the member has not answered */
     int64_t took;
     struct buf error;
     char *cause; /* the reason for the error, for people; NULL: unknown */
@@ -143,6 +146,7 @@ static void look_for_alarms(struct check_up *check, struct blocking_client *clie
         client_error_free(error);
         return;
     }
+    check->member_id = response_header(&response->base)->member_id;
     if (response->n_alarms == 0) return;
     check->healthy = false;
     buf_append_string(&check->error, "Active Alarm(s): ");
@@ -192,6 +196,27 @@ static void *check_thread(void *argument)
     check->ward->done[check->ward->done_count++] = check;
     pthread_mutex_unlock(&check->ward->lock);
     return NULL;
+}
+
+/* For a person, puts the results in the order of the endpoints, and adds the members' names to these. */
+static void sort_and_name(struct shell *shell, const struct invocation *line, struct check_up *checks,
+                          struct ward *ward)
+{
+    const char *answering = NULL;
+    for (size_t i = 0; i < ward->done_count; i++) {
+        ward->done[i] = &checks[i];
+        if (checks[i].member_id != 0) answering = checks[i].endpoint;
+    }
+    if (answering == NULL || shell_open(shell, line) != SHELL_OK) return;
+
+    const Etcdserverpb__MemberListResponse *list = members_try_list(shell, answering);
+    for (struct check_up *check = checks; check < checks + ward->done_count; check++) {
+        const Etcdserverpb__Member *member = check->member_id != 0 ? members_with_id(list, check->member_id)
+                                                                   : members_at(list, check->endpoint);
+        if (member == NULL) continue;
+        check->endpoint = arena_printf(shell->arena, "%s (%s)", check->endpoint,
+                                       arena_escape_line(shell->arena, member->name));
+    }
 }
 
 static int show_healths(struct shell *shell, const struct ward *ward)
@@ -247,6 +272,7 @@ static int run_health(struct shell *shell, const struct invocation *line)
     }
     for (size_t i = 0; i < endpoints.count; i++)
         if (checks[i].started) pthread_join(checks[i].thread, NULL);
+    if (shell_is_read_by_person(shell)) sort_and_name(shell, line, checks, &ward);
     status = show_healths(shell, &ward);
     for (size_t i = 0; i < endpoints.count; i++) {
         buf_deinit(&checks[i].error);

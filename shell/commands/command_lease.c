@@ -142,6 +142,17 @@ static int show_leases(struct shell *shell, const Etcdserverpb__LeaseLeasesRespo
     return status;
 }
 
+static int fail_list(struct shell *shell, struct client_error *error)
+{
+    bool is_denied = client_error_is(error, API_ERROR_PERMISSION_DENIED);
+    int status = shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
+    if (is_denied && shell->streams.manner == SHELL_INTERACTIVE)
+        shell_hint(
+            shell,
+            "the list is only for users who may read all leased keys; `ls -l` shows the leases of your keys");
+    return status;
+}
+
 static int run_list(struct shell *shell, const struct invocation *line)
 {
     int status = shell_open(shell, line);
@@ -149,11 +160,9 @@ static int run_list(struct shell *shell, const struct invocation *line)
     ProtobufCMessage *response;
     struct client_error *error =
         shell_call(shell, CLIENT_LEASE_LEASES, EMPTY_REQUEST, SHELL_PATIENT, NULL, &response);
-    if (error != NULL) return shell_fail_call(shell, SHELL_BAD_CONNECTION, error);
+    if (error != NULL) return fail_list(shell, error);
     const Etcdserverpb__LeaseLeasesResponse *list = (const Etcdserverpb__LeaseLeasesResponse *)response;
-    enum output_format format = shell->style.format;
-    if (!shell->style.on_terminal || list->n_leases == 0 ||
-        (format != OUTPUT_SIMPLE && format != OUTPUT_TABLE))
+    if (!shell_is_read_by_person(shell) || list->n_leases == 0)
         return shell_show(shell, &present_lease_list, response, NULL);
     return show_leases(shell, list);
 }

@@ -80,7 +80,14 @@ static int open_with_peer_urls(struct shell *shell, const struct invocation *lin
                                struct member_peer_urls *urls)
 {
     const char *typed = flag_string(&line->flags, "peer-urls");
-    if (typed[0] == 0) return shell_fail(shell, SHELL_BAD_ARGUMENTS, "member peer urls not provided");
+    if (typed[0] == 0) {
+        shell_fail(shell, SHELL_BAD_ARGUMENTS, "member peer urls not provided");
+        if (shell->streams.manner != SHELL_ONE_SHOT)
+            shell_hint(
+                shell,
+                "add --peer-urls with the address at which the others reach it, such as http://HOST:2380");
+        return SHELL_BAD_ARGUMENTS;
+    }
     int status = split_peer_urls(shell, typed, urls);
     if (status == SHELL_OK) status = shell_open(shell, line);
     return status == SHELL_OK ? check_peer_urls(shell, urls) : status;
@@ -116,8 +123,15 @@ static int run_list(struct shell *shell, const struct invocation *line)
         return shell_fail(shell, SHELL_BAD_FEATURE, "unknown consistency flag \"%s\"", consistency);
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     request.linearizable = strcmp(consistency, "l") == 0;
-    return shell_call_and_show(shell, line, CLIENT_MEMBER_LIST, &request.base, SHELL_BOUNDED,
-                               &present_member_list, NULL);
+    int status = shell_open(shell, line);
+    if (status != SHELL_OK) return status;
+
+    ProtobufCMessage *list;
+    struct client_error *error =
+        shell_call(shell, CLIENT_MEMBER_LIST, &request.base, SHELL_BOUNDED, NULL, &list);
+    if (error != NULL) return shell_fail_call(shell, SHELL_FAILED, error);
+    uint64_t leader = shell_is_read_by_person(shell) ? members_leader_id(shell, NULL) : 0;
+    return shell_show(shell, &present_member_list, list, &leader);
 }
 
 /* ---- add ---- */

@@ -27,7 +27,7 @@ struct roster_role {
 struct roster_roles {
     struct roster_role *items;
     size_t count;
-    struct roster_users users;
+    const struct roster_users *users; /* NULL if the holders are not shown */
 };
 
 /* ---- Reading ---- */
@@ -51,6 +51,12 @@ static const Etcdserverpb__AuthUserGetResponse *try_read_user(struct shell *shel
 
 static bool try_read_grants(struct shell *shell, const char *name, struct grants *grants)
 {
+    /* The role root allows everything, and can be held without having been added. */
+    if (strcmp(name, GRANTS_ROOT) == 0) {
+        grants_add_role(grants, name, NULL, 0, shell->arena);
+        return true;
+    }
+
     Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
     request.role = arena_strdup(shell->arena, name);
     const Etcdserverpb__AuthRoleGetResponse *role = try_call(shell, CLIENT_ROLE_GET, &request.base);
@@ -82,14 +88,14 @@ static struct roster_users read_users(struct shell *shell, const Etcdserverpb__A
     return users;
 }
 
-static struct roster_roles read_roles(struct shell *shell, const Etcdserverpb__AuthRoleListResponse *list)
+static struct roster_roles read_roles(struct shell *shell, struct words names)
 {
-    struct roster_roles roles = {arena_zalloc(shell->arena, (list->n_roles + 1) * sizeof(*roles.items)),
-                                 list->n_roles, read_users(shell, NULL)};
+    struct roster_roles roles = {arena_zalloc(shell->arena, (names.count + 1) * sizeof(*roles.items)),
+                                 .count = names.count};
     int64_t start = client_now();
     for (size_t i = 0; i < roles.count; i++) {
         struct roster_role *role = &roles.items[i];
-        role->name = list->roles[i];
+        role->name = word_string(&names, i);
         role->is_known = may_read_more(shell, i, start) && try_read_grants(shell, role->name, &role->grants);
     }
     return roles;
@@ -140,23 +146,24 @@ static void users_table(struct print_target *target, const void *message)
 static void add_role_rows(struct text_table *table, const struct roster_role *role,
                           const struct roster_users *users)
 {
-    struct words holders = holders_of(users, role->name, table->arena);
-    if (!users->is_complete) words_add(&holders, table->arena, BYTES_LITERAL("?"));
+    struct words holders = users != NULL ? holders_of(users, role->name, table->arena) : (struct words){0};
+    if (users != NULL && !users->is_complete) words_add(&holders, table->arena, BYTES_LITERAL("?"));
     for (size_t i = 0; i < role->grants.count || i == 0; i++) {
         const struct grant *grant = role->grants.count > 0 ? &role->grants.items[i] : NULL;
         const char *no_rights = role->is_known ? "nothing" : "?";
         text_table_add(table, value_line_text(bytes_from_string(role->name), table->arena));
         text_table_add(table, grant != NULL ? grant_rights_name(grant->rights) : no_rights);
         text_table_add(table, grant != NULL ? grant_text_keys(grant->key, grant->end, table->arena) : "");
-        text_table_add(table, value_list_text(&holders, CHOICES_SHOWN_MAX, table->arena));
+        if (users != NULL) text_table_add(table, value_list_text(&holders, CHOICES_SHOWN_MAX, table->arena));
     }
 }
 
 static void roles_table(struct print_target *target, const void *message)
 {
     const struct roster_roles *roles = message;
-    struct text_table table = TEXT_TABLE("ROLE", "MAY", "KEYS", "USERS");
-    for (size_t i = 0; i < roles->count; i++) add_role_rows(&table, &roles->items[i], &roles->users);
+    struct text_table table =
+        roles->users != NULL ? TEXT_TABLE("ROLE", "MAY", "KEYS", "USERS") : TEXT_TABLE("ROLE", "MAY", "KEYS");
+    for (size_t i = 0; i < roles->count; i++) add_role_rows(&table, &roles->items[i], roles->users);
     text_table_print(&table, target, TEXT_TABLE_ALIGNED);
 }
 
@@ -167,11 +174,59 @@ void roster_show_users(struct shell *shell, const Etcdserverpb__AuthUserListResp
     shell_show(shell, &table, &users, NULL);
 }
 
-void roster_show_roles(struct shell *shell, const Etcdserverpb__AuthRoleListResponse *list)
+static const struct presentation present_roles = {
+    {[OUTPUT_SIMPLE] = roles_table, [OUTPUT_TABLE] = roles_table}};
+
+/* Reads the listed roles with their holders, and also the role root if it is held but was never added. */
+static struct roster_roles read_all_roles(struct shell *shell, const Etcdserverpb__AuthRoleListResponse *list)
 {
-    static const struct presentation table = {{[OUTPUT_SIMPLE] = roles_table, [OUTPUT_TABLE] = roles_table}};
-    const struct roster_roles roles = read_roles(shell, list);
-    shell_show(shell, &table, &roles, NULL);
+    struct roster_users *users = arena_alloc(shell->arena, sizeof(*users));
+    *users = read_users(shell, NULL);
+    struct words names = {0};
+    bool lacks_root = holders_of(users, GRANTS_ROOT, shell->arena).count > 0;
+    for (size_t i = 0; i < list->n_roles; i++) {
+        words_add(&names, shell->arena, bytes_from_string(list->roles[i]));
+        if (strcmp(list->roles[i], GRANTS_ROOT) == 0) lacks_root = false;
+    }
+    if (lacks_root) words_add(&names, shell->arena, BYTES_LITERAL(GRANTS_ROOT));
+
+    struct roster_roles roles = read_roles(shell, names);
+    roles.users = users;
+    return roles;
+}
+
+int roster_show_roles(struct shell *shell, const Etcdserverpb__AuthRoleListResponse *list)
+{
+    const struct roster_roles roles = read_all_roles(shell, list);
+    return shell_show(shell, &present_roles, &roles, NULL);
+}
+
+int roster_show_roles_for_key(struct shell *shell, const Etcdserverpb__AuthRoleListResponse *list,
+                              struct bytes word)
+{
+    struct bytes key, end;
+    grant_text_read_keys(value_line_text(word, shell->arena), &key, &end, shell->arena);
+    struct roster_roles roles = read_all_roles(shell, list);
+    size_t kept = 0;
+    for (size_t i = 0; i < roles.count; i++) {
+        struct roster_role role = roles.items[i];
+        role.grants = grants_overlapping(&role.grants, key, end, shell->arena);
+        if (role.grants.count > 0 || !role.is_known) roles.items[kept++] = role;
+    }
+    roles.count = kept;
+
+    int status = shell_show(shell, &present_roles, &roles, NULL);
+    const Etcdserverpb__AuthStatusResponse *auth = try_call(shell, CLIENT_AUTH_STATUS, EMPTY_REQUEST);
+    if (auth != NULL && !auth->enabled)
+        shell_note(shell, "authentication is off, so everybody may do everything");
+    return status;
+}
+
+int roster_show_held_roles(struct shell *shell, const Etcdserverpb__AuthUserGetResponse *user)
+{
+    const struct roster_roles roles =
+        read_roles(shell, words_from(shell->arena, (int)user->n_roles, user->roles));
+    return shell_show(shell, &present_roles, &roles, NULL);
 }
 
 /* ---- Explaining a user or a role ---- */
@@ -201,10 +256,15 @@ static void hint_user(struct shell *shell, struct bytes word)
     if (list != NULL) hint_choices(shell, "the users", list->users, list->n_users, word);
 }
 
-static void hint_role(struct shell *shell, struct bytes word)
+static void hint_role(struct shell *shell, const struct command *command, struct bytes word)
 {
     const Etcdserverpb__AuthRoleListResponse *list = try_call(shell, CLIENT_ROLE_LIST, EMPTY_REQUEST);
     if (list != NULL) hint_choices(shell, "the roles", list->roles, list->n_roles, word);
+
+    bool grants = command->takes[1] == WORD_ROLE || command->takes[1] == WORD_PERMISSION;
+    if (grants)
+        shell_hint(shell, arena_printf(shell->arena, "to create it: %s",
+                                       grant_text_adding_role(word, shell->arena)));
 }
 
 static void hint_held_role(struct shell *shell, const char *name, struct bytes word)
@@ -230,7 +290,7 @@ int roster_fail(struct shell *shell, const struct invocation *line, struct clien
     for (size_t i = 0; i < line->words.count && i < COMMAND_WORDS_MAX; i++) {
         if (line->command->takes[i] != kind) continue;
         if (kind == WORD_USER) hint_user(shell, line->words.items[i]);
-        if (kind == WORD_ROLE) hint_role(shell, line->words.items[i]);
+        if (kind == WORD_ROLE) hint_role(shell, line->command, line->words.items[i]);
         if (kind == WORD_HELD_ROLE) hint_held_role(shell, word_string(&line->words, 0), line->words.items[i]);
     }
     return status;

@@ -35,11 +35,13 @@ static const char *bool_cell(bool value)
 static void member_rows(struct print_target *target, const void *message)
 {
     const Etcdserverpb__MemberListResponse *response = message;
+    const uint64_t *leader = target->detail;
     struct text_table table = TEXT_TABLE("ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER");
     for (size_t i = 0; i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
         text_table_printf(&table, "%llx", (unsigned long long)member->id);
-        text_table_add(&table, member->name[0] != 0 ? "started" : "unstarted");
+        text_table_printf(&table, "%s%s", member->name[0] != 0 ? "started" : "unstarted",
+                          member->id == *leader ? " (leader)" : "");
         print_name(&(struct print_target){.out = &table.text, .style = target->style}, member->name);
         text_table_end_cell(&table);
         text_table_add(&table, joined_cell(&table, member->peerurls, member->n_peerurls, ","));

@@ -4,7 +4,7 @@
 
 #include "shell/present/printer.h"
 
-/* For Etcdserverpb__MemberListResponse, without detail. */
+/* For Etcdserverpb__MemberListResponse. detail: the uint64_t id of the leader to mark, which may be 0. */
 extern const struct presentation present_member_list;
 
 struct member_detail {

@@ -177,8 +177,8 @@ void access_describe_range(struct access_range range, struct buf *out)
     }
 
     bool ends_in_slash = range.key.data[range.key.size - 1] == '/';
-    if (is_one_key && ends_in_slash) buf_append_string(out, "the key ");
     escape_line(out, range.key);
+    if (is_one_key && ends_in_slash) buf_append_string(out, " (that key only)");
     if (is_one_key) return;
     if (key_is_open_end(range.end)) {
         buf_append_string(out, " onwards");

@@ -18,8 +18,10 @@ void grants_add_role(struct grants *grants, const char *role, Authpb__Permission
                                                [AUTHPB__PERMISSION__TYPE__READWRITE] = GRANT_READWRITE};
     role = arena_strdup(arena, role);
     if (grants->first_role == NULL) grants->first_role = role;
-    if (strcmp(role, GRANTS_ROOT) == 0)
+    if (strcmp(role, GRANTS_ROOT) == 0) {
         add(grants, (struct grant){role, GRANT_READWRITE, KEY_OPEN_END, KEY_OPEN_END}, arena);
+        return;
+    }
 
     for (size_t i = 0; i < count; i++) {
         const Authpb__Permission *permission = permissions[i];
@@ -78,14 +80,25 @@ static bool overlaps(const struct grant *grant, struct bytes key, struct bytes e
     return key_in_range(later, grant->key, grant->end) && key_in_range(later, key, end);
 }
 
+struct grants grants_overlapping(const struct grants *grants, struct bytes key, struct bytes end,
+                                 struct arena *arena)
+{
+    struct grants found = {.first_role = grants->first_role};
+    for (size_t i = 0; i < grants->count; i++) {
+        const struct grant *grant = &grants->items[i];
+        if (gives(grant, GRANT_READWRITE) && overlaps(grant, key, end)) add(&found, *grant, arena);
+    }
+    return found;
+}
+
 struct grant_answer grants_check(const struct grants *grants, enum grant_rights right, struct bytes key,
                                  struct bytes end, struct arena *arena)
 {
     if (key.size == 0) key = KEY_OPEN_END;
     struct grant_answer answer = {.missing = {grants->first_role, right, key, end}};
-    for (size_t i = 0; i < grants->count; i++) {
-        const struct grant *grant = &grants->items[i];
-        if (!gives(grant, GRANT_READWRITE) || !overlaps(grant, key, end)) continue;
+    const struct grants overlapping = grants_overlapping(grants, key, end, arena);
+    for (size_t i = 0; i < overlapping.count; i++) {
+        const struct grant *grant = &overlapping.items[i];
         add(gives(grant, right) ? &answer.giving : &answer.others, *grant, arena);
 
         /* A new grant replaces the role's old one on the same keys, so it must include that one's right. */

@@ -35,6 +35,9 @@ struct grants grants_copy(const struct grants *grants, struct arena *arena);
 bool grants_are_equal(const struct grants *a, const struct grants *b);
 /* Resets `access` to the keys for which the grants give this right. */
 void grants_merge(const struct grants *grants, enum grant_rights right, struct access *access);
+/* Returns the grants that give any right for some keys of the range. They borrow from `grants`. */
+struct grants grants_overlapping(const struct grants *grants, struct bytes key, struct bytes end,
+                                 struct arena *arena);
 
 struct grant_answer {
     bool is_allowed;

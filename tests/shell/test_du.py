@@ -115,7 +115,7 @@ def test_a_user_and_a_proxy_see_only_their_keys(sandbox):
     member.ctl("role", "grant-permission", "own", "read", "/", "--user=root:rootpw")  # the key "/" is not the prefix
     assert users.as_user(member, "ann", "pw").call("cetcdpb.Space/Usage", {1: b"/"}).status == users.DENIED
     assert sums(du(member, "--user=ann:pw", "/")).keys() == {"/mine/a/"}
-    assert "ann may read the key / and /mine/" in member.ctl("du", "/theirs/", "--user=ann:pw", status=1).stderr
+    assert "ann may read / (that key only) and /mine/" in member.ctl("du", "/theirs/", "--user=ann:pw", status=1).stderr
 
 
 def test_deleted_prefixes_beyond_the_limit_keep_their_growth_on_an_original(sandbox):

@@ -48,17 +48,23 @@ class TestThreeMembers:
         assert shell.run(f"\\endpoints {three[1].address}").strip() == three[1].address
         assert shell.run("put k v") == "OK\n"
 
+    def test_the_lists_name_the_members_and_the_leader(self, start_shell, three):
+        shell = start_shell(on=three.endpoints)
+        assert re.findall(r"\((m\d)\)", shell.run("endpoint health")) == ["m1", "m2", "m3"]
+        assert re.findall(r"(?s)\(leader\).*?\b(m\d)", shell.run("member list")) == [str(three.leader())]
+        assert "(" not in shell.run("member list | cat") + shell.run("endpoint health | cat")
+
     def test_the_endpoint_of_a_removed_member_can_be_dropped_as_advised(self, start_shell, three):
         """It comes last, because it leaves two members."""
         gone = three.followers()[0]
-        shell = start_shell(on=three.endpoints)
+        shell = start_shell(on=f"{three.leader().endpoint},{gone.endpoint}")
 
         def remove():
             shell.enter(f"member remove {gone}").expect(r"\[y/N\] ")
             return re.search(r"to drop it: (.*)\)", shell.run("y"))
         advice = wait_for("the members have been connected for long enough", remove, pause=0.5)[1]
         gone.ended()
-        assert re.findall(r"^http.*", shell.run(advice), re.MULTILINE) == [member.endpoint for member in three.others(gone)]
+        assert set(re.findall(r"^http.*", shell.run(advice), re.MULTILINE)) == {member.endpoint for member in three.others(gone)}
 
 
 @pytest.mark.quick
@@ -87,20 +93,58 @@ def test_an_alarm_shows_in_the_prompt(start_shell, member):
     shell.wait_for_prompt("m1> ")
 
 
-def test_a_password_is_asked_for_once_for_each_user(start_shell, sandbox):
+def test_a_typed_line_asks_for_the_password_of_every_user_that_it_names(start_shell, sandbox):
     member = sandbox.member("--bcrypt-cost=4").start()
-    shell = start_shell(on=member.address)
     users.enable(member, "secret").add_user("eve", "apple")
-    shell.enter("\\login root").expect("Password: ")
-    shell.run("secret")
+    shell = start_shell("--user=root:secret", on=member.address)
     shell.wait_for_prompt("root@m1> ")
+    for user, password in [("root", "secret"), ("eve", "apple")] * 2:
+        shell.enter(f"\\login {user}").expect("Password: ")
+        shell.run(password)
+        assert f"logged in as {user}" in shell.run("\\login")
     shell.run(f"\\endpoints {member.address}")
-    shell.wait_for_prompt("root@m1> ")
-    shell.enter("get x --user eve").expect("Password: ")
-    assert "permission denied" in shell.run("apple")
-    assert "permission denied" in shell.run("get x --user eve")
+    assert "logged in as eve" in shell.run("\\login")
+    for _ in range(2):
+        shell.enter("put x 1 --user root").expect("Password: ")
+        assert "OK" in shell.run("secret")
+
+    # A script cannot use what was typed before, and what it has given ends with it.
+    script = sandbox.path("script")
+    for text in "\\login root\nput x 2\n", "put x 2 --user root\n", "\\connect -\nput x 2\n":
+        script.write_text(text)
+        assert "Error" in shell.run(f"\\i {script}")
+        assert "permission denied" in shell.run("put x 2")
+    script.write_text("put x 3 --user root\nsecret\nput x 4 --user root\n")
+    assert "OK\nOK\n" in shell.run(f"\\i {script}")
+    shell.enter("\\connect -").expect("Password: ")
+    shell.run("secret")
     shell.run("user list")  # logs in, for which Tab would not wait on a busy machine
     shell.complete("user get \t", "eve +root")
+
+    shell.enter("get x --user eve").expect("Password: ")
+    shell.run("apple")
+    shell.enter("\\watch 10ms").expect("Password: ")
+    shell.enter("apple").expect("(?s)permission denied.*permission denied")
+    shell.interrupt()
+
+
+def test_a_denial_points_to_a_forgotten_prefix(start_shell, sandbox):
+    member = sandbox.member("--bcrypt-cost=4").start()
+    member.client.put(b"/other", lease=member.client.grant(3600).ID)
+    member.ctl(input="role add all; role add app; user add eve:apple; user grant-role eve all; user grant-role eve app\n"
+                     "role grant-permission app readwrite /app/; role grant-permission all read --prefix /config/\n")
+    users.enable(member, "secret")
+    shell = start_shell("--user=eve:apple", on=member.address)
+    assert "eve may read /app/ (that key only) and /config/" in shell.run("ls /")
+    assert "may read all leased keys" in shell.run("lease list")
+    assert re.search(r'^app +readwrite +"/app/" *$', shell.run("user get eve"), re.MULTILINE)
+    assert "single key" not in shell.run("put /apple 1")
+
+    cause, remedy = shell.run("put /app/x 1").splitlines()[1].split("; root can allow it: ")
+    assert 'the role app has the single key "/app/"' in cause
+    assert remedy == "role grant-permission --prefix app readwrite /app/"
+    member.ctl("--user=root:secret", input=remedy)
+    assert shell.run("put /app/x 1").startswith("OK")
 
 
 def test_auth_enable_warns_who_will_be_locked_out(start_shell, sandbox):

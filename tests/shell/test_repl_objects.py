@@ -191,6 +191,26 @@ def test_an_option_takes_a_lease_as_an_operand_does(member, furnished, form):
     member.ctl("txn", input=f"\nput k v {form}session\n\n\n", status=128)
 
 
+def test_a_comparison_takes_a_lease_by_its_key(member, furnished):
+    member.client.put(b"/twin", lease=LEASE)
+    for key, result in ("session", "SUCCESS"), ("token", "FAILURE"), ("sesion", "there is no lease or key sesion"):
+        assert result in furnished.run(f"txn if lease(/twin) = {key} then get k end")
+    assert "SUCCESS" in member.ctl(input="txn if lease(session) = /twin then get k end\n").stdout
+    assert "bad lease ID" in member.ctl(input="txn if lease(/twin) = 12g4 then get k end\n", status=3).stderr
+    member.ctl("txn", input='lease("session") = "/twin"\n\n\n\n', status=3)
+
+    for key, summary in ("session", "The comparisons hold now"), ("token", "The comparisons fail now"), ("k", "It will be refused"):
+        furnished.enter(f"txn --edit if lease(/twin) = {key} then get k end").expect("compares:")
+        furnished.send("\x18").expect(rf"(?s){summary}.*send\? ")
+        furnished.send("\x03").expect("not sent")
+        furnished.prompt()
+
+
+def test_tab_prefers_the_options_of_the_command(furnished):
+    assert offers_after(furnished, "lease timetolive 1 --k") == ["eys"]
+    assert offers_after(furnished, "lease timetolive 1 --keepalive-timeo") == ["ut"]
+
+
 def test_the_shell_says_what_happens_to_a_lease(member, furnished):
     member.client.put(b"spare", lease=LEASE)
     assert "[y/N]" not in (shown := run_confirmed(furnished, f"lease revoke {LEASE >> 8:x}"))
@@ -239,6 +259,23 @@ def test_users_and_roles_are_explained_wherever_they_stand(member, furnished):
     assert furnished.run("role list | cat") == member.ctl("role", "list").stdout == "search\nspare\n"
 
 
+def test_role_list_answers_who_may_use_a_key(member, furnished):
+    def rows(line):
+        return [re.split(" {2,}", row.strip()) for row in furnished.run(line).splitlines()[1:] if row[0] != "("]
+
+    furnished.run('role revoke-permission search "" --prefix; user add root:a; user grant-role root root')
+    root, team = ["root", "readwrite", "all keys", "root"], ["search", "read", 'prefix "/team/"', "ann"]
+    assert rows("role list /team/db") == [team, root]
+    assert rows("role list /o") == [root]
+    assert sorted(rows("role list /t*")) == [root, ["search", "read", '"/team/"', "ann"], team]
+    assert "authentication is off" in furnished.run("role list /o")
+    assert "requires no arguments" in member.ctl("role", "list", "/o", status=128).stderr
+
+    advice = furnished.run("user grant-role ann app").split("to create it: ")[1].strip()
+    assert "Error" not in furnished.run(f"{advice}; user grant-role ann app; role add root")
+    assert [row for row in rows("role list") if row[0] == "root"] == [root]
+
+
 def test_results_and_errors_name_members(member, furnished):
     for word in ("m1", f"{member.id():x}"):
         assert furnished.run(f"move-leader {word}") == f"Member {member.id():x} (m1) is already the leader\n"
@@ -247,6 +284,7 @@ def test_results_and_errors_name_members(member, furnished):
     assert "did you mean m1" in furnished.run("move-leader m11")
     assert "m1" not in member.ctl("move-leader", "m1").stdout + member.ctl("endpoint", "status").stdout
 
+    assert "add --peer-urls" in furnished.run("member add m4 --learner")
     member.ctl("member", "add", "m4", "--learner", f"--peer-urls={UNSTARTED}")
     for word in "m4", *offers_after(furnished, "member promote "):
         assert f"({UNSTARTED}) has not started" in furnished.run(f"member promote {word}")

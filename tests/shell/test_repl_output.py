@@ -60,7 +60,7 @@ def test_tables_that_are_too_wide_are_shown_record_by_record(shell):
     shell.run("\\format table")
     assert "+---" in shell.run("member list")
     shell.child.setwinsize(40, 60)
-    assert re.search(r"-\[ RECORD 1 \]-+\nID +\| [0-9a-f]+\nSTATUS +\| started\nNAME +\| m1\n", shell.run("member list"))
+    assert re.search(r"-\[ RECORD 1 \]-+\nID +\| [0-9a-f]+\nSTATUS +\| started \(leader\)\nNAME +\| m1\n", shell.run("member list"))
     assert "expanded off" in shell.run("\\x off")
     assert "+---" in shell.run("member list")
     shell.run("\\x on")

@@ -104,19 +104,6 @@ struct app_field auth_keys_field(const char *label)
                               .check = value_check_line};
 }
 
-void auth_read_keys(const char *answer, struct bytes *key, struct bytes *end, struct arena *arena)
-{
-    struct bytes typed = bytes_from_string(answer);
-    bool has_star = bytes_ends_with(typed, BYTES_LITERAL("*"));
-    bool is_prefix = has_star || bytes_ends_with(typed, BYTES_LITERAL("/"));
-    struct buf parsed = {0};
-    value_parse_line(bytes_of(answer, typed.size - has_star), &parsed);
-
-    *key = arena_take_bytes(arena, &parsed);
-    *end = is_prefix ? key_prefix_end(*key, arena) : BYTES_EMPTY;
-    if (key->size == 0) *key = KEY_OPEN_END;
-}
-
 void auth_run(struct app *app, const char *line)
 {
     app_run(app, &(struct app_job){.line = line, .is_typed = true});

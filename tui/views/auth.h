@@ -64,10 +64,9 @@ void auth_describe_unknown(struct pane *pane, const struct account *account);
             auth_toggle_label                                                                                \
     }
 
-/* Returns an input field for a key or a prefix. auth_read_keys converts what the user types there to a key
+/* Returns an input field for a key or a prefix. grant_text_read_keys converts what the user types there to a key
  * range. */
 struct app_field auth_keys_field(const char *label);
-void auth_read_keys(const char *answer, struct bytes *key, struct bytes *end, struct arena *arena);
 /* Runs an etcdctl command line, written as in the interactive shell. */
 void auth_run(struct app *app, const char *line);
 /* Quotes a name for use as the only argument in a line for auth_run. */

@@ -25,7 +25,7 @@ static const char *scope_of(const struct list *list)
 static struct completeness fill(struct list *list, const struct model *model)
 {
     struct permission *own = (struct permission *)list;
-    auth_read_keys(scope_of(list), &own->key, &own->end, list->arena);
+    grant_text_read_keys(scope_of(list), &own->key, &own->end, list->arena);
     list->title = arena_printf(list->arena, "who may use %s", scope_of(list));
     return auth_fill(list, model, ACCOUNT_USER);
 }

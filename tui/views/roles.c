@@ -175,7 +175,8 @@ static size_t read_keys(struct view *view, const char *const *answers, struct gr
 {
     enum shape shape = ((struct roles *)view)->shape;
     *grant = (struct grant){subject_of(view), .key = field_bytes(view->app, answers[0]), .end = KEY_OPEN_END};
-    if (shape == KEY_OR_PREFIX) auth_read_keys(answers[0], &grant->key, &grant->end, app_scratch(view->app));
+    if (shape == KEY_OR_PREFIX)
+        grant_text_read_keys(answers[0], &grant->key, &grant->end, app_scratch(view->app));
     if (shape == RANGE) grant->end = field_bytes(view->app, answers[1]);
     return shape == RANGE ? 2 : 1;
 }
