@@ -35,8 +35,8 @@ def test_a_stray_write_that_a_rule_refuses_is_a_note(member, is_idle):
     stray = Outsider(member, NOISY)
     for _ in range(1 if is_idle else 5):
         assert not stray.put("/legacy/key")
-    coded(member, "rules-active", "calls were refused")
-    assert verdict(member) == (0, True, ["rules-active"])
+    coded(member, "rules-active.refusing", "calls were refused")
+    assert verdict(member) == (0, True, ["rules-active.refusing"])
     assert member.ctl("diagnose").stdout.startswith("HEALTHY  can write: yes")
 
 
@@ -48,8 +48,8 @@ def test_a_rule_for_one_client_is_judged_by_its_share_of_the_writes(member, rule
     busy = Outsider(member, POLITE).repeat(lambda client, _: client.put("/app/key"), 0.005)
     noisy = [Outsider(member, NOISY).repeat(lambda client, turn: client.put(f"/noise/{turn}"), 0.2) for _ in range(4)]
     wait_for("it is refused", lambda: sum(one.refused for one in noisy) > 10)
-    coded(member, "rules-active", "calls were refused")
-    assert verdict(member) == (0, True, ["rules-active"])
+    coded(member, "rules-active.refusing", "calls were refused")
+    assert verdict(member) == (0, True, ["rules-active.refusing"])
 
     busy.leave()
     assert "`rule remove it`" in coded(member, "rules-active.writes", "a rule refuses")["do"]
