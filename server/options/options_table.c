@@ -401,8 +401,7 @@ const struct option option_table[] = {
     LIVE("discovery", OPTION_STRING, discovery_url, "",
          "URL of this cluster at a discovery service with the v2 API, for the first start."),
     LIVE("discovery-proxy", OPTION_STRING, discovery_proxy, "",
-         "HTTP or SOCKS5 proxy for the requests to the URL in --discovery. It is logged, including any "
-         "credentials."),
+         "HTTP or SOCKS5 proxy for the requests to the URL in --discovery."),
     LIVE_IN("discovery-token", OPTION_STRING, discovery_token, DISCOVERY "token", "",
             "Token of this cluster at the discovery service, for the first start."),
     LIVE_IN("discovery-endpoints", OPTION_LIST, discovery_endpoints, DISCOVERY "client/endpoints", "",

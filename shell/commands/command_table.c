@@ -122,7 +122,7 @@ static const struct help_section sections[] = {
      "\"...\" with escapes; a JSON object or array needs none. Members are given by name or id.\n"},
     {"SCRIPTS AND PASTED TEXT",
      "With\n.BR \\-\\-file ,\nor when lines come through standard input and no command is given, the same "
-     "lines run without questions. The file is in UTF\\-8 or UTF\\-16. A comment starts with #, or after a "
+     "lines run without questions. The file is in UTF\\-8. A comment starts with #, or after a "
      "command with # and a space.\n"
      ".PP\nA file or a paste is read in full first. If it has an error, none of it runs, even with\n.BR "
      "\\-\\-keep\\-going .\n"
