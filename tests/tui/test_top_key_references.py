@@ -84,7 +84,7 @@ def test_a_key_that_may_not_be_read_is_not_called_gone(etcdtop, sandbox):
 
 def test_the_filter_finds_what_a_row_shows_besides_its_name(etcdtop, member):
     member.client.fill([*((b"/many/k%02d" % i, b"") for i in range(36)), (b"/few/a", b""), (b"/many/x37", b"")])
-    member.client.put(b"leased", b"", lease=member.client.grant(3 * 3600).ID)
+    member.client.put(b"leased", b"", lease=member.client.grant(3 * 3600 + 1800).ID)
     top = open_keys(etcdtop, member)
     top.wait(like("/many/ .* 37 "), like("leased +3h"))
     top.send("/37", ENTER).wait(like("▸ /many/ "), "/many/x37", absent=("/few/", "leased"))

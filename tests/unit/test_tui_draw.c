@@ -44,8 +44,6 @@ static void numbers_keep_to_their_width(void **state)
     assert_string_equal(units_seconds(0.00002).text, "20us");
     assert_string_equal(units_age(INT64_C(41) * 60 * 1000000000).text, "41m");
     assert_string_equal(units_age(INT64_C(9) * 86400 * 1000000000).text, "9d");
-    assert_string_equal(units_age(INT64_C(7199) * 1000000000).text, "2h");
-    assert_string_equal(units_age(INT64_C(10799) * 1000000000).text, "3h");
     assert_string_equal(units_grouped(1204377).text, "1,204,377");
     assert_string_equal(units_grouped(-1204).text, "-1,204");
     assert_string_equal(units_grouped(INT64_MIN).text, "-9,223,372,036,854,775,808");

@@ -80,12 +80,11 @@ struct unit_text units_age(int64_t nanoseconds)
     static const struct {
         int64_t seconds, below;
         char suffix;
-    } steps[] = {{1, 120, 's'}, {60, 120, 'm'}, {3600, 48, 'h'}, {86400, INT64_MAX, 'd'}};
+    } steps[] = {{1, 120, 's'}, {60, 120 * 60, 'm'}, {3600, 48 * 3600, 'h'}, {86400, INT64_MAX, 'd'}};
     int64_t seconds = nanoseconds < 0 ? 0 : nanoseconds / SECOND;
-    for (size_t i = 0;; i++) {
-        int64_t nearest = (seconds + steps[i].seconds / 2) / steps[i].seconds;
-        if (nearest < steps[i].below) return text_of("%" PRId64 "%c", nearest, steps[i].suffix);
-    }
+    size_t i = 0;
+    while (seconds >= steps[i].below) i++;
+    return text_of("%" PRId64 "%c", seconds / steps[i].seconds, steps[i].suffix);
 }
 
 struct unit_text units_grouped(int64_t value)

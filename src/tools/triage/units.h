@@ -22,7 +22,7 @@ struct unit_text units_bytes(double bytes);
 struct unit_text units_seconds(double seconds);
 /* "61%", at most 4 columns. */
 struct unit_text units_percent(double fraction);
-/* An age in nanoseconds, in whole seconds or to the nearest larger unit: "0s", "41m", "3h", "9d". */
+/* An age in nanoseconds: "0s", "41m", "3h", "9d". */
 struct unit_text units_age(int64_t nanoseconds);
 /* With thousands separators: "1,204,377". */
 struct unit_text units_grouped(int64_t value);
