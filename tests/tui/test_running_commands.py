@@ -209,8 +209,7 @@ def test_the_log_has_results_and_output_and_stops_a_command(sandbox, member):
     top = in_etcdtop(sandbox, member, "lock one")
     top.wait("one/")
     top.send(":lock two", ENTER).wait("two/")
-    top.send(":lease revoke 99", ENTER).wait("[y/N]")
-    top.send("y").wait("not found")
+    top.send(":lease revoke 99", ENTER).wait("not found")
     top.send(":lease grant 1h", ENTER).wait("granted")
     assert copy_newest(top, "done") == f"etcdctl --endpoints={member.address} lease grant 3600"
     top.send("j").wait(like("▸.*failed .*lease revoke 99"), "requested lease not found")

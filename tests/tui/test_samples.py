@@ -84,6 +84,6 @@ def test_settings_apply_and_are_written_with_todays_names(name, etcdtop, sandbox
 @samples("recording.gz")
 def test_a_recording_shows_its_member_until_it_is_killed(name, terminal, tmp_path):
     (tmp_path / "recording").write_bytes(gzip.decompress((SAMPLES / name).read_bytes()))
-    replay = terminal(OURS.etcdtop, "--replay", tmp_path / "recording")
+    replay = terminal(OURS.etcdtop, "--replay", tmp_path / "recording", height=40)
     replay.wait("★ leader", "m1")
     replay.send(">", ">", ">").wait("✖ CRITICAL", "quorum lost", EXPECTED[name])
