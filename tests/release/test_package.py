@@ -7,8 +7,8 @@ import pytest
 from harness.programs import BUILD, LAST_VERSION, SOURCE, built, run
 from installation import NAME, OWN_MAKE, PROGRAMS, VERSION, make, noticed_libraries, shared_libraries, take_first_steps
 
-# What a build with the system's libraries may lack, compile in, or reach only through another library.
-NOT_ALWAYS_SHARED = {"libjemalloc", "libllhttp", "uthash.h", "libzstd", "libtinfo", "liblzma", "libbz2", "liblz4", "libnettle"}
+# What a build with the system's libraries may lack, compile in, load on demand, or reach only through another library.
+NOT_ALWAYS_SHARED = {"libjemalloc", "libllhttp", "uthash.h", "libzstd", "libtinfo", "libarchive", "liblzma", "libbz2", "liblz4", "libnettle"}
 
 
 @pytest.mark.quick
