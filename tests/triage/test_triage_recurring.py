@@ -69,7 +69,8 @@ def test_one_write_among_many_is_too_large_for_etcd(sandbox, release):
                            "sh", *member.ctl_command("put"))
     sandbox.defer(writer.kill)
     writer.wait_for_log("too large", 4)
-    assert warning(look([member], interval="1s"), "client-fails")["sign"] == "CODE_INVALID"
+    found = warning(look([member], interval="1s"), "client-fails")
+    assert found["sign"] == "CODE_INVALID" and "with InvalidArgument" in str(found["evidence"])
 
 
 @pytest.mark.timed
